@@ -256,6 +256,19 @@ impl Cgroups {
         folders.try_for_each(|folder| write(&folder.join("cgroup.procs"), pid))
     }
 
+    /// Returns the files through which a process with one thread enters the cgroups of a container by itself.
+    ///
+    /// Moving a whole process, as [`add`](Self::add) does, takes a lock that delays every fork on the machine.
+    /// In version 1, a thread can move itself without that lock.
+    pub(crate) fn entry_files(&self, id: &ContainerId) -> Vec<PathBuf> {
+        let name = match self.version {
+            Version::V1 => "tasks",
+            Version::V2 => "cgroup.procs",
+        };
+        let folders = self.folders_of(id);
+        folders.iter().map(|folder| folder.join(name)).collect()
+    }
+
     /// Returns the processes of a container.
     pub(crate) fn processes(&self, id: &ContainerId) -> io::Result<Vec<i32>> {
         match fs::read_to_string(self.file(Controller::Freezer, id, "cgroup.procs")) {

@@ -67,14 +67,27 @@ pub(crate) enum Processes {
 }
 
 impl Processes {
+    /// Creates the cgroups of a container, if this launcher uses any.
+    pub(crate) fn create(&self, id: &ContainerId) -> Result<(), IsolatorError> {
+        match self {
+            Self::BySession => Ok(()),
+            Self::ByCgroup(cgroups) => cgroups.create(id),
+        }
+    }
+
+    /// Returns the files through which the launch helper enters the cgroups of a container.
+    pub(crate) fn entry_files(&self, id: &ContainerId) -> Vec<PathBuf> {
+        match self {
+            Self::BySession => Vec::new(),
+            Self::ByCgroup(cgroups) => cgroups.entry_files(id),
+        }
+    }
+
     /// Adds a process to a container, before it starts others.
     pub(crate) fn add(&self, id: &ContainerId, process: ProcessId) -> Result<(), IsolatorError> {
         match self {
             Self::BySession => Ok(()),
-            Self::ByCgroup(cgroups) => {
-                cgroups.create(id)?;
-                cgroups.add(id, process.pid)
-            }
+            Self::ByCgroup(cgroups) => cgroups.add(id, process.pid),
         }
     }
 
@@ -91,7 +104,7 @@ impl Processes {
         let inside = cgroups.processes(id).map_err(not_listed)?;
         let first = Entry::read(root.pid).ok().flatten();
         let first = first.filter(|entry| entry.id() == root && !entry.is_zombie);
-        // An agent may have been killed before it moved the first process.
+        // An agent may have been killed before the first process entered them.
         let is_outside = first.is_some_and(|it| !inside.contains(&it.pid));
         if cgroups.has(id) && !is_outside {
             return Ok(());

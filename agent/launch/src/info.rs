@@ -19,6 +19,9 @@ pub struct LaunchInfo {
     pub arguments: Vec<String>,
     /// The complete environment.
     pub environment: Vec<(String, String)>,
+    /// Control files of cgroups. The helper enters each cgroup by writing `0` to its file.
+    #[serde(default)]
+    pub cgroups: Vec<PathBuf>,
     /// A process whose namespaces the command enters. `None` for those of the agent.
     pub joins: Option<i32>,
     /// Namespaces that the container doesn't share with the agent.

@@ -4,7 +4,7 @@
 //! The agent has many threads, so it can't run code between fork and exec. It starts this small program
 //! with one thread instead. The helper's standard input is a socket:
 //!
-//! 1. The agent writes down the helper's process ID and isolates the process, for example in cgroups.
+//! 1. The agent writes down the helper's process ID and sets the limits of its container.
 //! 2. Only then it sends a [`LaunchInfo`]. If the agent dies before that, the helper exits.
 //! 3. If a step fails, the helper sends the reason and exits. Otherwise the socket closes when the
 //!    command is executed.
@@ -15,7 +15,7 @@ mod mounts;
 mod namespaces;
 mod privileges;
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
@@ -109,9 +109,13 @@ fn close_on_exec() -> io::Result<()> {
     }
 }
 
-/// Separates this process from the agent's session and namespaces. If a child has to go on in its
-/// place, returns the child's ID.
+/// Separates this process from the agent's cgroups, session and namespaces. If a child has to go on
+/// in its place, returns the child's ID.
 fn separate(info: &LaunchInfo) -> Result<Option<Pid>, LaunchError> {
+    for file in &info.cgroups {
+        let step = format!("enter a cgroup through '{}'", file.display());
+        fs::write(file, "0").map_err(failed(step))?;
+    }
     rustix::process::setsid().map_err(failed("create a session"))?;
     namespaces::enter(info)
 }

@@ -23,6 +23,8 @@ impl Shared {
         let (found, process) = self.table().begin_destroy(&id);
         if let Some(process) = process {
             self.destroy_process(&id, &process).await?;
+            // A launch helper may not have entered its cgroups yet.
+            process.kill();
         }
         Ok(end(found).await)
     }

@@ -145,6 +145,7 @@ impl Shared {
             programs: program.files,
             arguments: program.arguments,
             environment,
+            cgroups: self.isolators.processes.entry_files(&config.container_id),
             input: stdin,
             ..LaunchInfo::default()
         };
@@ -245,8 +246,11 @@ impl Shared {
             let goes_on = is_launched && !config.is_session;
             self.records
                 .add(id, own, goes_on, directory, config.in_docker)?;
-            self.isolators.processes.add(id, own)?;
-            if is_launched && let Some(pid) = Pid::from_raw(own.pid) {
+            self.isolators.processes.create(id)?;
+            if !is_launched {
+                // Unlike the launch helper, the fetcher doesn't enter the cgroups by itself.
+                self.isolators.processes.add(id, own)?;
+            } else if let Some(pid) = Pid::from_raw(own.pid) {
                 set_rlimit(pid, Resource::Nofile, self.open_files)?;
                 let mut isolators = self.isolators_of(id).iter();
                 isolators.try_for_each(|one| one.isolate(config, pid))?;

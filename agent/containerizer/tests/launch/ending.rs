@@ -58,6 +58,25 @@ async fn destroying_ends_all_that_was_started() {
 }
 
 #[tokio::test]
+async fn a_helper_that_has_not_entered_its_cgroups_is_destroyed() {
+    let bin = tempfile::tempdir().unwrap();
+    let helper = bin.path().join("mesos-containerizer");
+    let script = "#!/bin/sh\nread orders; echo > \"${0%/*}/up\"; exec sleep 60\n";
+    fs::write(&helper, script).unwrap();
+    fs::set_permissions(&helper, fs::Permissions::from_mode(0o755)).unwrap();
+    let fixture = Fixture::with(bin.path().to_owned(), isolators("posix/cpu"));
+    let up = fixture.fifo("up");
+    std::os::unix::fs::symlink(&up, bin.path().join("up")).unwrap();
+
+    let launch = fixture.containerizer.launch(fixture.config("c", "true"));
+    until_closed(up).await;
+    let destroying = fixture.containerizer.destroy(&"c".into());
+    let destroyed = tokio::time::timeout(Duration::from_secs(30), destroying).await;
+    destroyed.unwrap().unwrap();
+    assert!(matches!(launch.await, Err(LaunchError::Destroyed)));
+}
+
+#[tokio::test]
 async fn what_a_container_leaves_behind_ends_with_it() {
     let fixture = Fixture::new();
     let (fifo, up) = (fixture.fifo("left"), fixture.fifo("up"));
