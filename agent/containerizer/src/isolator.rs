@@ -11,12 +11,13 @@ use rustix::process::Pid;
 use tokio::sync::watch;
 
 use crate::containerizer::{Answer, ContainerConfig, ContainerResources, Limitation};
+use crate::process::ProcessId;
 use crate::process_table::Entry;
 
 /// One way to isolate containers, or to limit or measure what they use. To add one, implement this trait
 /// in a file of `isolators`, and name it in `isolators/mod.rs`.
 ///
-/// Isolators have no state of their own: it is in the kernel and in the sandbox. So there is nothing to
+/// Isolators have no state of their own: it is in the kernel and in the sandbox. So most have nothing to
 /// recover after a restart of the agent. All methods but [`watch`](Self::watch) may block for a moment.
 pub(crate) trait Isolator: Send + Sync + fmt::Debug {
     /// Checks the isolator's flags when the agent starts.
@@ -66,6 +67,12 @@ pub(crate) trait Isolator: Send + Sync + fmt::Debug {
         _processes: &[&Entry],
         _usage: &mut ResourceStatistics,
     ) {
+    }
+
+    /// Takes over a container of an earlier agent, which may have used another launcher or other isolators.
+    /// `root` is or was its first process.
+    fn recover(&self, _id: &ContainerId, _root: ProcessId) -> Result<(), IsolatorError> {
+        Ok(())
     }
 
     /// Removes what is left of an ended container.

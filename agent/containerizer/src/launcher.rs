@@ -1,6 +1,5 @@
 //! The two ways to start containers and to find their processes, and the start of the launch helper.
 
-use std::collections::BTreeSet;
 use std::ffi::CStr;
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -88,53 +87,6 @@ impl Processes {
         match self {
             Self::BySession => Ok(()),
             Self::ByCgroup(cgroups) => cgroups.add(id, process.pid),
-        }
-    }
-
-    /// Takes over a container of an earlier agent, which may have used another launcher or other isolators.
-    /// Blocks.
-    pub(crate) fn adopt(&self, id: &ContainerId, root: ProcessId) -> Result<(), IsolatorError> {
-        let Self::ByCgroup(cgroups) = self else {
-            return Ok(());
-        };
-        let not_listed = |reason| IsolatorError::System {
-            action: "list the processes".to_owned(),
-            reason,
-        };
-        let inside = cgroups.processes(id).map_err(not_listed)?;
-        let first = Entry::read(root.pid).ok().flatten();
-        let first = first.filter(|entry| entry.id() == root && !entry.is_zombie);
-        // An agent may have been killed before the first process entered them.
-        let is_outside = first.is_some_and(|it| !inside.contains(&it.pid));
-        if cgroups.has(id) && !is_outside {
-            return Ok(());
-        }
-        if !inside.is_empty() || is_outside {
-            tracing::warn!(
-                container = %id,
-                "moving a running container into new cgroups; a new memory limit only counts \
-                 what it allocates from now on"
-            );
-        }
-        cgroups.create(id)?;
-        let (mut sessions, mut moved) = (BTreeSet::new(), BTreeSet::new());
-        loop {
-            let table = ProcessTable::read().map_err(not_listed)?;
-            let inside = cgroups.processes(id).map_err(not_listed)?;
-            let members = table.members(root, &mut sessions).into_iter();
-            let members = members.chain(table.find(&inside));
-            let living = members.filter(|entry| !entry.is_zombie);
-            let found: Vec<_> = living.filter(|entry| moved.insert(entry.pid)).collect();
-            // New processes start in the cgroups of their parent. So all are inside if none is new.
-            if found.is_empty() {
-                return Ok(());
-            }
-            for entry in found {
-                let added = cgroups.add(id, entry.pid);
-                if !matches!(Entry::read(entry.pid), Ok(None)) {
-                    added?;
-                }
-            }
         }
     }
 

@@ -44,8 +44,10 @@ impl Shared {
         is_known: bool,
     ) -> Result<Option<ContainerId>, RecoverError> {
         if let Some(record) = record {
-            if let Err(error) = self.isolators.processes.adopt(&id, record.process) {
-                tracing::warn!(container = %id, %error, "cannot limit a running container");
+            for isolator in &self.isolators.all {
+                if let Err(error) = isolator.recover(&id, record.process) {
+                    tracing::warn!(container = %id, %error, "cannot limit a running container");
+                }
             }
             if is_known && record.is_launched {
                 let process =
