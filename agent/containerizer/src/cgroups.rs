@@ -122,6 +122,8 @@ impl Cgroups {
         let mounts = mounts.into_iter();
         let mounts: Vec<_> = mounts
             .filter(|mount| mount.mount_point.starts_with(hierarchy))
+            // The list includes mounts that are hidden by later ones.
+            .filter(|mount| mount.mount_point.join("cgroup.procs").exists())
             .collect();
         let is_v2 =
             |mount: &MountInfo| mount.fs_type == "cgroup2" && mount.mount_point == hierarchy;
