@@ -22,7 +22,7 @@ impl Agent {
             it.container_status.is_none() && it.phase != ExecutorPhase::Terminated
         });
         if is_early && let Some(executor) = self.executor_mut(framework_id, executor_id) {
-            executor.early_updates.push_back(status);
+            executor.early_updates.push(status);
             if executor.early_updates.len() > MAX_EARLY_UPDATES {
                 self.take_early_updates(turn, framework_id, executor_id);
             }

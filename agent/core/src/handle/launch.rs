@@ -261,7 +261,7 @@ impl Agent {
             pending_termination: None,
             limitation: None,
             container_status: None,
-            early_updates: Vector::new(),
+            early_updates: Vec::new(),
             allocated: own,
             granted,
             last_update: 0,

@@ -166,7 +166,7 @@ impl Agent {
             pending_termination: None,
             limitation: None,
             container_status: None,
-            early_updates: Vector::new(),
+            early_updates: Vec::new(),
             granted: Resources::default(),
             last_update: 0,
             applied_update: 0,

@@ -117,8 +117,8 @@ pub struct Executor {
     /// Container status from the launch. `None` until the containerizer has reported it.
     pub container_status: Option<Arc<v1::ContainerStatus>>,
     /// Status updates that arrived before `container_status`. They wait for it, because they must
-    /// contain it.
-    pub early_updates: Vector<v1::TaskStatus>,
+    /// contain it. This is not a `Vector`, which would allocate room for 64 of them even while empty.
+    pub early_updates: Vec<v1::TaskStatus>,
     /// Resources of the executor and of its queued and launched tasks.
     pub allocated: Resources,
     /// Resources that were last sent to the containerizer.
