@@ -65,7 +65,7 @@ pub struct Group {
 
 #[derive(Debug)]
 struct Member {
-    core: Core,
+    core: Box<Core>,
     group: u64,
 }
 
@@ -147,7 +147,7 @@ impl Group {
                     ..Variable::default()
                 });
             }
-            let mut core = Core::new(self.properties, container);
+            let mut core = Box::new(Core::new(self.properties, container));
             let knows_killing = self.knows_killing;
             core.handle(Input::Subscribed { knows_killing }, env, &mut Vec::new());
             let (id, group) = (task.task_id.clone(), self.groups);

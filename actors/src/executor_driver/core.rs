@@ -164,7 +164,7 @@ pub(super) struct Core {
     subscription: Subscription,
     sessions: u64,
     /// Tasks without an acknowledged update, by id.
-    tasks: BTreeMap<String, TaskInfo>,
+    tasks: BTreeMap<String, Box<TaskInfo>>,
     /// Unacknowledged updates, oldest first.
     updates: Vec<TaskStatus>,
     /// Number of updates that the current session's subscription contained.
@@ -296,7 +296,7 @@ impl Core {
         self.subscribed_with = self.updates.len();
         let updates = self.updates.iter().cloned();
         let subscribe = call::Subscribe {
-            unacknowledged_tasks: self.tasks.values().cloned().collect(),
+            unacknowledged_tasks: self.tasks.values().map(|task| (**task).clone()).collect(),
             unacknowledged_updates: updates.map(|status| call::Update { status }).collect(),
         };
         turn.push(Effect::Subscribe {
@@ -354,7 +354,8 @@ impl Core {
 
     fn remember<'a>(&mut self, tasks: impl IntoIterator<Item = &'a TaskInfo>) {
         for task in tasks {
-            self.tasks.insert(task.task_id.value.clone(), task.clone());
+            self.tasks
+                .insert(task.task_id.value.clone(), Box::new(task.clone()));
         }
     }
 
