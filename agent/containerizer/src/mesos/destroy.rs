@@ -23,8 +23,6 @@ impl Shared {
         let (found, process) = self.table().begin_destroy(&id);
         if let Some(process) = process {
             self.destroy_process(&id, &process).await?;
-            // A launch helper may not have entered its cgroups yet.
-            process.kill();
         }
         Ok(end(found).await)
     }
@@ -46,9 +44,11 @@ impl Shared {
         process: &Process,
     ) -> Result<(), DestroyError> {
         loop {
-            let (shared, own, process) = (Arc::clone(self), id.clone(), process.id());
-            let killing = spawn_blocking(move || shared.isolators.processes.kill(&own, process));
+            let (shared, own, root) = (Arc::clone(self), id.clone(), process.id());
+            let killing = spawn_blocking(move || shared.isolators.processes.kill(&own, root));
             let Err(reason) = killing.await.map_err(|_| DestroyError::Stopping)? else {
+                // It may be outside of the cgroups: not in them yet, or moved out by a task of root.
+                process.kill();
                 return Ok(());
             };
             if matches!(reason, KillError::Stuck(_)) {

@@ -63,6 +63,17 @@ async fn a_container_with_too_large_a_sandbox_is_killed() {
 }
 
 #[tokio::test]
+async fn a_first_process_that_has_left_its_cgroup_is_killed_for_a_limit() {
+    let Some(fixture) = limited("disk/du") else {
+        return;
+    };
+    let script = "(cd /sys/fs/cgroup; cd freezer; echo $$ > cgroup.procs) || exit
+        head -c 2m /dev/zero > file; exec sleep 60";
+    let (code, _) = fixture.run(fixture.config("c", script)).await;
+    assert_eq!(code, None);
+}
+
+#[tokio::test]
 async fn the_limit_of_a_recovered_container_applies_when_it_is_known() {
     let Some(fixture) = limited("disk/du") else {
         return;
