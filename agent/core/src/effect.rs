@@ -157,8 +157,6 @@ pub struct ContainerLaunch {
     pub command: v1::CommandInfo,
     /// The container settings of the executor, or the agent's default.
     pub container_info: Option<v1::ContainerInfo>,
-    /// The task, if the agent generated the executor for a command task.
-    pub task_info: Option<v1::TaskInfo>,
     /// Resources of the executor and its first tasks.
     pub resources: Resources,
     /// Limits for `cpus` and `mem`, where they are above the resources.

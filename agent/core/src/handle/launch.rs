@@ -208,10 +208,6 @@ impl Agent {
         if executor_info.container.is_none() {
             executor_info.container = self.config.default_container_info.clone();
         }
-        let task_info = match &launch.work {
-            Work::Task(task) if launch.generated => Some((**task).clone()),
-            Work::Task(_) | Work::Group(_) => None,
-        };
         let is_generated = launch.generated;
         let in_docker = docker_executor::command(
             &self.config,
@@ -231,7 +227,6 @@ impl Agent {
             command: in_docker.or(own_command).unwrap_or_default(),
             container_info: executor_info.container.clone(),
             executor_info,
-            task_info,
             resources: granted.clone(),
             limits: container_limits(
                 &launch.executor_info.resources,

@@ -315,7 +315,6 @@ mod tests {
             panic!("{launches:?}")
         };
         assert_eq!(launch.executor_id.as_str(), "t");
-        assert_eq!(launch.task_info.as_ref().unwrap().task_id.value, "t");
         assert_eq!(launch.user.as_deref(), Some("nobody"));
         assert_eq!(launch.command.value(), "/l/mesos-executor");
         assert_eq!(launch.environment["MESOS_EXECUTOR_ID"], "t");
@@ -439,7 +438,6 @@ mod tests {
     fn a_group_is_launched_as_one() {
         let mut world = World::registered();
         world.run_group(custom_executor("e"), vec![task("a"), task("b")]);
-        assert!(world.launches()[0].task_info.is_none());
         world.launched("e");
         world.subscribe("e");
         let events = world.events();
