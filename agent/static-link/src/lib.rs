@@ -4,6 +4,8 @@
 //! Agents start the launch helper and the command executor for every task. Loading shared libraries
 //! would take about half of their startup time.
 
+mod hot_code;
+
 use std::path::Path;
 use std::process::Command;
 use std::{env, fs, io};
@@ -43,6 +45,9 @@ pub fn program(name: &str) -> io::Result<()> {
         fs::write(folder.join(library), format!("INPUT({inputs})\n"))?;
     }
     for argument in ["-static", "-no-pie", &format!("-L{}", folder.display())] {
+        println!("cargo::rustc-link-arg-bin={name}={argument}");
+    }
+    if let Some(argument) = hot_code::link_argument(&folder)? {
         println!("cargo::rustc-link-arg-bin={name}={argument}");
     }
     Ok(())
