@@ -21,6 +21,7 @@ use crate::actor::Agent;
 use crate::api::About;
 use crate::checkpoints::{CheckpointError, Checkpoints, FileCheckpoints};
 use crate::disk::{Disk, DiskError, RealDisk};
+use crate::domain_socket::{self, DomainSocketError};
 use crate::executor_tokens::ExecutorTokens;
 use crate::login::Login;
 use crate::options::Options;
@@ -109,6 +110,9 @@ pub enum StartError {
     /// The node can't start, for example because its port is in use.
     #[error(transparent)]
     Node(#[from] NodeError),
+    /// The socket for executors can't be created.
+    #[error(transparent)]
+    DomainSocket(#[from] DomainSocketError),
     /// The node already has an actor of the same name.
     #[error(transparent)]
     Spawn(#[from] SpawnError),
@@ -203,6 +207,9 @@ pub async fn start(
         .clone()
         .protect(authorization.clone(), is_exempt, &node);
     runtime::publish_version(&node, &build);
+    if let Some(socket) = options.core.domain_socket.take() {
+        options.core.domain_socket = domain_socket::serve(socket, &node).await?;
+    }
 
     let id = node.next_id("slave");
     options.core.pid = node.pid(id.clone());

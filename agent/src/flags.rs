@@ -171,6 +171,17 @@ const FLAGS: &[Flag] = &[
         "Told to executors. The command executor always speaks HTTP.",
     )
     .default("false"),
+    Flag::bool(
+        "http_executor_domain_sockets",
+        "Whether executors get a Unix domain socket to the agent, in MESOS_DOMAIN_SOCKET.\n\
+         If not set, only the agent's own executors do.",
+    ),
+    Flag::path(
+        "domain_socket_location",
+        "Path of the socket for executors, at most 107 bytes. A relative path starts in\n\
+         --work_dir.",
+    )
+    .default("agent.sock"),
     Flag::text(
         "isolation",
         "Isolators of containers, separated by commas. cgroups/cpu,cgroups/mem enforce limits.",

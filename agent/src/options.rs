@@ -299,6 +299,7 @@ fn core(
         domain: message(flags, "domain")?,
         default_container_info: message(flags, "default_container_info")?,
         executor_environment: executor_environment(flags)?,
+        domain_socket: crate::domain_socket::read(flags)?,
         executor_encryption: tls::executor_variables()?,
         libprocess_ip,
         switch_user: flags.get("switch_user")?,

@@ -11,6 +11,7 @@ use actix::dev::channel::channel;
 use actix::{Addr, Arbiter};
 use runtime_core::{ActorId, Pid};
 use thiserror::Error;
+use tokio::sync::Semaphore;
 
 pub use self::config::{NodeConfig, NodeError};
 use crate::actor::{Actor, Declaration};
@@ -69,6 +70,8 @@ pub(crate) struct Inner {
     pub(crate) streams: Arc<Streams>,
     pub(crate) bodies: Arc<Bodies>,
     pub(crate) slow_clients: SlowClients,
+    /// One permit for each further connection that may be served.
+    pub(crate) free_connections: Arc<Semaphore>,
     /// The encryption of connections, if there is any.
     pub(crate) tls: Result<Option<Arc<Tls>>, TlsError>,
     /// The encryption that a server has asked for although the process's environment does not.
@@ -163,6 +166,7 @@ impl Node {
                 streams: Streams::new(&config.limits, &metrics),
                 bodies: Bodies::new(&config.limits, &metrics),
                 slow_clients: SlowClients::new(&metrics),
+                free_connections: Arc::new(Semaphore::new(0)),
                 tls,
                 requested_tls: OnceLock::new(),
                 metrics,

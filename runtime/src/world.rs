@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 #[cfg(feature = "simulator")]
@@ -16,7 +17,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener, UnixStream};
 #[cfg(feature = "simulator")]
 use tokio::time::Instant;
 use tokio_rustls::TlsStream;
@@ -153,6 +154,15 @@ impl World {
         }
     }
 
+    /// Connects to a Unix domain socket. A simulation has none.
+    pub async fn connect_domain_socket(&self, path: &Path) -> io::Result<Socket> {
+        match self {
+            Self::Real => UnixStream::connect(path).await.map(Socket::Domain),
+            #[cfg(feature = "simulator")]
+            Self::Simulated(_) => Err(io::ErrorKind::Unsupported.into()),
+        }
+    }
+
     pub(crate) async fn listen(&self, address: SocketAddr) -> io::Result<Listener> {
         match self {
             Self::Real => {
@@ -188,23 +198,25 @@ impl World {
 /// A listening socket of either world.
 pub(crate) enum Listener {
     Real(TcpListener),
+    Domain(UnixListener),
     #[cfg(feature = "simulator")]
     Simulated(turmoil::net::TcpListener),
 }
 
 impl Listener {
-    /// Accepts a connection.
-    pub(crate) async fn accept(&self) -> io::Result<(Socket, SocketAddr)> {
+    /// Accepts a connection. Clients of a domain socket have no address.
+    pub(crate) async fn accept(&self) -> io::Result<(Socket, Option<SocketAddr>)> {
         match self {
             Self::Real(listener) => {
                 let (stream, peer) = listener.accept().await?;
                 stream.set_nodelay(true)?;
-                Ok((Socket::Real(stream), peer))
+                Ok((Socket::Real(stream), Some(peer)))
             }
+            Self::Domain(listener) => Ok((Socket::Domain(listener.accept().await?.0), None)),
             #[cfg(feature = "simulator")]
             Self::Simulated(listener) => {
                 let (stream, peer) = listener.accept().await?;
-                Ok((Socket::Simulated(stream), peer))
+                Ok((Socket::Simulated(stream), Some(peer)))
             }
         }
     }
@@ -212,6 +224,7 @@ impl Listener {
     pub(crate) fn local_addr(&self) -> io::Result<SocketAddr> {
         match self {
             Self::Real(listener) => listener.local_addr(),
+            Self::Domain(_) => Err(io::ErrorKind::Unsupported.into()),
             #[cfg(feature = "simulator")]
             Self::Simulated(listener) => listener.local_addr(),
         }
@@ -225,6 +238,8 @@ pub enum Socket {
     Real(TcpStream),
     /// An encrypted connection of this machine.
     Encrypted(Box<TlsStream<TcpStream>>),
+    /// A Unix domain socket of this machine.
+    Domain(UnixStream),
     /// A socket of the simulation.
     #[cfg(feature = "simulator")]
     Simulated(turmoil::net::TcpStream),
@@ -234,6 +249,7 @@ macro_rules! delegate {
     ($self:ident, $method:ident ( $($argument:expr),* )) => {
         match $self.get_mut() {
             Self::Real(stream) => Pin::new(stream).$method($($argument),*),
+            Self::Domain(stream) => Pin::new(stream).$method($($argument),*),
             Self::Encrypted(stream) => Pin::new(stream).$method($($argument),*),
             #[cfg(feature = "simulator")]
             Self::Simulated(stream) => Pin::new(stream).$method($($argument),*),
@@ -247,6 +263,7 @@ impl Socket {
     pub(crate) fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
             Self::Real(stream) => stream.poll_read_ready(cx),
+            Self::Domain(stream) => stream.poll_read_ready(cx),
             // Decrypts what has arrived, and keeps it.
             Self::Encrypted(stream) => match &mut **stream {
                 TlsStream::Client(stream) => Pin::new(stream).poll_fill_buf(cx).map_ok(|_| ()),

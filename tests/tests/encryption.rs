@@ -24,6 +24,10 @@ fn tasks_run_where_everybody_needs_a_certificate() {
         "{text}"
     );
     assert!(!text.contains("_SSL_"), "tasks inherit settings: {text}");
+    assert!(
+        !work_dir.join("agent.sock").exists(),
+        "it needs no certificate"
+    );
 
     let plain = http::get(cluster.address, "/version");
     assert_eq!((plain.status, plain.text().contains("https")), (426, true));
@@ -114,6 +118,7 @@ fn tasks_that_were_started_before_go_on() {
     let port = format!("--port={}", address.port());
     let mut next = encryption::command(&settings, "mesos-agent");
     next.args(["--ip=127.0.0.1", &port, RESOURCES]);
+    next.arg("--no-http_executor_domain_sockets");
     let next = Agent::start(next.arg(format!("--master={}", cluster.address)), &work_dir);
     next.wait_for_line("Re-registered with master");
     fs::write(tasks, "").unwrap();

@@ -69,6 +69,7 @@ const FRAMEWORK_ID: &str = "MESOS_FRAMEWORK_ID";
 const EXECUTOR_ID: &str = "MESOS_EXECUTOR_ID";
 const AGENT_ID: &str = "MESOS_SLAVE_ID";
 const AGENT_PID: &str = "MESOS_SLAVE_PID";
+const DOMAIN_SOCKET: &str = "MESOS_DOMAIN_SOCKET";
 const CHECKPOINT: &str = "MESOS_CHECKPOINT";
 const RECOVERY_TIMEOUT: &str = "MESOS_RECOVERY_TIMEOUT";
 const MAX_BACKOFF: &str = "MESOS_SUBSCRIPTION_BACKOFF_MAX";
@@ -110,7 +111,8 @@ impl ExecutorEnvironment {
             framework_id: needed(FRAMEWORK_ID)?.into(),
             executor_id: needed(EXECUTOR_ID)?.into(),
             agent_id: variable(AGENT_ID).map(AgentId::from),
-            endpoint: Endpoint::new(agent.address.ip().to_string(), agent.address.port(), path),
+            endpoint: Endpoint::new(agent.address.ip().to_string(), agent.address.port(), path)
+                .with_domain_socket(variable(DOMAIN_SOCKET).map(Into::into)),
             agent_pid: agent,
             shutdown_grace_period: duration(GRACE_PERIOD)?,
             checkpointing: checkpointing.transpose()?,

@@ -124,6 +124,11 @@ where
         ));
     }
     let connect = async {
+        if let Some(path) = endpoint.domain_socket()
+            && let Ok(socket) = node.world().connect_domain_socket(path).await
+        {
+            return Ok(socket);
+        }
         let (address, name) = match endpoint.address() {
             Some(address) => (address, None),
             None => {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::net::{Ipv6Addr, SocketAddr};
+use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
@@ -13,6 +14,7 @@ pub struct Endpoint {
     host: String,
     port: u16,
     path: String,
+    domain_socket: Option<PathBuf>,
 }
 
 /// The reason why an address is invalid.
@@ -34,7 +36,21 @@ impl Endpoint {
             host: host.into(),
             port,
             path: path.into(),
+            domain_socket: None,
         }
+    }
+
+    /// Sets a Unix domain socket that serves the same API. The port is only used if connecting to it fails.
+    #[must_use]
+    pub fn with_domain_socket(self, domain_socket: Option<PathBuf>) -> Self {
+        Self {
+            domain_socket,
+            ..self
+        }
+    }
+
+    pub(super) fn domain_socket(&self) -> Option<&Path> {
+        self.domain_socket.as_deref()
     }
 
     /// Creates an endpoint from `host:port` or `[v6 address]:port`, with `https://` before it if the connection must

@@ -19,6 +19,15 @@ pub enum ReconfigurationPolicy {
     Additive,
 }
 
+/// A Unix domain socket that serves the executor API.
+#[derive(Debug, Clone)]
+pub struct DomainSocket {
+    /// `--domain_socket_location`. An absolute path.
+    pub path: PathBuf,
+    /// Whether the executors of frameworks are told about it, and not only the agent's own.
+    pub is_for_all_executors: bool,
+}
+
 /// The agent's settings. They don't change while the agent runs.
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -51,6 +60,8 @@ pub struct Config {
     pub executor_environment: BTreeMap<String, String>,
     /// The variables with which the agent's own executors encrypt their connections.
     pub executor_encryption: BTreeMap<String, String>,
+    /// The socket for executors. `None` if all use the agent's port.
+    pub domain_socket: Option<DomainSocket>,
     /// The agent's `LIBPROCESS_IP`, passed on to executors.
     pub libprocess_ip: Option<String>,
     /// `--switch_user`: run executors as the task's user.

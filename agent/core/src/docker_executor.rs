@@ -87,7 +87,8 @@ pub(crate) fn command(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{config, custom_executor};
+    use crate::config::DomainSocket;
+    use crate::testing::{World, config, custom_executor, task};
 
     fn docker() -> Config {
         Config {
@@ -133,5 +134,27 @@ mod tests {
         assert!(!variables.contains_key(EXECUTOR));
         command(&docker(), &id, &of_docker, false, &mut variables);
         assert!(variables[EXECUTOR].contains("\"run\""));
+    }
+
+    #[test]
+    fn custom_executors_get_the_domain_socket_on_request_and_outside_of_docker() {
+        use v1::container_info::Type::{Docker, Mesos};
+        for (is_for_all_executors, kind, gets_it) in [
+            (false, Mesos, false),
+            (true, Mesos, true),
+            (true, Docker, false),
+        ] {
+            let path = "/w/agent.sock".into();
+            let mut world = World::registered_with(Config {
+                domain_socket: Some(DomainSocket {
+                    path,
+                    is_for_all_executors,
+                }),
+                ..docker()
+            });
+            world.run_group(executor(kind), vec![task("t")]);
+            let variables = &world.launches()[0].environment;
+            assert_eq!(variables.contains_key("MESOS_DOMAIN_SOCKET"), gets_it);
+        }
     }
 }

@@ -48,6 +48,7 @@ pub(crate) fn config() -> Config {
         domain: None,
         default_container_info: None,
         executor_environment: BTreeMap::new(),
+        domain_socket: None,
         executor_encryption: BTreeMap::new(),
         libprocess_ip: Some("127.0.0.1".into()),
         switch_user: true,

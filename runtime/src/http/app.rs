@@ -36,13 +36,29 @@ const GZIP_BYTES: u64 = 1024;
 
 type Connection = Pin<Box<dyn Future<Output = ()>>>;
 
+/// The paths that a listening socket serves.
+#[derive(Clone, Copy)]
+pub(super) enum Scope {
+    All,
+    Only(&'static [&'static str]),
+}
+
+impl Scope {
+    fn contains(self, path: &str) -> bool {
+        match self {
+            Self::All => true,
+            Self::Only(paths) => percent::decode(path).is_ok_and(|path| paths.contains(&&*path)),
+        }
+    }
+}
+
 /// The actix-web service of one thread, shared by its connections.
 #[derive(Clone)]
-pub(super) struct App(Rc<dyn Fn(Gate, SocketAddr) -> Connection>);
+pub(super) struct App(Rc<dyn Fn(Gate, Option<SocketAddr>) -> Connection>);
 
 impl App {
     /// Creates the service. Returns `None` if actix-web refuses.
-    pub(super) async fn new(node: &Node) -> Option<Self> {
+    pub(super) async fn new(node: &Node, scope: Scope) -> Option<Self> {
         let limits = node.limits();
         let owner = node.clone();
         let handle = move |request: HttpRequest, payload: web::Payload| {
@@ -50,7 +66,10 @@ impl App {
             async move {
                 let exchange = request.conn_data::<Rc<Exchange>>().cloned();
                 let exchange = exchange.unwrap_or_default();
-                let response = respond(&node, &request, payload).await;
+                let response = match scope.contains(request.path()) {
+                    true => respond(&node, &request, payload).await,
+                    false => Response::not_found(),
+                };
                 let response = write(&request, response, &exchange).await;
                 exchange.respond();
                 response
@@ -78,17 +97,17 @@ impl App {
             .ok()?;
         let service = Rc::new(service);
         Some(Self(Rc::new(move |gate, peer| {
-            let served = service.call((gate, Some(peer)));
+            let served = service.call((gate, peer));
             Box::pin(async move {
                 if let Err(error) = served.await {
-                    debug!(%peer, %error, "an HTTP connection broke");
+                    debug!(?peer, %error, "an HTTP connection broke");
                 }
             })
         })))
     }
 
     /// Serves a connection to its end.
-    pub(super) async fn serve(&self, gate: Gate, peer: SocketAddr) {
+    pub(super) async fn serve(&self, gate: Gate, peer: Option<SocketAddr>) {
         (self.0)(gate, peer).await;
     }
 }

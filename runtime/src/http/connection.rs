@@ -33,11 +33,11 @@ const LINGER_TIME: Duration = Duration::from_secs(2);
 const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https, and set \
                              LIBPROCESS_SSL_ENABLED=true for programs of Mesos.\n";
 
-/// Serves a connection until it ends.
-pub(super) async fn serve(node: &Node, socket: Socket, peer: SocketAddr, app: &App) {
+/// Serves a connection until it ends. `peer` is `None` on a domain socket.
+pub(super) async fn serve(node: &Node, socket: Socket, peer: Option<SocketAddr>, app: &App) {
     let socket = match node.accept(socket, peer).await {
         Ok(socket) => socket,
-        Err(error) => return debug!(%peer, %error, "a connection could not be encrypted"),
+        Err(error) => return debug!(?peer, %error, "a connection could not be encrypted"),
     };
     let mut connection = Connection {
         node,
@@ -73,7 +73,7 @@ enum End {
 struct Connection<'n> {
     node: &'n Node,
     socket: Socket,
-    peer: SocketAddr,
+    peer: Option<SocketAddr>,
     buffer: BytesMut,
     reader: MessageReader,
     /// Responses that have not been written yet.
@@ -128,7 +128,7 @@ impl Connection<'_> {
                     }
                 }
                 Err(error) => {
-                    debug!(peer = %self.peer, %error, "malformed request");
+                    debug!(peer = ?self.peer, %error, "malformed request");
                     self.refuse(error.status(), &error.to_string());
                     return Ok(End::Last);
                 }
@@ -160,11 +160,16 @@ impl Connection<'_> {
                 return Ok(());
             }
         };
-        let Some(from) = sender(self.node, &message.from, self.peer).await else {
+        let Some(peer) = self.peer else {
+            // A domain socket takes no messages.
+            write_response(404, "", false, &mut self.responses);
+            return Ok(());
+        };
+        let Some(from) = sender(self.node, &message.from, peer).await else {
             write_response(400, BAD_SENDER, false, &mut self.responses);
             return Ok(());
         };
-        match deliver(self.node, from, message, self.peer.ip()) {
+        match deliver(self.node, from, message, peer.ip()) {
             Some(mailbox) => {
                 self.responses.extend_from_slice(ACCEPTED);
                 self.hold_back(&mailbox).await?;

@@ -5,6 +5,7 @@ mod app;
 mod body;
 mod chunks;
 mod connection;
+mod domain_socket;
 mod gate;
 mod origin;
 mod request;

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
 use tracing::{error, info};
 
-use crate::http::app::App;
+use crate::http::app::{App, Scope};
 use crate::http::connection;
 use crate::node::Node;
 use crate::open_files;
@@ -29,8 +28,8 @@ pub(crate) fn serve(node: &Node, listener: Listener, threads: usize) -> io::Resu
         );
         limit = possible;
     }
-    let places = Arc::new(Semaphore::new(limit));
-    let free = Arc::clone(&places);
+    let free = Arc::clone(&node.inner.free_connections);
+    free.add_permits(limit);
     node.metrics().pull_gauge("runtime/connections", move || {
         limit.saturating_sub(free.available_permits()) as f64
     });
@@ -38,38 +37,36 @@ pub(crate) fn serve(node: &Node, listener: Listener, threads: usize) -> io::Resu
         Listener::Real(listener) => {
             let listener = listener.into_std()?;
             for _ in 0..threads.max(1) {
-                let (listener, places) = (listener.try_clone()?, Arc::clone(&places));
-                let owner = node.clone();
+                let (listener, owner) = (listener.try_clone()?, node.clone());
                 node.run_on_thread(move || match TcpListener::from_std(listener) {
                     Ok(listener) => {
-                        actix_rt::spawn(accept(owner, Listener::Real(listener), places));
+                        actix_rt::spawn(accept(owner, Listener::Real(listener), Scope::All));
                     }
                     Err(error) => error!(%error, "can't listen on another thread"),
                 });
             }
         }
-        #[cfg(feature = "simulator")]
-        listener @ Listener::Simulated(_) => {
-            actix_rt::spawn(accept(node.clone(), listener, places));
+        listener => {
+            actix_rt::spawn(accept(node.clone(), listener, Scope::All));
         }
     }
     Ok(())
 }
 
 /// Accepts connections for as long as the thread lives.
-async fn accept(node: Node, listener: Listener, places: Arc<Semaphore>) {
+pub(super) async fn accept(node: Node, listener: Listener, scope: Scope) {
     let _release = Release(node.clone());
-    let Some(app) = App::new(&node).await else {
+    let Some(app) = App::new(&node, scope).await else {
         return error!("can't create the HTTP service");
     };
     loop {
         // Further connections wait in the system's backlog.
-        drop(places.acquire().await);
+        drop(node.inner.free_connections.acquire().await);
         match listener.accept().await {
             Ok((socket, peer)) => {
-                let (node, app, places) = (node.clone(), app.clone(), Arc::clone(&places));
+                let (node, app) = (node.clone(), app.clone());
                 actix_rt::spawn(async move {
-                    let _place = places.acquire().await;
+                    let _place = node.inner.free_connections.acquire().await;
                     connection::serve(&node, socket, peer, &app).await;
                 });
             }

@@ -72,8 +72,13 @@ impl Node {
     }
 
     /// Encrypts an accepted connection if its client does.
-    pub(crate) async fn accept(&self, socket: Socket, peer: SocketAddr) -> io::Result<Socket> {
-        let (Ok(Some(tls)), Socket::Real(stream)) = (&self.inner.tls, &socket) else {
+    pub(crate) async fn accept(
+        &self,
+        socket: Socket,
+        peer: Option<SocketAddr>,
+    ) -> io::Result<Socket> {
+        let (Ok(Some(tls)), Socket::Real(stream), Some(peer)) = (&self.inner.tls, &socket, peer)
+        else {
             return Ok(socket);
         };
         let limits = self.limits();

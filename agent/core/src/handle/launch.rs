@@ -197,8 +197,10 @@ impl Agent {
             &directory,
             checkpoint,
         );
+        let is_built_in =
+            launch.generated || launch.executor_info.r#type() == v1::executor_info::Type::Default;
         // Frameworks choose the settings of their executors, as with Apache Mesos.
-        if launch.generated || launch.executor_info.r#type() == v1::executor_info::Type::Default {
+        if is_built_in {
             environment.extend(self.config.executor_encryption.clone());
         }
         let own = Resources::from_proto_lossy(&launch.executor_info.resources);
@@ -216,6 +218,13 @@ impl Agent {
             is_generated,
             &mut environment,
         );
+        // A framework's executor in Docker doesn't see the files of this machine.
+        if let Some(socket) = &self.config.domain_socket
+            && (is_built_in || (socket.is_for_all_executors && in_docker.is_none()))
+        {
+            let path = socket.path.display().to_string();
+            environment.insert("MESOS_DOMAIN_SOCKET".to_owned(), path);
+        }
         let own_command = match executor_info.r#type() {
             v1::executor_info::Type::Default => Some(default_executor(&self.config)),
             _ => executor_info.command.clone(),

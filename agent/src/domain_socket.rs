@@ -1,0 +1,63 @@
+//! The Unix domain socket for executors. It is cheaper than TCP, uses up no ports, and needs no encryption.
+
+use std::io;
+use std::path::PathBuf;
+
+use agent_core::DomainSocket;
+use runtime::Node;
+use runtime::flags::Flags;
+use thiserror::Error;
+use tracing::info;
+
+use crate::options::{OptionError, work_dir};
+
+/// The paths of the executor API. The socket serves nothing else.
+const ENDPOINTS: &[&str] = &["/api/v1/executor", "/slave(1)/api/v1/executor"];
+
+/// The reason why the agent can't listen on its domain socket.
+#[derive(Debug, Error)]
+#[error("cannot listen on '{}': {reason}; choose another --domain_socket_location", path.display())]
+pub struct DomainSocketError {
+    path: PathBuf,
+    reason: io::Error,
+}
+
+/// Parses the flags of the socket. Returns `None` if it is turned off.
+pub(crate) fn read(flags: &Flags) -> Result<Option<DomainSocket>, OptionError> {
+    let is_wanted: Option<bool> = flags.get("http_executor_domain_sockets")?;
+    if is_wanted == Some(false) {
+        return Ok(None);
+    }
+    Ok(Some(DomainSocket {
+        path: work_dir(flags)?.join(flags.get::<PathBuf>("domain_socket_location")?),
+        is_for_all_executors: is_wanted == Some(true),
+    }))
+}
+
+/// Listens on the socket. Returns `None` if the agent goes on without it.
+///
+/// # Errors
+///
+/// Fails only if the operator has asked for the socket.
+pub(crate) async fn serve(
+    socket: DomainSocket,
+    node: &Node,
+) -> Result<Option<DomainSocket>, DomainSocketError> {
+    let is_asked_for = socket.is_for_all_executors;
+    // The socket would let in local users who have no certificate.
+    if node.requires_certificates() && !is_asked_for {
+        return Ok(None);
+    }
+    let Err(reason) = node.serve_domain_socket(&socket.path, ENDPOINTS).await else {
+        return Ok(Some(socket));
+    };
+    let error = DomainSocketError {
+        path: socket.path,
+        reason,
+    };
+    if is_asked_for {
+        return Err(error);
+    }
+    info!("executors use the agent's port: {error}");
+    Ok(None)
+}
