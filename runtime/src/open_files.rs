@@ -8,6 +8,9 @@ use std::sync::OnceLock;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::warn;
 
+/// Number of files for which [`reserve_table`] makes room.
+const RESERVED_FILES: i32 = 4096;
+
 static INHERITED: OnceLock<Rlimit> = OnceLock::new();
 
 /// Raises the soft limit to the hard limit.
@@ -20,6 +23,13 @@ pub fn raise_limit() {
     if let Err(error) = setrlimit(Resource::Nofile, raised) {
         warn!(%error, "can't raise the limit on open files");
     }
+}
+
+/// Grows the kernel's table of open files in advance. Call it before starting threads: afterwards, each
+/// doubling of the table stalls all that open a file for several milliseconds.
+pub fn reserve_table() {
+    // The table keeps its size when the copy is closed. With a lower limit, it grows on demand.
+    let _ = rustix::io::fcntl_dupfd_cloexec(std::io::stderr(), RESERVED_FILES - 1);
 }
 
 /// Returns the soft and the hard limit that this process was started with, for programs that it

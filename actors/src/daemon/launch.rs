@@ -80,6 +80,7 @@ where
     E: std::fmt::Display,
 {
     runtime::open_files::raise_limit();
+    runtime::open_files::reserve_table();
     let result = runtime::run(daemon);
     runtime::logging::stop();
     match result {
