@@ -1,5 +1,6 @@
 //! Supervision of a running container: its limits, its logs, and its end.
 
+use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,12 +39,28 @@ impl Shared {
             }
         }
         self.destroy_nested(&id).await;
-        let status = self.wait_and_reap(&id, &process).await;
-        let limitation = self.limitation(&id);
-        self.table().set_limitation(&id, limitation);
-        let (shared, cleaned) = (Arc::clone(&self), id.clone());
-        let _ = spawn_blocking(move || shared.clean_up(&cleaned)).await;
-        self.table().end(&id, status);
+        self.wait_and_kill_rest(&id, &process).await;
+        let (shared, ended) = (Arc::clone(&self), id.clone());
+        let status = spawn_blocking(move || shared.finish(&ended, &process)).await;
+        self.table().end(&id, status.ok().flatten());
+    }
+
+    /// Records the limit that an ended container has exceeded, cleans up, and returns its exit status. Blocks.
+    fn finish(&self, id: &ContainerId, process: &Process) -> Option<ExitStatus> {
+        let status = process.reap();
+        let limitation = self.limitation(id);
+        self.table().set_limitation(id, limitation);
+        self.clean_up(id);
+        status
+    }
+
+    /// Waits until a process has ended, and kills what it has left behind.
+    async fn wait_and_kill_rest(self: &Arc<Self>, id: &ContainerId, process: &Process) {
+        if let Err(error) = process.exited().await {
+            tracing::error!(container = %id, %error, "cannot wait for a process");
+        }
+        // Failures are logged, and the exit status is valid nevertheless.
+        let _ = self.destroy_process(id, process).await;
     }
 
     /// Waits until a process has ended, kills what it has left behind, and returns its exit status.
@@ -51,12 +68,8 @@ impl Shared {
         self: &Arc<Self>,
         id: &ContainerId,
         process: &Arc<Process>,
-    ) -> Option<std::process::ExitStatus> {
-        if let Err(error) = process.exited().await {
-            tracing::error!(container = %id, %error, "cannot wait for a process");
-        }
-        // Failures are logged, and the exit status is valid nevertheless.
-        let _ = self.destroy_process(id, process).await;
+    ) -> Option<ExitStatus> {
+        self.wait_and_kill_rest(id, process).await;
         // This blocks for as long as a debugger holds the ended process.
         let process = Arc::clone(process);
         spawn_blocking(move || process.reap()).await.ok().flatten()
