@@ -1,5 +1,5 @@
 //! Agents without free disk space or file descriptors: running tasks go on, new ones fail with a reason,
-//! and all is well again once there are enough.
+//! and all is well again once there are enough. An agent without the cgroups that it needs does not start.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
@@ -169,4 +169,25 @@ fn a_container_is_destroyed_once_files_can_be_opened_again() {
     limit_files(agent, 1000);
     task.wait_for_line("TASK_FAILED");
     wait_for_end(fs::read_to_string(file).unwrap().trim().parse().unwrap());
+}
+
+#[test]
+fn an_agent_with_cgroup_isolators_does_not_start_if_the_cgroups_are_hidden() {
+    if !rustix::process::geteuid().is_root() {
+        return skip::because("only root can mount");
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let hide = "mount -t tmpfs none /sys/fs/cgroup && exec \"$0\" \"$@\"";
+    let mut command = Command::new("unshare");
+    command
+        .args(["--mount", "sh", "-c", hide])
+        .arg(program("mesos-agent"));
+    command.args([
+        "--master=127.0.0.1:1",
+        "--port=0",
+        "--isolation=cgroups/mem",
+    ]);
+    let mut agent = Agent::start(&mut command, folder.path());
+    agent.wait_for_line("no cgroups are mounted");
+    assert_eq!(agent.wait().code(), Some(1));
 }
