@@ -132,10 +132,11 @@ pub(crate) struct Written {
 }
 
 impl Written {
-    /// Creates the state that a recovered agent has.
-    pub(crate) fn new(state: &State) -> Self {
+    /// Creates the state that a recovered agent has. `former` is the record that it has found, whose
+    /// configuration may differ from its own.
+    pub(crate) fn new(former: AgentRecord, state: &State) -> Self {
         Self {
-            agent: agent_record(state),
+            agent: Some(former),
             frameworks: state.frameworks.clone(),
             obsolete: Vec::new(),
         }

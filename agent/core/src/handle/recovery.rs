@@ -77,10 +77,11 @@ impl Agent {
         for change in compatibility::changes(&former.info, &agent.config) {
             tracing::info!("accepting a changed setting, tasks go on: {change}");
         }
+        let former = (**former).clone();
         for (key, record) in records {
             agent.restore(key, record);
         }
-        agent.written = Written::new(&agent.state);
+        agent.written = Written::new(former, &agent.state);
         // Frameworks whose executors have all ended are history.
         let frameworks = agent.state.frameworks.clone();
         for (id, framework) in frameworks.into_iter().filter(|(_, it)| it.idle()) {
@@ -490,6 +491,20 @@ mod tests {
             error.to_string().contains("resources: cpus:4; mem:4096"),
             "{error}"
         );
+    }
+
+    #[test]
+    fn an_agent_that_has_grown_cannot_shrink_back() {
+        let mut world = World::registered();
+        world.running_command_task("t");
+        let mut larger = config();
+        larger.reconfiguration_policy = crate::ReconfigurationPolicy::Additive;
+        larger.resources += &resources("cpus:4");
+        let mut random = || 7;
+        let mut env = Env::new(world.now, std::time::Duration::ZERO.into(), &mut random);
+        world.agent = Agent::recover(larger, world.checkpoint(), &mut env).unwrap();
+        let error = Agent::recover(config(), world.checkpoint(), &mut env).unwrap_err();
+        assert!(error.to_string().contains("cpus:8"), "{error}");
     }
 
     #[test]
