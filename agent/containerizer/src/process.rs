@@ -94,6 +94,12 @@ impl Process {
         let _ = pidfd_send_signal(&self.pidfd, Signal::KILL);
     }
 
+    /// Returns whether the process has ended.
+    pub(crate) fn has_exited(&self) -> bool {
+        let mut files = [PollFd::new(&self.pidfd, PollFlags::IN)];
+        poll(&mut files, Some(&Timespec::default())) == Ok(1)
+    }
+
     /// Waits until the process has ended. A child stays a zombie until [`reap`](Self::reap).
     ///
     /// # Errors

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use super::{Shared, end};
 use crate::containerizer::{DestroyError, Termination};
+use crate::launcher::kill_sessions;
 use crate::process::{KillError, Process};
 
 /// Delay before the next attempt to find the processes of a container that must be killed.
@@ -41,14 +42,12 @@ impl Shared {
     pub(super) async fn destroy_process(
         self: &Arc<Self>,
         id: &ContainerId,
-        process: &Process,
+        process: &Arc<Process>,
     ) -> Result<(), DestroyError> {
         loop {
-            let (shared, own, root) = (Arc::clone(self), id.clone(), process.id());
-            let killing = spawn_blocking(move || shared.isolators.processes.kill(&own, root));
+            let (shared, own, process) = (Arc::clone(self), id.clone(), Arc::clone(process));
+            let killing = spawn_blocking(move || shared.kill_all(&own, &process));
             let Err(reason) = killing.await.map_err(|_| DestroyError::Stopping)? else {
-                // It may be outside of the cgroups: not in them yet, or moved out by a task of root.
-                process.kill();
                 return Ok(());
             };
             if matches!(reason, KillError::Stuck(_)) {
@@ -59,6 +58,16 @@ impl Shared {
             tracing::warn!(container = %id, "trying again to destroy the container: {reason}");
             sleep(KILL_RETRY_DELAY).await;
         }
+    }
+
+    /// Makes one attempt to kill all processes of a container. Blocks.
+    fn kill_all(&self, id: &ContainerId, first: &Process) -> Result<(), KillError> {
+        self.isolators.processes.kill(id, first.id())?;
+        if first.has_exited() {
+            return Ok(());
+        }
+        // The first process has not entered its cgroups yet, or a privileged task has moved it out.
+        kill_sessions(first.id())
     }
 
     pub(super) fn count_destroy_error(&self, id: &ContainerId, error: &KillError) {

@@ -39,7 +39,7 @@ impl Shared {
             }
         }
         self.destroy_nested(&id).await;
-        self.wait_and_kill_rest(&id, &process).await;
+        self.wait_and_kill_leftovers(&id, &process).await;
         let (shared, ended) = (Arc::clone(&self), id.clone());
         let status = spawn_blocking(move || shared.finish(&ended, &process)).await;
         self.table().end(&id, status.ok().flatten());
@@ -55,7 +55,7 @@ impl Shared {
     }
 
     /// Waits until a process has ended, and kills what it has left behind.
-    async fn wait_and_kill_rest(self: &Arc<Self>, id: &ContainerId, process: &Process) {
+    async fn wait_and_kill_leftovers(self: &Arc<Self>, id: &ContainerId, process: &Arc<Process>) {
         if let Err(error) = process.exited().await {
             tracing::error!(container = %id, %error, "cannot wait for a process");
         }
@@ -69,7 +69,7 @@ impl Shared {
         id: &ContainerId,
         process: &Arc<Process>,
     ) -> Option<ExitStatus> {
-        self.wait_and_kill_rest(id, process).await;
+        self.wait_and_kill_leftovers(id, process).await;
         // This blocks for as long as a debugger holds the ended process.
         let process = Arc::clone(process);
         spawn_blocking(move || process.reap()).await.ok().flatten()

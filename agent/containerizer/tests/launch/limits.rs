@@ -63,14 +63,16 @@ async fn a_container_with_too_large_a_sandbox_is_killed() {
 }
 
 #[tokio::test]
-async fn a_first_process_that_has_left_its_cgroup_is_killed_for_a_limit() {
+async fn processes_that_have_left_their_cgroup_are_killed_for_a_limit() {
     let Some(fixture) = limited("disk/du") else {
         return;
     };
     let script = "(cd /sys/fs/cgroup; cd freezer; echo $$ > cgroup.procs) || exit
-        head -c 2m /dev/zero > file; exec sleep 60";
-    let (code, _) = fixture.run(fixture.config("c", script)).await;
+        sleep 60 & printf $!; head -c 2m /dev/zero > file; wait";
+    let (code, child) = fixture.run(fixture.config("c", script)).await;
     assert_eq!(code, None);
+    let command = fs::read_to_string(format!("/proc/{child}/cmdline"));
+    assert_eq!(command.unwrap_or_default(), "");
 }
 
 #[tokio::test]
