@@ -7,7 +7,7 @@ use agent_core::DomainSocket;
 use runtime::Node;
 use runtime::flags::Flags;
 use thiserror::Error;
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::options::{OptionError, work_dir};
 
@@ -38,26 +38,28 @@ pub(crate) fn read(flags: &Flags) -> Result<Option<DomainSocket>, OptionError> {
 ///
 /// # Errors
 ///
-/// Fails only if the operator has asked for the socket.
+/// Fails only if `--http_executor_domain_sockets` is true.
 pub(crate) async fn serve(
     socket: DomainSocket,
     node: &Node,
 ) -> Result<Option<DomainSocket>, DomainSocketError> {
-    let is_asked_for = socket.is_for_all_executors;
+    let is_required = socket.is_for_all_executors;
     // The socket would let in local users who have no certificate.
-    if node.requires_certificates() && !is_asked_for {
+    if node.requires_certificates() && !is_required {
+        info!("executors get no domain socket, because they need certificates");
         return Ok(None);
     }
     let Err(reason) = node.serve_domain_socket(&socket.path, ENDPOINTS).await else {
+        info!(path = %socket.path.display(), "serving executors on a domain socket");
         return Ok(Some(socket));
     };
     let error = DomainSocketError {
         path: socket.path,
         reason,
     };
-    if is_asked_for {
+    if is_required {
         return Err(error);
     }
-    info!("executors use the agent's port: {error}");
+    warn!("new executors use the agent's port: {error}");
     Ok(None)
 }

@@ -42,15 +42,16 @@ fn statuses(socket: &Path, heads: &[&str]) -> Vec<u16> {
 }
 
 #[test]
-fn the_command_executor_uses_the_socket_of_a_restarted_agent() {
+fn the_command_executor_uses_the_socket_and_the_next_agent_replaces_it() {
     let mut cluster = Cluster::start();
+    let _scheduler = run_until(&cluster, "sleep 1000", "TASK_RUNNING");
+    assert!(connections(&cluster.folder.path().join(SOCKET)) > 0);
     let (agent, at) = &mut cluster.agents[0];
     agent.kill();
     agent.restart(at.port());
-    agent.wait_for_line("egistered with master");
-    cluster.wait_for_metric("master/slaves_active", |count| count == 1.0);
-    let _scheduler = run_until(&cluster, "sleep 1000", "TASK_RUNNING");
-    assert!(connections(&cluster.folder.path().join(SOCKET)) > 0);
+    agent.wait_for_line("Re-registered with master");
+    let socket = cluster.folder.path().join(SOCKET);
+    assert_eq!(statuses(&socket, &["GET /api/v1/executor HTTP/1.1"]), [405]);
 }
 
 #[test]
@@ -79,16 +80,23 @@ fn the_socket_serves_only_the_executor_api() {
 }
 
 #[test]
-fn a_path_that_is_in_use_is_left_alone() {
+fn unfit_locations_are_refused() {
     let mut cluster = Cluster::master(&[]);
     let folder = cluster.folder.path().to_owned();
     fs::write(folder.join("file"), "").unwrap();
     let _other = UnixListener::bind(folder.join("socket")).unwrap();
-    let location = |name| format!("--domain_socket_location={}", folder.join(name).display());
-    for name in ["file", "socket"] {
+    let location = |name: &str| format!("--domain_socket_location={}", folder.join(name).display());
+    let long = "x".repeat(108);
+    for (name, reason) in [
+        ("file", "not a socket"),
+        ("socket", "in use"),
+        ("missing/socket", "cannot access its folder"),
+        ("/tmp/socket", "other users can write"),
+        (&long, "longer than 107"),
+    ] {
         let flags = ["--http_executor_domain_sockets", &location(name)];
         let mut agent = spawn_agent(cluster.address, 0, &folder.join("refused"), &flags);
-        agent.wait_for_line("choose another --domain_socket_location");
+        agent.wait_for_line(reason);
         assert_eq!(agent.wait().code(), Some(1));
     }
     cluster.add_agent(&[&location("socket")]);

@@ -26,7 +26,7 @@ fn tasks_run_where_everybody_needs_a_certificate() {
     assert!(!text.contains("_SSL_"), "tasks inherit settings: {text}");
     assert!(
         !work_dir.join("agent.sock").exists(),
-        "it needs no certificate"
+        "the socket would bypass client certificates"
     );
 
     let plain = http::get(cluster.address, "/version");

@@ -124,10 +124,13 @@ where
         ));
     }
     let connect = async {
-        if let Some(path) = endpoint.domain_socket()
-            && let Ok(socket) = node.world().connect_domain_socket(path).await
-        {
-            return Ok(socket);
+        if let Some(path) = endpoint.domain_socket() {
+            match node.world().connect_domain_socket(path).await {
+                Ok(socket) => return Ok(socket),
+                Err(error) => {
+                    tracing::debug!(%error, "using the port instead of the domain socket")
+                }
+            }
         }
         let (address, name) = match endpoint.address() {
             Some(address) => (address, None),

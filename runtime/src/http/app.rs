@@ -100,7 +100,7 @@ impl App {
             let served = service.call((gate, peer));
             Box::pin(async move {
                 if let Err(error) = served.await {
-                    debug!(?peer, %error, "an HTTP connection broke");
+                    debug!(peer = peer.map(display), %error, "an HTTP connection broke");
                 }
             })
         })))

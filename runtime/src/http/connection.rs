@@ -37,7 +37,9 @@ const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use h
 pub(super) async fn serve(node: &Node, socket: Socket, peer: Option<SocketAddr>, app: &App) {
     let socket = match node.accept(socket, peer).await {
         Ok(socket) => socket,
-        Err(error) => return debug!(?peer, %error, "a connection could not be encrypted"),
+        Err(error) => {
+            return debug!(peer = peer.map(display), %error, "a connection could not be encrypted");
+        }
     };
     let mut connection = Connection {
         node,
@@ -128,7 +130,7 @@ impl Connection<'_> {
                     }
                 }
                 Err(error) => {
-                    debug!(peer = ?self.peer, %error, "malformed request");
+                    debug!(peer = self.peer.map(display), %error, "malformed request");
                     self.refuse(error.status(), &error.to_string());
                     return Ok(End::Last);
                 }

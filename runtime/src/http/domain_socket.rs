@@ -2,7 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::io;
-use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use tokio::net::{UnixListener, UnixStream};
@@ -15,6 +15,10 @@ use crate::world::Listener;
 
 /// Mode of the socket. All users may connect, as they may to the node's port.
 const SOCKET_MODE: u32 = 0o666;
+/// The bit of a mode that lets all users write.
+const WRITABLE_BY_ALL: u32 = 0o002;
+/// The kernel's limit on the path of a socket.
+const MAX_PATH_BYTES: usize = 107;
 
 impl Node {
     /// Serves the HTTP paths `endpoints` on a domain socket, too, without encryption. Other requests, and
@@ -22,7 +26,8 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// If the socket can't be created, if its path is in use, or in a simulation.
+    /// If the socket can't be created, if its path is in use, if other users could replace it, or in a
+    /// simulation.
     pub async fn serve_domain_socket(
         &self,
         path: &Path,
@@ -31,9 +36,8 @@ impl Node {
         if !self.world().has_threads() {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        if is_abandoned(path).await {
-            fs::remove_file(path)?;
-        }
+        check_location(path)?;
+        remove_abandoned(path).await?;
         let listener = std::os::unix::net::UnixListener::bind(path)?;
         listener.set_nonblocking(true)?;
         fs::set_permissions(path, Permissions::from_mode(SOCKET_MODE))?;
@@ -52,9 +56,29 @@ impl Node {
     }
 }
 
-/// Returns whether `path` is a socket on which nobody listens.
-async fn is_abandoned(path: &Path) -> bool {
-    let is_socket = fs::symlink_metadata(path).is_ok_and(|file| file.file_type().is_socket());
-    let is_refused = |error: io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
-    is_socket && UnixStream::connect(path).await.is_err_and(is_refused)
+/// Refuses a path that is too long, or at which another user could listen while this process is down.
+fn check_location(path: &Path) -> io::Result<()> {
+    if path.as_os_str().len() > MAX_PATH_BYTES {
+        return Err(io::Error::other(format!(
+            "the path is longer than {MAX_PATH_BYTES} bytes"
+        )));
+    }
+    let folder = fs::metadata(path.with_file_name("."))
+        .map_err(|error| io::Error::other(format!("cannot access its folder: {error}")))?;
+    let trusted = [0, rustix::process::geteuid().as_raw()];
+    if folder.mode() & WRITABLE_BY_ALL != 0 || !trusted.contains(&folder.uid()) {
+        return Err(io::Error::other("other users can write to its folder"));
+    }
+    Ok(())
+}
+
+/// Removes the socket at `path` if nobody listens on it.
+async fn remove_abandoned(path: &Path) -> io::Result<()> {
+    if fs::symlink_metadata(path).is_ok_and(|file| !file.file_type().is_socket()) {
+        return Err(io::Error::other("it exists, and is not a socket"));
+    }
+    match UnixStream::connect(path).await {
+        Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => fs::remove_file(path),
+        _ => Ok(()),
+    }
 }
