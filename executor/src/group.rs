@@ -65,6 +65,7 @@ pub struct Group {
 
 #[derive(Debug)]
 struct Member {
+    /// Boxed, because the map reserves room for eleven members.
     core: Box<Core>,
     group: u64,
 }

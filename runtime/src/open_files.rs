@@ -26,7 +26,7 @@ pub fn raise_limit() {
 }
 
 /// Grows the kernel's table of open files in advance. Call it before starting threads: afterwards, each
-/// doubling of the table stalls all that open a file for several milliseconds.
+/// doubling of the table blocks every thread that opens a file for several milliseconds.
 pub fn reserve_table() {
     // The table keeps its size when the copy is closed. With a lower limit, it grows on demand.
     let _ = rustix::io::fcntl_dupfd_cloexec(std::io::stderr(), RESERVED_FILES - 1);

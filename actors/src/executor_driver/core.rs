@@ -164,6 +164,7 @@ pub(super) struct Core {
     subscription: Subscription,
     sessions: u64,
     /// Tasks without an acknowledged update, by id.
+    /// Boxed, because the map reserves room for eleven of them.
     tasks: BTreeMap<String, Box<TaskInfo>>,
     /// Unacknowledged updates, oldest first.
     updates: Vec<TaskStatus>,

@@ -19,7 +19,8 @@ pub struct LaunchInfo {
     pub arguments: Vec<String>,
     /// The complete environment.
     pub environment: Vec<(String, String)>,
-    /// Control files of cgroups. The helper enters each cgroup by writing `0` to its file.
+    /// Control files of cgroups. The helper enters each cgroup by writing `0` to its file. Missing if an
+    /// older agent starts this helper during an upgrade.
     #[serde(default)]
     pub cgroups: Vec<PathBuf>,
     /// A process whose namespaces the command enters. `None` for those of the agent.

@@ -44,9 +44,10 @@ impl Shared {
         is_known: bool,
     ) -> Result<Option<ContainerId>, RecoverError> {
         if let Some(record) = record {
+            // Orphans need this, too: only processes inside the cgroups are killed below.
             for isolator in &self.isolators.all {
                 if let Err(error) = isolator.recover(&id, record.process) {
-                    tracing::warn!(container = %id, %error, "cannot limit a running container");
+                    tracing::warn!(container = %id, %error, "cannot recover the container's isolation");
                 }
             }
             if is_known && record.is_launched {

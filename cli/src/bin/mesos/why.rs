@@ -67,7 +67,7 @@ async fn explain_task(cluster: &Cluster, task: &Task) -> Result<String, Box<dyn 
     if let Some(agent) = agent.filter(|_| !task.state().is_terminal()) {
         writeln!(
             text,
-            "That is the last known state: the agent on {} is not connected. The task goes on there without it.",
+            "That is the last known state: the agent on {} is not connected. The task may still be running there.",
             agent.agent_info.hostname
         )?;
     }
