@@ -33,7 +33,8 @@ fn connections(socket: &Path) -> usize {
 /// Sends requests on one connection, and returns the statuses of the responses.
 fn statuses(socket: &Path, heads: &[&str]) -> Vec<u16> {
     let mut stream = UnixStream::connect(socket).unwrap();
-    let requests = heads.join("\r\n\r\n") + "\r\nConnection: close\r\n\r\n";
+    let requests =
+        heads.join("\r\nHost: agent\r\n\r\n") + "\r\nHost: agent\r\nConnection: close\r\n\r\n";
     stream.write_all(requests.as_bytes()).unwrap();
     let mut text = String::new();
     stream.read_to_string(&mut text).unwrap();
