@@ -12,7 +12,7 @@ use std::{env, fs, io};
 
 /// Static replacements for the shared libraries that Rust's standard library links.
 const STAND_INS: &[(&str, &str)] = &[
-    ("libc.so", "-l:libc.a -l:libgcc_eh.a"),
+    ("libc.so", "-l:libc.a -l:libgcc_eh.a -l:libgcc.a"),
     ("libgcc_s.so", "-l:libgcc_eh.a -l:libgcc.a"),
     ("libm.so", "-l:libm.a"),
     ("libutil.so", "-l:libutil.a"),
@@ -41,8 +41,9 @@ pub fn program(name: &str) -> io::Result<()> {
     let folder = Path::new(&folder).join("stand-ins");
     fs::create_dir_all(&folder)?;
     for (library, inputs) in STAND_INS {
-        // The linker treats a library that is a text file as a linker script.
-        fs::write(folder.join(library), format!("INPUT({inputs})\n"))?;
+        // The linker treats a library that is a text file as a linker script. These libraries need each other,
+        // which GNU ld only resolves within a group.
+        fs::write(folder.join(library), format!("GROUP({inputs})\n"))?;
     }
     for argument in ["-static", "-no-pie", &format!("-L{}", folder.display())] {
         println!("cargo::rustc-link-arg-bin={name}={argument}");
