@@ -20,7 +20,7 @@ use tokio_util::io::ReaderStream;
 use tracing::debug;
 
 use crate::http::body;
-use crate::http::connection::{self, BAD_SENDER};
+use crate::http::connection::{self, BAD_SENDER, LINGER_TIME};
 use crate::http::gate::{Exchange, Gate, UntilClosed};
 use crate::http::origin;
 use crate::http::request::{Method, Request};
@@ -76,16 +76,20 @@ impl App {
             }
         };
         // actix-http does not read its deadlines from the simulator's clock.
-        let (head_time, keep_alive) = if node.world().has_threads() {
-            (limits.head_time, KeepAlive::Timeout(limits.keep_alive))
+        let (head_time, linger_time, keep_alive) = if node.world().has_threads() {
+            (
+                limits.head_time,
+                LINGER_TIME,
+                KeepAlive::Timeout(limits.keep_alive),
+            )
         } else {
-            (Duration::ZERO, KeepAlive::Os)
+            (Duration::ZERO, Duration::ZERO, KeepAlive::Os)
         };
         let app = actix_web::App::new().default_service(web::to(handle));
         let service = actix_http::HttpService::build()
             .keep_alive(keep_alive)
             .client_request_timeout(head_time)
-            .client_disconnect_timeout(Duration::ZERO)
+            .client_disconnect_timeout(linger_time)
             .on_connect_ext(|gate: &Gate, data| {
                 data.insert(gate.exchange());
             })

@@ -26,8 +26,9 @@ use crate::world::Socket;
 const READ_BYTES: usize = 16 << 10;
 /// Polling interval while a mailbox is full.
 const MAILBOX_POLL_INTERVAL: Duration = Duration::from_millis(1);
-/// Time for which a client may go on sending after its last response.
-const LINGER_TIME: Duration = Duration::from_secs(2);
+/// Time for which a client may go on sending after its last response. Closing earlier would reset
+/// the connection, and the client might not see the response.
+pub(super) const LINGER_TIME: Duration = Duration::from_secs(2);
 
 /// The response to plain requests if only encrypted ones are allowed.
 const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https, and set \
@@ -230,8 +231,6 @@ impl Connection<'_> {
     /// Writes the last responses and closes the connection.
     async fn close(mut self) {
         if self.respond().await.is_ok() {
-            // Closing while the client sends would reset the connection, and the client might not
-            // see the response.
             let discard = async {
                 if self.socket.shutdown().await.is_err() {
                     return;

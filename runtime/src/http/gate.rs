@@ -111,6 +111,8 @@ pub(super) struct Gate {
 enum State {
     /// Bytes of the present request pass.
     Open,
+    /// The response has begun before the end of the request, whose rest passes.
+    Answered,
     /// The present request has passed. Its response has not begun.
     Waiting,
     /// The client sends something that is not HTTP. actix-web gets it and refuses it.
@@ -158,10 +160,13 @@ impl Gate {
         match self.state {
             State::Transparent => bytes.len(),
             State::Waiting => 0,
-            State::Open => match self.boundary.advance(bytes) {
+            State::Open | State::Answered => match self.boundary.advance(bytes) {
                 Ok(taken) => {
                     if self.boundary.is_complete() {
-                        self.state = State::Waiting;
+                        match self.state {
+                            State::Answered => self.next_request(),
+                            _ => self.state = State::Waiting,
+                        }
                     }
                     taken
                 }
@@ -234,15 +239,23 @@ impl Gate {
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }
 
-    /// Lets the next request pass if the write began a response. Otherwise it was the end of an
-    /// earlier one.
+    /// Notes a write. It began a response if one was ready, and otherwise continued an earlier one.
     fn written(&mut self) {
-        if self.state == State::Waiting && self.exchange.is_responding.take() {
-            self.boundary.next_request();
-            self.state = State::Open;
-            if let Some(reader) = self.reader.take() {
-                reader.wake();
+        if self.exchange.is_responding.take() {
+            match self.state {
+                State::Open => self.state = State::Answered,
+                State::Waiting => self.next_request(),
+                State::Answered | State::Transparent => {}
             }
+        }
+    }
+
+    /// Lets the next request pass.
+    fn next_request(&mut self) {
+        self.boundary.next_request();
+        self.state = State::Open;
+        if let Some(reader) = self.reader.take() {
+            reader.wake();
         }
     }
 }

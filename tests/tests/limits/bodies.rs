@@ -134,3 +134,38 @@ fn a_slow_body_times_out() {
     }
     assert!(cluster.metric("runtime/requests_refused_too_slow") >= 2.0);
 }
+
+#[test]
+fn a_client_that_sends_its_whole_body_before_it_reads_gets_the_refusal() {
+    let cluster = Cluster::master(&["--max_request_body=1MB"]);
+    // More than the sockets can buffer, so the client is still sending when it is refused.
+    let body = vec![b'x'; 16 * MEGABYTE];
+    for (header, status) in [
+        (("Content-Type", "application/recordio"), 415),
+        (("Content-Type", "application/json"), 413),
+        (("Sec-Fetch-Site", "cross-site"), 403),
+    ] {
+        let mut connection = Connection::open(cluster.address);
+        // A connection's first request would be refused for its size alone.
+        connection.request("GET", "/health", &[], b"");
+        connection.answer(false);
+        connection.request("POST", "/api/v1", &[header], &body);
+        let answer = connection.answer(false);
+        assert_eq!(answer.status, status, "{}", answer.text());
+    }
+}
+
+#[test]
+fn a_connection_serves_the_next_request_after_refusing_a_chunked_body() {
+    let cluster = Cluster::master(&[]);
+    let mut connection = Connection::open(cluster.address);
+    connection.send(
+        b"POST /api/v1 HTTP/1.1\r\nHost: h\r\nSec-Fetch-Site: cross-site\r\n\
+          Transfer-Encoding: chunked\r\n\r\n",
+    );
+    let refusal = connection.answer(false);
+    assert_eq!((refusal.status, refusal.header("connection")), (403, None));
+    connection.send(b"2\r\n{}\r\n0\r\n\r\n");
+    connection.request("GET", "/health", &[], b"");
+    assert_eq!(connection.answer(false).status, 200);
+}
