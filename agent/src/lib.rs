@@ -21,6 +21,7 @@ mod metrics;
 mod options;
 mod program;
 mod resources;
+mod work_dir;
 
 pub use checkpoints::{CheckpointError, Checkpoints, FileCheckpoints, MemoryCheckpoints, Writing};
 pub use daemon::{Ended, Ports, PortsError, Running, StartError, Surroundings, start};
@@ -30,3 +31,4 @@ pub use flags::PROGRAM;
 pub use machine::Machine;
 pub use options::{OptionError, Options};
 pub use program::main;
+pub use work_dir::{WorkDirError, create_work_dir};

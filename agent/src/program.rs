@@ -1,14 +1,12 @@
 //! The program `mesos-agent`, also named `mesos-slave`.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use actors::daemon::{self, ExitReason};
 use containerizer::mount;
 use runtime::flags::Flags;
 use runtime::{Limits, World, logging, tls};
-use thiserror::Error;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{info, warn};
 
@@ -18,14 +16,7 @@ use crate::disk::RealDisk;
 use crate::flags::PROGRAM;
 use crate::machine::Machine;
 use crate::options::{self, Options};
-
-/// The work directory can't be created.
-#[derive(Debug, Error)]
-#[error("cannot create --work_dir '{}': {error}", path.display())]
-struct WorkDirError {
-    path: PathBuf,
-    error: std::io::Error,
-}
+use crate::work_dir::create_work_dir;
 
 /// Runs the program.
 pub fn main() -> ExitCode {
@@ -37,10 +28,7 @@ pub fn main() -> ExitCode {
 
 async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
     let work_dir = options::work_dir(&flags)?;
-    std::fs::create_dir_all(&work_dir).map_err(|error| WorkDirError {
-        path: work_dir.clone(),
-        error,
-    })?;
+    create_work_dir(&work_dir)?;
     let machine = Machine::probe(&work_dir);
     let options = Options::read(&flags, |name| std::env::var(name).ok(), &machine)?;
     logging::start(PROGRAM.name, &flags)?;

@@ -2,11 +2,15 @@
 
 use std::fs;
 use std::io::{Read as _, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
+use std::process::Command;
 
 use serde_json::json;
+use tests::agent::Agent;
 use tests::cluster::{Cluster, spawn_agent};
+use tests::process::program;
 use tests::scheduler::{Scheduler, command_task};
 
 const SOCKET: &str = "agent-1/agent.sock";
@@ -84,6 +88,7 @@ fn the_socket_serves_only_the_executor_api() {
 fn unfit_locations_are_refused() {
     let mut cluster = Cluster::master(&[]);
     let folder = cluster.folder.path().to_owned();
+    fs::set_permissions(&folder, fs::Permissions::from_mode(0o755)).unwrap();
     fs::write(folder.join("file"), "").unwrap();
     let _other = UnixListener::bind(folder.join("socket")).unwrap();
     let location = |name: &str| format!("--domain_socket_location={}", folder.join(name).display());
@@ -102,4 +107,16 @@ fn unfit_locations_are_refused() {
     }
     cluster.add_agent(&[&location("socket")]);
     run_until(&cluster, "test -z $MESOS_DOMAIN_SOCKET", "TASK_FINISHED");
+}
+
+#[test]
+fn a_new_work_dir_gets_the_socket_despite_a_lax_umask() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut command = Command::new("sh");
+    command
+        .args(["-c", r#"umask 002; exec "$0" "$@""#])
+        .arg(program("mesos-agent"))
+        .args(["--ip=127.0.0.1", "--port=0", "--master=127.0.0.1:1"]);
+    let agent = Agent::start(&mut command, &folder.path().join("new"));
+    agent.wait_for_line("serving executors on a domain socket");
 }

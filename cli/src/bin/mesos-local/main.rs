@@ -138,7 +138,7 @@ async fn start_agent(
     rest: &[String],
 ) -> Result<(agent::Running, String), Problem> {
     let work_dir: PathBuf = local.work_dir.join("agents").join(number.to_string());
-    std::fs::create_dir_all(&work_dir)?;
+    agent::create_work_dir(&work_dir)?;
     let port = match local.agent_port {
         0 => 0,
         first => first.saturating_add(number - 1),
