@@ -77,9 +77,14 @@ impl Shared {
 
     /// Removes everything but the sandbox of an ended container. Blocks.
     pub(super) fn clean_up(&self, id: &ContainerId) {
+        self.clean_up_isolators(id);
+        self.records.remove(id);
+    }
+
+    /// Removes what the isolators have created for a container that has no processes. Blocks.
+    pub(super) fn clean_up_isolators(&self, id: &ContainerId) {
         for isolator in self.isolators.all.iter().rev() {
             isolator.cleanup(id);
         }
-        self.records.remove(id);
     }
 }

@@ -203,6 +203,10 @@ impl Shared {
         fetch::outcome(status, &prepared.output.stderr)
             .map_err(|reason| self.not_fetched(&id, reason))?;
         self.fetches_succeeded.fetch_add(1, Ordering::Relaxed);
+        // The cached pages of the fetched files count as memory of the fetcher's cgroups, and can exceed
+        // the container's limit. So the command gets new cgroups.
+        let cleaning = spawn_blocking(move || self.clean_up_isolators(&id));
+        cleaning.await.map_err(|_| LaunchError::Stopping)?;
         Ok(prepared)
     }
 

@@ -45,6 +45,23 @@ async fn a_container_that_needs_too_much_memory_is_killed() {
 }
 
 #[tokio::test]
+async fn the_memory_limit_holds_after_a_large_file_was_fetched() {
+    if limited("cgroups/mem").is_none() {
+        return;
+    }
+    // The agent moves the fetcher into its cgroups after its start.
+    let script = "until grep -q /c$ /proc/self/cgroup; do :; done
+        head -c 100m /dev/zero > large";
+    let fixture = Fixture::with(with_fetcher(script), isolators("cgroups/mem"));
+    let mut config = fixture.config("c", "head -c 200m /dev/zero | tail | wc -c");
+    config.command.uris = vec![v1::command_info::Uri::default()];
+    fixture.containerizer.launch(config).await.unwrap();
+    let ended = fixture.containerizer.wait(&"c".into()).await.unwrap();
+    let message = ended.limitation.unwrap().message;
+    assert!(message.contains("used 64 MB of 64 MB"), "{message}");
+}
+
+#[tokio::test]
 async fn a_container_with_too_large_a_sandbox_is_killed() {
     let Some(fixture) = limited("disk/du") else {
         return;
