@@ -247,6 +247,11 @@ fn check_that_a_token_opens_little(agent: SocketAddr, environment: &[u8]) {
         "{}",
         answer.text()
     );
+    let limit = json!({"type": "UPDATE_CONTAINER_MEMORY_LIMIT", "update_container_memory_limit": {
+        "container_id": {"value": container}, "memory_limit": {"value": 4096}
+    }});
+    let answer = call("/slave(1)/api/v1", "application/json", &limit.to_string());
+    assert_eq!(answer.status, 403);
 }
 
 #[test]

@@ -191,7 +191,8 @@ fn containers_nest_in_that_of_a_task() {
             json!({"type": "UPDATE_CONTAINER_MEMORY_LIMIT", "update_container_memory_limit": call});
         post(agent, "/api/v1", &call).status
     };
-    assert_eq!((limit(100), limit(0)), (200, 400));
+    // This agent enforces no limits.
+    assert_eq!((limit(100), limit(0)), (409, 400));
     let stranger = json!({"type": "WAIT_CONTAINER", "wait_container": {
         "container_id": {"value": "other", "parent": {"value": "nobody"}},
     }});

@@ -116,6 +116,23 @@ pub enum IsolatorError {
     /// The task asks for something invalid.
     #[error("{0}")]
     Invalid(String),
+    /// A new memory limit is below the usage. The former limit stays.
+    #[error(
+        "cannot limit the memory to {} MB: the container uses {} MB",
+        megabytes(*limit),
+        megabytes(*used)
+    )]
+    MemoryInUse {
+        /// The new limit, in bytes.
+        limit: u64,
+        /// The usage, in bytes.
+        used: u64,
+    },
+}
+
+/// Converts bytes to megabytes for messages, rounding up.
+pub(crate) const fn megabytes(bytes: u64) -> u64 {
+    bytes.div_ceil(1 << 20)
 }
 
 /// Writes a file of the system.

@@ -1,6 +1,7 @@
 //! The containerizer named `mesos`, which runs containers as processes of this machine.
 
 mod destroy;
+mod memory_limit;
 mod recover;
 mod start;
 mod watch;
@@ -197,11 +198,7 @@ impl MesosContainerizer {
         bytes: u64,
     ) -> Answer<Result<(), String>> {
         let (shared, id) = (Arc::clone(&self.shared), id.clone());
-        let recording = spawn_blocking(move || {
-            shared.table().set_memory_limit(&id, Some(bytes));
-            let recorded = shared.records.set_memory_limit(&id, bytes);
-            recorded.map_err(|error| error.to_string())
-        });
+        let recording = spawn_blocking(move || shared.record_memory_limit(&id, bytes));
         Box::pin(async { recording.await.unwrap_or_else(|_| Err(STOPPING.to_owned())) })
     }
 
@@ -241,19 +238,8 @@ impl Containerizer for MesosContainerizer {
     }
 
     fn limit_memory(&self, container: &ContainerId, bytes: u64) -> Answer<Result<(), String>> {
-        let (containerizer, id) = (self.clone(), container.clone());
-        let limiting = spawn_blocking(move || {
-            let shared = &containerizer.shared;
-            let before = shared.table().set_memory_limit(&id, Some(bytes));
-            let before = before.ok_or_else(|| format!("container '{id}' does not run"))?;
-            if let Err(error) = containerizer.update(&id, before) {
-                shared.table().set_memory_limit(&id, None);
-                shared.table().set_resources(&id, before);
-                return Err(format!("{error}; does the container use more?"));
-            }
-            let recorded = shared.records.set_memory_limit(&id, bytes);
-            recorded.map_err(|error| error.to_string())
-        });
+        let (shared, id) = (Arc::clone(&self.shared), container.clone());
+        let limiting = spawn_blocking(move || shared.limit_memory(&id, bytes));
         Box::pin(async { limiting.await.unwrap_or_else(|_| Err(STOPPING.to_owned())) })
     }
 
@@ -326,7 +312,14 @@ impl Containerizer for MesosContainerizer {
             return Ok(());
         };
         let mut isolators = self.shared.isolators.all.iter();
-        let updated = isolators.try_for_each(|one| one.update(container, &resources));
+        let updated = isolators.try_for_each(|one| match one.update(container, &resources) {
+            // An executor may keep memory after a task has ended. That must not end its other tasks.
+            Err(error @ IsolatorError::MemoryInUse { .. }) => {
+                tracing::warn!(%container, "keeping the former memory limit: {error}");
+                Ok(())
+            }
+            updated => updated,
+        });
         // The files vanish with the container.
         updated.or_else(|error| match self.shared.table().running(container) {
             Some(_) => Err(error),

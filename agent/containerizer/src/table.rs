@@ -151,16 +151,13 @@ impl Table {
         Some(resources)
     }
 
-    /// Sets a memory limit that takes precedence over that of the resources. Returns the present resources.
-    pub(crate) fn set_memory_limit(
-        &mut self,
-        id: &ContainerId,
-        bytes: Option<u64>,
-    ) -> Option<ContainerResources> {
-        let container = self.living.get_mut(id)?;
-        container.memory_limit = bytes;
-        let resources = *container.resources.borrow();
-        Some(resources)
+    /// Sets a memory limit that takes precedence over that of the resources.
+    pub(crate) fn set_memory_limit(&mut self, id: &ContainerId, bytes: u64) {
+        if let Some(container) = self.living.get_mut(id) {
+            container.memory_limit = Some(bytes);
+            let resources = &container.resources;
+            resources.send_modify(|resources| resources.mem_limit_bytes = Some(bytes));
+        }
     }
 
     /// Sets the limit for which a container is killed, unless there is one.

@@ -166,6 +166,10 @@ impl Api {
                 let text = "Executors may run commands only as their own user.\n";
                 return Err(Response::text(403, text));
             }
+            if call.r#type() == call::Type::UpdateContainerMemoryLimit {
+                let text = "Only operators may change the limits of a container.\n";
+                return Err(Response::text(403, text));
+            }
             return Ok(());
         }
         let acls = self.about.authorization.acls();

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use super::IsolatorOptions;
 use crate::containerizer::{Answer, Limitation, LimitedResource};
-use crate::isolator::{Container, Isolator};
+use crate::isolator::{Container, Isolator, megabytes};
 use crate::process_table::Entry;
 use crate::walk::{Step, Walk};
 
@@ -64,7 +64,6 @@ impl Isolator for Disk {
 }
 
 fn limitation(used: u64, limit: u64) -> Limitation {
-    let megabytes = |bytes: u64| bytes.div_ceil(1 << 20);
     let message = format!(
         "Disk usage ({} MB) exceeds quota ({} MB)",
         megabytes(used),

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use crate::cgroups::{Cgroups, Controller, Version, number};
 use crate::containerizer::{Answer, ContainerResources, Limitation, LimitedResource};
-use crate::isolator::{Container, Isolator, IsolatorError, write};
+use crate::isolator::{Container, Isolator, IsolatorError, megabytes, write};
 use crate::process::readable;
 use crate::process_table::Entry;
 
@@ -33,7 +33,7 @@ pub(super) struct Memory {
     pub(super) cgroups: Arc<Cgroups>,
 }
 
-/// Names of control files.
+/// Names of control files, and of values in them.
 struct Files {
     /// Memory that the container is guaranteed while others need some, too.
     request: &'static str,
@@ -42,6 +42,10 @@ struct Files {
     max_usage: &'static str,
     /// The number of processes that were killed because of the limit.
     kills: &'static str,
+    /// The value of `limit` that removes it.
+    unlimited: &'static str,
+    /// The line of `memory.stat` with the cached bytes that are not on the disk yet.
+    dirty: &'static str,
 }
 
 const FILES_V1: Files = Files {
@@ -50,6 +54,8 @@ const FILES_V1: Files = Files {
     usage: "memory.usage_in_bytes",
     max_usage: "memory.max_usage_in_bytes",
     kills: "memory.oom_control",
+    unlimited: "-1",
+    dirty: "dirty",
 };
 const FILES_V2: Files = Files {
     request: "memory.low",
@@ -57,6 +63,8 @@ const FILES_V2: Files = Files {
     usage: "memory.current",
     max_usage: "memory.peak",
     kills: "memory.events",
+    unlimited: "max",
+    dirty: "file_dirty",
 };
 
 impl Memory {
@@ -72,20 +80,36 @@ impl Memory {
         text.trim().parse().ok()
     }
 
-    /// Sets the limit. A lower one than before only applies if the container uses less: otherwise the
-    /// kernel would kill it.
+    /// Returns the bytes that a container uses, without the cached files that the kernel can drop at once.
+    fn needed(&self, id: &ContainerId) -> u64 {
+        let stat = self.cgroups.read(Controller::Memory, id, "memory.stat");
+        let bytes = |name| number(&stat, name).unwrap_or(0);
+        let cached = bytes("active_file") + bytes("inactive_file");
+        let clean = cached.saturating_sub(bytes(self.files().dirty));
+        let usage = self.read(id, self.files().usage).unwrap_or(0);
+        usage.saturating_sub(clean)
+    }
+
+    /// Sets the limit, unless the container needs more: then the kernel would kill it.
     fn set_limit(&self, id: &ContainerId, limit: Option<u64>) -> Result<(), IsolatorError> {
         let files = self.files();
         let path = self.cgroups.file(Controller::Memory, id, files.limit);
-        let limit = limit.map(|limit| limit.max(MIN_LIMIT_BYTES));
-        if limit.is_some_and(|limit| self.read(id, files.usage) >= Some(limit)) {
-            tracing::warn!(container = %id, ?limit, "keeping the memory limit: more is in use");
-            return Ok(());
+        let Some(limit) = limit.map(|limit| limit.max(MIN_LIMIT_BYTES)) else {
+            return write(&path, files.unlimited);
+        };
+        let used = self.needed(id);
+        if used >= limit {
+            return Err(IsolatorError::MemoryInUse { limit, used });
         }
-        match (limit, self.cgroups.version()) {
-            (Some(limit), _) => write(&path, limit),
-            (None, Version::V1) => write(&path, "-1"),
-            (None, Version::V2) => write(&path, "max"),
+        match write(&path, limit) {
+            // Version 1 refuses a limit if it can't free enough.
+            Err(IsolatorError::File { reason, .. })
+                if reason.kind() == io::ErrorKind::ResourceBusy =>
+            {
+                let used = self.read(id, files.usage).unwrap_or(used);
+                Err(IsolatorError::MemoryInUse { limit, used })
+            }
+            written => written,
         }
     }
 }
@@ -155,8 +179,8 @@ impl Isolator for Memory {
 }
 
 impl Memory {
-    /// Waits until the kernel has killed a process of this container. `events` announces a kill, but to all
-    /// containers if they have reached a common limit.
+    /// Waits until the kernel has killed a process of this container. `events` also fires when a parent
+    /// cgroup runs out of memory, so this checks the container's own counter of kills.
     async fn wait_for_kill(
         &self,
         id: &ContainerId,
@@ -183,7 +207,6 @@ impl Memory {
         let limit = self.read(id, files.limit);
         let used = self.read(id, files.max_usage).or(limit).unwrap_or(0);
         let reached = limit.filter(|limit| used + LIMIT_TOLERANCE_BYTES >= *limit);
-        let megabytes = |bytes: u64| bytes.div_ceil(1 << 20);
         let message = match reached {
             Some(limit) => format!(
                 "Memory limit exceeded: the executor and its tasks used {} MB of {} MB",

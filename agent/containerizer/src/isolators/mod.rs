@@ -326,7 +326,7 @@ pub enum IsolatorsError {
 pub(crate) struct Isolators {
     pub(crate) all: Vec<Box<dyn Isolator>>,
     pub(crate) processes: Processes,
-    isolation: Isolation,
+    pub(crate) isolation: Isolation,
 }
 
 impl Isolators {

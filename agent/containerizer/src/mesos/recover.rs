@@ -87,7 +87,9 @@ impl Shared {
         table.add(id, &record.directory, resources, record.in_docker);
         table.set_process(id, Some(Arc::clone(&process)));
         table.set_running(id);
-        table.set_memory_limit(id, record.memory_limit);
+        if let Some(bytes) = record.memory_limit {
+            table.set_memory_limit(id, bytes);
+        }
         drop(table);
         tokio::spawn(Arc::clone(self).watch(id.clone(), process));
     }

@@ -62,6 +62,35 @@ async fn the_memory_limit_holds_after_a_large_file_was_fetched() {
 }
 
 #[tokio::test]
+async fn an_operator_can_lower_the_memory_limit_down_to_the_usage() {
+    let Some(fixture) = limited("cgroups/mem") else {
+        return;
+    };
+    let (up, go) = (fixture.fifo("up"), fixture.fifo("go"));
+    // `tail` keeps a line until its end.
+    let command = format!(
+        "(head -c 40m /dev/zero; echo > {}; cat {}; head -c 200m /dev/zero) | tail | wc -c",
+        up.display(),
+        go.display()
+    );
+    let mut config = fixture.config("c", &command);
+    config.resources.mem_bytes = 512 * MEGABYTE;
+    let (id, resources) = (config.container_id.clone(), config.resources);
+    let containerizer = &fixture.containerizer;
+    containerizer.launch(config).await.unwrap();
+    until_closed(up).await;
+    let limit = |megabytes| containerizer.limit_memory(&id, megabytes * MEGABYTE);
+    limit(128).await.unwrap();
+    let error = limit(32).await.unwrap_err();
+    assert!(error.contains("to 32 MB: the container uses"), "{error}");
+    // Neither the refused limit nor the tasks' resources replace the accepted one.
+    containerizer.update(&id, resources).unwrap();
+    fs::write(go, "").unwrap();
+    let ended = containerizer.wait(&id).await.unwrap();
+    assert_eq!(ended.limitation.unwrap().limit, 128 * MEGABYTE);
+}
+
+#[tokio::test]
 async fn a_container_with_too_large_a_sandbox_is_killed() {
     let Some(fixture) = limited("disk/du") else {
         return;
