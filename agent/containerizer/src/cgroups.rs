@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
@@ -15,9 +16,9 @@ use crate::isolator::{IsolatorError, write};
 use crate::process::{KillError, ProcessId, kill_all};
 use crate::process_table::Entry;
 
-/// Pause before a look at a cgroup that changes.
+/// Polling interval while a cgroup is being frozen or removed.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Number of looks at a cgroup that changes, before it is left alone.
+/// Maximum number of polls while a cgroup is being frozen or removed.
 const MAX_POLLS: usize = 100;
 
 /// The version of the interface.
@@ -79,7 +80,8 @@ pub(crate) struct Cgroups {
     version: Version,
     /// The folder with the containers' cgroups, by controller. In version 2 they are all the same.
     folders: BTreeMap<Controller, PathBuf>,
-    /// That folder in all hierarchies that have it. An earlier agent may have used other controllers.
+    /// `--cgroups_root` in every hierarchy that has it, for cleanup. An earlier agent may have used other
+    /// controllers.
     all_folders: BTreeSet<PathBuf>,
 }
 
@@ -207,8 +209,13 @@ impl Cgroups {
 
     /// Returns the path of a control file of a container.
     pub(crate) fn file(&self, controller: Controller, id: &ContainerId, name: &str) -> PathBuf {
+        self.folder(controller, id).join(name)
+    }
+
+    /// Returns the cgroup of a container for a controller that was passed to [`open`](Self::open).
+    fn folder(&self, controller: Controller, id: &ContainerId) -> PathBuf {
         let folder = self.folders.get(&controller).cloned().unwrap_or_default();
-        self.folder_of(controller, &folder, id).join(name)
+        self.folder_of(controller, &folder, id)
     }
 
     /// Returns the cgroup of a container below `folder`. A nested container has cgroups of its own only to find
@@ -271,74 +278,121 @@ impl Cgroups {
         folders.iter().map(|folder| folder.join(name)).collect()
     }
 
-    /// Returns the processes of a container.
+    /// Returns the processes of a container, without those in cgroups below its own.
     pub(crate) fn processes(&self, id: &ContainerId) -> io::Result<Vec<i32>> {
-        match fs::read_to_string(self.file(Controller::Freezer, id, "cgroup.procs")) {
-            Ok(text) => Ok(text.lines().filter_map(|pid| pid.parse().ok()).collect()),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            Err(error) => Err(error),
-        }
+        processes_in(&self.folder(Controller::Freezer, id))
     }
 
-    /// Kills all processes of a container. Blocks until they have ended.
+    /// Kills all processes of a container, also those in cgroups below its own. Blocks until they have ended.
     pub(crate) fn kill(&self, id: &ContainerId) -> Result<(), KillError> {
-        if self.processes(id).map_err(KillError::Find)?.is_empty() {
+        let folder = self.folder(Controller::Freezer, id);
+        if living(&folder).map_err(KillError::Find)?.is_empty() {
             return Ok(());
         }
         let frozen = || {
             // Frozen processes can't start others, or end so that their numbers are used again.
-            self.freeze(id, true);
-            self.living(id)
+            self.freeze(&folder);
+            living(&folder)
         };
-        kill_all(frozen, || self.freeze(id, false))
+        kill_all(frozen, || self.thaw(&folder))
     }
 
-    fn living(&self, id: &ContainerId) -> io::Result<Vec<ProcessId>> {
-        let mut living = Vec::new();
-        for pid in self.processes(id)? {
-            living.extend(Entry::read(pid)?.filter(|entry| !entry.is_zombie));
+    /// Stops all processes in and below a cgroup.
+    fn freeze(&self, folder: &Path) {
+        let read = |name| fs::read_to_string(folder.join(name)).unwrap_or_default();
+        let written = match self.version {
+            Version::V1 => write(&folder.join("freezer.state"), "FROZEN"),
+            Version::V2 => write(&folder.join("cgroup.freeze"), 1),
+        };
+        if written.is_ok() {
+            wait_until(|| match self.version {
+                Version::V1 => read("freezer.state") == "FROZEN\n",
+                Version::V2 => number(&read("cgroup.events"), "frozen") == Some(1),
+            });
         }
-        Ok(living.iter().map(Entry::id).collect())
     }
 
-    /// Stops or continues all processes of a container.
-    fn freeze(&self, id: &ContainerId, freezes: bool) {
-        let file = |name| self.file(Controller::Freezer, id, name);
-        let written = match (self.version, freezes) {
-            (Version::V1, true) => write(&file("freezer.state"), "FROZEN"),
-            (Version::V1, false) => write(&file("freezer.state"), "THAWED"),
-            (Version::V2, freezes) => write(&file("cgroup.freeze"), u8::from(freezes)),
-        };
-        if written.is_err() || !freezes {
-            return;
+    /// Continues all processes in and below a cgroup. In version 1, a frozen process survives SIGKILL.
+    fn thaw(&self, folder: &Path) {
+        for folder in subtree(folder).unwrap_or_else(|_| vec![folder.to_owned()]) {
+            // The cgroup may have been removed.
+            let _ = match self.version {
+                Version::V1 => write(&folder.join("freezer.state"), "THAWED"),
+                Version::V2 => write(&folder.join("cgroup.freeze"), 0),
+            };
         }
-        let is_frozen = || match self.version {
-            Version::V1 => self.read(Controller::Freezer, id, "freezer.state") == "FROZEN\n",
-            Version::V2 => {
-                let events = self.read(Controller::Freezer, id, "cgroup.events");
-                number(&events, "frozen") == Some(1)
-            }
-        };
-        wait_until(is_frozen);
     }
 
-    /// Removes the cgroups of a container whose processes have ended.
+    /// Removes the cgroups of a container whose processes have ended, and all below them.
     pub(crate) fn remove(&self, id: &ContainerId) {
         for folder in &self.all_folders {
             let folder = self.own_folder(folder, id);
             let mut result = Ok(());
             // The kernel needs a moment to forget the last process.
             wait_until(|| {
-                result = fs::remove_dir(&folder);
+                result = remove_subtree(&folder);
                 result.as_ref().err().map(io::Error::kind) != Some(io::ErrorKind::ResourceBusy)
             });
-            match result {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    tracing::error!(folder = %folder.display(), %error, "cannot remove a cgroup");
-                }
-                _ => {}
+            if let Err(error) = result {
+                tracing::error!(folder = %folder.display(), %error, "cannot remove a cgroup");
             }
         }
+    }
+}
+
+/// Returns a cgroup and all below it, parents first. Tasks that run as root can create such cgroups.
+fn subtree(top: &Path) -> io::Result<Vec<PathBuf>> {
+    let (mut found, mut unvisited) = (Vec::new(), vec![top.to_owned()]);
+    while let Some(folder) = unvisited.pop() {
+        let Some(metadata) = unless_removed(fs::metadata(&folder))? else {
+            continue;
+        };
+        // A folder has two links, and one more for each subfolder. Most have none, and need not be listed.
+        if metadata.nlink() > 2 {
+            for entry in unless_removed(fs::read_dir(&folder))?.into_iter().flatten() {
+                let entry = entry?;
+                if entry.file_type()?.is_dir() {
+                    unvisited.push(entry.path());
+                }
+            }
+        }
+        found.push(folder);
+    }
+    Ok(found)
+}
+
+fn remove_subtree(top: &Path) -> io::Result<()> {
+    for folder in subtree(top)?.iter().rev() {
+        unless_removed(fs::remove_dir(folder))?;
+    }
+    Ok(())
+}
+
+fn processes_in(folder: &Path) -> io::Result<Vec<i32>> {
+    let text = match fs::read_to_string(folder.join("cgroup.procs")) {
+        // A cgroup for single threads. A cgroup above it lists their processes.
+        Err(error) if error.kind() == io::ErrorKind::Unsupported => String::new(),
+        read => unless_removed(read)?.unwrap_or_default(),
+    };
+    Ok(text.lines().filter_map(|pid| pid.parse().ok()).collect())
+}
+
+/// Returns the processes in and below a cgroup that have not ended.
+fn living(top: &Path) -> io::Result<Vec<ProcessId>> {
+    let mut living = Vec::new();
+    for folder in subtree(top)? {
+        for pid in processes_in(&folder)? {
+            living.extend(Entry::read(pid)?.filter(|entry| !entry.is_zombie));
+        }
+    }
+    Ok(living.iter().map(Entry::id).collect())
+}
+
+/// Turns the error about a cgroup that doesn't exist into `None`.
+fn unless_removed<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
     }
 }
 

@@ -16,7 +16,16 @@ impl Shared {
         self: Arc<Self>,
         known: BTreeSet<ContainerId>,
     ) -> Result<BTreeSet<ContainerId>, RecoverError> {
-        let mut running = BTreeSet::new();
+        let recovering = spawn_blocking(move || self.recover_all(&known));
+        recovering.await.unwrap_or(Err(RecoverError::Stopping))
+    }
+
+    /// Takes over the known containers that still run, and returns their IDs. Removes all others. Blocks.
+    fn recover_all(
+        self: &Arc<Self>,
+        known: &BTreeSet<ContainerId>,
+    ) -> Result<BTreeSet<ContainerId>, RecoverError> {
+        let (mut running, mut leftovers) = (BTreeSet::new(), Vec::new());
         let mut records = self.records.read()?;
         // Parents first.
         records.sort_by(|(one, _), (other, _)| one.cmp(other));
@@ -25,59 +34,68 @@ impl Shared {
                 Some(parent) => running.contains(&parent),
                 None => known.contains(&id),
             };
-            let shared = Arc::clone(&self);
-            let recovering = spawn_blocking(move || shared.recover_one(id, record, is_known));
-            let recovered = recovering.await.unwrap_or(Err(RecoverError::Stopping));
-            running.extend(recovered?);
+            match &record {
+                Some(record) if self.recover_one(&id, record, is_known)? => {
+                    running.insert(id);
+                }
+                _ => leftovers.push((id, record)),
+            }
+        }
+        // Nested containers first, since they are in their parent's cgroups.
+        for (id, record) in leftovers.iter().rev() {
+            match record {
+                Some(record) => self.destroy_leftovers(id, record),
+                None => self.clean_up(id),
+            }
         }
         // The agent doesn't know nested ones.
         running.retain(|id| id.parent().is_none());
         Ok(running)
     }
 
-    /// Takes over a container of an earlier agent and returns its ID. If the container is unknown or has ended,
-    /// removes what is left of it instead. Blocks.
+    /// Takes over a container of an earlier agent. Returns `false` if it is unknown or has ended.
     fn recover_one(
         self: &Arc<Self>,
-        id: ContainerId,
-        record: Option<ContainerRecord>,
+        id: &ContainerId,
+        record: &ContainerRecord,
         is_known: bool,
-    ) -> Result<Option<ContainerId>, RecoverError> {
-        if let Some(record) = record {
-            // Orphans need this, too: only processes inside the cgroups are killed below.
-            for isolator in &self.isolators.all {
-                if let Err(error) = isolator.recover(&id, record.process) {
-                    tracing::warn!(container = %id, %error, "cannot recover the container's isolation");
-                }
-            }
-            if is_known && record.is_launched {
-                let process =
-                    Process::find(record.process).map_err(|reason| RecoverError::Process {
-                        container: id.clone(),
-                        pid: record.process.pid,
-                        reason,
-                    });
-                if let Some(process) = process? {
-                    self.adopt(&id, &record, Arc::new(process));
-                    return Ok(Some(id));
-                }
-            }
-            tracing::info!(container = %id, "destroying what is left of a container");
-            if let Err(error) = self.isolators.processes.kill(&id, record.process) {
-                // The record stays, so that the next agent tries again.
-                self.count_destroy_error(&id, &error);
-                return Ok(None);
-            }
-            if let Some(limitation) = self.limitation(&id) {
-                let termination = Termination {
-                    status: None,
-                    limitation: Some(limitation),
-                };
-                self.table().add_ended(&id, termination);
+    ) -> Result<bool, RecoverError> {
+        // Orphans need this, too: only processes inside the cgroups are killed.
+        for isolator in &self.isolators.all {
+            if let Err(error) = isolator.recover(id, record.process) {
+                tracing::warn!(container = %id, %error, "cannot recover the container's isolation");
             }
         }
-        self.clean_up(&id);
-        Ok(None)
+        if !is_known || !record.is_launched {
+            return Ok(false);
+        }
+        let process = Process::find(record.process).map_err(|reason| RecoverError::Process {
+            container: id.clone(),
+            pid: record.process.pid,
+            reason,
+        });
+        let Some(process) = process? else {
+            return Ok(false);
+        };
+        self.adopt(id, record, Arc::new(process));
+        Ok(true)
+    }
+
+    /// Kills the processes of a container that doesn't go on, and remembers the limit that it has exceeded.
+    fn destroy_leftovers(&self, id: &ContainerId, record: &ContainerRecord) {
+        tracing::info!(container = %id, "destroying what is left of a container");
+        if let Err(error) = self.isolators.processes.kill(id, record.process) {
+            // The record stays, so that the next agent tries again.
+            return self.count_destroy_error(id, &error);
+        }
+        if let Some(limitation) = self.limitation(id) {
+            let termination = Termination {
+                status: None,
+                limitation: Some(limitation),
+            };
+            self.table().add_ended(id, termination);
+        }
+        self.clean_up(id);
     }
 
     /// Watches over a container that an earlier agent has launched.

@@ -335,6 +335,43 @@ async fn no_cgroup_is_left() {
     assert_no_cgroup(&fixture, "c");
 }
 
+#[tokio::test]
+async fn cgroups_that_a_task_has_created_end_with_it() {
+    let Some(fixture) = limited("cgroups/mem") else {
+        return;
+    };
+    let root = &fixture.options.isolators.cgroups_root;
+    let script = format!(
+        "set -e; cd /sys/fs/cgroup; test -e cgroup.procs || cd freezer
+        mkdir -p {root}/c/own/inner; cd {root}/c/own/inner
+        setsid sleep 1000 & printf $!; echo $! > cgroup.procs
+        test ! -e freezer.state || echo FROZEN > freezer.state"
+    );
+    let (code, child) = fixture.run(fixture.config("c", &script)).await;
+    assert_eq!(code, Some(0));
+    let command = fs::read_to_string(format!("/proc/{child}/cmdline"));
+    assert_eq!(command.unwrap_or_default(), "");
+    assert_no_cgroup(&fixture, "c");
+}
+
+#[test]
+fn no_cgroup_is_left_of_an_orphan_with_a_nested_container() {
+    let Some(fixture) = limited("cgroups/mem") else {
+        return;
+    };
+    runtime().block_on(async {
+        for id in ["c", "c.nested"] {
+            let mut config = fixture.config(id, "sleep 1000");
+            config.latest_link = None;
+            fixture.containerizer.launch(config).await.unwrap();
+        }
+    });
+    let next = MesosContainerizer::new(fixture.options.clone()).unwrap();
+    runtime().block_on(next.recover([].into())).unwrap();
+    assert_no_cgroup(&fixture, "c");
+    assert_no_cgroup(&fixture, "c.nested");
+}
+
 #[test]
 fn cgroups_of_former_isolators_are_removed() {
     let Some(fixture) = limited("cgroups/cpu,cgroups/mem") else {
