@@ -41,11 +41,7 @@ pub type Writing = Pin<Box<dyn Future<Output = Result<(), String>> + Send>>;
 
 /// The reason why checkpoints can't be read.
 #[derive(Debug, Error)]
-#[error(
-    "cannot read the agent's checkpoints in '{}': {problem}\nTo go on without them and their tasks, run the \
-     same command once with --recover=cleanup",
-    path.display()
-)]
+#[error("cannot read the agent's checkpoints in '{}': {problem}\n{}", path.display(), self.advice())]
 pub struct CheckpointError {
     path: PathBuf,
     problem: Problem,
@@ -62,6 +58,17 @@ impl CheckpointError {
                 io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof
             ),
             Problem::Database(error) => matches!(error, redb::Error::Corrupted(_)),
+        }
+    }
+
+    fn advice(&self) -> &'static str {
+        match self.problem {
+            Problem::Newer => "Install the newer version again.",
+            _ if self.is_damaged() => {
+                "To kill this agent's tasks and go on as a new agent, run the same command once \
+                 with --recover=cleanup."
+            }
+            _ => "Check the file's owner and its disk, and start the agent again.",
         }
     }
 }
@@ -317,7 +324,8 @@ mod tests {
         }
         let error = FileCheckpoints::open(work.path()).unwrap_err();
         assert!(!error.is_damaged(), "{error:?}");
-        assert!(error.to_string().contains("newer version"), "{error}");
+        let text = error.to_string();
+        assert!(text.ends_with("Install the newer version again."), "{text}");
     }
 
     #[test]

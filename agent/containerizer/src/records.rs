@@ -16,7 +16,7 @@ const SUFFIX: &str = "json";
 pub(crate) struct ContainerRecord {
     /// The container's first process, or the fetcher before it.
     pub(crate) process: ProcessId,
-    /// Whether it is the first process. `false` while the fetcher runs.
+    /// Whether the next agent may take the container over. `false` while the fetcher runs, and for sessions.
     pub(crate) is_launched: bool,
     /// The boot in which it was started.
     pub(crate) boot_id: String,
@@ -132,13 +132,20 @@ impl Records {
             };
             let id = ContainerId::from(id.to_string_lossy().into_owned());
             let text = fs::read(&path).map_err(self::failed("read", &path))?;
-            // A power failure can damage a file, but no container survives it.
-            let record = serde_json::from_slice::<ContainerRecord>(&text)
-                .inspect_err(|error| tracing::warn!(path = %path.display(), "damaged: {error}"));
-            let record = record.ok().filter(|record| record.boot_id == self.boot_id);
+            let record = self.decode(&text).map_err(io::Error::from);
+            let record = record.map_err(self::failed("use another version's record", &path))?;
             records.push((id, record));
         }
         Ok(records)
+    }
+
+    /// Decodes a record of the present boot. Fails if it has an unknown format, since its container may still run.
+    fn decode(&self, text: &[u8]) -> serde_json::Result<Option<ContainerRecord>> {
+        // A power failure can damage a file, but no container survives it.
+        let record: serde_json::Value = serde_json::from_slice(text).unwrap_or_default();
+        let is_present = record.get("boot_id").is_some_and(|id| *id == self.boot_id);
+        let record = is_present.then(|| serde_json::from_value(record));
+        record.transpose()
     }
 }
 
@@ -164,6 +171,10 @@ mod tests {
         let damaged = work.path().join("run/e.json");
         fs::write(&damaged, "").unwrap();
         assert!(records.read().unwrap().contains(&("e".into(), None)));
+        let unknown = serde_json::json!({"boot_id": records.boot_id, "process": "7@9"});
+        fs::write(&damaged, unknown.to_string()).unwrap();
+        let error = records.read().unwrap_err().to_string();
+        assert!(error.contains("another version"), "{error}");
         fs::remove_file(damaged).unwrap();
         records.boot_id = "another".into();
         assert_eq!(records.read().unwrap(), [(id.clone(), None)]);
