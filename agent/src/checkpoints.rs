@@ -294,6 +294,7 @@ mod tests {
             id: "S0".into(),
             info: Arc::default(),
             reservations: Vec::new(),
+            host: Arc::default(),
         }))
     }
 

@@ -64,6 +64,13 @@ impl ExecutorTokens {
         Self(Arc::new(hmac))
     }
 
+    /// Returns a short text that tells keys apart without revealing them.
+    pub(crate) fn key_fingerprint(&self) -> String {
+        let signature = self.sign("fingerprint").finalize().into_bytes();
+        let start: Vec<_> = signature.into_iter().take(6).collect();
+        format!("fingerprint {}", BASE64.encode(start))
+    }
+
     pub(crate) fn issue(&self, claims: &Claims) -> String {
         let header = Header {
             alg: "HS256".to_owned(),

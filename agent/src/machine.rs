@@ -1,9 +1,9 @@
-//! Detection of the machine's resources.
+//! Detection of the machine's resources and of its boot.
 
 use std::path::Path;
 
 /// The detected resources of a machine. `None` if one could not be detected.
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Machine {
     /// Number of online processors.
     pub cpus: Option<u64>,
@@ -11,6 +11,8 @@ pub struct Machine {
     pub mem: Option<u64>,
     /// Size of the filesystem that holds the work directory, in bytes.
     pub disk: Option<u64>,
+    /// The ID that the kernel chooses anew at each boot.
+    pub boot_id: Option<String>,
 }
 
 impl Machine {
@@ -22,6 +24,7 @@ impl Machine {
             cpus: figures.cpus_total.filter(|count| *count > 0),
             mem: figures.mem_total_bytes,
             disk: disk.map(|found| found.f_frsize.saturating_mul(found.f_blocks)),
+            boot_id: containerizer::boot_id().ok(),
         }
     }
 }

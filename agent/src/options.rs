@@ -23,6 +23,7 @@ use runtime::units::{Bytes, DurationText};
 use serde_json::Value;
 use thiserror::Error;
 
+use crate::container_settings::container_settings;
 use crate::executor_tokens::ExecutorTokens;
 use crate::machine::Machine;
 use crate::resources::resources;
@@ -154,7 +155,7 @@ impl Options {
         let docker = docker.map(|docker| docker_options(flags, &core, docker));
         let credential: Option<PathBuf> = flags.get("credential")?;
         let credential = credential.as_deref().map(CredentialsFile::read_one);
-        Ok(Self {
+        let mut options = Self {
             credential: credential.transpose().map_err(AuthenticationError::from)?,
             authentication: Authentication::read("mesos-agent", "http_credentials", None, flags)?,
             authorization: Authorization::read(flags)?,
@@ -181,7 +182,9 @@ impl Options {
             },
             core,
             address,
-        })
+        };
+        options.core.container_settings = container_settings(flags, &options);
+        Ok(options)
     }
 }
 
@@ -311,6 +314,8 @@ fn core(
         executor_shutdown_grace_period: flags.get("executor_shutdown_grace_period")?,
         executor_reregistration_timeout: executor_reregistration_timeout(flags)?,
         reconfiguration_policy: reconfiguration_policy(flags)?,
+        container_settings: Vec::new(),
+        boot_id: machine.boot_id.clone(),
         recovery_timeout: flags.get("recovery_timeout")?,
         gc_delay: flags.get("gc_delay")?,
         gc_disk_headroom: gc_disk_headroom(flags)?,
@@ -472,6 +477,7 @@ mod tests {
         cpus: Some(4),
         mem: Some(8 << 30),
         disk: Some(100 << 30),
+        boot_id: None,
     };
 
     fn read(args: &[&str]) -> Result<Options, String> {

@@ -100,6 +100,7 @@ mod tests {
         cpus: Some(8),
         mem: Some(16 * GIGABYTE),
         disk: Some(100 * GIGABYTE),
+        boot_id: None,
     };
 
     fn of(given: &str, machine: &Machine) -> String {
@@ -121,6 +122,7 @@ mod tests {
             cpus: Some(1),
             mem: Some(GIGABYTE),
             disk: Some(8 * GIGABYTE),
+            boot_id: None,
         };
         assert_eq!(
             of("", &small),

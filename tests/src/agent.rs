@@ -32,11 +32,19 @@ impl Agent {
 
     /// Starts the agent again after its end, with the same flags but this port.
     pub fn restart(&mut self, port: u16) {
+        self.restart_with(&[&format!("--port={port}")]);
+    }
+
+    /// Starts the agent again after its end. These flags, each `--name=value`, replace those of its first start.
+    pub fn restart_with(&mut self, flags: &[&str]) {
         self.process.wait();
-        let is_port = |word: &OsStr| word.as_encoded_bytes().starts_with(b"--port=");
-        let mut words = self.words.iter().filter(|word| !is_port(word));
+        let is_replaced = |word: &OsStr| {
+            let mut names = flags.iter().filter_map(|it| it.split_inclusive('=').next());
+            names.any(|name| word.as_encoded_bytes().starts_with(name.as_bytes()))
+        };
+        let mut words = self.words.iter().filter(|word| !is_replaced(word));
         let mut command = Command::new(words.next().unwrap());
-        command.args(words).arg(format!("--port={port}"));
+        command.args(words).args(flags);
         self.process = Process::start(&mut command);
     }
 

@@ -83,7 +83,7 @@ fn parse_one(token: &str) -> Result<v1::Attribute, AttributeError> {
 }
 
 /// Returns the value as V0 endpoints show it: scalars as numbers, everything else as text.
-fn v0_value(attribute: &v1::Attribute) -> V0Value {
+pub fn v0_value(attribute: &v1::Attribute) -> V0Value {
     match attribute.r#type() {
         v1::value::Type::Scalar => {
             V0Value::Number(attribute.scalar.as_ref().map_or(0.0, |scalar| scalar.value))

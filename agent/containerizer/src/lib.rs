@@ -45,7 +45,7 @@ pub use isolators::{Isolation, IsolationError, IsolatorOptions, IsolatorsError};
 pub use launcher::{Launcher, LauncherError};
 pub use mesos::{CreateError, MesosContainerizer, Options};
 pub use process::KillError;
-pub use records::RecordError;
+pub use records::{RecordError, boot_id};
 pub use remove_tree::{RemoveError, remove_tree};
 pub use sandbox::SandboxError;
 pub use session::{Session, SessionInput, SessionOutput, WindowSize};

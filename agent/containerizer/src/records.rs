@@ -55,16 +55,23 @@ fn failed<'a>(action: &'static str, path: &'a Path) -> impl Fn(io::Error) -> Rec
     }
 }
 
+/// Returns the ID that the kernel chooses anew at each boot.
+///
+/// # Errors
+///
+/// Fails if `/proc` is not mounted.
+pub fn boot_id() -> Result<String, RecordError> {
+    let path = Path::new("/proc/sys/kernel/random/boot_id");
+    let text = fs::read_to_string(path).map_err(failed("read", path))?;
+    Ok(text.trim().to_owned())
+}
+
 impl Records {
     /// Creates the folder if necessary.
     pub(crate) fn open(folder: PathBuf) -> Result<Self, RecordError> {
         fs::create_dir_all(&folder).map_err(failed("create", &folder))?;
-        let boot_id = Path::new("/proc/sys/kernel/random/boot_id");
-        let boot_id = fs::read_to_string(boot_id).map_err(failed("read", boot_id))?;
-        Ok(Self {
-            folder,
-            boot_id: boot_id.trim().to_owned(),
-        })
+        let boot_id = boot_id()?;
+        Ok(Self { folder, boot_id })
     }
 
     fn path(&self, id: &ContainerId) -> PathBuf {

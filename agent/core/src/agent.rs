@@ -9,7 +9,7 @@ use messages::{internal, v1};
 use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
 use runtime_core::{Env, Pid};
 
-use crate::checkpoint::Written;
+use crate::checkpoint::{HostRecord, Written};
 use crate::config::Config;
 use crate::effect::{CallId, Effect};
 use crate::gc::Gc;
@@ -28,6 +28,8 @@ use crate::turn::Turn;
 #[derive(Debug)]
 pub struct Agent {
     pub(crate) config: Arc<Config>,
+    /// The part of `config` that is checkpointed for comparison by the next agent.
+    pub(crate) host: Arc<HostRecord>,
     pub(crate) state: State,
     /// Status updates that the master has not acknowledged.
     pub(crate) streams: StatusStreams,
@@ -52,6 +54,8 @@ pub struct Agent {
     /// The state that a restarted agent would find.
     pub(crate) written: Written,
     pub(crate) recovery: Recovery,
+    /// Whether the machine was restarted since the former agent ran.
+    pub(crate) is_rebooted: bool,
 }
 
 /// An immutable snapshot of the agent's state, for readers.
@@ -74,6 +78,7 @@ impl Agent {
             info: Arc::new(registration::agent_info(&config)),
             master: None,
             start_time: env.time,
+            recovery_time: None,
             total: config.resources.clone(),
             resource_version: env.uuid(),
             frameworks: imbl::OrdMap::new(),
@@ -84,6 +89,7 @@ impl Agent {
         Self {
             backoff: config.registration_backoff_factor,
             unreachable_logged: None,
+            host: Arc::new(HostRecord::of(&config)),
             config: Arc::new(config),
             state,
             streams: StatusStreams::default(),
@@ -95,6 +101,7 @@ impl Agent {
             to_grant: BTreeSet::new(),
             written: Written::default(),
             recovery: Recovery::FindingContainers,
+            is_rebooted: false,
         }
     }
 

@@ -20,6 +20,7 @@ use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 
 use crate::agent::Agent;
+use crate::config::Config;
 use crate::state::{
     Executor, ExecutorConnection, ExecutorPhase, Framework, FrameworkPhase, Phase, State,
 };
@@ -70,6 +71,35 @@ pub struct AgentRecord {
     pub info: Arc<v1::AgentInfo>,
     /// Dynamic reservations.
     pub reservations: Vec<v1::Resource>,
+    /// The circumstances of its containers. Empty in the records of older versions.
+    #[serde(default)]
+    pub host: Arc<HostRecord>,
+}
+
+/// The machine's boot and the agent's flags, as far as running containers depend on them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostRecord {
+    /// The ID of the boot.
+    pub boot_id: Option<String>,
+    /// Values of the [container settings](crate::ContainerSetting), by name.
+    pub settings: BTreeMap<String, String>,
+}
+
+impl HostRecord {
+    pub(crate) fn of(config: &Config) -> Self {
+        let settings = config.container_settings.iter();
+        let settings = settings.map(|it| (it.name.to_owned(), it.value.clone()));
+        Self {
+            boot_id: config.boot_id.clone(),
+            settings: settings.collect(),
+        }
+    }
+
+    /// Returns whether the machine is known to have restarted since this record was written.
+    pub(crate) fn is_from_earlier_boot(&self, config: &Config) -> bool {
+        let boots = self.boot_id.as_ref().zip(config.boot_id.as_ref());
+        boots.is_some_and(|(former, present)| former != present)
+    }
 }
 
 /// A framework.
@@ -148,7 +178,7 @@ impl Agent {
     pub fn take_changes(&mut self) -> Changes {
         let obsolete = std::mem::take(&mut self.written.obsolete);
         let mut changes: Changes = obsolete.into_iter().map(|key| (key, None)).collect();
-        let agent = agent_record(&self.state);
+        let agent = agent_record(&self.state, &self.host);
         if agent != self.written.agent {
             let record = agent.clone().map(|agent| Record::Agent(Box::new(agent)));
             changes.insert(Key::Agent, record);
@@ -173,7 +203,7 @@ impl Agent {
     }
 }
 
-fn agent_record(state: &State) -> Option<AgentRecord> {
+fn agent_record(state: &State, host: &Arc<HostRecord>) -> Option<AgentRecord> {
     if state.phase == Phase::Terminating {
         // The master has removed this agent, so the next one needs another ID.
         return None;
@@ -182,6 +212,7 @@ fn agent_record(state: &State) -> Option<AgentRecord> {
         id: state.id.clone()?,
         info: Arc::clone(&state.info),
         reservations: state.total.needing_checkpoint().to_proto(),
+        host: Arc::clone(host),
     })
 }
 

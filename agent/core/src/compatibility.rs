@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use messages::v1;
-use model::resources::Resources;
+use model::attributes;
+use model::resources::{Resources, V0Value};
 use thiserror::Error;
 
-use crate::config::{Config, ReconfigurationPolicy};
+use crate::checkpoint::{AgentRecord, HostRecord, Key, Records};
+use crate::config::{Config, ContainerSetting, ReconfigurationPolicy};
 
 /// The configuration has changed in a way that the running tasks don't allow.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -21,14 +23,73 @@ pub struct IncompatibleError {
     pub conflicts: Vec<String>,
 }
 
-/// Returns the changes that `--reconfiguration_policy` doesn't allow.
-pub(crate) fn conflicts(former: &v1::AgentInfo, config: &Config) -> Vec<String> {
-    compare(former, config, config.reconfiguration_policy)
+/// The identity with which a restarted agent goes on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Identity {
+    /// It keeps its ID and its tasks.
+    Same,
+    /// It forgets its checkpoints, and registers for a new ID.
+    New,
 }
 
-/// Returns all changes.
-pub(crate) fn changes(former: &v1::AgentInfo, config: &Config) -> Vec<String> {
-    compare(former, config, ReconfigurationPolicy::Equal)
+/// Compares the configuration with that in the checkpoints, and logs the meaning of each change.
+///
+/// # Errors
+///
+/// Fails if tasks or reservations would be lost.
+pub(crate) fn check(
+    former: &AgentRecord,
+    records: &Records,
+    config: &Config,
+) -> Result<Identity, IncompatibleError> {
+    let is_rebooted = former.host.is_from_earlier_boot(config);
+    let has_tasks = !is_rebooted && records.keys().any(|key| *key != Key::Agent);
+    let (fixed, accepted): (Vec<_>, Vec<_>) = changed_settings(&former.host, config)
+        .filter(|_| has_tasks)
+        .partition(|(setting, _)| setting.is_fixed);
+
+    let mut conflicts = conflicts(&former.info, config);
+    conflicts.extend(fixed.into_iter().map(|(_, change)| change));
+    if !conflicts.is_empty() {
+        if has_tasks || !former.reservations.is_empty() {
+            return Err(IncompatibleError { conflicts });
+        }
+        tracing::warn!(
+            "starting as a new agent, because no task runs and the configuration has changed: {}",
+            conflicts.join(", ")
+        );
+        return Ok(Identity::New);
+    }
+    for change in compare(&former.info, config, ReconfigurationPolicy::Equal) {
+        tracing::info!("accepting a changed setting, tasks go on: {change}");
+    }
+    for (_, change) in accepted {
+        tracing::warn!("accepting a changed setting: {change}");
+    }
+    Ok(Identity::Same)
+}
+
+/// Returns the container settings that have changed, each with the change in words.
+fn changed_settings<'a>(
+    former: &'a HostRecord,
+    config: &'a Config,
+) -> impl Iterator<Item = (&'a ContainerSetting, String)> {
+    config.container_settings.iter().filter_map(|setting| {
+        let ContainerSetting {
+            name,
+            value,
+            consequence,
+            ..
+        } = setting;
+        let former = former.settings.get(*name).filter(|it| *it != value)?;
+        let change = format!("--{name}: {former} -> {value} ({consequence})");
+        Some((setting, change))
+    })
+}
+
+/// Returns the changes that `--reconfiguration_policy` doesn't allow.
+fn conflicts(former: &v1::AgentInfo, config: &Config) -> Vec<String> {
+    compare(former, config, config.reconfiguration_policy)
 }
 
 fn compare(former: &v1::AgentInfo, config: &Config, policy: ReconfigurationPolicy) -> Vec<String> {
@@ -46,8 +107,8 @@ fn compare(former: &v1::AgentInfo, config: &Config, policy: ReconfigurationPolic
         conflict("port", former.port().to_string(), port.to_string());
     }
     if former.domain != config.domain && !(may_grow && former.domain.is_none()) {
-        let (former, new) = (&former.domain, &config.domain);
-        conflict("domain", format!("{former:?}"), format!("{new:?}"));
+        let (former, new) = (former.domain.as_ref(), config.domain.as_ref());
+        conflict("domain", domain_text(former), domain_text(new));
     }
     let resources = Resources::from_proto_lossy(&former.resources);
     let is_enough = may_grow && config.resources.contains(&resources);
@@ -69,14 +130,20 @@ fn compare(former: &v1::AgentInfo, config: &Config, policy: ReconfigurationPolic
     conflicts
 }
 
+fn domain_text(domain: Option<&v1::DomainInfo>) -> String {
+    match domain.and_then(|domain| domain.fault_domain.as_ref()) {
+        Some(it) => format!("region {}, zone {}", it.region.name, it.zone.name),
+        None => "none".to_owned(),
+    }
+}
+
 /// Returns attributes as text, by name.
 fn texts(attributes: &[v1::Attribute]) -> BTreeMap<&str, String> {
     let mut texts = BTreeMap::<_, String>::new();
     for attribute in attributes {
-        let value = match (&attribute.scalar, &attribute.text) {
-            (Some(scalar), _) => scalar.value.to_string(),
-            (_, Some(text)) => text.value.clone(),
-            _ => format!("{:?}{:?}", attribute.ranges, attribute.set),
+        let value = match attributes::v0_value(attribute) {
+            V0Value::Number(number) => number.to_string(),
+            V0Value::Text(text) => text,
         };
         let text = texts.entry(attribute.name.as_str()).or_default();
         if !text.is_empty() {
@@ -127,11 +194,11 @@ mod tests {
 
         config.reconfiguration_policy = ReconfigurationPolicy::Additive;
         config.resources = resources("cpus:2;mem:4096;disk:1000;ports:[31000-32000]");
-        config.attributes = vec![attribute("rack", "r2")];
+        config.attributes = attributes::parse("rack:[1-2]").unwrap();
         config.hostname = "other".to_owned();
         let conflicts = conflicts(&former, &config);
         assert_eq!(conflicts.len(), 3);
         assert_eq!(conflicts[0], "hostname: localhost -> other");
-        assert_eq!(conflicts[2], "attribute rack: r1 -> r2");
+        assert_eq!(conflicts[2], "attribute rack: r1 -> [1-2]");
     }
 }

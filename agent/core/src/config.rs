@@ -28,6 +28,19 @@ pub struct DomainSocket {
     pub is_for_all_executors: bool,
 }
 
+/// A flag whose change matters to containers that already run.
+#[derive(Debug, Clone)]
+pub struct ContainerSetting {
+    /// Name of the flag.
+    pub name: &'static str,
+    /// Its value as text. It is written to the checkpoints and the log, so it must not be a secret.
+    pub value: String,
+    /// Whether running tasks would not survive a change. An agent with tasks refuses it then.
+    pub is_fixed: bool,
+    /// The consequence of a change for running containers, in words for the operator.
+    pub consequence: &'static str,
+}
+
 /// The agent's settings. They don't change while the agent runs.
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -82,6 +95,10 @@ pub struct Config {
     pub executor_reregistration_timeout: Duration,
     /// `--reconfiguration_policy`.
     pub reconfiguration_policy: ReconfigurationPolicy,
+    /// The flags that are compared with those of the former process.
+    pub container_settings: Vec<ContainerSetting>,
+    /// The ID that the kernel has chosen when the machine was started, if it is known.
+    pub boot_id: Option<String>,
     /// `--recovery_timeout`, passed to executors as `MESOS_RECOVERY_TIMEOUT`.
     pub recovery_timeout: Duration,
     /// `--gc_delay`.

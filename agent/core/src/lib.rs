@@ -36,7 +36,7 @@ mod visibility;
 pub use agent::{Agent, Snapshot};
 pub use command_executor::PROGRAM as COMMAND_EXECUTOR_PROGRAM;
 pub use compatibility::IncompatibleError;
-pub use config::{Config, DomainSocket, ReconfigurationPolicy};
+pub use config::{Config, ContainerSetting, DomainSocket, ReconfigurationPolicy};
 pub use docker_executor::DockerConfig;
 pub use effect::{Answer, CallId, ContainerLaunch, Effect};
 pub use input::{Input, Master, Termination};

@@ -60,6 +60,8 @@ pub(crate) fn config() -> Config {
         executor_shutdown_grace_period: Duration::from_secs(5),
         executor_reregistration_timeout: Duration::from_secs(2),
         reconfiguration_policy: ReconfigurationPolicy::Additive,
+        container_settings: Vec::new(),
+        boot_id: Some("first boot".into()),
         docker: None,
         recovery_timeout: Duration::from_secs(900),
         gc_delay: Duration::from_secs(7 * 24 * 3600),

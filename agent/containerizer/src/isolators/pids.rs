@@ -33,9 +33,8 @@ impl Isolator for Pids {
     }
 
     fn update(&self, id: &ContainerId, _: &ContainerResources) -> Result<(), IsolatorError> {
-        let Some(limit) = self.limit else {
-            return Ok(());
-        };
+        // An earlier agent may have set a limit.
+        let limit = self.limit.map_or("max".to_owned(), |it| it.to_string());
         write(&self.cgroups.file(Controller::Pids, id, "pids.max"), limit)
     }
 

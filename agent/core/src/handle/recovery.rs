@@ -17,7 +17,7 @@ use crate::agent::Agent;
 use crate::checkpoint::{
     AgentRecord, ExecutorRecord, FrameworkRecord, Key, Record, Records, TaskRecord, Written,
 };
-use crate::compatibility::{self, IncompatibleError};
+use crate::compatibility::{self, Identity, IncompatibleError};
 use crate::config::Config;
 use crate::effect::Effect;
 use crate::input::Termination;
@@ -29,8 +29,9 @@ use crate::timer::Timer;
 use crate::turn::Turn;
 use crate::{paths, task};
 
-const ENDED: &str = "The executor ended while the agent was away: the machine was restarted, the executor \
-                     was killed, or the agent did not return within --recovery_timeout";
+const ENDED: &str = "The executor ended while the agent was away: it was killed, or the agent did not \
+                     return within --recovery_timeout";
+const REBOOTED: &str = "The agent's machine was restarted";
 const NEVER_STARTED: &str = "The agent was restarted before it had sent the task to its executor";
 
 /// The progress of a restarted agent. It registers with the master when it is done.
@@ -61,22 +62,11 @@ impl Agent {
             agent.written.obsolete = records.into_keys().collect();
             return Ok(agent);
         };
-        let has_tasks = records.len() > 1 || !former.reservations.is_empty();
-        let conflicts = compatibility::conflicts(&former.info, &agent.config);
-        if !conflicts.is_empty() {
-            if has_tasks {
-                return Err(IncompatibleError { conflicts });
-            }
-            tracing::warn!(
-                "starting as a new agent, because the configuration has changed: {}",
-                conflicts.join(", ")
-            );
+        if compatibility::check(former, &records, &agent.config)? == Identity::New {
             agent.written.obsolete = records.into_keys().collect();
             return Ok(agent);
         }
-        for change in compatibility::changes(&former.info, &agent.config) {
-            tracing::info!("accepting a changed setting, tasks go on: {change}");
-        }
+        agent.is_rebooted = former.host.is_from_earlier_boot(&agent.config);
         let former = (**former).clone();
         for (key, record) in records {
             agent.restore(key, record);
@@ -251,6 +241,7 @@ impl Agent {
             return;
         };
         let dropped = task::dropped_state(&framework.info);
+        let cause = if self.is_rebooted { REBOOTED } else { ENDED };
         let Some(executor) = self.executor_mut(framework_id, executor_id) else {
             return;
         };
@@ -260,7 +251,7 @@ impl Agent {
         {
             termination.clone_from(limitation);
         } else if executor.ever_sent_task {
-            termination.message = Some(ENDED.to_owned());
+            termination.message = Some(cause.to_owned());
         } else {
             executor.pending_termination = Some(PendingTermination {
                 state: dropped,
@@ -297,6 +288,7 @@ impl Agent {
             return;
         }
         self.recovery = Recovery::Done;
+        self.state.recovery_time = Some(turn.env.time.since(self.state.start_time));
         turn.cancel_timer(Timer::ExecutorReregistration);
         if self.state.id.is_some() {
             let executors = self.state.executors().count();
@@ -505,6 +497,54 @@ mod tests {
         world.agent = Agent::recover(larger, world.checkpoint(), &mut env).unwrap();
         let error = Agent::recover(config(), world.checkpoint(), &mut env).unwrap_err();
         assert!(error.to_string().contains("cpus:8"), "{error}");
+    }
+
+    /// Recovers an agent with a running task. Its flag `--place` was `here`, and `change` changes its
+    /// configuration.
+    fn recover_changed(change: impl Fn(&mut Config)) -> Result<Agent, IncompatibleError> {
+        let mut world = World::registered();
+        world.running_command_task("t");
+        let mut config = config();
+        config.container_settings = vec![crate::ContainerSetting {
+            name: "place",
+            value: "here".into(),
+            is_fixed: true,
+            consequence: "tasks would be lost",
+        }];
+        let mut random = || 7;
+        let mut env = Env::new(world.now, std::time::Duration::ZERO.into(), &mut random);
+        // The first checkpoint has no such flag, like that of an older version.
+        world.agent = Agent::recover(config.clone(), world.checkpoint(), &mut env).unwrap();
+        change(&mut config);
+        Agent::recover(config, world.checkpoint(), &mut env)
+    }
+
+    #[test]
+    fn a_flag_on_which_containers_depend_is_fixed_until_a_reboot() {
+        let moved = |config: &mut Config| config.container_settings[0].value = "there".into();
+        assert_eq!(
+            recover_changed(moved).unwrap_err().conflicts,
+            ["--place: here -> there (tasks would be lost)"]
+        );
+        let rebooted = recover_changed(|config| {
+            moved(config);
+            config.boot_id = Some("second boot".into());
+        });
+        assert!(rebooted.unwrap().state.id.is_some());
+        let harmless = recover_changed(|config| {
+            moved(config);
+            config.container_settings[0].is_fixed = false;
+        });
+        assert_eq!(harmless.unwrap().containers.len(), 1);
+    }
+
+    #[test]
+    fn a_machine_that_is_smaller_after_a_reboot_gets_a_new_agent() {
+        let agent = recover_changed(|config| {
+            config.resources = resources("cpus:1;mem:64");
+            config.boot_id = Some("second boot".into());
+        });
+        assert_eq!(agent.unwrap().state.id, None);
     }
 
     #[test]

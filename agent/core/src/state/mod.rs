@@ -41,7 +41,7 @@ pub enum Phase {
 pub struct State {
     /// The registration phase.
     pub phase: Phase,
-    /// The agent's id, assigned by the master at the first registration. Only kept in memory.
+    /// The agent's id, assigned by the master at the first registration.
     pub id: Option<AgentId>,
     /// The agent's information for masters, executors and readers. It contains the id.
     pub info: Arc<v1::AgentInfo>,
@@ -49,6 +49,8 @@ pub struct State {
     pub master: Option<Arc<Master>>,
     /// Start time of the agent, as wall-clock time since the Unix epoch.
     pub start_time: Time,
+    /// Time from the start until all executors were back or given up. `None` until then.
+    pub recovery_time: Option<Duration>,
     /// All resources of the agent, with their dynamic reservations.
     pub total: Resources,
     /// Version of the agent's resources and tasks. Changes with each re-registration message.

@@ -26,6 +26,9 @@ pub fn metrics(snapshot: &Snapshot, now: Time) -> BTreeMap<String, f64> {
         "slave/registered",
         f64::from(u8::from(state.phase == Phase::Running)),
     );
+    if let Some(time) = state.recovery_time {
+        set("slave/recovery_time_secs", time.as_secs_f64());
+    }
     set("slave/frameworks_active", count(state.frameworks.len()));
     set(
         "slave/executor_directory_max_allowed_age_secs",
