@@ -7,6 +7,7 @@ use bytes::Bytes;
 use messages::v1::executor::{Call, Event, call, event};
 use messages::v1::{ExecutorId, FrameworkId, TaskInfo, TaskStatus};
 use runtime::Env;
+use runtime::units::DurationText;
 use thiserror::Error;
 
 use super::environment::Checkpointing;
@@ -321,6 +322,7 @@ impl Core {
                 self.subscription = Subscription::Up(session);
                 if self.losses % 2 == 1 {
                     self.losses += 1;
+                    tracing::warn!("the agent is back");
                 }
                 // The updates that were made while the subscription was in progress.
                 for status in self.updates.iter().skip(self.subscribed_with) {
@@ -377,7 +379,10 @@ impl Core {
     fn session_ended(&mut self, turn: &mut Turn<'_, '_>, reason: &SessionEnd) {
         let was_up = self.is_subscribed();
         self.subscription = Subscription::Down;
-        tracing::warn!(%reason, "disconnected from the agent");
+        // The log is the task's stderr, so it gets one line for each loss, and not one for each attempt.
+        if self.losses.is_multiple_of(2) {
+            tracing::warn!(%reason, "disconnected from the agent");
+        }
         self.last_failure = reason.to_string();
         turn.push(Effect::Disconnect);
         if was_up {
@@ -427,6 +432,8 @@ impl Core {
     fn await_recovery(&mut self, turn: &mut Turn<'_, '_>, times: Checkpointing) {
         if self.losses.is_multiple_of(2) {
             self.losses += 1;
+            let timeout = DurationText(times.recovery_timeout);
+            tracing::warn!("tasks go on; waiting up to {timeout} for the agent");
             turn.set_timer(Timer::Recovery(self.losses), times.recovery_timeout);
         }
     }
