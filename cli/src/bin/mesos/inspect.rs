@@ -32,6 +32,10 @@ impl Inspect {
         let agent = agents.iter().map(|agent| &agent.agent_info);
         let mut agent = agent.filter(|info| info.id.as_ref() == Some(&task.agent_id));
         let host = agent.next().map(|info| info.hostname.as_str());
+        let limits = task.limits.iter();
+        let limits: Vec<_> = limits
+            .map(|(name, it)| format!("{name}:{}", it.value))
+            .collect();
         let mut text = String::new();
         for (title, value) in [
             ("Name", task.name.as_str()),
@@ -46,6 +50,7 @@ impl Inspect {
                     .unallocated()
                     .to_string(),
             ),
+            ("Limits", &limits.join("; ")),
             ("User", task.user()),
             ("Sandbox", &sandbox::path(task)),
         ] {
