@@ -61,6 +61,11 @@ impl CheckpointError {
         }
     }
 
+    /// Returns the cause, without advice.
+    pub(crate) fn cause(&self) -> impl fmt::Display {
+        &self.problem
+    }
+
     fn advice(&self) -> &'static str {
         match self.problem {
             Problem::Newer => "Install the newer version again.",

@@ -71,7 +71,10 @@ impl Ports {
         let disk = RealDisk::open(work_dir)?;
         let checkpoints = match FileCheckpoints::open(work_dir) {
             Err(error) if error.is_damaged() && !options.is_strict => {
-                warn!("starting as a new agent: {error}");
+                let cause = error.cause();
+                warn!(
+                    "killing all tasks and starting as a new agent: damaged checkpoints: {cause}"
+                );
                 FileCheckpoints::remove(work_dir).map_err(PortsError::Damaged)?;
                 FileCheckpoints::open(work_dir)?
             }

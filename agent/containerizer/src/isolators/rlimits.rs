@@ -66,6 +66,11 @@ fn parse(limit: &RLimit) -> Result<(Resource, Rlimit), IsolatorError> {
             format!("Invalid rlimit values: '{name}' needs both 'soft' and 'hard', or neither");
         return Err(IsolatorError::Invalid(text));
     }
+    if limit.soft > limit.hard {
+        let name = limit.r#type().as_str_name();
+        let text = format!("Invalid rlimit values: 'soft' of '{name}' is above 'hard'");
+        return Err(IsolatorError::Invalid(text));
+    }
     let value = |value: Option<u64>| value.filter(|value| *value != u64::MAX);
     let new = Rlimit {
         current: value(limit.soft),
@@ -91,6 +96,8 @@ mod tests {
         let (resource, new) = limit(Some(1), Some(2)).unwrap();
         assert_eq!(resource, Resource::Core);
         assert_eq!((new.current, new.maximum), (Some(1), Some(2)));
+        let error = limit(Some(2), Some(1)).unwrap_err().to_string();
+        assert!(error.contains("above 'hard'"), "{error}");
         let (_, new) = limit(None, None).unwrap();
         assert_eq!((new.current, new.maximum), (None, None));
         let error = limit(Some(1), None).unwrap_err().to_string();

@@ -117,7 +117,8 @@ impl Agent {
         } else {
             return Ok(());
         };
-        Err(Refusal::dropped(v1::task_status::Reason::GcError, message))
+        let reason = v1::task_status::Reason::ContainerLaunchFailed;
+        Err(Refusal::dropped(reason, message))
     }
 
     /// Sends a status update with the refusal for each task.
