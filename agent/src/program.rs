@@ -57,7 +57,7 @@ fn advise(flags: &Flags, options: &Options) {
     for (old, new) in &options.deprecated {
         warn!("'{old}' in --isolation is a deprecated name of {new}");
     }
-    for (flag, isolator) in options.containers.isolators.useless() {
+    for (flag, isolator) in options.containers.isolators.ignored_flags() {
         warn!("--{flag} has no effect without {isolator} in --isolation");
     }
     options

@@ -3,14 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Files and folders that are not checked. The others wait for their rewrite.
-const LATER: &[&str] = &[
-    // Has examples of bad comments.
-    "tests/tests/wording.rs",
-    "agent/containerizer",
-    "agent/launch",
-    "executor/src/template.rs",
-];
+/// This file, which has examples of bad comments.
+const EXEMPT: &str = "tests/tests/wording.rs";
 
 /// Openings that hide the subject of a doc comment. "Returns", "Parses" or a noun say more.
 const OPENINGS: &[&str] = &[
@@ -66,7 +60,7 @@ fn comments_are_plain() {
     let mut found = Vec::new();
     for path in files {
         let name = path.strip_prefix(root).unwrap().display().to_string();
-        if LATER.iter().any(|later| name.starts_with(later)) {
+        if name == EXEMPT {
             continue;
         }
         let text = fs::read_to_string(&path).unwrap();

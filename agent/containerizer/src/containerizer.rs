@@ -112,7 +112,7 @@ pub struct ContainerConfig {
     pub container_id: ContainerId,
     /// The command, with the files to fetch.
     pub command: v1::CommandInfo,
-    /// Wishes of the task, such as volumes.
+    /// The task's container settings, such as volumes, rlimits and capabilities.
     pub container_info: Option<v1::ContainerInfo>,
     /// The sandbox to create. That of a nested container is always in its parent's.
     pub directory: PathBuf,
@@ -227,7 +227,7 @@ pub enum LaunchError {
     /// An isolator refuses the container.
     #[error(transparent)]
     Isolator(#[from] IsolatorError),
-    /// The container can't be written down.
+    /// The container can't be recorded.
     #[error(transparent)]
     Record(#[from] RecordError),
     /// The files of the command can't be fetched.

@@ -124,7 +124,7 @@ pub(crate) fn kill_sessions(root: ProcessId) -> Result<(), KillError> {
     kill_all(living, || {})
 }
 
-/// The launch helper of a container, which waits for its orders.
+/// The launch helper of a container, which waits for its [`LaunchInfo`].
 #[derive(Debug)]
 pub(crate) struct Helper {
     pub(crate) process: Arc<Process>,

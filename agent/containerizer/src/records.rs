@@ -78,7 +78,7 @@ impl Records {
         self.folder.join(format!("{id}.{SUFFIX}"))
     }
 
-    /// Writes a container down.
+    /// Records a container.
     pub(crate) fn add(
         &self,
         id: &ContainerId,
@@ -98,7 +98,7 @@ impl Records {
         self.write(id, &record)
     }
 
-    /// Writes down the memory limit that an operator has set for a container.
+    /// Records the memory limit that an operator has set for a container.
     pub(crate) fn set_memory_limit(&self, id: &ContainerId, bytes: u64) -> Result<(), RecordError> {
         let path = self.path(id);
         let text = fs::read(&path).map_err(failed("read", &path))?;

@@ -35,7 +35,7 @@ pub struct LaunchInfo {
     pub capabilities: Option<Capabilities>,
     /// Whether the command may not gain privileges, for example by programs with a setuid bit.
     pub no_new_privileges: bool,
-    /// Programs that decide about the system calls of the command. They imply `no_new_privileges`.
+    /// Compiled seccomp filters for the command's system calls. They imply `no_new_privileges`.
     pub system_calls: Vec<Vec<Instruction>>,
 }
 

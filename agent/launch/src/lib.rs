@@ -4,7 +4,7 @@
 //! The agent has many threads, so it can't run code between fork and exec. It starts this small program
 //! with one thread instead. The helper's standard input is a socket:
 //!
-//! 1. The agent writes down the helper's process ID and sets the limits of its container.
+//! 1. The agent records the helper's process ID and sets the limits of its container.
 //! 2. Only then it sends a [`LaunchInfo`]. If the agent dies before that, the helper exits.
 //! 3. If a step fails, the helper sends the reason and exits. Otherwise the socket closes when the
 //!    command is executed.

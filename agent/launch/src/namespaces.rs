@@ -70,7 +70,8 @@ fn join(pid: i32) -> io::Result<bool> {
         }
     }
     // With a user namespace, any user can create the others, and mount own versions of `su` and `/etc/passwd`.
-    // No process returns from one. So if there is none now, the open ones are the agent's work.
+    // A process can't leave a user namespace. So if the target is still in ours, the task has not created
+    // the namespaces that were opened above.
     if link(&target, "user")? != link("self", "user")? {
         return Err(io::Error::other("the task has a user namespace of its own"));
     }

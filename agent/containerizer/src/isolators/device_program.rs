@@ -12,14 +12,14 @@ use std::path::Path;
 
 use super::devices::{Access, Kind, Rule};
 
-// Operations of instructions. `BY` means a constant operand.
-const LOAD: u8 = 0x61;
-const COPY: u8 = 0xbc;
-const SET: u8 = 0xb7;
-const AND_BY: u8 = 0x54;
-const SHIFT_RIGHT_BY: u8 = 0x74;
-const JUMP_UNLESS_EQUAL: u8 = 0x55;
-const EXIT: u8 = 0x95;
+// Operations of instructions, with their names in `linux/bpf.h`. `BY` means a constant operand.
+const LOAD: u8 = 0x61; // BPF_LDX | BPF_MEM | BPF_W
+const COPY: u8 = 0xbc; // BPF_ALU | BPF_MOV | BPF_X
+const SET: u8 = 0xb7; // BPF_ALU64 | BPF_MOV | BPF_K
+const AND_BY: u8 = 0x54; // BPF_ALU | BPF_AND | BPF_K
+const SHIFT_RIGHT_BY: u8 = 0x74; // BPF_ALU | BPF_RSH | BPF_K
+const JUMP_UNLESS_EQUAL: u8 = 0x55; // BPF_JMP | BPF_JNE | BPF_K
+const EXIT: u8 = 0x95; // BPF_JMP | BPF_EXIT
 
 // Registers.
 const RESULT: u8 = 0;

@@ -261,8 +261,8 @@ pub struct IsolatorOptions {
 }
 
 impl IsolatorOptions {
-    /// Returns the flags that are set in vain, each with the isolator that it needs.
-    pub fn useless(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+    /// Returns the flags that are set although their isolator is not in use, each with that isolator.
+    pub fn ignored_flags(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let flags = [
             ("cgroups_enable_cfs", "cgroups/cpu", self.cgroups_enable_cfs),
             (
@@ -297,10 +297,10 @@ impl IsolatorOptions {
             ),
         ];
         let names = &self.isolation.names;
-        let useless = flags
+        let ignored = flags
             .into_iter()
             .filter(|(_, isolator, is_set)| *is_set && !names.contains(isolator));
-        useless.map(|(flag, isolator, _)| (flag, isolator))
+        ignored.map(|(flag, isolator, _)| (flag, isolator))
     }
 }
 

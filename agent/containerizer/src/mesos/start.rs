@@ -71,8 +71,8 @@ impl Shared {
             self.with_start_permit(move |shared| shared.spawn(&prepared))
                 .await?
         };
-        // The command's program may take long to open, and its user can cause that. So this doesn't
-        // count as starting.
+        // Wait without a start permit: a task can stall the execution of its program, and would block
+        // other launches.
         let process = Arc::clone(&helper.process);
         let executed = helper.executed().await;
         if executed.is_ok() && self.table().set_running(&id) {
@@ -218,7 +218,7 @@ impl Shared {
         }
     }
 
-    /// Starts the launch helper, writes it down, isolates it, and lets it execute the command. Blocks.
+    /// Starts the launch helper, records it, isolates it, and lets it execute the command. Blocks.
     fn spawn(&self, prepared: &Prepared) -> Result<Helper, LaunchError> {
         let Prepared {
             config,

@@ -14,7 +14,7 @@ use crate::isolator::Container;
 use crate::process::Process;
 use crate::{logs, sandbox};
 
-/// Time between looks at the size of a container's logs.
+/// Time between checks of the size of a container's logs.
 const LOG_ROTATION_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Shared {

@@ -1,4 +1,4 @@
-//! How a container ends, by itself or by the agent.
+//! The end of a container, by itself or by the agent.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What isolators count, and what they limit.
+//! Measurements and limits of the isolators that need no cgroups.
 
 use super::*;
 

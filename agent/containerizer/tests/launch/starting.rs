@@ -1,4 +1,4 @@
-//! How a container begins: its sandbox, its environment, its program.
+//! The start of a container: its sandbox, its environment, its program.
 
 use super::*;
 
