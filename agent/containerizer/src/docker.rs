@@ -314,8 +314,9 @@ impl Containerizer for DockerContainerizer {
         let info = config.container_info.as_ref();
         let in_docker = info.is_some_and(|it| it.r#type() == container_info::Type::Docker);
         let id = &config.container_id;
-        if id.parent().is_some() && self.mesos.is_in_docker(&id.root()) {
-            let text = "no containers can be nested in one of Docker".to_owned();
+        // The command of a container in Docker keeps the agent's rights, and a task can ask for a nested one.
+        if id.parent().is_some() && (in_docker || self.mesos.is_in_docker(&id.root())) {
+            let text = "containers of Docker can't be nested, or contain nested ones".to_owned();
             return Box::pin(async { Err(LaunchError::Unsupported(text)) });
         }
         self.mesos.launch(ContainerConfig {

@@ -113,6 +113,9 @@ pub enum IsolatorError {
     /// The task asks for something that only this isolator provides.
     #[error("the task's container needs an agent with {0} in --isolation")]
     NotInUse(&'static str),
+    /// A nested container asks for something that this isolator provides.
+    #[error("a nested container shares its parent's settings for {0}; request them for the parent")]
+    Nested(&'static str),
     /// The task asks for something invalid.
     #[error("{0}")]
     Invalid(String),

@@ -9,6 +9,7 @@
 
 mod cgroups;
 mod command;
+mod confinement;
 mod containerizer;
 mod docker;
 mod docker_session;

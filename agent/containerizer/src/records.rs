@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use model::ids::ContainerId;
 use serde::{Deserialize, Serialize};
 
+use crate::confinement::Confinement;
 use crate::process::ProcessId;
 
 const SUFFIX: &str = "json";
@@ -28,6 +29,9 @@ pub(crate) struct ContainerRecord {
     /// The memory limit that an operator has set, in bytes.
     #[serde(default)]
     pub(crate) memory_limit: Option<u64>,
+    /// The restrictions that nested containers inherit.
+    #[serde(default = "Confinement::unknown")]
+    pub(crate) confinement: Confinement,
 }
 
 /// A folder with a file for each container. The files need not survive a power failure, since no
@@ -86,6 +90,7 @@ impl Records {
         is_launched: bool,
         directory: &Path,
         in_docker: bool,
+        confinement: Confinement,
     ) -> Result<(), RecordError> {
         let record = ContainerRecord {
             process,
@@ -94,16 +99,22 @@ impl Records {
             directory: directory.to_owned(),
             in_docker,
             memory_limit: None,
+            confinement,
         };
         self.write(id, &record)
     }
 
-    /// Records the memory limit that an operator has set for a container.
-    pub(crate) fn set_memory_limit(&self, id: &ContainerId, bytes: u64) -> Result<(), RecordError> {
+    /// Reads the record of a container that runs.
+    pub(crate) fn get(&self, id: &ContainerId) -> Result<ContainerRecord, RecordError> {
         let path = self.path(id);
         let text = fs::read(&path).map_err(failed("read", &path))?;
-        let record = serde_json::from_slice::<ContainerRecord>(&text).map_err(io::Error::from);
-        let mut record = record.map_err(failed("read", &path))?;
+        let record = serde_json::from_slice(&text).map_err(io::Error::from);
+        record.map_err(failed("read", &path))
+    }
+
+    /// Records the memory limit that an operator has set for a container.
+    pub(crate) fn set_memory_limit(&self, id: &ContainerId, bytes: u64) -> Result<(), RecordError> {
+        let mut record = self.get(id)?;
         record.memory_limit = Some(bytes);
         self.write(id, &record)
     }
@@ -167,7 +178,14 @@ mod tests {
         let process = ProcessId { pid: 7, start: 9 };
         let id = ContainerId::from("c");
         records
-            .add(&id, process, true, Path::new("/sandbox"), false)
+            .add(
+                &id,
+                process,
+                true,
+                Path::new("/sandbox"),
+                false,
+                Confinement::unknown(),
+            )
             .unwrap();
         // An agent died while it wrote this one.
         fs::write(work.path().join("run/d.new"), "{").unwrap();

@@ -363,7 +363,7 @@ impl Isolators {
     }
 
     /// Lets all isolators prepare a launch. Refuses a container that needs an isolator which is not in use,
-    /// since it would seem to be confined without being so.
+    /// since it would seem to be confined without being so. Nested containers can't choose their own isolation.
     pub(crate) fn prepare(
         &self,
         config: &ContainerConfig,
@@ -376,6 +376,9 @@ impl Isolators {
                 .is_some_and(known.is_requested);
             if is_requested && !self.isolation.names.contains(known.name) {
                 return Err(IsolatorError::NotInUse(known.name));
+            }
+            if is_requested && config.container_id.parent().is_some() {
+                return Err(IsolatorError::Nested(known.name));
             }
         }
         self.all

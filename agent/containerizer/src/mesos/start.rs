@@ -12,6 +12,7 @@ use rustix::process::{Pid, Resource};
 use tokio::task::spawn_blocking;
 
 use super::Shared;
+use crate::confinement::Confinement;
 use crate::containerizer::{ContainerConfig, LaunchError, Launched};
 use crate::isolators::set_rlimit;
 use crate::launcher::Helper;
@@ -155,6 +156,8 @@ impl Shared {
         if joins.is_some() {
             info.joins = joins;
             info.namespaces = Namespaces::default();
+            let outermost = self.records.get(&config.container_id.root())?;
+            outermost.confinement.pass_on(&mut info);
         }
         Ok(Prepared {
             config,
@@ -192,7 +195,7 @@ impl Shared {
             let process =
                 process.map_err(|reason| shared.not_fetched(&config.container_id, reason))?;
             let process = Arc::new(process);
-            shared.record_and_isolate(config, &process, false)?;
+            shared.record_and_isolate(&prepared, &process, false)?;
             Ok((process, prepared))
         });
         let (process, prepared) = starting.await.unwrap_or(Err(LaunchError::Stopping))?;
@@ -221,7 +224,6 @@ impl Shared {
     /// Starts the launch helper, records it, isolates it, and lets it execute the command. Blocks.
     fn spawn(&self, prepared: &Prepared) -> Result<Helper, LaunchError> {
         let Prepared {
-            config,
             info,
             output,
             input,
@@ -229,7 +231,7 @@ impl Shared {
         } = prepared;
         let mut helper = Helper::start(&self.fetcher.launcher_dir, output, input.as_ref())
             .map_err(|error| LaunchError::Start(error.to_string()))?;
-        self.record_and_isolate(config, &helper.process, true)?;
+        self.record_and_isolate(prepared, &helper.process, true)?;
         // This fails if the helper was killed, which is noticed when waiting for it.
         let _ = helper.go(info);
         Ok(helper)
@@ -239,17 +241,19 @@ impl Shared {
     /// being destroyed. Blocks.
     fn record_and_isolate(
         &self,
-        config: &ContainerConfig,
+        prepared: &Prepared,
         process: &Arc<Process>,
         is_launched: bool,
     ) -> Result<(), LaunchError> {
+        let config = &prepared.config;
         let (id, own) = (&config.container_id, process.id());
         let isolate = || {
             let directory = &config.directory;
             // Sessions end with the agent.
             let goes_on = is_launched && !config.is_session;
+            let confinement = Confinement::of(&prepared.info);
             self.records
-                .add(id, own, goes_on, directory, config.in_docker)?;
+                .add(id, own, goes_on, directory, config.in_docker, confinement)?;
             self.isolators.processes.create(id)?;
             if !is_launched {
                 // Unlike the launch helper, the fetcher doesn't enter the cgroups by itself.

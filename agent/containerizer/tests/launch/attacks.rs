@@ -85,3 +85,76 @@ async fn a_program_that_does_not_open_holds_up_its_own_task_alone() {
         fixture.containerizer.destroy(&held(number)).await.unwrap();
     }
 }
+
+/// Returns the settings of a container that requests these capabilities.
+fn with_capabilities(capability: v1::capability_info::Capability) -> Option<v1::ContainerInfo> {
+    let capabilities = vec![capability as i32];
+    Some(v1::ContainerInfo {
+        r#type: v1::container_info::Type::Mesos as i32,
+        linux_info: Some(v1::LinuxInfo {
+            effective_capabilities: Some(v1::CapabilityInfo { capabilities }),
+            ..Default::default()
+        }),
+        ..Default::default()
+    })
+}
+
+#[tokio::test]
+async fn a_nested_container_has_no_more_privileges_than_its_parent() {
+    use v1::capability_info::Capability::{Kill, SysAdmin};
+    if !is_root() {
+        return println!("skipped: needs root");
+    }
+    let fixture = Fixture::isolated("linux/capabilities,linux/nnp");
+    let mut parent = fixture.config("c", "sleep 1000");
+    parent.container_info = with_capabilities(Kill);
+    fixture.containerizer.launch(parent).await.unwrap();
+    // The next agent would not restrict new containers.
+    let mut options = fixture.options.clone();
+    options.isolators.isolation = "linux/capabilities".parse().unwrap();
+    let next = MesosContainerizer::new(options).unwrap();
+    next.recover(["c".into()].into()).await.unwrap();
+    let nested = |id| ContainerConfig {
+        latest_link: None,
+        ..fixture.config(id, "grep -E 'CapEff|NoNewPrivs' /proc/self/status")
+    };
+
+    next.launch(nested("c.plain")).await.unwrap();
+    next.wait(&"c.plain".into()).await.unwrap();
+    let output = fs::read_to_string(fixture.sandbox("c").join("containers/plain/stdout"));
+    let mut greedy = nested("c.greedy");
+    greedy.container_info = with_capabilities(SysAdmin);
+    let refused = next.launch(greedy).await;
+    fixture.containerizer.destroy(&"c".into()).await.unwrap();
+
+    assert_eq!(
+        output.unwrap(),
+        "CapEff:\t0000000000000020\nNoNewPrivs:\t1\n"
+    );
+    let error = refused.unwrap_err().to_string();
+    assert!(error.contains("request them for the parent"), "{error}");
+}
+
+#[tokio::test]
+async fn a_nested_container_cannot_pose_as_one_of_docker() {
+    let fixture = Fixture::new();
+    let options = containerizer::DockerOptions {
+        socket: "/nonexistent".to_owned(),
+        work_dir: String::new(),
+        remove_delay: Duration::ZERO,
+        kills_orphans: false,
+    };
+    let docker = containerizer::DockerContainerizer::new(fixture.containerizer.clone(), options);
+    docker
+        .launch(fixture.config("c", "sleep 1000"))
+        .await
+        .unwrap();
+    let mut nested = fixture.config("c.nested", "true");
+    nested.container_info = Some(v1::ContainerInfo {
+        r#type: v1::container_info::Type::Docker as i32,
+        ..Default::default()
+    });
+    let launched = docker.launch(nested).await;
+    fixture.containerizer.destroy(&"c".into()).await.unwrap();
+    assert!(matches!(launched, Err(LaunchError::Unsupported(_))));
+}
