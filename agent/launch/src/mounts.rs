@@ -20,6 +20,11 @@ pub(crate) fn mount_all(info: &LaunchInfo) -> Result<(), LaunchError> {
     if info.volumes.is_empty() && !namespaces.pid && !namespaces.ipc {
         return Ok(());
     }
+    // Before the first mount, or else a volume inside another one would create files of root on the host.
+    for volume in info.volumes.iter().filter(|it| it.target.is_relative()) {
+        let step = format!("create '{}' in the sandbox", volume.target.display());
+        create_place(info, volume).map_err(failed(step))?;
+    }
     unshare(CloneFlags::CLONE_NEWNS).map_err(failed("create a mount namespace"))?;
     // The host's later mounts still appear in the container.
     let downstream = MountPropagationFlags::DOWNSTREAM | MountPropagationFlags::REC;
@@ -42,9 +47,6 @@ pub(crate) fn mount_all(info: &LaunchInfo) -> Result<(), LaunchError> {
 fn mount_volume(info: &LaunchInfo, volume: &Volume) -> Result<(), LaunchError> {
     let (source, target) = (volume.source.display(), volume.target.display());
     let bind = || {
-        if volume.target.is_relative() {
-            create_place(info, volume)?;
-        }
         mount_bind_recursive(&volume.source, open_target(info, volume)?.path())?;
         if volume.read_only {
             // Opened again, to get the folder of the new mount instead of the one below it.

@@ -294,6 +294,25 @@ async fn links_of_a_task_do_not_lead_volumes_out_of_its_sandbox() {
 }
 
 #[tokio::test]
+async fn a_volume_inside_another_one_creates_nothing_on_the_host() {
+    let Some(fixture) = limited("volume/host_path") else {
+        return;
+    };
+    let outside = tempfile::tempdir().unwrap();
+    let mut outer = volume(outside.path(), "outer");
+    outer.mode = v1::volume::Mode::Rw as i32;
+    let mut config = fixture.config("c", "true");
+    config.container_info = Some(v1::ContainerInfo {
+        r#type: v1::container_info::Type::Mesos as i32,
+        volumes: vec![outer, volume(Path::new("/bin/sh"), "outer/new")],
+        ..Default::default()
+    });
+    let error = fixture.containerizer.launch(config).await.unwrap_err();
+    assert!(error.to_string().contains("outer/new"), "{error}");
+    assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 0);
+}
+
+#[tokio::test]
 async fn volumes_and_capabilities_are_those_that_were_requested() {
     let Some(fixture) = limited("volume/host_path,linux/capabilities,linux/nnp") else {
         return;
