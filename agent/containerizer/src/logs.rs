@@ -46,7 +46,7 @@ pub(crate) fn rotate(sandbox: &OwnedFd, max_bytes: u64) -> io::Result<()> {
 fn rotate_folder(folder: &OwnedFd, owner: u32, max_bytes: u64) -> io::Result<()> {
     let results = LOGS.map(
         |(name, previous)| match open_log(folder, name, owner, max_bytes)? {
-            Some(log) => rotate_log(folder, log, previous, max_bytes),
+            Some(log) => rotate_log(folder, &log, previous, max_bytes),
             None => Ok(()),
         },
     );
@@ -72,15 +72,23 @@ fn open_log(sandbox: &OwnedFd, name: &str, owner: u32, max_bytes: u64) -> io::Re
     Ok((is_own && size.min(allocated) > max_bytes).then(|| log.into()))
 }
 
-/// Copies the end of a log, up to twice `max_bytes`, and empties it.
-fn rotate_log(sandbox: &OwnedFd, mut log: File, previous: &str, max_bytes: u64) -> io::Result<()> {
+/// Empties a log, even if its end can't be kept: it may be the log that has filled the disk.
+fn rotate_log(sandbox: &OwnedFd, log: &File, previous: &str, max_bytes: u64) -> io::Result<()> {
+    let copied = copy_end(sandbox, log, previous, max_bytes);
+    // Lines that were written since the copy are lost.
+    ftruncate(log, 0)?;
+    copied
+}
+
+/// Copies the end of a log, up to twice `max_bytes`.
+fn copy_end(sandbox: &OwnedFd, mut log: &File, previous: &str, max_bytes: u64) -> io::Result<()> {
     match unlinkat(sandbox, previous, AtFlags::empty()) {
         Ok(()) | Err(Errno::NOENT) => {}
         Err(error) => return Err(error.into()),
     }
     let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
     let mut copy = File::from(openat(sandbox, previous, flags, Mode::RUSR | Mode::WUSR)?);
-    let stat = fstat(&log)?;
+    let stat = fstat(log)?;
     fchown(
         &copy,
         Some(Uid::from_raw(stat.st_uid)),
@@ -91,9 +99,7 @@ fn rotate_log(sandbox: &OwnedFd, mut log: File, previous: &str, max_bytes: u64) 
     let kept = size.min(max_bytes.saturating_mul(2));
     log.seek(SeekFrom::Start(size - kept))?;
     // Also takes what is written meanwhile, but a task may write faster than this copies.
-    io::copy(&mut (&log).take(kept.saturating_add(max_bytes)), &mut copy)?;
-    // Lines that were written since the copy are lost.
-    Ok(ftruncate(&log, 0)?)
+    io::copy(&mut log.take(kept.saturating_add(max_bytes)), &mut copy).map(drop)
 }
 
 #[cfg(test)]
@@ -121,6 +127,16 @@ mod tests {
         log.write_all(b"end").unwrap();
         rotate(&folder, 3).unwrap();
         assert_eq!(fs::read_to_string(path("stdout")).unwrap(), "end");
+    }
+
+    #[test]
+    fn a_log_is_emptied_even_if_it_cannot_be_copied() {
+        let sandbox = tempfile::tempdir().unwrap();
+        let log = sandbox.path().join("stdout");
+        fs::write(&log, "too long").unwrap();
+        fs::create_dir(sandbox.path().join("stdout.1")).unwrap();
+        rotate(&File::open(sandbox.path()).unwrap().into(), 3).unwrap_err();
+        assert_eq!(fs::read(log).unwrap(), b"");
     }
 
     #[test]
