@@ -17,7 +17,7 @@ use crate::process_table::Entry;
 /// One way to isolate containers, or to limit or measure what they use. To add one, implement this trait
 /// in a file of `isolators`, and name it in `isolators/mod.rs`.
 ///
-/// Isolators have no state of their own: it is in the kernel and in the sandbox. So most have nothing to
+/// The state of a container is in the kernel and in its sandbox. So most isolators have nothing to
 /// recover after a restart of the agent. All methods but [`watch`](Self::watch) may block for a moment.
 pub(crate) trait Isolator: Send + Sync + fmt::Debug {
     /// Checks the isolator's flags when the agent starts.

@@ -104,6 +104,8 @@ struct Shared {
     table: Mutex<Table>,
     /// Permits to start containers.
     starts: Semaphore,
+    /// The one permit to measure containers. A flood of requests would otherwise take the threads of launches.
+    measurements: Semaphore,
     destroy_errors: AtomicU64,
     fetches_succeeded: AtomicU64,
     fetches_failed: AtomicU64,
@@ -143,6 +145,7 @@ impl MesosContainerizer {
             max_log_bytes: options.max_log_bytes,
             table: Mutex::default(),
             starts: Semaphore::new(MAX_STARTS_AT_ONCE),
+            measurements: Semaphore::new(1),
             destroy_errors: AtomicU64::new(0),
             fetches_succeeded: AtomicU64::new(0),
             fetches_failed: AtomicU64::new(0),
@@ -344,13 +347,11 @@ impl Containerizer for MesosContainerizer {
                 .collect()
         };
         let shared = Arc::clone(&self.shared);
-        let measuring = spawn_blocking(move || {
-            let table = ProcessTable::read()?;
-            let usage = |(container, process): (Container, Arc<Process>)| {
-                let usage = shared.usage(&container, &process, &table);
-                (container.id, usage)
-            };
-            Ok(running.into_iter().map(usage).collect())
+        let measuring = tokio::spawn(async move {
+            let _permit = shared.measurements.acquire().await;
+            let shared = Arc::clone(&shared);
+            let measuring = spawn_blocking(move || shared.usages(running));
+            measuring.await.unwrap_or(Err(UsageError::Stopping))
         });
         Box::pin(async { measuring.await.unwrap_or(Err(UsageError::Stopping)) })
     }
@@ -417,6 +418,16 @@ impl Shared {
             None => &self.isolators.all,
             Some(_) => &[],
         }
+    }
+
+    /// Measures containers, each with its first process. Blocks.
+    fn usages(&self, containers: Vec<(Container, Arc<Process>)>) -> Result<Usages, UsageError> {
+        let table = ProcessTable::read()?;
+        let usages = containers.into_iter().map(|(container, process)| {
+            let usage = self.usage(&container, &process, &table);
+            (container.id, usage)
+        });
+        Ok(usages.collect())
     }
 
     fn usage(

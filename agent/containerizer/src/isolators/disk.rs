@@ -1,11 +1,14 @@
 //! `disk/du`: the size of sandboxes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use messages::v1::ResourceStatistics;
+use model::ids::ContainerId;
 use rustix::fs::{AtFlags, FileType, statat};
+use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -18,12 +21,19 @@ use crate::walk::{Step, Walk};
 /// Size of a block in the metadata of files.
 const BLOCK_BYTES: u64 = 512;
 
-#[derive(Debug)]
+/// Maximum number of sandboxes that are measured at the same time.
+const MAX_WALKS_AT_ONCE: usize = 4;
+
+#[derive(Debug, Clone)]
 pub(super) struct Disk {
     /// Whether containers with too large a sandbox are killed.
     is_enforced: bool,
     /// Time between measurements.
     interval: Duration,
+    /// The last measured size of each sandbox, in bytes. A walk can take minutes, so no request causes one.
+    sizes: Arc<Mutex<BTreeMap<ContainerId, u64>>>,
+    /// Permits to measure.
+    walks: Arc<Semaphore>,
 }
 
 impl Disk {
@@ -31,35 +41,45 @@ impl Disk {
         Self {
             is_enforced: options.enforce_disk_quota,
             interval: options.disk_watch_interval,
+            sizes: Arc::default(),
+            walks: Arc::new(Semaphore::new(MAX_WALKS_AT_ONCE)),
+        }
+    }
+
+    fn sizes(&self) -> MutexGuard<'_, BTreeMap<ContainerId, u64>> {
+        self.sizes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Measures a sandbox again and again, until it exceeds a quota that is enforced.
+    async fn measure(self, container: Container) -> Limitation {
+        loop {
+            sleep(self.interval).await;
+            let _permit = self.walks.acquire().await;
+            let directory = container.directory.clone();
+            let used = spawn_blocking(move || size(&directory)).await.unwrap_or(0);
+            self.sizes().insert(container.id.clone(), used);
+            let limit = container.resources.borrow().disk_bytes;
+            // The resources are unknown while the agent recovers.
+            if self.is_enforced && limit > 0 && used > limit {
+                return limitation(used, limit);
+            }
         }
     }
 }
 
 impl Isolator for Disk {
     fn watch(&self, container: &Container) -> Option<Answer<Limitation>> {
-        if !self.is_enforced {
-            return None;
-        }
-        let (resources, directory) = (container.resources.clone(), container.directory.clone());
-        let interval = self.interval;
-        Some(Box::pin(async move {
-            loop {
-                sleep(interval).await;
-                let directory = directory.clone();
-                let used = spawn_blocking(move || size(&directory)).await.unwrap_or(0);
-                let limit = resources.borrow().disk_bytes;
-                // The resources are unknown while the agent recovers.
-                if limit > 0 && used > limit {
-                    return limitation(used, limit);
-                }
-            }
-        }))
+        Some(Box::pin(self.clone().measure(container.clone())))
     }
 
     fn usage(&self, container: &Container, _: &[&Entry], usage: &mut ResourceStatistics) {
-        usage.disk_used_bytes = Some(size(&container.directory));
+        usage.disk_used_bytes = self.sizes().get(&container.id).copied();
         usage.disk_limit_bytes =
             Some(container.resources.borrow().disk_bytes).filter(|limit| *limit > 0);
+    }
+
+    fn cleanup(&self, id: &ContainerId) {
+        self.sizes().remove(id);
     }
 }
 

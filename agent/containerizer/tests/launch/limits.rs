@@ -109,6 +109,20 @@ async fn a_container_with_too_large_a_sandbox_is_killed() {
 }
 
 #[tokio::test]
+async fn a_sandbox_is_measured_without_a_quota_too() {
+    let mut options = isolators("disk/du");
+    options.enforce_disk_quota = false;
+    let fixture = Fixture::with(launcher_dir(), options);
+    let config = fixture.config("c", "head -c 2m /dev/zero > file; sleep 1000");
+    let (containerizer, id) = (&fixture.containerizer, [config.container_id.clone()]);
+    containerizer.launch(config).await.unwrap();
+    let used = async || containerizer.usage(&id).await.unwrap()["c"].disk_used_bytes;
+    while used().await < Some(2 * MEGABYTE) {}
+    let ended = containerizer.destroy(&id[0]).await.unwrap();
+    assert_eq!(ended.unwrap().limitation, None);
+}
+
+#[tokio::test]
 async fn processes_that_have_left_their_cgroup_are_killed_for_a_limit() {
     let Some(fixture) = limited("disk/du") else {
         return;
