@@ -50,14 +50,17 @@ impl Agent {
         context: &mut Context<'_, Self>,
     ) {
         if let Err(error) = result {
-            let message = error.to_string();
-            return self.input(
-                Input::ContainerLaunchFailed {
+            let input = match error {
+                LaunchError::Limit(limitation) => Input::ContainerExited {
                     container_id,
-                    message,
+                    termination: Box::new(limited(&limitation)),
                 },
-                context,
-            );
+                error => Input::ContainerLaunchFailed {
+                    container_id,
+                    message: error.to_string(),
+                },
+            };
+            return self.input(input, context);
         }
         // If the container has already ended, only its id is known.
         let status = self

@@ -238,6 +238,9 @@ pub enum LaunchError {
         /// The cause.
         reason: FetchError,
     },
+    /// The fetched files exceed a limit of the container.
+    #[error("{}", .0.message)]
+    Limit(Limitation),
     /// The files of a session can't be created.
     #[error("cannot open a session: {0}")]
     Session(std::io::Error),

@@ -4,7 +4,7 @@
 //! and fetched again.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _, Seek as _};
+use std::io::{self, Read as _, Seek as _, Write};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -30,12 +30,12 @@ impl Cache {
     }
 
     /// Returns the cached content of a URI. If there is none, `fetch` writes it, while others who want the same
-    /// URI wait.
+    /// URI wait. Returns `None` if the content is larger than the cache.
     pub(crate) fn get<E: From<io::Error>>(
         &self,
         uri: &str,
-        fetch: impl FnOnce(&mut File) -> Result<(), E>,
-    ) -> Result<File, E> {
+        fetch: impl FnOnce(&mut dyn Write) -> Result<(), E>,
+    ) -> Result<Option<File>, E> {
         let folder = PathBuf::from(format!("/proc/self/fd/{}", self.folder.as_raw_fd()));
         let key = hex(digest(&SHA256, uri.as_bytes()).as_ref());
         let mut options = File::options();
@@ -44,14 +44,22 @@ impl Cache {
         let lock = options.open(folder.join(key.get(..2).unwrap_or_default()))?;
         lock.lock()?;
         if let Some(found) = find(&folder, &key)? {
-            return Ok(found);
+            return Ok(Some(found));
         }
         // Fetchers that were killed have left their files.
         self.evict(&folder)?;
         let new = folder.join(format!("{key}.new"));
         let mut file = options.open(&new)?;
         file.set_len(0)?;
-        fetch(&mut file).inspect_err(|_| drop(fs::remove_file(&new)))?;
+        let mut writer = LimitedWriter {
+            file: &mut file,
+            bytes_left: Some(self.max_bytes),
+        };
+        if let Err(error) = fetch(&mut writer) {
+            let _ = fs::remove_file(&new);
+            let is_too_large = writer.bytes_left.is_none();
+            return if is_too_large { Ok(None) } else { Err(error) };
+        }
         let checksum = checksum(&mut file)?;
         match fs::rename(&new, folder.join(format!("{key}-{checksum}"))) {
             // Somebody else has needed the space.
@@ -60,7 +68,7 @@ impl Cache {
         }
         self.evict(&folder)?;
         file.rewind()?;
-        Ok(file)
+        Ok(Some(file))
     }
 
     /// Removes the entries that were not used for the longest time, until the others fit.
@@ -85,6 +93,26 @@ impl Cache {
             size -= bytes;
         }
         Ok(())
+    }
+}
+
+/// A file that refuses to grow beyond a size.
+struct LimitedWriter<'a> {
+    file: &'a mut File,
+    /// `None` after a write was refused.
+    bytes_left: Option<u64>,
+}
+
+impl Write for LimitedWriter<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let length = bytes.len() as u64;
+        self.bytes_left = self.bytes_left.and_then(|left| left.checked_sub(length));
+        self.bytes_left.ok_or(io::ErrorKind::FileTooLarge)?;
+        self.file.write_all(bytes).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
     }
 }
 
@@ -124,8 +152,6 @@ fn hex(bytes: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write as _;
-
     use super::*;
 
     fn get(cache: &Cache, uri: &str, content: Option<&str>) -> String {
@@ -134,7 +160,7 @@ mod tests {
             None => panic!("'{uri}' is in the cache"),
         });
         let mut text = String::new();
-        file.unwrap().read_to_string(&mut text).unwrap();
+        file.unwrap().unwrap().read_to_string(&mut text).unwrap();
         text
     }
 
@@ -162,7 +188,9 @@ mod tests {
         get(&cache, "c", Some("12345"));
         get(&cache, "a", None);
         get(&cache, "b", Some("12345"));
-        assert_eq!(get(&cache, "large", Some("12345678901")), "12345678901");
+        let large = cache.get("large", |file| file.write_all(b"12345678901"));
+        assert!(large.unwrap().is_none());
+        get(&cache, "b", None);
         assert!(
             fs::read_dir(folder.path())
                 .unwrap()
@@ -174,7 +202,8 @@ mod tests {
     fn a_failed_download_takes_no_space() {
         let folder = tempfile::tempdir().unwrap();
         let cache = Cache::open(folder.path(), 10).unwrap();
-        let broken = |file: &mut File| file.write_all(b"part").and(Err(io::Error::other("broken")));
+        let broken =
+            |file: &mut dyn Write| file.write_all(b"part").and(Err(io::Error::other("broken")));
         cache.get("a", broken).unwrap_err();
         for entry in fs::read_dir(folder.path()).unwrap() {
             assert_eq!(entry.unwrap().metadata().unwrap().len(), 0);

@@ -1,7 +1,6 @@
 //! Downloads over HTTP.
 
-use std::fs::File;
-use std::io::{self, Write as _};
+use std::io::{self, Write};
 use std::time::Duration;
 
 use reqwest::{Client, StatusCode};
@@ -30,7 +29,7 @@ pub enum DownloadError {
 /// Downloads `url` to `file`. Follows redirects. Fails if no data arrives for `stall_timeout`.
 pub(crate) fn download(
     url: &str,
-    file: &mut File,
+    file: &mut dyn Write,
     stall_timeout: Option<Duration>,
 ) -> Result<(), DownloadError> {
     // Fails only if a provider is already installed.
@@ -43,7 +42,7 @@ pub(crate) fn download(
 
 async fn transfer(
     url: &str,
-    file: &mut File,
+    file: &mut dyn Write,
     stall_timeout: Duration,
 ) -> Result<(), DownloadError> {
     let client = Client::builder()

@@ -1,7 +1,6 @@
 //! Fetching of the URIs in a `FetcherInfo`.
 
-use std::fs::File;
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -134,11 +133,15 @@ impl Fetcher {
             Some(output_file) => uri::output_file(output_file)?,
             None => PathBuf::from(uri::basename(&uri.value)?),
         };
-        match cache {
-            Some(cache) => {
-                let content = cache.get(&uri.value, |file| self.load(uri, file))?;
+        let cached = cache.map(|cache| cache.get(&uri.value, |file| self.load(uri, file)));
+        match cached.transpose()? {
+            Some(Some(content)) => {
                 let written = self.sandbox.write(&path, FILE_MODE, None, content);
                 written.map_err(failed("write", &path))?;
+            }
+            Some(None) => {
+                log("Fetching it again, directly: it is larger than --fetcher_cache_size");
+                self.bring(uri, &path)?;
             }
             None => self.bring(uri, &path)?,
         }
@@ -170,7 +173,7 @@ impl Fetcher {
     }
 
     /// Copies or downloads the source to a file of the cache.
-    fn load(&self, uri: &Uri, file: &mut File) -> Result<(), ItemError> {
+    fn load(&self, uri: &Uri, file: &mut dyn Write) -> Result<(), ItemError> {
         match uri::source(&uri.value, self.frameworks_home.as_deref())? {
             Source::Local(source) => {
                 let copied = sandbox::open_local(&source)

@@ -9,11 +9,13 @@ use launch::{Input, LaunchInfo, Namespaces};
 use messages::v1;
 use model::ids::ContainerId;
 use rustix::process::{Pid, Resource};
+use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
 use super::Shared;
 use crate::confinement::Confinement;
 use crate::containerizer::{ContainerConfig, LaunchError, Launched};
+use crate::isolator::Container;
 use crate::isolators::set_rlimit;
 use crate::launcher::Helper;
 use crate::process::Process;
@@ -199,7 +201,22 @@ impl Shared {
             Ok((process, prepared))
         });
         let (process, prepared) = starting.await.unwrap_or(Err(LaunchError::Stopping))?;
+        let container = Container {
+            id: id.clone(),
+            directory: prepared.config.directory.clone(),
+            resources: watch::channel(prepared.config.resources).1,
+        };
+        let limitation = tokio::select! {
+            _ = process.exited() => None,
+            limitation = self.exceeded_limit(&container) => {
+                process.kill();
+                Some(limitation)
+            }
+        };
         let status = self.wait_and_reap(&id, &process).await;
+        if let Some(limitation) = limitation {
+            return Err(LaunchError::Limit(limitation));
+        }
         if !self.table().set_process(&id, None) {
             return Err(LaunchError::Destroyed);
         }

@@ -22,17 +22,10 @@ impl Shared {
     pub(super) async fn watch(self: Arc<Self>, id: ContainerId, process: Arc<Process>) {
         let container = self.table().running(&id).map(|(container, _)| container);
         if let Some(container) = container {
-            let mut limits = JoinSet::new();
-            let isolators = self.isolators_of(&id).iter();
-            for limit in isolators.filter_map(|one| one.watch(&container)) {
-                limits.spawn(limit);
-            }
-            let rotating = self.rotate_logs(&container);
             tokio::select! {
                 _ = process.exited() => {}
-                () = rotating => {}
-                Some(Ok(limitation)) = limits.join_next() => {
-                    tracing::info!(container = %id, "{}", limitation.message);
+                () = self.rotate_logs(&container) => {}
+                limitation = self.exceeded_limit(&container) => {
                     self.table().set_limitation(&id, Some(limitation));
                     let _ = Arc::clone(&self).destroy_process(&id, &process).await;
                 }
@@ -43,6 +36,20 @@ impl Shared {
         let (shared, ended) = (Arc::clone(&self), id.clone());
         let status = spawn_blocking(move || shared.finish(&ended, &process)).await;
         self.table().end(&id, status.ok().flatten());
+    }
+
+    /// Waits until a container exceeds a limit.
+    pub(super) async fn exceeded_limit(&self, container: &Container) -> Limitation {
+        let mut limits = JoinSet::new();
+        let isolators = self.isolators_of(&container.id).iter();
+        for limit in isolators.filter_map(|one| one.watch(container)) {
+            limits.spawn(limit);
+        }
+        let Some(Ok(limitation)) = limits.join_next().await else {
+            return std::future::pending().await;
+        };
+        tracing::warn!(container = %container.id, "{}", limitation.message);
+        limitation
     }
 
     /// Records the limit that an ended container has exceeded, cleans up, and returns its exit status. Blocks.

@@ -112,3 +112,16 @@ async fn a_missing_fetcher_is_told() {
         "{error}"
     );
 }
+
+#[tokio::test]
+async fn a_download_that_exceeds_the_disk_quota_is_stopped() {
+    let script = "head -c 2m /dev/zero > file; exec sleep 1000";
+    let fixture = Fixture::with(with_fetcher(script), isolators("disk/du"));
+    let mut config = fixture.config("c", "true");
+    config.command.uris = vec![v1::command_info::Uri::default()];
+    let error = fixture.containerizer.launch(config).await.unwrap_err();
+    let LaunchError::Limit(limitation) = error else {
+        panic!("{error}")
+    };
+    assert_eq!(limitation.resource, LimitedResource::Disk);
+}
