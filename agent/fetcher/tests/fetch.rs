@@ -346,6 +346,21 @@ fn a_cached_file_is_copied_from_the_cache() {
     }
 }
 
+#[test]
+fn a_file_that_is_larger_than_the_cache_bypasses_it() {
+    let mut fixture = Fixture::new();
+    let folder = fixture.path("cache");
+    fs::create_dir(&folder).unwrap();
+    fixture.info.cache_directory = Some(folder.display().to_string());
+    fixture.info.cache_size = Some(3);
+    let path = fixture.source("a", b"large");
+    fixture.fetch_well(Uri {
+        cache: Some(true),
+        ..uri(&path)
+    });
+    assert_eq!(fixture.read("a"), "large");
+}
+
 /// Creates an archive with a folder, a program in it, and links to the program.
 fn tar() -> Vec<u8> {
     let mut builder = tar::Builder::new(Vec::new());

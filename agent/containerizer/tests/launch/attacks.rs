@@ -158,3 +158,39 @@ async fn a_nested_container_cannot_pose_as_one_of_docker() {
     fixture.containerizer.destroy(&"c".into()).await.unwrap();
     assert!(matches!(launched, Err(LaunchError::Unsupported(_))));
 }
+
+/// Lets a container try to change the program with which it was started, as it would change its executor.
+/// Returns whether that has worked.
+async fn overwrites_its_program(user: &str, is_read_only: bool) -> bool {
+    // A running program can't be written, so the shell keeps it open and becomes another one.
+    const ATTACK: &str = "exec 3< /proc/self/exe; exec /bin/sh -c 'echo; echo >> /proc/self/fd/3'";
+    let fixture = Fixture::isolated("volume/host_path");
+    let folder = tempfile::tempdir().unwrap();
+    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    let program = folder.path().join("executor").display().to_string();
+    let copied = Command::new("cp").args(["/bin/sh", &program]).status();
+    assert!(copied.unwrap().success());
+    let mut config = fixture.config("c", &program);
+    config.command.shell = Some(false);
+    config.command.arguments = ["sh", "-c", ATTACK].map(Into::into).into();
+    config.user = Some(user.to_owned());
+    config.container_info = is_read_only.then(|| v1::ContainerInfo {
+        r#type: v1::container_info::Type::Mesos as i32,
+        volumes: vec![super::limits::volume(Path::new(&program), &program)],
+        ..Default::default()
+    });
+    let (_, output) = fixture.run(config).await;
+    assert_eq!(output, "\n", "the attack has run");
+    fs::read(program).unwrap() != fs::read("/bin/sh").unwrap()
+}
+
+#[tokio::test]
+async fn only_a_task_of_root_can_overwrite_its_executor() {
+    if !is_root() {
+        return println!("skipped: needs root");
+    }
+    assert!(!overwrites_its_program("daemon", false).await);
+    assert!(!overwrites_its_program("root", true).await);
+    // Containers share the machine's files, as `docs/security.md` says.
+    assert!(overwrites_its_program("root", false).await);
+}

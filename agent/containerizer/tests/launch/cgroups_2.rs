@@ -89,7 +89,7 @@ fn limits_hold_in_both_versions() {
     );
     // Some machines have a /dev/kvm that hangs, so the processor is emulated.
     let output = Command::new("timeout")
-        .args(["120", "qemu-system-x86_64", "-machine", "q35,accel=tcg"])
+        .args(["400", "qemu-system-x86_64", "-machine", "q35,accel=tcg"])
         .args(["-m", "1024", "-nographic", "-no-reboot"])
         .args(["-append", "console=ttyS0 quiet panic=-1 cgroup_no_v1=all"])
         .arg("-initrd")

@@ -270,7 +270,7 @@ async fn a_seccomp_profile_limits_the_system_calls() {
     assert_eq!(output, "Operation not supported\nb\nstderr\nstdout\n");
 }
 
-fn volume(host_path: &Path, container_path: &str) -> v1::Volume {
+pub(crate) fn volume(host_path: &Path, container_path: &str) -> v1::Volume {
     v1::Volume {
         mode: v1::volume::Mode::Ro as i32,
         host_path: Some(host_path.display().to_string()),

@@ -33,6 +33,9 @@ use tempfile::TempDir;
 
 const MEGABYTE: u64 = 1 << 20;
 
+/// Start of the names of temporary folders with helper programs.
+const PROGRAMS_PREFIX: &str = "mesos-test-programs";
+
 struct Fixture {
     work: TempDir,
     options: Options,
@@ -68,7 +71,7 @@ fn launcher_dir() -> PathBuf {
 fn with_fetcher(script: &str) -> PathBuf {
     const ENTER_SANDBOX: &str = r#"cd "$(echo "$MESOS_FETCHER_INFO" |
             sed 's/.*"sandbox_directory":"\([^"]*\)".*/\1/')""#;
-    let bin = tempfile::tempdir().unwrap().keep();
+    let bin = TempDir::with_prefix(PROGRAMS_PREFIX).unwrap().keep();
     let helper = bin.join("mesos-containerizer");
     fs::copy(env!("CARGO_BIN_EXE_mesos-containerizer"), &helper).unwrap();
     let fetcher = bin.join("mesos-fetcher");
@@ -171,8 +174,13 @@ impl Fixture {
 }
 
 impl Drop for Fixture {
-    /// Removes the test's cgroup.
+    /// Removes the test's cgroup, and the folder of [`with_fetcher`].
     fn drop(&mut self) {
+        let programs = &self.options.launcher_dir;
+        let name = programs.file_name().unwrap_or_default().to_string_lossy();
+        if name.starts_with(PROGRAMS_PREFIX) {
+            let _ = fs::remove_dir_all(programs);
+        }
         let root = &self.options.isolators.cgroups_root;
         let controllers = fs::read_dir("/sys/fs/cgroup").into_iter().flatten();
         for controller in controllers.flatten() {

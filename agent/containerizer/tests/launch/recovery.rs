@@ -42,7 +42,8 @@ async fn a_known_container_goes_on_and_others_are_destroyed() {
 
 #[tokio::test]
 async fn a_container_that_was_fetching_is_destroyed() {
-    let up = tempfile::tempdir().unwrap().keep().join("up");
+    let folder = tempfile::tempdir().unwrap();
+    let up = folder.path().join("up");
     let made = Command::new("mkfifo").arg(&up).status().unwrap();
     assert!(made.success());
     let fixture = Fixture::fetching_by(&format!("echo > {}; exec sleep 1000", up.display()));
