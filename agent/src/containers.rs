@@ -142,7 +142,7 @@ impl Agent {
         });
     }
 
-    /// Looks for an exceeded limit if an executor reports a failure. The agent may not have noticed yet that
+    /// Looks for an exceeded limit if an executor reports a task's end. The agent may not have noticed yet that
     /// the kernel has killed the task.
     pub(crate) fn check_limits(
         &mut self,
@@ -151,7 +151,7 @@ impl Agent {
         state: TaskState,
         context: &mut Context<'_, Self>,
     ) {
-        if state != TaskState::TaskFailed {
+        if !matches!(state, TaskState::TaskFailed | TaskState::TaskFinished) {
             return;
         }
         let (framework, executor) = (framework_id.into(), executor_id.into());

@@ -299,7 +299,15 @@ impl Agent {
 
 /// Adds the limit that the container has exceeded to the status of a failed task. Its executor only knows
 /// the exit status.
+///
+/// A task also fails if it finishes after the kernel has killed one of its processes for lack of memory: a shell
+/// exits with 0 when the start of its pipeline is killed.
 fn explain_failure(limitation: &Termination, status: &mut v1::TaskStatus) {
+    let is_out_of_memory =
+        limitation.reason == Some(v1::task_status::Reason::ContainerLimitationMemory);
+    if is_out_of_memory && status.state() == v1::TaskState::TaskFinished {
+        status.set_state(v1::TaskState::TaskFailed);
+    }
     if status.state() == v1::TaskState::TaskFailed {
         status.reason = limitation
             .reason
@@ -328,6 +336,31 @@ mod tests {
     use crate::input::Input;
     use crate::testing::{WALL_SECS, World, executor_task, framework_id, update_call, uuid};
     use v1::executor::event::Type as EventType;
+
+    #[test]
+    fn only_a_kill_for_memory_fails_a_task_that_finishes() {
+        let memory = Some(v1::task_status::Reason::ContainerLimitationMemory);
+        for (reason, expected) in [
+            (memory, v1::TaskState::TaskFailed),
+            (None, v1::TaskState::TaskFinished),
+        ] {
+            let mut world = World::registered();
+            let container_id = world.running_command_task("t");
+            let termination = Box::new(Termination {
+                reason,
+                ..Termination::default()
+            });
+            world.input(Input::ContainerLimited {
+                container_id,
+                termination,
+            });
+            world.take();
+            world.update("t", "t", v1::TaskState::TaskFinished, uuid(1));
+            let status = world.only_update().status;
+            assert_eq!(status.state(), expected);
+            assert_eq!(status.reason, reason.map(i32::from));
+        }
+    }
 
     #[test]
     fn an_update_is_acknowledged_and_forwarded_with_the_container_status() {
