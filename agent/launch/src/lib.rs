@@ -75,7 +75,9 @@ fn launch() -> ExitCode {
     let Some(info) = info.and_then(|_| serde_json::from_slice::<LaunchInfo>(&text).ok()) else {
         return ExitCode::FAILURE;
     };
-    let error = match separate(&info) {
+    // First, since the container whose namespaces are entered may have a `/proc` of its own making.
+    let opened = open_input(info.input).map_err(failed("open the standard input"));
+    let error = match opened.and_then(|()| separate(&info)) {
         Ok(None) => start(&info),
         Ok(Some(child)) => {
             // The agent waits until no process has the socket any more.
@@ -130,17 +132,16 @@ fn open_input(input: Input) -> io::Result<()> {
         .read(true)
         .write(input == Input::Terminal)
         .open(path)?;
-    rustix::stdio::dup2_stdin(file)?;
-    if input == Input::Terminal {
-        rustix::process::ioctl_tiocsctty(rustix::stdio::stdin())?;
-    }
-    Ok(())
+    Ok(rustix::stdio::dup2_stdin(file)?)
 }
 
 /// Prepares this process and executes the command. Returns the reason if a step fails.
 fn start(info: &LaunchInfo) -> LaunchError {
     let prepare = || {
-        open_input(info.input).map_err(failed("open the standard input"))?;
+        if info.input == Input::Terminal {
+            rustix::process::ioctl_tiocsctty(rustix::stdio::stdin())
+                .map_err(failed("take the terminal"))?;
+        }
         mounts::mount_all(info)?;
         // The folder above the sandbox may be closed to the task's user, so enter the sandbox first.
         let directory = info.directory.display();

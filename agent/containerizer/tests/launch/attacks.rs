@@ -2,6 +2,9 @@
 
 use std::fs::File;
 use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::symlink;
+
+use containerizer::SessionInput;
 
 use super::*;
 
@@ -86,6 +89,13 @@ async fn a_program_that_does_not_open_holds_up_its_own_task_alone() {
     }
 }
 
+fn nested(fixture: &Fixture, id: &str, command: &str) -> ContainerConfig {
+    ContainerConfig {
+        latest_link: None,
+        ..fixture.config(id, command)
+    }
+}
+
 /// Returns the settings of a container that requests these capabilities.
 fn with_capabilities(capability: v1::capability_info::Capability) -> Option<v1::ContainerInfo> {
     let capabilities = vec![capability as i32];
@@ -114,9 +124,12 @@ async fn a_nested_container_has_no_more_privileges_than_its_parent() {
     options.isolators.isolation = "linux/capabilities".parse().unwrap();
     let next = MesosContainerizer::new(options).unwrap();
     next.recover(["c".into()].into()).await.unwrap();
-    let nested = |id| ContainerConfig {
-        latest_link: None,
-        ..fixture.config(id, "grep -E 'CapEff|NoNewPrivs' /proc/self/status")
+    let nested = |id| {
+        nested(
+            &fixture,
+            id,
+            "grep -E 'CapEff|NoNewPrivs' /proc/self/status",
+        )
     };
 
     next.launch(nested("c.plain")).await.unwrap();
@@ -193,4 +206,36 @@ async fn only_a_task_of_root_can_overwrite_its_executor() {
     assert!(!overwrites_its_program("root", true).await);
     // Containers share the machine's files, as `docs/security.md` says.
     assert!(overwrites_its_program("root", false).await);
+}
+
+#[tokio::test]
+async fn a_session_does_not_open_its_input_through_the_proc_of_a_task() {
+    if !is_root() {
+        return println!("skipped: needs root");
+    }
+    let fixture = Fixture::isolated("volume/host_path");
+    let (secret, proc) = (fixture.path("secret"), fixture.path("proc"));
+    fs::write(&secret, "secret").unwrap();
+    fs::create_dir_all(proc.join("self/fd")).unwrap();
+    symlink(&secret, proc.join("self/fd/3")).unwrap();
+    let mut parent = fixture.config("c", "sleep 1000");
+    let mut volume = super::limits::volume(&proc, "/proc");
+    volume.mode = v1::volume::Mode::Rw as i32;
+    parent.container_info = Some(v1::ContainerInfo {
+        r#type: v1::container_info::Type::Mesos as i32,
+        volumes: vec![volume],
+        ..Default::default()
+    });
+    let containerizer = &fixture.containerizer;
+    containerizer.launch(parent).await.unwrap();
+    let config = nested(&fixture, "c.session", "head -c 6");
+    let mut session = containerizer.open_session(config, None).await.unwrap();
+    // This fails if the command has read something else, and has ended.
+    let _ = session
+        .input
+        .send(SessionInput::Data("theirs".into()))
+        .await;
+    let output = session.output.recv().await;
+    containerizer.destroy(&"c".into()).await.unwrap();
+    assert_eq!(output.unwrap().data, "theirs");
 }
