@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, lchown};
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
@@ -68,14 +68,16 @@ pub(crate) struct Fetcher {
 }
 
 impl Fetcher {
-    /// Starts the fetcher for the files of a container. Blocks for as long as posix_spawn(3) does.
+    /// Starts the fetcher for the files of a container. The path of its `sandbox` must contain no links. Blocks for
+    /// as long as posix_spawn(3) does.
     pub(crate) fn start(
         &self,
         config: &ContainerConfig,
+        sandbox: &Path,
         owner: Option<&Credentials>,
         output: &Output,
     ) -> Result<Process, FetchError> {
-        let info = messages::json::to_json(&self.info(config, owner))
+        let info = messages::json::to_json(&self.info(config, sandbox, owner))
             .map_err(|error| FetchError::Encoding(error.to_string()))?;
         let info =
             String::from_utf8(info).map_err(|error| FetchError::Encoding(error.to_string()))?;
@@ -95,7 +97,12 @@ impl Fetcher {
         spawn().map_err(|reason| FetchError::Execute { program, reason })
     }
 
-    fn info(&self, config: &ContainerConfig, owner: Option<&Credentials>) -> FetcherInfo {
+    fn info(
+        &self,
+        config: &ContainerConfig,
+        sandbox: &Path,
+        owner: Option<&Credentials>,
+    ) -> FetcherInfo {
         let item = |uri: &messages::v1::command_info::Uri| Item {
             uri: uri.clone(),
             // The fetcher itself finds out whether there is an entry.
@@ -107,7 +114,7 @@ impl Fetcher {
         };
         let nanoseconds = i64::try_from(self.stall_timeout.as_nanos()).unwrap_or(i64::MAX);
         FetcherInfo {
-            sandbox_directory: config.directory.display().to_string(),
+            sandbox_directory: sandbox.display().to_string(),
             items: config.command.uris.iter().map(item).collect(),
             user: owner.and(config.user.clone()),
             frameworks_home: self.frameworks_home.clone(),

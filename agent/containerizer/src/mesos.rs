@@ -260,13 +260,15 @@ impl Containerizer for MesosContainerizer {
     }
 
     fn remove_sandbox(&self, container: &ContainerId) -> Answer<Result<(), RemoveError>> {
-        let parent = container.parent();
-        let parent = parent.and_then(|parent| self.shared.table().running(&parent));
+        let directory = |id: ContainerId| Some(self.shared.table().running(&id)?.0.directory);
+        let folders = directory(container.root()).zip(container.parent().and_then(directory));
         let name = container.leaf().to_owned();
         Box::pin(async move {
-            let Some(parent) = parent else { return Ok(()) };
-            let (parent, _) = parent;
-            let removing = spawn_blocking(move || sandbox::remove_nested(&parent.directory, &name));
+            let Some((outermost, parent)) = folders else {
+                return Ok(());
+            };
+            let removing =
+                spawn_blocking(move || sandbox::remove_nested(&outermost, &parent, &name));
             removing.await.unwrap_or(Ok(()))
         })
     }

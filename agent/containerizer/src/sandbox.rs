@@ -83,12 +83,13 @@ pub(crate) fn create(
 }
 
 /// Creates the sandbox of a container that is nested in another one: `containers/<name>` in its sandbox. The
-/// task's user can put links there at any time, so this follows none.
+/// task's user can put links into the `outermost` sandbox at any time, so this follows none.
 ///
 /// # Errors
 ///
 /// Fails if the folder exists, or if the file system refuses.
 pub(crate) fn create_nested(
+    outermost: &Path,
     directory: &Path,
     owner: Option<&Credentials>,
 ) -> Result<Output, SandboxError> {
@@ -97,7 +98,7 @@ pub(crate) fn create_nested(
         let missing = || io::Error::from(io::ErrorKind::InvalidInput);
         let name = directory.file_name().ok_or_else(missing)?;
         let parent = directory.ancestors().nth(2).ok_or_else(missing)?;
-        let mut folder = open(parent, flags, Mode::empty())?;
+        let mut folder = open_folder(outermost, parent)?;
         match mkdirat(&folder, NESTED, Mode::from_raw_mode(PARENT_MODE)) {
             Ok(()) | Err(Errno::EXIST) => {}
             Err(error) => return Err(error.into()),
@@ -129,11 +130,13 @@ pub(crate) fn nested(parent: &Path, name: &str) -> PathBuf {
     parent.join(NESTED).join(name)
 }
 
-/// Removes the sandbox of a nested container. Follows no links on the way.
-pub(crate) fn remove_nested(parent: &Path, name: &str) -> Result<(), RemoveError> {
-    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let opened = open(parent, flags, Mode::empty());
-    let opened = opened.and_then(|folder| openat(&folder, NESTED, flags, Mode::empty()));
+/// Removes the sandbox of a nested container from that of its `parent`. Follows no links on the way.
+pub(crate) fn remove_nested(
+    outermost: &Path,
+    parent: &Path,
+    name: &str,
+) -> Result<(), RemoveError> {
+    let opened = open_folder(outermost, &parent.join(NESTED));
     match opened {
         Ok(folder) => remove_tree(&folder_path(&folder).join(name)),
         // There is nothing to remove.
@@ -152,6 +155,18 @@ pub(crate) fn open_folder(outermost: &Path, sandbox: &Path) -> io::Result<OwnedF
     }
     let resolve = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
     Ok(openat2(folder, inner, flags, Mode::empty(), resolve)?)
+}
+
+/// Returns the path of a sandbox for programs that open it without following links. Resolves only the links above
+/// the `outermost` sandbox, which are the operator's.
+pub(crate) fn real_path(outermost: &Path, sandbox: &Path) -> Result<PathBuf, SandboxError> {
+    let resolve = || {
+        let inner = sandbox.strip_prefix(outermost).map_err(io::Error::other)?;
+        let mut path = fs::canonicalize(outermost)?;
+        path.extend(inner);
+        Ok(path)
+    };
+    resolve().map_err(failed("find sandbox", sandbox))
 }
 
 /// Opens an ordinary file in a sandbox for reading.

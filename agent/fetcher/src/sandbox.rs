@@ -26,10 +26,10 @@ pub(crate) struct Sandbox {
 }
 
 impl Sandbox {
-    /// Opens the sandbox at `path`.
+    /// Opens the sandbox at `path`. Follows no links: it may be inside a sandbox whose task runs already.
     pub(crate) fn open(path: &Path) -> Result<Self, io::Error> {
         Ok(Sandbox {
-            root: openat(CWD, path, FOLDER, Mode::empty())?,
+            root: openat2(CWD, path, FOLDER, Mode::empty(), ResolveFlags::NO_SYMLINKS)?,
         })
     }
 

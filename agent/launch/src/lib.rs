@@ -21,6 +21,7 @@ use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
 
 use nix::unistd::Pid;
+use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat2};
 use thiserror::Error;
 
 pub use info::{
@@ -135,6 +136,17 @@ fn open_input(input: Input) -> io::Result<()> {
     Ok(rustix::stdio::dup2_stdin(file)?)
 }
 
+/// Changes to the sandbox. That of a nested container is in its parent's, whose user can put links on the way.
+fn enter_sandbox(info: &LaunchInfo) -> io::Result<()> {
+    let resolve = match info.joins {
+        Some(_) => ResolveFlags::NO_SYMLINKS,
+        None => ResolveFlags::empty(),
+    };
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let sandbox = openat2(CWD, &info.directory, flags, Mode::empty(), resolve)?;
+    Ok(rustix::process::fchdir(sandbox)?)
+}
+
 /// Prepares this process and executes the command. Returns the reason if a step fails.
 fn start(info: &LaunchInfo) -> LaunchError {
     let prepare = || {
@@ -145,8 +157,7 @@ fn start(info: &LaunchInfo) -> LaunchError {
         mounts::mount_all(info)?;
         // The folder above the sandbox may be closed to the task's user, so enter the sandbox first.
         let directory = info.directory.display();
-        std::env::set_current_dir(&info.directory)
-            .map_err(failed(format!("enter the sandbox '{directory}'")))?;
+        enter_sandbox(info).map_err(failed(format!("enter the sandbox '{directory}'")))?;
         privileges::limit(info)?;
         if info.folder.as_os_str().is_empty() {
             return Ok(());

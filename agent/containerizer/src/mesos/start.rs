@@ -105,6 +105,8 @@ impl Shared {
     ) -> Result<Prepared, LaunchError> {
         check_support(&config)?;
         let joins = self.inner_process_of_parent(&config.container_id)?;
+        let outermost = joins.map(|_| self.records.get(&config.container_id.root()));
+        let outermost = outermost.transpose()?;
         let owner = config.user.as_deref().map(user::credentials);
         let owner = owner.transpose()?.flatten();
         let mut folder = PathBuf::new();
@@ -124,7 +126,7 @@ impl Shared {
         let environment = command::environment(&config.environment, &config.command)?;
         let program = command::program(&config.command, &config.directory, &environment)?;
         let mut stdin = Input::Empty;
-        let (output, input) = match (files, config.container_id.parent()) {
+        let (output, input) = match (files, &outermost) {
             (Some(files), _) => {
                 stdin = match files.is_terminal {
                     true => Input::Terminal,
@@ -132,8 +134,8 @@ impl Shared {
                 };
                 (files.output, Some(files.input))
             }
-            (None, Some(_)) => (
-                sandbox::create_nested(&config.directory, owner.as_ref())?,
+            (None, Some(outermost)) => (
+                sandbox::create_nested(&outermost.directory, &config.directory, owner.as_ref())?,
                 None,
             ),
             (None, None) => (sandbox::create(&config.directory, owner.as_ref())?, None),
@@ -141,8 +143,11 @@ impl Shared {
         if let Some(link) = &config.latest_link {
             sandbox::point_link(link, &config.directory)?;
         }
+        let top = outermost
+            .as_ref()
+            .map_or(&config.directory, |it| &it.directory);
         let mut info = LaunchInfo {
-            directory: config.directory.clone(),
+            directory: sandbox::real_path(top, &config.directory)?,
             folder,
             user: owner.clone().filter(|_| !config.in_docker),
             programs: program.files,
@@ -155,10 +160,9 @@ impl Shared {
         if !config.in_docker {
             self.isolators.prepare(&config, &mut info)?;
         }
-        if joins.is_some() {
+        if let Some(outermost) = outermost {
             info.joins = joins;
             info.namespaces = Namespaces::default();
-            let outermost = self.records.get(&config.container_id.root())?;
             outermost.confinement.pass_on(&mut info);
         }
         Ok(Prepared {
@@ -189,11 +193,14 @@ impl Shared {
         let starting = spawn_blocking(move || {
             let Prepared {
                 config,
+                info,
                 owner,
                 output,
                 ..
             } = &prepared;
-            let process = shared.fetcher.start(config, owner.as_ref(), output);
+            let process = shared
+                .fetcher
+                .start(config, &info.directory, owner.as_ref(), output);
             let process =
                 process.map_err(|reason| shared.not_fetched(&config.container_id, reason))?;
             let process = Arc::new(process);

@@ -239,3 +239,43 @@ async fn a_session_does_not_open_its_input_through_the_proc_of_a_task() {
     containerizer.destroy(&"c".into()).await.unwrap();
     assert_eq!(output.unwrap().data, "theirs");
 }
+
+#[tokio::test]
+async fn links_do_not_lead_nested_containers_out_of_the_sandbox() {
+    let fixture = Fixture::new();
+    let containerizer = &fixture.containerizer;
+    for id in ["c", "c.a"] {
+        let config = nested(&fixture, id, "sleep 1000");
+        containerizer.launch(config).await.unwrap();
+    }
+    let outside = fixture.path("outside");
+    fs::create_dir_all(outside.join("a/containers/kept")).unwrap();
+    let inner = fixture.sandbox("c").join("containers");
+    fs::rename(&inner, fixture.sandbox("c").join("moved")).unwrap();
+    symlink(&outside, inner).unwrap();
+
+    let removed = containerizer.remove_sandbox(&"c.a.kept".into()).await;
+    let launched = containerizer
+        .launch(nested(&fixture, "c.a.new", "true"))
+        .await;
+    let session = nested(&fixture, "c.a.session", "true");
+    let opened = containerizer.open_session(session, None).await;
+    containerizer.destroy(&"c".into()).await.unwrap();
+
+    assert!(removed.is_ok() && launched.is_err() && opened.is_err());
+    assert!(outside.join("a/containers/kept").exists());
+    assert!(!outside.join("a/containers/new").exists());
+}
+
+#[tokio::test]
+async fn the_work_directory_may_be_a_link() {
+    let fixture = Fixture::new();
+    fs::create_dir(fixture.path("real")).unwrap();
+    symlink(fixture.path("real"), fixture.path("runs")).unwrap();
+    let containerizer = &fixture.containerizer;
+    for id in ["c", "c.a", "c.a.b"] {
+        let config = nested(&fixture, id, "sleep 1000");
+        containerizer.launch(config).await.unwrap();
+    }
+    containerizer.destroy(&"c".into()).await.unwrap();
+}
