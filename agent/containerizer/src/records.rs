@@ -13,7 +13,7 @@ use crate::process::ProcessId;
 const SUFFIX: &str = "json";
 
 /// A container that an earlier agent has launched.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ContainerRecord {
     /// The container's first process, or the fetcher before it.
     pub(crate) process: ProcessId,

@@ -29,7 +29,7 @@ use crate::containerizer::ContainerConfig;
 use crate::isolator::{Isolator, IsolatorError};
 use crate::launcher::{Launcher, Processes};
 
-pub(crate) use rlimits::set as set_rlimit;
+pub(crate) use rlimits::{set as set_rlimit, set_all as set_rlimits};
 
 /// An isolator that `--isolation` can select.
 struct Known {

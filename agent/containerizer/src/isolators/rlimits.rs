@@ -1,7 +1,7 @@
 //! `posix/rlimits`: the resource limits of processes that a task requests.
 
-use messages::v1::ContainerInfo;
 use messages::v1::r_limit_info::{RLimit, r_limit::Type};
+use messages::v1::{ContainerInfo, RLimitInfo};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
 use crate::containerizer::ContainerConfig;
@@ -18,13 +18,17 @@ pub(super) fn is_requested(info: &ContainerInfo) -> bool {
 impl Isolator for Rlimits {
     fn isolate(&self, config: &ContainerConfig, process: Pid) -> Result<(), IsolatorError> {
         let info = config.container_info.as_ref();
-        let requested = info.and_then(|info| info.rlimit_info.as_ref());
-        for limit in requested.iter().flat_map(|info| &info.rlimits) {
-            let (resource, new) = parse(limit)?;
-            set(process, resource, new)?;
-        }
-        Ok(())
+        set_all(process, info.and_then(|info| info.rlimit_info.as_ref()))
     }
+}
+
+/// Sets the requested limits of another process.
+pub(crate) fn set_all(process: Pid, requested: Option<&RLimitInfo>) -> Result<(), IsolatorError> {
+    for limit in requested.iter().flat_map(|info| &info.rlimits) {
+        let (resource, new) = parse(limit)?;
+        set(process, resource, new)?;
+    }
+    Ok(())
 }
 
 /// Sets a limit of another process.

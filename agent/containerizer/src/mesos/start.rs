@@ -16,7 +16,7 @@ use super::Shared;
 use crate::confinement::Confinement;
 use crate::containerizer::{ContainerConfig, LaunchError, Launched};
 use crate::isolator::Container;
-use crate::isolators::set_rlimit;
+use crate::isolators::{set_rlimit, set_rlimits};
 use crate::launcher::Helper;
 use crate::process::Process;
 use crate::sandbox::{self, Output};
@@ -32,6 +32,8 @@ struct Prepared {
     output: Output,
     /// Standard input.
     input: Option<File>,
+    /// The rlimits of the outermost container, if this one is nested.
+    inherited_rlimits: Option<v1::RLimitInfo>,
 }
 
 impl Shared {
@@ -160,7 +162,7 @@ impl Shared {
         if !config.in_docker {
             self.isolators.prepare(&config, &mut info)?;
         }
-        if let Some(outermost) = outermost {
+        if let Some(outermost) = &outermost {
             info.joins = joins;
             info.namespaces = Namespaces::default();
             outermost.confinement.pass_on(&mut info);
@@ -171,6 +173,7 @@ impl Shared {
             owner,
             output,
             input,
+            inherited_rlimits: outermost.and_then(|it| it.confinement.rlimits),
         })
     }
 
@@ -275,7 +278,7 @@ impl Shared {
             let directory = &config.directory;
             // Sessions end with the agent.
             let goes_on = is_launched && !config.is_session;
-            let confinement = Confinement::of(&prepared.info);
+            let confinement = Confinement::of(config, &prepared.info);
             self.records
                 .add(id, own, goes_on, directory, config.in_docker, confinement)?;
             self.isolators.processes.create(id)?;
@@ -284,6 +287,7 @@ impl Shared {
                 self.isolators.processes.add(id, own)?;
             } else if let Some(pid) = Pid::from_raw(own.pid) {
                 set_rlimit(pid, Resource::Nofile, self.open_files)?;
+                set_rlimits(pid, prepared.inherited_rlimits.as_ref())?;
                 let mut isolators = self.isolators_of(id).iter();
                 isolators.try_for_each(|one| one.isolate(config, pid))?;
             }

@@ -279,3 +279,25 @@ async fn the_work_directory_may_be_a_link() {
     }
     containerizer.destroy(&"c".into()).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_nested_container_has_the_rlimits_of_its_parent() {
+    let fixture = Fixture::isolated("posix/rlimits");
+    let mut parent = fixture.config("c", "sleep 1000");
+    let rlimits = vec![v1::r_limit_info::RLimit {
+        r#type: Some(v1::r_limit_info::r_limit::Type::RlmtNofile as i32),
+        soft: Some(50),
+        hard: Some(60),
+    }];
+    parent.container_info = Some(v1::ContainerInfo {
+        r#type: v1::container_info::Type::Mesos as i32,
+        rlimit_info: Some(v1::RLimitInfo { rlimits }),
+        ..Default::default()
+    });
+    fixture.containerizer.launch(parent).await.unwrap();
+    let mut config = nested(&fixture, "c.a", "ulimit -Hn");
+    config.directory = fixture.sandbox("c").join("containers/a");
+    let (_, output) = fixture.run(config).await;
+    fixture.containerizer.destroy(&"c".into()).await.unwrap();
+    assert_eq!(output, "60\n");
+}
