@@ -250,9 +250,9 @@ impl Containerizer for MesosContainerizer {
         let Some((_, process)) = self.shared.table().running(container) else {
             return false;
         };
-        let pid = process_table::inner_process(process.id().pid).ok();
+        let pid = process_table::inner_process(process.id()).ok();
         let signal = Signal::from_named_raw(signal);
-        if let (Some(pid), Some(signal)) = (pid.and_then(Pid::from_raw), signal) {
+        if let (Some(pid), Some(signal)) = (pid.and_then(|it| Pid::from_raw(it.pid)), signal) {
             // It may have ended.
             let _ = kill_process(pid, signal);
         }

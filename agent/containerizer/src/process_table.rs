@@ -133,17 +133,18 @@ impl ProcessTable {
     }
 }
 
-/// Returns the process that is inside of a container whose first process is `pid`: itself, or its child if the
+/// Returns the process that is inside of a container whose first process is `first`: itself, or its child if the
 /// container has its own process IDs.
-pub(crate) fn inner_process(pid: i32) -> io::Result<i32> {
+pub(crate) fn inner_process(first: ProcessId) -> io::Result<ProcessId> {
+    let pid = first.pid;
     let namespace = |name| fs::read_link(format!("/proc/{pid}/ns/{name}"));
     if namespace("pid")? == namespace("pid_for_children")? {
-        return Ok(pid);
+        return Ok(first);
     }
     let table = ProcessTable::read()?;
     let mut entries = table.entries.values();
     let child = entries.find(|entry| entry.parent == pid);
-    Ok(child.ok_or(io::ErrorKind::NotFound)?.pid)
+    Ok(child.ok_or(io::ErrorKind::NotFound)?.id())
 }
 
 /// Returns the environment with which a process was started. It is empty if the process has ended.

@@ -25,6 +25,10 @@ pub struct LaunchInfo {
     pub cgroups: Vec<PathBuf>,
     /// A process whose namespaces the command enters. `None` for those of the agent.
     pub joins: Option<i32>,
+    /// Start time of that process in clock ticks since boot, since another one may have got its ID by now.
+    /// Missing if an older agent starts this helper.
+    #[serde(default)]
+    pub joined_start: Option<u64>,
     /// Namespaces that the container doesn't share with the agent.
     pub namespaces: Namespaces,
     /// The command's standard input.

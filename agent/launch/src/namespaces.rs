@@ -19,7 +19,7 @@ use crate::{LaunchError, LaunchInfo, Namespaces, failed};
 /// on. Returns the child's ID then.
 pub(crate) fn enter(info: &LaunchInfo) -> Result<Option<Pid>, LaunchError> {
     let needs_child = match info.joins {
-        Some(pid) => join(pid).map_err(failed("enter the container"))?,
+        Some(pid) => join(pid, info.joined_start).map_err(failed("enter the container"))?,
         None => create(&info.namespaces)?,
     };
     if !needs_child {
@@ -52,7 +52,7 @@ fn create(namespaces: &Namespaces) -> Result<bool, LaunchError> {
 }
 
 /// Enters the namespaces of a process that this one doesn't share. Returns whether one is for processes.
-fn join(pid: i32) -> io::Result<bool> {
+fn join(pid: i32, start: Option<u64>) -> io::Result<bool> {
     // The mount namespace last, since it can hide `/proc`.
     const KINDS: [(&str, LinkNameSpaceType); 5] = [
         ("ipc", LinkNameSpaceType::InterProcessCommunication),
@@ -75,12 +75,27 @@ fn join(pid: i32) -> io::Result<bool> {
     if link(&target, "user")? != link("self", "user")? {
         return Err(io::Error::other("the task has a user namespace of its own"));
     }
+    // Last, so that everything above was read from the right process.
+    if start.is_some() && start_time(pid)? != start {
+        return Err(io::Error::other("its process has ended"));
+    }
     for (namespace, kind) in &others {
         move_into_link_name_space(namespace.as_fd(), Some(*kind))?;
     }
     Ok(others
         .iter()
         .any(|(_, kind)| *kind == LinkNameSpaceType::ProcessID))
+}
+
+/// Returns the start time of a process in clock ticks since boot, see proc_pid_stat(5).
+fn start_time(pid: i32) -> io::Result<Option<u64>> {
+    const FIELDS_AFTER_NAME: usize = 19;
+    let stat = fs::read(format!("/proc/{pid}/stat"))?;
+    let stat = String::from_utf8_lossy(&stat);
+    // The name is in parentheses, and can contain anything.
+    let fields = stat.rsplit(')').next().unwrap_or_default();
+    let start = fields.split_whitespace().nth(FIELDS_AFTER_NAME);
+    Ok(start.and_then(|start| start.parse().ok()))
 }
 
 /// Waits for a child, and ends this process with the same status.
@@ -104,4 +119,17 @@ fn end_by(signal: Signal) -> ! {
     let _ = setrlimit(Resource::Core, none);
     let _ = raise(signal);
     std::process::exit(128 + signal as i32)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_with_another_start_time_is_not_joined() {
+        let own = Pid::this().as_raw();
+        let start = start_time(own).unwrap().unwrap();
+        assert!(!join(own, Some(start)).unwrap());
+        join(own, Some(start - 1)).unwrap_err();
+    }
 }

@@ -18,7 +18,7 @@ use crate::containerizer::{ContainerConfig, LaunchError, Launched};
 use crate::isolator::Container;
 use crate::isolators::{set_rlimit, set_rlimits};
 use crate::launcher::Helper;
-use crate::process::Process;
+use crate::process::{Process, ProcessId};
 use crate::sandbox::{self, Output};
 use crate::session::SessionFiles;
 use crate::{command, fetch, group_task, process_table, user};
@@ -112,7 +112,7 @@ impl Shared {
         let owner = config.user.as_deref().map(user::credentials);
         let owner = owner.transpose()?.flatten();
         let mut folder = PathBuf::new();
-        if let Some(pid) = joins.filter(|_| config.is_session) {
+        if let Some(ProcessId { pid, .. }) = joins.filter(|_| config.is_session) {
             let inherited = process_table::environment(pid);
             folder = group_task::folder(&inherited, &config.directory);
             // Variables such as LD_PRELOAD must not reach another user. The sandbox's owner is checked, too,
@@ -163,7 +163,7 @@ impl Shared {
             self.isolators.prepare(&config, &mut info)?;
         }
         if let Some(outermost) = &outermost {
-            info.joins = joins;
+            (info.joins, info.joined_start) = joins.map(|it| (it.pid, it.start)).unzip();
             info.namespaces = Namespaces::default();
             outermost.confinement.pass_on(&mut info);
         }
@@ -178,14 +178,14 @@ impl Shared {
     }
 
     /// Returns the process whose namespaces a nested container shares.
-    fn inner_process_of_parent(&self, id: &ContainerId) -> Result<Option<i32>, LaunchError> {
+    fn inner_process_of_parent(&self, id: &ContainerId) -> Result<Option<ProcessId>, LaunchError> {
         let Some(parent) = id.parent() else {
             return Ok(None);
         };
         let running = self.table().running(&parent);
         let inner = match running {
-            Some((_, process)) => process_table::inner_process(process.id().pid).ok(),
-            None => self.group_task(&parent).map(|(_, task)| task.process.pid),
+            Some((_, process)) => process_table::inner_process(process.id()).ok(),
+            None => self.group_task(&parent).map(|(_, task)| task.process),
         };
         inner.map(Some).ok_or(LaunchError::NoParent(parent))
     }
