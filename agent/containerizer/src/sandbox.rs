@@ -7,12 +7,13 @@ use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{
-    DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown, lchown, symlink,
+    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown, lchown,
+    symlink,
 };
 use std::path::{Path, PathBuf};
 
 use launch::Credentials;
-use rustix::fs::{Mode, OFlags, ResolveFlags, mkdirat, open, openat, openat2};
+use rustix::fs::{Mode, OFlags, ResolveFlags, fstat, mkdirat, open, openat, openat2};
 use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
 
@@ -169,12 +170,12 @@ pub(crate) fn real_path(outermost: &Path, sandbox: &Path) -> Result<PathBuf, San
     resolve().map_err(failed("find sandbox", sandbox))
 }
 
-/// Opens an ordinary file in a sandbox for reading.
+/// Opens an ordinary file of a sandbox's owner for reading. The task may have moved another user's file there.
 pub(crate) fn open_file(sandbox: &OwnedFd, name: &str) -> Option<File> {
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let file = File::from(openat(sandbox, name, flags, Mode::empty()).ok()?);
-    let is_file = file.metadata().is_ok_and(|found| found.is_file());
-    is_file.then_some(file)
+    let (found, owner) = (file.metadata().ok()?, fstat(sandbox).ok()?.st_uid);
+    (found.is_file() && found.uid() == owner).then_some(file)
 }
 
 /// Returns a path that leads to an open folder, wherever it is moved.
