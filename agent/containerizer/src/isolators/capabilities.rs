@@ -52,6 +52,16 @@ pub(super) fn is_requested(info: &ContainerInfo) -> bool {
 }
 
 impl Isolator for Capabilities {
+    fn check_settings(&self) -> Result<(), IsolatorError> {
+        if self.bounding.is_none() {
+            tracing::warn!(
+                "without --bounding_capabilities, linux/capabilities gives a task of any user \
+                 whatever capabilities it requests, also those that make it root"
+            );
+        }
+        Ok(())
+    }
+
     fn prepare(
         &self,
         config: &ContainerConfig,
