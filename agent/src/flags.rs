@@ -3,48 +3,14 @@
 use actors::daemon;
 use runtime::flags::{Flag, Program, Secret};
 
+use crate::options::{containers, docker, isolation};
+
 const FLAGS: &[Flag] = &[
-    Flag::json(
-        "allowed_devices",
-        "JSON of a DeviceWhitelist: devices that containers can use besides the standard ones.\n\
-         Needs the isolator cgroups/devices.",
-    ),
     Flag::text(
         "attributes",
         "Attributes of this machine, such as rack:r1;zone:z2.",
     )
     .folder(),
-    Flag::json(
-        "bounding_capabilities",
-        "JSON of a CapabilityInfo: the Linux capabilities that tasks can have at most.\n\
-         Needs the isolator linux/capabilities.",
-    ),
-    Flag::bool(
-        "cgroups_enable_cfs",
-        "Limit containers to the processors that they have requested. By default they can use idle ones.",
-    )
-    .default("false"),
-    Flag::path("cgroups_hierarchy", "Directory in which cgroups are mounted.")
-        .default("/sys/fs/cgroup"),
-    Flag::integer(
-        "cgroups_pids_limit",
-        "Maximum number of processes and threads in a container. Needs the isolator cgroups/pids.",
-    ),
-    Flag::text(
-        "cgroups_root",
-        "Name of the cgroup that contains those of the containers.",
-    )
-    .default("mesos"),
-    Flag::duration(
-        "container_disk_watch_interval",
-        "Time between measurements of a sandbox. Needs the isolator disk/du.",
-    )
-    .default("15secs"),
-    Flag::text(
-        "containerizers",
-        "What runs containers: mesos, or docker,mesos to run those of type DOCKER in Docker.",
-    )
-    .default("mesos"),
     Flag::json(
         "default_container_info",
         "JSON of a ContainerInfo for executors that bring none.",
@@ -69,32 +35,6 @@ const FLAGS: &[Flag] = &[
         "Role of the resources in --resources that name none, and of those detected.",
     )
     .default("*"),
-    Flag::text(
-        "docker",
-        "Accepted for compatibility: the agent uses the engine's socket, and no client program.",
-    )
-    .default("docker"),
-    Flag::json(
-        "docker_config",
-        "Credentials for image registries: JSON as in ~/.docker/config.json, or file:// and its path.",
-    )
-    .secret(Secret::All),
-    Flag::bool(
-        "docker_kill_orphans",
-        "Kill this agent's Docker containers whose executor has ended.",
-    )
-    .default("true"),
-    Flag::duration(
-        "docker_remove_delay",
-        "Time for which ended Docker containers are kept.",
-    )
-    .default("6hrs"),
-    Flag::path("docker_socket", "Socket of the Docker engine.").default("/var/run/docker.sock"),
-    Flag::duration(
-        "docker_stop_timeout",
-        "Time between SIGTERM and SIGKILL for Docker tasks without a kill policy;\n\
-         that of --executor_shutdown_grace_period if not given.",
-    ),
     Flag::duration(
         "disk_watch_interval",
         "Time between looks at the disk's usage.",
@@ -104,16 +44,6 @@ const FLAGS: &[Flag] = &[
         "domain",
         "JSON of a DomainInfo: the fault domain of this machine.",
     ),
-    Flag::json(
-        "effective_capabilities",
-        "JSON of a CapabilityInfo: the Linux capabilities of tasks that request none.\n\
-         Needs the isolator linux/capabilities.",
-    ),
-    Flag::bool(
-        "enforce_container_disk_quota",
-        "Kill containers whose sandbox exceeds their disk resources. Needs the isolator disk/du.",
-    )
-    .default("false"),
     Flag::json(
         "executor_environment_variables",
         "JSON object of the environment variables that executors, and so tasks, are given.\n\
@@ -135,26 +65,6 @@ const FLAGS: &[Flag] = &[
         "Time that an executor has to end before it is killed, unless it asks for another.",
     )
     .default("5secs"),
-    Flag::path(
-        "fetcher_cache_dir",
-        "Directory of the files that URIs with `cache` share. A relative path starts in --work_dir.",
-    )
-    .default("fetch"),
-    Flag::bytes(
-        "fetcher_cache_size",
-        "Maximum size of the cached files of each user.",
-    )
-    .default("2GB"),
-    Flag::duration(
-        "fetcher_stall_timeout",
-        "Time for which a download may bring nothing before it is given up.",
-    )
-    .default("1mins"),
-    Flag::text(
-        "frameworks_home",
-        "Directory that relative URIs of commands start from.",
-    )
-    .default(""),
     Flag::duration(
         "gc_delay",
         "Time that sandboxes are kept after their executor's end; less when the disk is full.",
@@ -182,22 +92,11 @@ const FLAGS: &[Flag] = &[
          --work_dir.",
     )
     .default("agent.sock"),
-    Flag::text(
-        "isolation",
-        "Isolators of containers, separated by commas. cgroups/cpu,cgroups/mem enforce limits.",
-    )
-        .default("posix/cpu,posix/mem"),
     Flag::path(
         "http_credentials",
         "File with the principals and secrets of HTTP clients: JSON such as\n\
          {\"credentials\": [{\"principal\": \"p\", \"secret\": \"s\"}]}, or lines of both.",
     ),
-    Flag::text(
-        "launcher",
-        "linux gives each container a cgroup, which only root can leave. posix finds processes by their\n\
-         sessions and parents. auto selects linux if the agent runs as root and cgroups are available.",
-    )
-    .default("auto"),
     Flag::path(
         "launcher_dir",
         "Directory of the helper programs. By default ../libexec/mesos beside that of this program if it\n\
@@ -215,11 +114,6 @@ const FLAGS: &[Flag] = &[
         "Ended executors of each framework that are remembered.",
     )
     .default("150"),
-    Flag::bytes(
-        "max_container_log_size",
-        "Size at which the output of a container moves to stdout.1 or stderr.1, which it replaces.",
-    )
-    .default("100MB"),
     Flag::integer("port", "Port to listen on.").default("5051"),
     Flag::text(
         "reconfiguration_policy",
@@ -250,24 +144,10 @@ const FLAGS: &[Flag] = &[
     )
     .folder(),
     Flag::path(
-        "runtime_dir",
-        "Directory with a file for each running container. A relative path starts in --work_dir.",
-    )
-    .default("run"),
-    Flag::path(
         "sandbox_directory",
         "Path of the sandbox in containers that have their own file system.",
     )
     .default("/mnt/mesos/sandbox"),
-    Flag::path(
-        "seccomp_config_dir",
-        "Directory of the seccomp profiles, in the format of Docker.",
-    )
-    .default("/etc/mesos/seccomp"),
-    Flag::text(
-        "seccomp_profile_name",
-        "The seccomp profile of tasks that request none. Needs the isolator linux/seccomp.",
-    ),
     Flag::bool(
         "strict",
         "Exit if the checkpoints are damaged. With --no-strict, kill all tasks and start as a new agent.",
@@ -298,6 +178,9 @@ pub const PROGRAM: Program = Program {
     arguments: "",
     flags: &[
         FLAGS,
+        containers::FLAGS,
+        docker::FLAGS,
+        isolation::FLAGS,
         daemon::COMMON,
         daemon::AUTHENTICATION,
         daemon::AUTHORIZATION,

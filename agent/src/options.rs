@@ -1,5 +1,9 @@
 //! The agent's options, parsed from its flags.
 
+pub(crate) mod containers;
+pub(crate) mod docker;
+pub(crate) mod isolation;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -10,16 +14,15 @@ use actors::daemon::{
     Address, AddressError, Authentication, AuthenticationError, Authorization, AuthorizationError,
     CredentialsFile, VERSION,
 };
-use agent_core::{COMMAND_EXECUTOR_PROGRAM, Config, DockerConfig, ReconfigurationPolicy};
-use containerizer::{DockerOptions, Isolation, IsolationError, IsolatorOptions, LauncherError};
+use agent_core::{COMMAND_EXECUTOR_PROGRAM, Config, ReconfigurationPolicy};
+use containerizer::{DockerOptions, IsolationError, LauncherError};
 use messages::json::{self, JsonError};
 use messages::table::Described;
-use messages::v1::CapabilityInfo;
 use model::attributes::{self, AttributeError};
 use model::{ResourceError, Role};
 use runtime::flags::{FlagError, Flags, LocatorError, MasterLocator};
 use runtime::tls::{self, TlsError};
-use runtime::units::{Bytes, DurationText};
+use runtime::units::DurationText;
 use serde_json::Value;
 use thiserror::Error;
 
@@ -140,11 +143,10 @@ impl Options {
         variable: impl Fn(&str) -> Option<String>,
         machine: &Machine,
     ) -> Result<Self, OptionError> {
-        let isolators = isolators(flags)?;
+        let isolators = isolation::read(flags)?;
         let master: String = flags.get("master")?;
         let address = Address::resolve(flags, Some(&master), &variable)?;
         let launcher_dir = launcher_dir(flags)?;
-        let home: String = flags.get("frameworks_home")?;
         let given_ip = flags
             .get::<Option<String>>("ip")?
             .or_else(|| variable("LIBPROCESS_IP"));
@@ -152,7 +154,7 @@ impl Options {
         core.cpu_limits = isolators.isolation.limits_cpus();
         core.mem_limits = isolators.isolation.limits_mem();
         let docker = core.docker.as_ref();
-        let docker = docker.map(|docker| docker_options(flags, &core, docker));
+        let docker = docker.map(|docker| docker::options(flags, &core, docker));
         let credential: Option<PathBuf> = flags.get("credential")?;
         let credential = credential.as_deref().map(CredentialsFile::read_one);
         let mut options = Self {
@@ -167,19 +169,7 @@ impl Options {
             cleans_up: cleans_up(flags)?,
             is_strict: flags.get("strict")?,
             deprecated: isolators.isolation.deprecated.clone(),
-            containers: containerizer::Options {
-                launcher_dir,
-                frameworks_home: Some(home).filter(|home| !home.is_empty()),
-                fetcher_stall_timeout: flags.get("fetcher_stall_timeout")?,
-                runtime_dir: core.work_dir.join(flags.get::<PathBuf>("runtime_dir")?),
-                fetcher_cache_dir: core
-                    .work_dir
-                    .join(flags.get::<PathBuf>("fetcher_cache_dir")?),
-                fetcher_cache_bytes: bytes(flags, "fetcher_cache_size")?,
-                max_log_bytes: bytes(flags, "max_container_log_size")?,
-                isolators,
-                open_files: runtime::open_files::inherited_limit(),
-            },
+            containers: containers::read(flags, &core, isolators)?,
             core,
             address,
         };
@@ -221,45 +211,6 @@ fn unfit<T>(flag: &'static str, value: String, expected: &'static str) -> Result
     })
 }
 
-/// Returns whether Docker runs containers.
-fn uses_docker(flags: &Flags) -> Result<bool, OptionError> {
-    let value: String = flags.get("containerizers")?;
-    let mut names: Vec<_> = value.split(',').map(str::trim).collect();
-    names.sort_unstable();
-    match names.as_slice() {
-        ["mesos"] => Ok(false),
-        // Executors are processes in any case.
-        ["docker"] | ["docker", "mesos"] => Ok(true),
-        _ => unfit("containerizers", value, "expected mesos, or docker,mesos"),
-    }
-}
-
-fn docker(flags: &Flags) -> Result<Option<DockerConfig>, OptionError> {
-    if !uses_docker(flags)? {
-        return Ok(None);
-    }
-    let registry_config: Option<Value> = flags.get("docker_config")?;
-    Ok(Some(DockerConfig {
-        socket: flags.get("docker_socket")?,
-        stop_timeout: flags.get("docker_stop_timeout")?,
-        registry_config: registry_config.map(|config| config.to_string()),
-        limits_cpus: flags.get("cgroups_enable_cfs")?,
-    }))
-}
-
-fn docker_options(
-    flags: &Flags,
-    core: &Config,
-    docker: &DockerConfig,
-) -> Result<DockerOptions, OptionError> {
-    Ok(DockerOptions {
-        socket: docker.socket.display().to_string(),
-        work_dir: core.work_dir.display().to_string(),
-        remove_delay: flags.get("docker_remove_delay")?,
-        kills_orphans: flags.get("docker_kill_orphans")?,
-    })
-}
-
 /// Returns the folder of this program.
 fn own_dir() -> Result<PathBuf, OptionError> {
     let program = std::env::current_exe().map_err(OptionError::OwnDirectory)?;
@@ -296,7 +247,7 @@ fn core(
             .get::<PathBuf>("sandbox_directory")?
             .display()
             .to_string(),
-        docker: docker(flags)?,
+        docker: docker::config(flags)?,
         resources: resources(given.as_deref(), &role, machine)?,
         attributes: attributes.map_or(Ok(Vec::new()), |text| attributes::parse(&text))?,
         domain: message(flags, "domain")?,
@@ -324,30 +275,6 @@ fn core(
             .get("max_completed_executors_per_framework")?,
         flags: flags.shown(),
     })
-}
-
-fn isolators(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
-    let isolation: Isolation = flags.get::<String>("isolation")?.parse()?;
-    let launcher = Some(flags.get::<String>("launcher")?).filter(|launcher| launcher != "auto");
-    Ok(IsolatorOptions {
-        isolation,
-        launcher: launcher.map(|launcher| launcher.parse()).transpose()?,
-        cgroups_hierarchy: flags.get("cgroups_hierarchy")?,
-        cgroups_root: flags.get("cgroups_root")?,
-        cgroups_enable_cfs: flags.get("cgroups_enable_cfs")?,
-        cgroups_pids_limit: flags.get("cgroups_pids_limit")?,
-        allowed_devices: message(flags, "allowed_devices")?,
-        enforce_disk_quota: flags.get("enforce_container_disk_quota")?,
-        disk_watch_interval: flags.get("container_disk_watch_interval")?,
-        effective_capabilities: capabilities(flags, "effective_capabilities")?,
-        bounding_capabilities: capabilities(flags, "bounding_capabilities")?,
-        seccomp_config_dir: flags.get("seccomp_config_dir")?,
-        seccomp_profile_name: flags.get("seccomp_profile_name")?,
-    })
-}
-
-fn bytes(flags: &Flags, name: &str) -> Result<u64, OptionError> {
-    Ok(flags.get::<Bytes>(name)?.get())
 }
 
 fn cleans_up(flags: &Flags) -> Result<bool, OptionError> {
@@ -407,13 +334,6 @@ fn message<M: Described>(flags: &Flags, flag: &'static str) -> Result<Option<M>,
         .map(|value| json::from_value(&value))
         .transpose()
         .map_err(|error| OptionError::Json { flag, error })
-}
-
-/// Reads a set of capabilities. A misspelled one is an error, since tasks would silently lack it.
-fn capabilities(flags: &Flags, flag: &'static str) -> Result<Option<CapabilityInfo>, OptionError> {
-    let value = flags.get::<Option<Value>>(flag)?;
-    let read = value.as_ref().map(json::from_value_strictly).transpose();
-    read.map_err(|error| OptionError::Json { flag, error })
 }
 
 /// Returns the library by which executors in Java reach the agent, if it is installed with this program.

@@ -1,0 +1,69 @@
+//! The flags of the containerizer and its fetcher.
+
+use std::path::PathBuf;
+
+use agent_core::Config;
+use containerizer::IsolatorOptions;
+use runtime::flags::{Flag, Flags};
+use runtime::units::Bytes;
+
+use super::OptionError;
+
+pub(crate) const FLAGS: &[Flag] = &[
+    Flag::path(
+        "fetcher_cache_dir",
+        "Directory of the files that URIs with `cache` share. A relative path starts in --work_dir.",
+    )
+    .default("fetch"),
+    Flag::bytes(
+        "fetcher_cache_size",
+        "Maximum size of the cached files of each user.",
+    )
+    .default("2GB"),
+    Flag::duration(
+        "fetcher_stall_timeout",
+        "Time for which a download may bring nothing before it is given up.",
+    )
+    .default("1mins"),
+    Flag::text(
+        "frameworks_home",
+        "Directory that relative URIs of commands start from.",
+    )
+    .default(""),
+    Flag::bytes(
+        "max_container_log_size",
+        "Size at which the output of a container moves to stdout.1 or stderr.1, which it replaces.",
+    )
+    .default("100MB"),
+    Flag::path(
+        "runtime_dir",
+        "Directory with a file for each running container. A relative path starts in --work_dir.",
+    )
+    .default("run"),
+];
+
+/// Returns the settings of the containerizer.
+pub(super) fn read(
+    flags: &Flags,
+    core: &Config,
+    isolators: IsolatorOptions,
+) -> Result<containerizer::Options, OptionError> {
+    let home: String = flags.get("frameworks_home")?;
+    Ok(containerizer::Options {
+        launcher_dir: core.launcher_dir.clone(),
+        frameworks_home: Some(home).filter(|home| !home.is_empty()),
+        fetcher_stall_timeout: flags.get("fetcher_stall_timeout")?,
+        runtime_dir: core.work_dir.join(flags.get::<PathBuf>("runtime_dir")?),
+        fetcher_cache_dir: core
+            .work_dir
+            .join(flags.get::<PathBuf>("fetcher_cache_dir")?),
+        fetcher_cache_bytes: bytes(flags, "fetcher_cache_size")?,
+        max_log_bytes: bytes(flags, "max_container_log_size")?,
+        isolators,
+        open_files: runtime::open_files::inherited_limit(),
+    })
+}
+
+fn bytes(flags: &Flags, name: &str) -> Result<u64, OptionError> {
+    Ok(flags.get::<Bytes>(name)?.get())
+}

@@ -1,0 +1,101 @@
+//! The flags of the isolators.
+
+use containerizer::{Isolation, IsolatorOptions};
+use messages::json;
+use messages::v1::CapabilityInfo;
+use runtime::flags::{Flag, Flags};
+use serde_json::Value;
+
+use super::{OptionError, message};
+
+pub(crate) const FLAGS: &[Flag] = &[
+    Flag::json(
+        "allowed_devices",
+        "JSON of a DeviceWhitelist: devices that containers can use besides the standard ones.\n\
+         Needs the isolator cgroups/devices.",
+    ),
+    Flag::json(
+        "bounding_capabilities",
+        "JSON of a CapabilityInfo: the Linux capabilities that tasks can have at most.\n\
+         Needs the isolator linux/capabilities.",
+    ),
+    Flag::bool(
+        "cgroups_enable_cfs",
+        "Limit containers to the processors that they have requested. By default they can use idle ones.",
+    )
+    .default("false"),
+    Flag::path("cgroups_hierarchy", "Directory in which cgroups are mounted.")
+        .default("/sys/fs/cgroup"),
+    Flag::integer(
+        "cgroups_pids_limit",
+        "Maximum number of processes and threads in a container. Needs the isolator cgroups/pids.",
+    ),
+    Flag::text(
+        "cgroups_root",
+        "Name of the cgroup that contains those of the containers.",
+    )
+    .default("mesos"),
+    Flag::duration(
+        "container_disk_watch_interval",
+        "Time between measurements of a sandbox. Needs the isolator disk/du.",
+    )
+    .default("15secs"),
+    Flag::json(
+        "effective_capabilities",
+        "JSON of a CapabilityInfo: the Linux capabilities of tasks that request none.\n\
+         Needs the isolator linux/capabilities.",
+    ),
+    Flag::bool(
+        "enforce_container_disk_quota",
+        "Kill containers whose sandbox exceeds their disk resources. Needs the isolator disk/du.",
+    )
+    .default("false"),
+    Flag::text(
+        "isolation",
+        "Isolators of containers, separated by commas. cgroups/cpu,cgroups/mem enforce limits.",
+    )
+        .default("posix/cpu,posix/mem"),
+    Flag::text(
+        "launcher",
+        "linux gives each container a cgroup, which only root can leave. posix finds processes by their\n\
+         sessions and parents. auto selects linux if the agent runs as root and cgroups are available.",
+    )
+    .default("auto"),
+    Flag::path(
+        "seccomp_config_dir",
+        "Directory of the seccomp profiles, in the format of Docker.",
+    )
+    .default("/etc/mesos/seccomp"),
+    Flag::text(
+        "seccomp_profile_name",
+        "The seccomp profile of tasks that request none. Needs the isolator linux/seccomp.",
+    ),
+];
+
+/// Returns the settings of the isolators.
+pub(super) fn read(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
+    let isolation: Isolation = flags.get::<String>("isolation")?.parse()?;
+    let launcher = Some(flags.get::<String>("launcher")?).filter(|launcher| launcher != "auto");
+    Ok(IsolatorOptions {
+        isolation,
+        launcher: launcher.map(|launcher| launcher.parse()).transpose()?,
+        cgroups_hierarchy: flags.get("cgroups_hierarchy")?,
+        cgroups_root: flags.get("cgroups_root")?,
+        cgroups_enable_cfs: flags.get("cgroups_enable_cfs")?,
+        cgroups_pids_limit: flags.get("cgroups_pids_limit")?,
+        allowed_devices: message(flags, "allowed_devices")?,
+        enforce_disk_quota: flags.get("enforce_container_disk_quota")?,
+        disk_watch_interval: flags.get("container_disk_watch_interval")?,
+        effective_capabilities: capabilities(flags, "effective_capabilities")?,
+        bounding_capabilities: capabilities(flags, "bounding_capabilities")?,
+        seccomp_config_dir: flags.get("seccomp_config_dir")?,
+        seccomp_profile_name: flags.get("seccomp_profile_name")?,
+    })
+}
+
+/// Reads a set of capabilities. A misspelled one is an error, since tasks would silently lack it.
+fn capabilities(flags: &Flags, flag: &'static str) -> Result<Option<CapabilityInfo>, OptionError> {
+    let value = flags.get::<Option<Value>>(flag)?;
+    let read = value.as_ref().map(json::from_value_strictly).transpose();
+    read.map_err(|error| OptionError::Json { flag, error })
+}
