@@ -61,6 +61,7 @@ mod peer;
 mod run;
 mod sync;
 pub mod system;
+pub mod text_file;
 pub mod tls;
 mod trace;
 mod world;

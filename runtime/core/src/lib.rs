@@ -9,6 +9,7 @@ mod message_set;
 pub mod percent;
 pub mod pid;
 pub mod recordio;
+pub mod text_file;
 pub mod units;
 
 pub use env::{Env, Time};

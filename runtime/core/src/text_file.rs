@@ -1,0 +1,283 @@
+//! The reader of files that people write: flags, credentials, rules, lists of commands.
+//!
+//! A byte order mark, any line ends, comments and empty lines give the same result as a clean file.
+//! Anything ambiguous is an error that names the line. Errors never quote a line, which may be a
+//! secret.
+//!
+//! ```
+//! use runtime_core::text_file::TextFile;
+//!
+//! let file = TextFile::decode(b"\xef\xbb\xbf# Racks\r\n\r\n\"r1\"  # the old one\r\nr2");
+//! let values = file.values().unwrap();
+//! assert_eq!(values.iter().map(|line| line.text).collect::<Vec<_>>(), ["r1", "r2"]);
+//! assert_eq!(values[1].number, 4);
+//! ```
+
+mod json;
+
+use std::io;
+
+use thiserror::Error;
+
+pub use json::check_json;
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
+/// Ends some files from Windows.
+const END_OF_FILE: char = '\u{1a}';
+
+/// The text of a file, with `\n` as its line ends.
+#[derive(Clone, PartialEq, Eq)]
+pub struct TextFile(String);
+
+/// A line of a file, without white space around it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Line<'a> {
+    /// Position in the file, from 1.
+    pub number: usize,
+    /// The content. Only a quoted value can be empty.
+    pub text: &'a str,
+}
+
+/// The reason why a line can't be used. The caller adds the name of the file.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("line {number}: {cause}")]
+pub struct LineError {
+    number: usize,
+    cause: String,
+}
+
+impl From<LineError> for io::Error {
+    fn from(error: LineError) -> Self {
+        Self::new(io::ErrorKind::InvalidData, error)
+    }
+}
+
+// === impl TextFile ===
+
+impl TextFile {
+    /// Decodes UTF-8, or UTF-16 with a byte order mark. Other bytes are only an error outside of
+    /// comments, so the methods that return content report them.
+    pub fn decode(bytes: &[u8]) -> Self {
+        let text = match bytes {
+            [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+            [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+            _ => String::from_utf8_lossy(bytes).into_owned(),
+        };
+        let text = text.trim_end_matches(END_OF_FILE);
+        // A file that was converted twice has both of the first two.
+        let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n");
+        // Files that were joined have a mark at the start of each part.
+        let lines = text.split(['\n', '\r']);
+        let lines = lines.map(|line| line.trim_start_matches(BYTE_ORDER_MARK));
+        Self(lines.collect::<Vec<_>>().join("\n"))
+    }
+
+    /// Returns the whole text, for a secret that may contain any character.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file is not text.
+    pub fn verbatim(&self) -> Result<&str, LineError> {
+        numbered(&self.0).try_for_each(|line| line.check_encoding())?;
+        Ok(self.0.trim())
+    }
+
+    /// Returns the lines that are not empty and don't begin with `#`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if one of them is not text.
+    pub fn lines(&self) -> Result<Vec<Line<'_>>, LineError> {
+        let checked = self
+            .content()
+            .map(|line| line.check_encoding().map(|()| line));
+        checked.collect()
+    }
+
+    /// Returns a value for each of the [lines](Self::lines), without quotes around it and a comment
+    /// after it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a quote is not closed, or a value has a character that its author can't see.
+    pub fn values(&self) -> Result<Vec<Line<'_>>, LineError> {
+        self.content().map(Line::value).collect()
+    }
+
+    /// Returns whether the content begins like a list or an object of JSON.
+    pub fn is_json(&self) -> bool {
+        let text = json::without_comments(&self.0).unwrap_or_default();
+        text.trim_start().starts_with(['{', '['])
+    }
+
+    /// Returns valid JSON in which everything has the line and column that it has in the file.
+    /// Comments begin with `#` or `//`, or stand between `/*` and `*/`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file is not JSON, or an object has a name twice.
+    pub fn json(&self) -> Result<String, LineError> {
+        let text = json::without_comments(&self.0)?;
+        numbered(&text).try_for_each(|line| line.check_encoding())?;
+        check_json(&text)?;
+        Ok(text)
+    }
+
+    fn content(&self) -> impl Iterator<Item = Line<'_>> {
+        numbered(&self.0).filter(|line| !line.text.is_empty() && !line.text.starts_with('#'))
+    }
+}
+
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
+    let units: Vec<_> = bytes.as_chunks().0.iter().copied().map(unit).collect();
+    String::from_utf16_lossy(&units)
+}
+
+fn numbered(text: &str) -> impl Iterator<Item = Line<'_>> {
+    let lines = text.lines().map(str::trim).zip(1..);
+    lines.map(|(text, number)| Line { number, text })
+}
+
+// === impl Line ===
+
+impl<'a> Line<'a> {
+    /// Returns an error about this line.
+    pub fn error(&self, cause: impl Into<String>) -> LineError {
+        LineError {
+            number: self.number,
+            cause: cause.into(),
+        }
+    }
+
+    fn check_encoding(&self) -> Result<(), LineError> {
+        match self.text.contains([char::REPLACEMENT_CHARACTER, '\0']) {
+            true => Err(self.error("this is not UTF-8; save the file in that encoding")),
+            false => Ok(()),
+        }
+    }
+
+    fn value(self) -> Result<Self, LineError> {
+        let text = match self.quoted()? {
+            Some(text) => text,
+            None => before_comment(self.text),
+        };
+        let value = Self { text, ..self };
+        value.check_encoding()?;
+        match text.chars().find(|&it| is_invisible(it)) {
+            Some(found) => {
+                let code = u32::from(found);
+                Err(self.error(format!("remove the invisible character U+{code:04X}")))
+            }
+            None => Ok(value),
+        }
+    }
+
+    /// Returns the text between quotes, if they enclose the whole value.
+    fn quoted(self) -> Result<Option<&'a str>, LineError> {
+        let mut characters = self.text.chars();
+        let closing = match characters.next() {
+            Some(quote @ ('"' | '\'')) => quote,
+            Some('“') => '”',
+            Some('‘') => '’',
+            _ if before_comment(self.text).matches('"').count() % 2 == 1 => {
+                return Err(self.error("a quote has no partner"));
+            }
+            _ => return Ok(None),
+        };
+        let Some((inside, after)) = characters.as_str().split_once(closing) else {
+            return Err(self.error("a quote is not closed"));
+        };
+        let after = after.trim_start();
+        Ok((after.is_empty() || after.starts_with('#')).then_some(inside))
+    }
+}
+
+/// Returns a text without the comment at its end: `#` after white space, but not a number such as `#1`.
+fn before_comment(text: &str) -> &str {
+    let mut parts = text.match_indices('#').filter_map(|(at, _)| {
+        let (before, after) = text.split_at_checked(at)?;
+        let is_number = after.chars().nth(1).is_some_and(|it| it.is_ascii_digit());
+        (before.ends_with(char::is_whitespace) && !is_number).then_some(before)
+    });
+    parts.next().unwrap_or(text).trim_end()
+}
+
+fn is_invisible(character: char) -> bool {
+    matches!(character, '\u{200b}' | '\u{2060}' | BYTE_ORDER_MARK)
+        || (character.is_control() && character != '\t')
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn values(bytes: impl AsRef<[u8]>) -> Result<Vec<String>, String> {
+        let file = TextFile::decode(bytes.as_ref());
+        let lines = file.values().map_err(|error| error.to_string())?;
+        Ok(lines.iter().map(|line| line.text.to_owned()).collect())
+    }
+
+    #[test]
+    fn files_as_people_save_them_give_the_same_values() {
+        let wide = |bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {
+            "\u{feff}a\r\nb\r\n"
+                .encode_utf16()
+                .flat_map(bytes)
+                .collect()
+        };
+        for bytes in [
+            &b"a\nb\n"[..],
+            b"\xef\xbb\xbfa\r\nb",
+            b"a\n\xef\xbb\xbfb\n\x1a",
+            b"a\rb\r",
+            b"# caf\xe9\n\n  a \t\n\t# more\nb # caf\xe9\n\n",
+            b"\"a\"\n'b'  #comment",
+            "“a”\u{a0}\nb".as_bytes(),
+            &wide(u16::to_le_bytes),
+            &wide(u16::to_be_bytes),
+        ] {
+            assert_eq!(values(bytes).unwrap(), ["a", "b"], "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn signs_and_quotes_inside_a_value_stay() {
+        for text in ["zk://u:p#w@a/m", "Cluster #1", "Ann's", "\"a b\" | c"] {
+            assert_eq!(values(text).unwrap(), [text]);
+        }
+        assert_eq!(values("'a # b'").unwrap(), ["a # b"]);
+    }
+
+    #[test]
+    fn errors_name_the_line_and_the_cause() {
+        for (bytes, error) in [
+            (&b"# a\r\n\"b"[..], "line 2: a quote is not closed"),
+            (b"b\"", "line 1: a quote has no partner"),
+            (b"a\rcaf\xe9", "line 2: this is not UTF-8"),
+            (b"a\0\n\0", "line 1: this is not UTF-8"),
+            (
+                "a\u{200b}".as_bytes(),
+                "line 1: remove the invisible character U+200B",
+            ),
+        ] {
+            let text = values(bytes).unwrap_err();
+            assert!(text.starts_with(error), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_secret_keeps_every_character() {
+        let file = TextFile::decode("\u{feff}#\"a # b\r\n".as_bytes());
+        assert_eq!(file.verbatim(), Ok("#\"a # b"));
+    }
+
+    proptest! {
+        #[test]
+        fn any_file_is_read_or_refused(text in "[\"'#/*\\\\ \r\na1{}:é\u{feff}]*") {
+            let file = TextFile::decode(text.as_bytes());
+            let _ = (file.values(), file.json(), file.lines(), file.is_json());
+        }
+    }
+}
