@@ -26,12 +26,15 @@
 //! assert_eq!(flags.shown()["ping_timeout"], "1mins");
 //! ```
 
+mod entry;
 mod error;
+mod file;
 mod folder;
 mod given;
 mod load;
 mod loaded;
 mod locator;
+mod refusal;
 mod secret;
 mod table;
 mod usage;
@@ -39,11 +42,13 @@ mod value;
 mod zk_url;
 
 pub use error::FlagError;
+pub use file::read_value;
 pub use folder::CONFIG_DIR;
 pub use load::{Loaded, Program};
 pub use loaded::Flags;
 pub use locator::{LocatorError, MasterLocator};
+pub use refusal::Refusal;
 pub use secret::{Secret, hide_credentials};
-pub use table::{Flag, Kind};
+pub use table::{Flag, Kind, Support};
 pub use value::{FromValue, Value, ValueError};
 pub use zk_url::{ZkUrl, ZkUrlError};

@@ -36,6 +36,8 @@ pub struct Line<'a> {
     pub number: usize,
     /// The content. Only a quoted value can be empty.
     pub text: &'a str,
+    /// Whether white space came before the content.
+    pub is_indented: bool,
 }
 
 /// The reason why a line can't be used. The caller adds the name of the file.
@@ -134,8 +136,11 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
 }
 
 fn numbered(text: &str) -> impl Iterator<Item = Line<'_>> {
-    let lines = text.lines().map(str::trim).zip(1..);
-    lines.map(|(text, number)| Line { number, text })
+    text.lines().zip(1..).map(|(text, number)| Line {
+        number,
+        text: text.trim(),
+        is_indented: text.starts_with(char::is_whitespace),
+    })
 }
 
 // === impl Line ===

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::given::Given;
 use super::load::Names;
-use super::{Flag, FlagError};
+use super::{Flag, FlagError, file};
 
 /// The flag that names the folders. Programs with this flag in their table read them.
 pub const CONFIG_DIR: Flag = Flag::text(
@@ -19,39 +19,48 @@ pub const CONFIG_DIR: Flag = Flag::text(
 const COPIES: [&str; 8] = [
     "~", ".bak", ".old", ".orig", ".rpmnew", ".rpmorig", ".rpmsave", ".save",
 ];
-/// Maximum size of a file in bytes.
-const MAX_BYTES: u64 = 1 << 20;
 
 /// Reads the flags in folders that are separated by commas. Adds what it ignores to `warnings`.
 pub(super) fn read(
     folders: &str,
     names: &Names,
     warnings: &mut Vec<String>,
-) -> Result<Vec<Given>, FlagError> {
+) -> Vec<Result<Given, FlagError>> {
     let mut flags = Vec::new();
     for folder in folders.split(',') {
-        for path in list(Path::new(folder.trim()))? {
+        let paths = list(Path::new(folder.trim())).unwrap_or_else(|error| {
+            flags.push(Err(error));
+            Vec::new()
+        });
+        for path in paths {
             let name = name(&path);
-            let value = if !path.is_dir() {
-                content(&path)?
-            } else if names.get(name.as_str()).is_some_and(|flag| flag.folder) {
-                pairs(&path)?
-            } else {
-                warnings.push(format!("Ignoring the folder '{}'", path.display()));
-                continue;
+            let given = Given::new(name.strip_prefix('?').unwrap_or(&name), None);
+            let value = match (names.get(given.name.as_str()), path.is_dir()) {
+                (Some(flag), true) if flag.folder => pairs(&path, warnings),
+                (_, true) => {
+                    warnings.push(format!("Ignoring the folder '{}'", path.display()));
+                    continue;
+                }
+                (Some(flag), false) => regular(&path, |path| file::read(flag, path)),
+                // It is refused for its name.
+                (None, false) => Ok(String::new()),
             };
-            let name = name.strip_prefix('?').unwrap_or(&name);
-            flags.push(Given::new(name, Some(value)).in_file(path));
+            flags.push(value.map(|value| given.in_file(path, value)));
         }
     }
-    Ok(flags)
+    flags
 }
 
 /// Returns the value of a flag that has a file for each of its parts, as `name:content;…`.
-fn pairs(folder: &Path) -> Result<String, FlagError> {
-    let pair = |path: PathBuf| Ok(format!("{}:{}", name(&path), content(&path)?));
-    let pairs = list(folder)?.into_iter().map(pair);
-    Ok(pairs.collect::<Result<Vec<_>, _>>()?.join(";"))
+fn pairs(folder: &Path, warnings: &mut Vec<String>) -> Result<String, FlagError> {
+    let mut pairs = Vec::new();
+    for path in list(folder)? {
+        match regular(&path, file::read_value)?.as_str() {
+            "" => warnings.push(format!("Ignoring the empty file '{}'", path.display())),
+            value => pairs.push(format!("{}:{value}", name(&path))),
+        }
+    }
+    Ok(pairs.join(";"))
 }
 
 /// Returns the sorted files and folders in a folder, without hidden ones and copies.
@@ -76,16 +85,13 @@ fn name(path: &Path) -> String {
     name.to_string_lossy().into_owned()
 }
 
-fn content(path: &Path) -> Result<String, FlagError> {
-    let read = || {
-        let metadata = fs::metadata(path)?;
-        if !metadata.is_file() || metadata.len() > MAX_BYTES {
-            return Err(io::Error::other("it is no file of at most 1 MB"));
-        }
-        fs::read_to_string(path)
-    };
-    let content = read().map_err(unreadable(path))?;
-    Ok(content.trim().to_owned())
+/// Reads a file, but nothing that could block, such as a pipe.
+fn regular(path: &Path, read: impl Fn(&Path) -> io::Result<String>) -> Result<String, FlagError> {
+    let value = fs::metadata(path).and_then(|metadata| match metadata.is_file() {
+        true => read(path),
+        false => Err(io::Error::other("it is not a regular file")),
+    });
+    value.map_err(unreadable(path))
 }
 
 fn unreadable(path: &Path) -> impl Fn(io::Error) -> FlagError {
@@ -148,6 +154,7 @@ mod tests {
             ("attributes/rack", "r1\n"),
             ("attributes/zone", "z2"),
             ("attributes/zone.dpkg-old", "z1"),
+            ("attributes/empty", ""),
             ("zk~", "old"),
             (".zk.swp", "old"),
             ("port.rpmsave", "old"),
@@ -159,9 +166,20 @@ mod tests {
             "rack:r1;zone:z2"
         );
         assert_eq!(flags.get::<Option<String>>("zk").unwrap(), None);
-        assert!(flags.warnings().is_empty());
+        assert!(flags.warnings()[0].starts_with("Ignoring the empty file"));
         let flags = load(&[("ssl/key.pem", "")], &[]).unwrap();
         assert!(flags.warnings()[0].ends_with("/ssl'"));
+    }
+
+    #[test]
+    fn two_folders_can_say_the_same() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("port"), "7000").unwrap();
+        let twice = format!("--config_dir={0},{0}", folder.path().display());
+        assert_eq!(
+            load(&[], &[&twice]).unwrap().get::<u16>("port").unwrap(),
+            7000
+        );
     }
 
     #[test]
@@ -174,6 +192,10 @@ mod tests {
             (
                 &[("port", "x")],
                 "'/etc/port': Failed to load flag 'port': Failed to load value 'x': Expecting a whole number",
+            ),
+            (
+                &[("zk", "# Ours\n'zk://a:1/m")],
+                "Cannot read '/etc/zk': line 2: a quote is not closed",
             ),
             (
                 &[("?no-hostname_lookup", ""), ("hostname_lookup", "true")],

@@ -27,8 +27,9 @@ impl Given {
         }
     }
 
-    pub(super) fn in_file(self, file: PathBuf) -> Self {
+    pub(super) fn in_file(self, file: PathBuf, value: String) -> Self {
         Self {
+            value: Some(value),
             file: Some(file),
             ..self
         }
@@ -49,6 +50,25 @@ impl Given {
             Some((name, value)) => Self::new(name, Some(value.to_owned())),
             None => Self::new(argument, None),
         }
+    }
+
+    /// Returns the value as text. Booleans need none.
+    pub(super) fn text(&self, kind: Kind) -> Result<String, FlagError> {
+        let name = self.name.clone();
+        match (kind, self.negated, self.value.as_deref()) {
+            (Kind::Bool, negated, None | Some("")) => Ok((!negated).to_string()),
+            (Kind::Bool, true, Some(value)) => {
+                Err(FlagError::NegatedWithValue(name, value.to_owned()))
+            }
+            (_, false, Some(value)) => Ok(value.to_owned()),
+            (_, true, _) => Err(FlagError::NegatedNonBoolean(name)),
+            (_, false, None) => Err(FlagError::MissingValue(name)),
+        }
+    }
+
+    /// Returns whether both are files that say the same.
+    pub(super) fn is_copy_of(&self, other: &Self) -> bool {
+        self.file.is_some() && self.negated == other.negated && self.value == other.value
     }
 
     pub(super) fn needs_value(&self, names: &Names) -> bool {

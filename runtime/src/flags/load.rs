@@ -1,15 +1,17 @@
 //! Loads flags from the command line, the environment and files.
 
 use std::collections::BTreeMap;
-use std::fs;
 
+use super::entry::Entry;
 use super::given::Given;
-use super::loaded::Entry;
+use super::refusal::{Problem, Refusal};
 use super::usage::usage;
-use super::{CONFIG_DIR, Flag, FlagError, Flags, Kind, Value, folder};
+use super::{CONFIG_DIR, Flag, FlagError, Flags, folder};
 
 /// Minimum similarity of a name to be suggested for an unknown one, from 0 to 1.
 const MIN_SIMILARITY: f64 = 0.6;
+/// The same for a variable, which may well be meant for another program.
+const MIN_VARIABLE_SIMILARITY: f64 = 0.85;
 
 /// The flags of every program.
 const COMMON: &[Flag] = &[
@@ -44,6 +46,9 @@ pub enum Loaded {
 /// Flags by all their names.
 pub(super) type Names = BTreeMap<&'static str, &'static Flag>;
 
+/// The flags that one place sets, by their own names.
+type Source = BTreeMap<&'static str, Given>;
+
 impl Program {
     /// Returns whether an argument such as `--name=value` sets a flag of this program.
     pub fn takes(&self, argument: &str) -> bool {
@@ -63,11 +68,23 @@ impl Program {
     ///
     /// A value can follow its flag as `--name=value` or as `--name value`. Other arguments that don't
     /// begin with `--`, and all after a lone `--`, go to [`Flags::rest`].
+    ///
+    /// Returns only the first error. [`Self::load_all`] has the better message for users.
     pub fn load(
         &self,
         args: impl IntoIterator<Item = String>,
         environment: impl IntoIterator<Item = (String, String)>,
     ) -> Result<Loaded, FlagError> {
+        let loaded = self.load_all(args, environment);
+        loaded.map_err(|refusal| refusal.first.error)
+    }
+
+    /// Loads the flags as [`Self::load`] does, but goes on after an error and returns all of them.
+    pub fn load_all(
+        &self,
+        args: impl IntoIterator<Item = String>,
+        environment: impl IntoIterator<Item = (String, String)>,
+    ) -> Result<Loaded, Refusal> {
         let names = self.names();
         let mut flags = Flags::default();
         let mut on_command_line = Vec::new();
@@ -86,6 +103,7 @@ impl Program {
                 _ => flags.rest.push(arg),
             }
         }
+        flags.is_rest_verbatim = flags.rest.is_empty() && args.peek().is_some();
         flags.rest.extend(args);
 
         let turns_on = |name| on_command_line.iter().any(|given| given.turns_on(name));
@@ -97,28 +115,51 @@ impl Program {
             return Ok(Loaded::Print(format!("{}\n", self.version)));
         }
 
-        let on_command_line = by_flag(&names, on_command_line)?;
-        let in_environment = by_flag(&names, self.variables(&names, environment))?;
+        let mut problems = Vec::new();
+        let on_command_line = by_flag(&names, on_command_line.into_iter().map(Ok), &mut problems);
+        let variables = self.variables(&names, environment, &mut flags.warnings);
+        let in_environment = by_flag(&names, variables.into_iter().map(Ok), &mut problems);
         let folders = [&on_command_line, &in_environment]
             .iter()
             .find_map(|source| source.get(CONFIG_DIR.name)?.value.as_deref());
-        let in_folders = match folders {
-            Some(folders) => folder::read(folders, &names, &mut flags.warnings)?,
-            None => Vec::new(),
-        };
-        let in_folders = by_flag(&names, in_folders)?;
-        let sources = [&on_command_line, &in_folders, &in_environment];
+        let files = folders.map(|folders| folder::read(folders, &names, &mut flags.warnings));
+        let in_folders = by_flag(&names, files.unwrap_or_default(), &mut problems);
+        self.fill(
+            &mut flags,
+            [&on_command_line, &in_folders, &in_environment],
+            &mut problems,
+        );
+        let mut problems = problems.into_iter();
+        match problems.next() {
+            None => Ok(Loaded::Run(flags)),
+            Some(first) => Err(Refusal {
+                first: Box::new(first),
+                others: problems.collect(),
+            }),
+        }
+    }
+
+    /// Gives each flag its value from the first source that has one.
+    fn fill(&self, flags: &mut Flags, sources: [&Source; 3], problems: &mut Vec<Problem>) {
         for flag in self.table() {
             let given = sources.iter().find_map(|source| source.get(flag.name));
             let entry = match given {
-                Some(given) => load_flag(flag, given, &mut flags.warnings)
-                    .map_err(|error| given.locate(error))?,
-                None if flag.required => return Err(FlagError::Required(flag.name)),
-                None => default_entry(flag)?,
+                Some(given) => Entry::load(flag, given, &mut flags.warnings),
+                None => Entry::by_default(flag),
             };
-            flags.entries.insert(flag.name, entry);
+            let problem = match entry {
+                Ok(entry) => flags.entries.entry(flag.name).or_insert(entry).problem(),
+                Err(error) => Some(error.into()),
+            };
+            problems.extend(problem.map(|problem| match given {
+                Some(given) => Problem {
+                    error: given.locate(problem.error),
+                    ..problem
+                },
+                None => problem,
+            }));
         }
-        Ok(Loaded::Run(flags))
+        flags.warn_of_missing_features();
     }
 
     fn table(&self) -> impl Iterator<Item = &'static Flag> {
@@ -137,141 +178,84 @@ impl Program {
     }
 
     /// Returns the flags set by environment variables. Unknown names are ignored, because other
-    /// programs use the same prefix.
+    /// programs use the same prefix. Those that look misspelled cause a warning.
     fn variables(
         &self,
         names: &Names,
         environment: impl IntoIterator<Item = (String, String)>,
+        warnings: &mut Vec<String>,
     ) -> Vec<Given> {
         // Sorted, so that `MESOS_port` takes precedence over `MESOS_PORT`.
         let sorted: BTreeMap<_, _> = environment.into_iter().collect();
         let mut variables = BTreeMap::new();
         for (variable, value) in sorted {
-            if let Some(name) = variable.strip_prefix(self.environment_prefix) {
-                let given = Given::new(name, Some(value));
-                if names.contains_key(given.name.as_str()) {
-                    variables.insert(name.to_ascii_lowercase(), given);
-                }
+            let Some(name) = variable.strip_prefix(self.environment_prefix) else {
+                continue;
+            };
+            let given = Given::new(name, Some(value));
+            if names.contains_key(given.name.as_str()) {
+                variables.insert(name.to_ascii_lowercase(), given);
+            } else if let Some(flag) = similar(names, &given.name, MIN_VARIABLE_SIMILARITY) {
+                warnings.push(format!(
+                    "Ignoring the variable {variable}, which names no flag; did you mean '{flag}'?"
+                ));
             }
         }
         variables.into_values().collect()
     }
 }
 
-/// Returns what is given by the flags' own names. Fails if a flag is unknown or given twice.
-fn by_flag(names: &Names, source: Vec<Given>) -> Result<BTreeMap<&'static str, Given>, FlagError> {
-    let mut by_flag = BTreeMap::<&str, Given>::new();
-    for given in source {
-        let Some(flag) = names.get(given.name.as_str()) else {
-            let name = given.name.clone();
-            return Err(given.locate(match similar(names, &name) {
-                Some(similar) => FlagError::Misspelled(name, similar),
-                None => FlagError::Unknown(name),
-            }));
-        };
-        if let Some(other) = by_flag.get(flag.name) {
-            return Err(match (&other.file, &given.file) {
-                (Some(one), Some(two)) => FlagError::TwoFiles(flag.name, one.clone(), two.clone()),
-                _ => FlagError::Duplicate(given.name.clone(), other.name.clone()),
-            });
+/// Sorts what is given by flag. Adds what is unknown or given twice to `problems`.
+fn by_flag(
+    names: &Names,
+    all: impl IntoIterator<Item = Result<Given, FlagError>>,
+    problems: &mut Vec<Problem>,
+) -> Source {
+    let mut source = Source::new();
+    for given in all {
+        if let Err(error) = given.and_then(|given| add(&mut source, names, given)) {
+            problems.push(error.into());
         }
-        by_flag.insert(flag.name, given);
     }
-    Ok(by_flag)
+    source
 }
 
-fn similar(names: &Names, unknown: &str) -> Option<&'static str> {
+fn add(source: &mut Source, names: &Names, given: Given) -> Result<(), FlagError> {
+    let Some(flag) = names.get(given.name.as_str()) else {
+        let name = given.name.clone();
+        return Err(given.locate(match similar(names, &name, MIN_SIMILARITY) {
+            Some(similar) => FlagError::Misspelled(name, similar),
+            None => FlagError::Unknown(name),
+        }));
+    };
+    // `/etc/mesos-agent` is often a copy of `/etc/mesos-slave`, or a link to it.
+    if let Some(other) = source.get(flag.name).filter(|it| !it.is_copy_of(&given)) {
+        return Err(match (&other.file, &given.file) {
+            (Some(one), Some(two)) => FlagError::TwoFiles(flag.name, one.clone(), two.clone()),
+            _ => FlagError::Duplicate(given.name.clone(), other.name.clone()),
+        });
+    }
+    source.insert(flag.name, given);
+    Ok(())
+}
+
+fn similar(names: &Names, unknown: &str, min_similarity: f64) -> Option<&'static str> {
     names
         .keys()
         .map(|name| (strsim::normalized_damerau_levenshtein(name, unknown), *name))
-        .filter(|(similarity, _)| *similarity >= MIN_SIMILARITY)
+        .filter(|(similarity, _)| *similarity >= min_similarity)
         .max_by(|(one, _), (other, _)| one.total_cmp(other))
         .map(|(_, name)| name)
 }
 
-fn default_entry(flag: &'static Flag) -> Result<Entry, FlagError> {
-    let value = flag.default.map(|text| parse(flag, flag.name, text, text));
-    Ok(Entry {
-        flag,
-        value: value.transpose()?,
-        given: None,
-        json: None,
-        loaded_as: None,
-    })
-}
-
-fn load_flag(
-    flag: &'static Flag,
-    given: &Given,
-    warnings: &mut Vec<String>,
-) -> Result<Entry, FlagError> {
-    let name = given.name.clone();
-    let text = match (flag.kind, given.negated, given.value.as_deref()) {
-        (Kind::Bool, negated, None | Some("")) => (!negated).to_string(),
-        (Kind::Bool, true, Some(value)) => {
-            return Err(FlagError::NegatedWithValue(name, value.to_owned()));
-        }
-        (_, false, Some(value)) => value.to_owned(),
-        (_, true, _) => return Err(FlagError::NegatedNonBoolean(name)),
-        (_, false, None) => return Err(FlagError::MissingValue(name)),
-    };
-    let path = match flag.kind {
-        Kind::Path => None,
-        Kind::Json if text.starts_with('/') => {
-            warnings.push(format!(
-                "Giving flag '{name}' the path of a file is deprecated; put 'file://' before it"
-            ));
-            Some(text.as_str())
-        }
-        // JSON of a flag is always an object or a list, so other texts are relative paths.
-        Kind::Json if !text.trim_start().starts_with(['{', '[']) => {
-            Some(text.strip_prefix("file://").unwrap_or(&text))
-        }
-        _ => text.strip_prefix("file://"),
-    };
-    let content = match path {
-        None => text.clone(),
-        Some(path) => {
-            let content = fs::read_to_string(path).map_err(|error| FlagError::Unreadable {
-                name: name.clone(),
-                path: path.to_owned(),
-                error,
-            })?;
-            content.trim_end().to_owned()
-        }
-    };
-    let value = parse(flag, &name, content.trim(), &text)?;
-    if flag.deprecated.contains(&name.as_str()) {
-        let new = flag.name;
-        warnings.push(format!(
-            "Loaded deprecated flag '{name}', now called '{new}'"
-        ));
-    }
-    Ok(Entry {
-        flag,
-        json: matches!(value, Value::Json(_)).then_some(content),
-        value: Some(value),
-        given: Some(text),
-        loaded_as: Some(name),
-    })
-}
-
-/// Parses `text`, which was given in place or by the path in `given`.
-fn parse(flag: &Flag, name: &str, text: &str, given: &str) -> Result<Value, FlagError> {
-    Value::parse(flag.kind, text).map_err(|error| FlagError::InvalidValue {
-        name: name.to_owned(),
-        shown: flag.secret.hide(text, Some(given)),
-        error,
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::time::Duration;
 
     use proptest::prelude::*;
 
-    use super::super::Secret;
+    use super::super::{Secret, Support};
     use super::*;
 
     const FLAGS: &[Flag] = &[
@@ -288,6 +272,10 @@ mod tests {
         Flag::path("work_dir", "Where.").aliases(&["dir"]),
         Flag::json("acls", "ACLs."),
         Flag::bytes("size", "Size."),
+        Flag::path("webui_dir", "Built in.").with_support(Support::Needless),
+        Flag::text("images", "No images.").with_support(Support::MissingFeature),
+        Flag::text("registry", "No images.").with_support(Support::MissingFeature),
+        Flag::text("hooks", "No hooks.").with_support(Support::MissingProtection),
     ];
 
     const PROGRAM: Program = Program {
@@ -432,6 +420,7 @@ mod tests {
         let flags = run(&["a", "--port=1", "--", "--port=2", "b"], &[]);
         assert_eq!(flags.get::<u16>("port").unwrap(), 1);
         assert_eq!(flags.rest(), ["a", "--port=2", "b"]);
+        assert!(!flags.is_rest_verbatim() && run(&["--", "a"], &[]).is_rest_verbatim());
     }
 
     #[test]
@@ -483,6 +472,46 @@ mod tests {
             assert_eq!(error(args), text);
         }
         assert!(error(&["--agent_ping_timeout=5m"]).contains("Unknown duration unit 'm'"));
+    }
+
+    #[test]
+    fn flags_without_effect_are_reported() {
+        let flags = run(
+            &["--webui_dir=/w", "--images=a", "--hooks="],
+            &[("MESOS_REGISTRY", "b"), ("MESOS_WORKDIR", "/w")],
+        );
+        assert_eq!(flags.needless(), ["webui_dir"]);
+        assert_eq!(
+            flags.warnings(),
+            [
+                "Ignoring the variable MESOS_WORKDIR, which names no flag; did you mean 'work_dir'?",
+                "Ignoring --images, --registry: No images."
+            ]
+        );
+    }
+
+    #[test]
+    fn a_refusal_names_every_offending_setting() {
+        let args = [
+            "--foo",
+            "--size=1",
+            "--dir=\"/w\"",
+            r#"--acls={"a":1,"a":2}"#,
+        ];
+        let environment = [("MESOS_HOOKS".to_owned(), "h".to_owned())];
+        let refusal = PROGRAM.load_all(args.map(str::to_owned), environment);
+        let text = refusal.unwrap_err().to_string();
+        let expected = [
+            "unknown flag 'foo'",
+            "remove the quotes",
+            "'a' is there twice",
+            "flag 'size'",
+            "Flag 'hooks' with value 'h' is not supported: No hooks.",
+        ];
+        assert_eq!(text.lines().count(), expected.len(), "{text}");
+        for (line, words) in text.lines().zip(expected) {
+            assert!(line.contains(words), "{line}");
+        }
     }
 
     #[test]

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::de::DeserializeOwned;
 
-use super::{Flag, FlagError, FromValue, Value};
+use super::entry::Entry;
+use super::{FlagError, FromValue, Support};
 
 /// The flags of a program and their values.
 #[derive(Debug, Default)]
@@ -12,26 +13,8 @@ pub struct Flags {
     pub(super) entries: BTreeMap<&'static str, Entry>,
     pub(super) warnings: Vec<String>,
     pub(super) rest: Vec<String>,
-}
-
-#[derive(Debug)]
-pub(super) struct Entry {
-    pub(super) flag: &'static Flag,
-    /// The given value or the default.
-    pub(super) value: Option<Value>,
-    /// The text that was given, such as `file:///path`.
-    pub(super) given: Option<String>,
-    /// The text of JSON, from its file if one was given.
-    pub(super) json: Option<String>,
-    /// The name by which it was given.
-    pub(super) loaded_as: Option<String>,
-}
-
-impl Entry {
-    fn shown(&self) -> Option<String> {
-        let value = self.value.as_ref()?.to_string();
-        Some(self.flag.secret.hide(&value, self.given.as_deref()))
-    }
+    /// Whether all of `rest` came after `--`.
+    pub(super) is_rest_verbatim: bool,
 }
 
 impl Flags {
@@ -57,14 +40,13 @@ impl Flags {
         name: &'static str,
     ) -> Result<Option<T>, FlagError> {
         let entry = self.entries.get(name);
-        let Some((entry, text)) = entry.and_then(|entry| Some((entry, entry.json.as_ref()?)))
-        else {
+        let Some((text, file)) = entry.and_then(|entry| entry.json.as_ref()) else {
             return Ok(None);
         };
         let parsed = serde_json::from_str(text);
         parsed.map(Some).map_err(|error| FlagError::Json {
             name,
-            file: entry.given.clone().filter(|given| given != text),
+            file: file.clone(),
             error,
         })
     }
@@ -96,5 +78,33 @@ impl Flags {
     /// Returns the arguments that are not flags.
     pub fn rest(&self) -> &[String] {
         &self.rest
+    }
+
+    /// Returns whether [`Self::rest`] came after `--`.
+    pub const fn is_rest_verbatim(&self) -> bool {
+        self.is_rest_verbatim
+    }
+
+    /// Returns the names of the given flags that are [needless](Support::Needless).
+    pub fn needless(&self) -> Vec<&str> {
+        let entries = self.entries.values();
+        let needless = entries.filter(|entry| entry.flag.support == Support::Needless);
+        needless.filter_map(|it| it.loaded_as.as_deref()).collect()
+    }
+
+    /// Adds a warning for each missing feature that flags ask for.
+    pub(super) fn warn_of_missing_features(&mut self) {
+        let mut by_consequence = BTreeMap::<_, Vec<_>>::new();
+        for entry in self.entries.values() {
+            if entry.flag.support == Support::MissingFeature && entry.is_in_use() {
+                let names = by_consequence.entry(entry.flag.help).or_default();
+                names.extend(entry.loaded_as.as_ref().map(|name| format!("--{name}")));
+            }
+        }
+        for (consequence, names) in by_consequence {
+            let names = names.join(", ");
+            self.warnings
+                .push(format!("Ignoring {names}: {consequence}"));
+        }
     }
 }

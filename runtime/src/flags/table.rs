@@ -23,6 +23,23 @@ pub enum Kind {
     Json,
 }
 
+/// The way in which a program treats a flag. All but the first are for flags of another program, whose
+/// configuration this one reads. Their help says why they have no effect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Support {
+    /// The flag takes effect.
+    Implemented,
+    /// The flag has no purpose here. [`Flags::needless`](super::Flags::needless) lists those given.
+    Needless,
+    /// The flag is for a feature that the program lacks. A value other than the default causes a warning.
+    MissingFeature,
+    /// The flag is for a protection that the program lacks. A value other than the default is refused.
+    MissingProtection,
+}
+
+/// Checks the text of a flag. The error is the cause, in words for the user.
+type Check = fn(&str) -> Result<(), String>;
+
 /// Declaration of a flag.
 #[derive(Debug, Clone, Copy)]
 pub struct Flag {
@@ -36,6 +53,8 @@ pub struct Flag {
     pub(super) folder: bool,
     pub(super) help: &'static str,
     pub(super) secret: Secret,
+    pub(super) support: Support,
+    pub(super) check: Option<Check>,
 }
 
 impl Flag {
@@ -51,6 +70,8 @@ impl Flag {
             folder: false,
             help,
             secret: Secret::No,
+            support: Support::Implemented,
+            check: None,
         }
     }
 
@@ -107,6 +128,7 @@ impl Flag {
     }
 
     /// Lets a configuration folder set this flag by a folder, whose files are joined as `name:content;…`.
+    /// A file can have a line for each name.
     pub const fn folder(mut self) -> Self {
         self.folder = true;
         self
@@ -128,6 +150,24 @@ impl Flag {
     pub const fn secret(mut self, secret: Secret) -> Self {
         self.secret = secret;
         self
+    }
+
+    /// Sets the way in which the program treats the flag.
+    pub const fn with_support(mut self, support: Support) -> Self {
+        self.support = support;
+        self
+    }
+
+    /// Checks the text while the flags are loaded, so that a mistake is named with its file, and
+    /// together with those in other flags.
+    pub const fn checked(mut self, check: Check) -> Self {
+        self.check = Some(check);
+        self
+    }
+
+    /// The way in which the program treats the flag.
+    pub const fn support(&self) -> Support {
+        self.support
     }
 
     /// The flag's name.

@@ -1,6 +1,6 @@
 //! The text of `--help`.
 
-use super::{Flag, Kind, Program};
+use super::{Flag, Kind, Program, Support};
 
 /// Number of spaces between the columns.
 const COLUMN_GAP: usize = 5;
@@ -9,6 +9,7 @@ const COLUMN_GAP: usize = 5;
 pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
     let mut rows: Vec<_> = flags
         .iter()
+        .filter(|flag| flag.support == Support::Implemented)
         .map(|flag| (format!("  {}", flag.usage()), flag.description(), flag.name))
         .collect();
     rows.sort_by_key(|(_, _, name)| *name);
@@ -27,6 +28,9 @@ pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
             text.push('\n');
             left = "";
         }
+    }
+    if flags.iter().any(|it| it.support != Support::Implemented) {
+        text.push_str("\nFurther flags are known, but have no effect. See docs/apache-flags.md.\n");
     }
     text
 }

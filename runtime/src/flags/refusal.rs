@@ -1,0 +1,49 @@
+//! All reasons why a program's flags can't be used.
+
+use std::fmt;
+
+use super::FlagError;
+
+/// Error returned by [`Program::load_all`](super::Program::load_all). It names each offending setting
+/// in a line of its own.
+#[derive(Debug)]
+pub struct Refusal {
+    pub(super) first: Box<Problem>,
+    pub(super) others: Vec<Problem>,
+}
+
+/// One offending setting.
+#[derive(Debug)]
+pub(super) struct Problem {
+    pub(super) error: FlagError,
+    /// The reason why the program doesn't take a value that has the right form.
+    pub(super) reason: Option<String>,
+}
+
+impl From<FlagError> for Problem {
+    fn from(error: FlagError) -> Self {
+        Self {
+            error,
+            reason: None,
+        }
+    }
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.reason {
+            Some(reason) => write!(f, "{}: {reason}", self.error),
+            None => self.error.fmt(f),
+        }
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.first.fmt(f)?;
+        let mut others = self.others.iter();
+        others.try_for_each(|problem| write!(f, "\n{problem}"))
+    }
+}
+
+impl std::error::Error for Refusal {}
