@@ -1,11 +1,11 @@
 //! Access control lists: which principals may do what, as the flag `--acls` says.
 
+mod read;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use serde::de::value::{self, MapAccessDeserializer, StrDeserializer};
-use serde::de::{Error as _, MapAccess, Visitor};
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 
 /// An action that rules allow or refuse. A file can name all actions of Apache Mesos, also those that our
 /// daemons can't carry out.
@@ -136,6 +136,7 @@ pub struct Acls {
     /// Whether to allow what no rule matches.
     is_permissive: bool,
     rules: BTreeMap<Action, Vec<Rule>>,
+    ignored_keys: BTreeSet<String>,
 }
 
 /// Allows everything.
@@ -144,6 +145,7 @@ impl Default for Acls {
         Self {
             is_permissive: true,
             rules: BTreeMap::new(),
+            ignored_keys: BTreeSet::new(),
         }
     }
 }
@@ -258,6 +260,11 @@ impl Acls {
         }
     }
 
+    /// Returns the keys of the file that mean nothing, such as `reserve_resources.resources`.
+    pub const fn ignored_keys(&self) -> &BTreeSet<String> {
+        &self.ignored_keys
+    }
+
     /// Returns whether there are rules for an action, or what no rule allows is refused.
     pub fn restricts(&self, action: Action) -> bool {
         !self.is_permissive || self.rules.contains_key(&action)
@@ -292,109 +299,6 @@ impl Rule {
     fn allows(&self) -> bool {
         self.principals != Entity::None && self.objects != Entity::None
     }
-}
-
-impl<'de> Deserialize<'de> for Entity {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(Deserialize)]
-        #[serde(deny_unknown_fields)]
-        struct Fields {
-            #[serde(default)]
-            r#type: Kind,
-            #[serde(default)]
-            values: BTreeSet<String>,
-        }
-        #[derive(Default, Deserialize)]
-        #[serde(rename_all = "UPPERCASE")]
-        enum Kind {
-            #[default]
-            Some,
-            Any,
-            None,
-        }
-        // Only this accepts no list in place of the fields.
-        struct Object;
-        impl<'de> Visitor<'de> for Object {
-            type Value = Fields;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(r#"an object such as {"values": ["alice"]} or {"type": "ANY"}"#)
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Fields, A::Error> {
-                Fields::deserialize(MapAccessDeserializer::new(map))
-            }
-        }
-        let fields = deserializer.deserialize_map(Object)?;
-        match fields.r#type {
-            Kind::Any => Ok(Self::Any),
-            Kind::None => Ok(Self::None),
-            Kind::Some if fields.values.is_empty() => Err(D::Error::custom(
-                "expected some 'values', or the 'type' ANY or NONE",
-            )),
-            Kind::Some => Ok(Self::Some(fields.values)),
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for Acls {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(AclsVisitor)
-    }
-}
-
-/// Reads ACLs entry by entry, so that errors tell the place in the file.
-struct AclsVisitor;
-
-impl<'de> Visitor<'de> for AclsVisitor {
-    type Value = Acls;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object with a list of rules for each action")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Acls, A::Error> {
-        let mut acls = Acls::default();
-        while let Some(key) = map.next_key::<String>()? {
-            if key == "permissive" {
-                acls.is_permissive = map.next_value()?;
-                continue;
-            }
-            let name = StrDeserializer::<value::Error>::new(&key);
-            let action = Action::deserialize(name).map_err(|_| {
-                A::Error::custom(format!(
-                    "there is no action '{key}'; docs/access-control.md lists them"
-                ))
-            })?;
-            let rules: Vec<BTreeMap<String, Entity>> = map.next_value()?;
-            let rules = rules.into_iter().map(|rule| rule_of(action, rule));
-            let rules = rules.collect::<Option<Vec<_>>>().ok_or_else(|| {
-                A::Error::custom(format!(
-                    "each rule of '{action}' needs 'principals' and '{}', and nothing else",
-                    action.objects()
-                ))
-            })?;
-            let names_objects = |rule: &Rule| matches!(rule.objects, Entity::Some(_));
-            if !action.has_named_objects() && rules.iter().any(names_objects) {
-                return Err(A::Error::custom(format!(
-                    "'{}' of '{action}' can only have the type ANY or NONE",
-                    action.objects()
-                )));
-            }
-            if acls.rules.insert(action, rules).is_some() {
-                return Err(A::Error::custom(format!("'{action}' is there twice")));
-            }
-        }
-        Ok(acls)
-    }
-}
-
-fn rule_of(action: Action, mut fields: BTreeMap<String, Entity>) -> Option<Rule> {
-    let rule = Rule {
-        principals: fields.remove("principals")?,
-        objects: fields.remove(action.objects())?,
-    };
-    fields.is_empty().then_some(rule)
 }
 
 #[cfg(test)]
@@ -455,10 +359,32 @@ mod tests {
     }
 
     #[test]
+    fn files_that_apache_mesos_accepts_are_read() {
+        let acls = acls(
+            r#"{"permissive": "false", "comment": "ours", "set_quotas": [{}], "run_tasks": [
+                {"principals": {"values": []}, "users": {"type": "ANY"}, "why": 1},
+                {"principals": {"values": "a", "note": ""}, "users": {"type": "ANY"}}
+            ]}"#,
+        );
+        assert!(acls.allows_all(Some("a"), Action::RunTasks));
+        assert!(!acls.allows_all(Some("b"), Action::RunTasks));
+        assert_eq!(
+            Vec::from_iter(acls.ignored_keys()),
+            [
+                "comment",
+                "run_tasks.principals.note",
+                "run_tasks.why",
+                "set_quotas"
+            ]
+        );
+    }
+
+    #[test]
     fn errors_tell_the_place_and_what_was_expected() {
         for (json, error) in [
-            ("{\n\"run_task\": []}", "no action 'run_task'"),
+            ("{\n\"run_task\": [{}]}", "no action 'run_task'"),
             ("{\n\"run_tasks\": [{\"principals\": [\"bob\"]}]}", "line 2"),
+            (r#"{"permisive": false}"#, "did you mean 'permissive'"),
             (
                 r#"{"run_tasks": [{"principals": {"type": "ANY"}, "roles": {"type": "ANY"}}]}"#,
                 "needs 'principals' and 'users'",
@@ -472,7 +398,7 @@ mod tests {
                 "only have the type ANY or NONE",
             ),
             (r#"{"run_tasks": [], "run_tasks": []}"#, "twice"),
-            (r#"{"permissive": "no"}"#, "expected a boolean"),
+            (r#"{"permissive": "no"}"#, "true or false"),
         ] {
             let message = serde_json::from_str::<Acls>(json).unwrap_err().to_string();
             assert!(message.contains(error), "{message}");

@@ -37,13 +37,16 @@ pub enum AttributeError {
 }
 
 /// Parses attributes separated by `;` or newlines. Values are numbers, ranges or otherwise text.
+/// White space around names is dropped.
 pub fn parse(input: &str) -> Result<Vec<v1::Attribute>, AttributeError> {
-    text::tokens(input, ";\n").map(parse_one).collect()
+    let tokens = text::tokens(input, ";\r\n").map(str::trim);
+    tokens.filter(|it| !it.is_empty()).map(parse_one).collect()
 }
 
 fn parse_one(token: &str) -> Result<v1::Attribute, AttributeError> {
     let pair = token
         .split_once(':')
+        .map(|(name, value)| (name.trim_end(), value.trim_start()))
         .filter(|(name, value)| !name.is_empty() && !value.is_empty());
     let Some((name, value)) = pair else {
         return Err(AttributeError::Pair(token.to_owned()));
@@ -139,6 +142,11 @@ mod tests {
         assert_eq!(attributes[0].r#type(), v1::value::Type::Text);
         assert_eq!(attributes[1].r#type(), v1::value::Type::Scalar);
         assert_eq!(attributes[2].r#type(), v1::value::Type::Ranges);
+    }
+
+    #[test]
+    fn white_space_is_no_part_of_names_or_values() {
+        assert_eq!(parse("a:1; b :x\r\nc:\ty; "), parse("a:1;b:x;c:y"));
     }
 
     #[test]
