@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use messages::v1::TaskState;
@@ -13,6 +13,7 @@ use thiserror::Error;
 
 use crate::flags::COMMON;
 use crate::plan::{Ended, Needs, Plan, Run, program};
+use crate::shell;
 use crate::tasks::{Task, Tasks};
 
 /// The commands and their results.
@@ -127,6 +128,18 @@ impl Commands {
         text
     }
 
+    /// Returns the command in the arguments: a program with its arguments after `--`, and otherwise
+    /// the words of a shell command.
+    fn command_of(&self, words: &[String], flags: &Flags) -> String {
+        let joined = words.join(" ");
+        // A state from before arguments were quoted must still match its command line.
+        let is_stored = self.jobs.first().is_some_and(|job| job.command == joined);
+        match flags.is_rest_verbatim() && !is_stored {
+            true => shell::quote(words),
+            false => joined,
+        }
+    }
+
     /// Returns the name of a command's tasks.
     fn name(&self, index: usize) -> String {
         format!("{}-{}", self.prefix, index + 1)
@@ -145,15 +158,16 @@ fn default_prefix() -> String {
 
 impl Plan for Commands {
     const PROGRAM: Program = Program {
-        arguments: "[COMMAND]",
+        arguments: "[SHELL_COMMAND | -- PROGRAM [ARGUMENT...]]",
         ..program("mesos-run", &[FLAGS, COMMON])
     };
     const RUNS_FOREVER: bool = false;
 
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
         let commands = match (flags.get::<Option<PathBuf>>("commands")?, flags.rest()) {
-            (Some(path), []) => read_commands(&path)?,
-            (None, words) if !words.is_empty() => vec![words.join(" ")],
+            (Some(path), []) => shell::read(&path)
+                .map_err(|error| format!("Can't read '{}': {error}", path.display()))?,
+            (None, words) if !words.is_empty() => vec![self.command_of(words, flags)],
             _ => return Err("Give either a command, or a file of --commands".into()),
         };
         let resources: String = flags.get("resources")?;
@@ -187,7 +201,7 @@ impl Plan for Commands {
     }
 
     fn needs(&self) -> Vec<&Needs> {
-        vec![&self.needs]
+        self.jobs.first().map(|_| &self.needs).into_iter().collect()
     }
 
     fn ended(&mut self, task: &Task, end: &Ended, _now: Duration) {
@@ -231,20 +245,12 @@ impl Plan for Commands {
     }
 }
 
-/// Reads the commands of a file.
-fn read_commands(path: &Path) -> Result<Vec<String>, String> {
-    let text = std::fs::read_to_string(path)
-        .map_err(|error| format!("Can't read '{}': {error}", path.display()))?;
-    let lines = text.lines().map(str::trim);
-    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
-    Ok(lines.map(str::to_owned).collect())
-}
-
 const FLAGS: &[Flag] = &[
     Flag::path(
         "commands",
         "A file of shell commands, one in each line, instead of the command in\n\
-         the arguments. Empty lines and those that begin with '#' are ignored.",
+         the arguments. Empty lines and those that begin with '#' are ignored.\n\
+         A line that ends with a backslash goes on in the next.",
     ),
     Flag::text("resources", "Resources of each command.").default("cpus:0.1;mem:32"),
     Flag::integer("attempts", "Maximum number of attempts for each command.").default("1"),

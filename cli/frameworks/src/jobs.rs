@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::task_state::TaskStateExt as _;
-use runtime::flags::{Flag, Flags, Program};
+use runtime::flags::{Flag, FlagError, Flags, Program};
 use serde::{Deserialize, Serialize};
 
 use crate::flags::COMMON;
@@ -80,9 +80,8 @@ impl Plan for Jobs {
     const PROGRAM: Program = program("mesos-jobs", &[FLAGS, COMMON]);
 
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
-        let jobs: serde_json::Value = flags.get("jobs")?;
-        let jobs = serde_json::from_value(jobs)
-            .map_err(|error| format!("Failed to read --jobs: {error}"))?;
+        let jobs = flags.read_json("jobs")?;
+        let jobs = jobs.ok_or(FlagError::Required("jobs"))?;
         Ok(self.set(jobs)?)
     }
 

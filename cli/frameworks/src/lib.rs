@@ -15,6 +15,7 @@ pub mod jobs;
 mod plan;
 mod program;
 pub mod services;
+mod shell;
 mod tasks;
 
 pub use framework::{Framework, Settings, State};

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use actors::cluster::Cluster;
-use actors::daemon::{interrupted, load_flags, reload_flags};
+use actors::daemon::{interrupted, load_flags, log_ignored, reload_flags};
 use actors::scheduler_driver::Transport;
 use actors::store::{FileStore, MemoryStore, Store};
 use runtime::flags::Flags;
@@ -62,6 +62,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<Option<State<P>>, Box<dyn Error>>
         true => Level::WARN,
         false => Level::INFO,
     })?;
+    log_ignored(flags);
     let is_teardown = common.settings.teardown;
     let has_state = common.state.is_some();
     let store: Box<dyn Store> = match common.state {
@@ -73,9 +74,14 @@ async fn run<P: Plan>(flags: &Flags) -> Result<Option<State<P>>, Box<dyn Error>>
         }
         None => Box::new(MemoryStore::default()),
     };
-    let update = |plan: &mut P| match is_teardown {
-        true => Ok(()),
-        false => plan.update(flags),
+    let update = |plan: &mut P| {
+        if !is_teardown {
+            plan.update(flags)?;
+            if plan.needs().is_empty() {
+                warn!("there is nothing to run: the file has no command");
+            }
+        }
+        Ok::<_, Box<dyn Error>>(())
     };
     let uses_messages = matches!(
         common.settings.scheduler.transport,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use messages::v1::TaskState;
-use runtime::flags::{Flag, Flags, Program};
+use runtime::flags::{Flag, FlagError, Flags, Program};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -112,9 +112,8 @@ impl Plan for Services {
     const PROGRAM: Program = program("mesos-services", &[FLAGS, COMMON]);
 
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
-        let services: serde_json::Value = flags.get("services")?;
-        let services = serde_json::from_value(services)
-            .map_err(|error| format!("Failed to read --services: {error}"))?;
+        let services = flags.read_json("services")?;
+        let services = services.ok_or(FlagError::Required("services"))?;
         Ok(self.set(services)?)
     }
 

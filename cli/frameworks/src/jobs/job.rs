@@ -14,6 +14,7 @@ const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A job.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "WrittenJob")]
 pub struct Job {
     /// Shell command, which should end on its own.
     pub command: String,
@@ -21,11 +22,40 @@ pub struct Job {
     #[serde(flatten)]
     pub when: When,
     /// Maximum number of times to repeat a failed run.
-    #[serde(default)]
     pub retries: u32,
     /// Resources of a run.
-    #[serde(default)]
     pub resources: Needs,
+}
+
+/// A job as users write it. With `flatten`, serde would drop unknown keys and lose the place of an error.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WrittenJob {
+    command: String,
+    every: Option<Every>,
+    after: Option<Vec<String>>,
+    #[serde(default)]
+    retries: u32,
+    #[serde(default)]
+    resources: Needs,
+}
+
+impl TryFrom<WrittenJob> for Job {
+    type Error = &'static str;
+
+    fn try_from(job: WrittenJob) -> Result<Self, Self::Error> {
+        let when = match (job.every, job.after) {
+            (Some(every), None) => When::Every(every),
+            (None, Some(others)) => When::After(others),
+            _ => return Err("a job needs either 'every', such as \"10mins\", or 'after'"),
+        };
+        Ok(Self {
+            command: job.command,
+            when,
+            retries: job.retries,
+            resources: job.resources,
+        })
+    }
 }
 
 /// Condition for the runs of a job.
@@ -165,6 +195,9 @@ mod tests {
         assert!(checked(r#"{"a b": {"command": "", "every": "1mins"}}"#).is_err());
         assert!(checked(r#"{"a": {"command": "", "every": "1ms"}}"#).is_err());
         assert!(checked(r#"{"a": {"command": ""}}"#).is_err());
+        assert!(checked(r#"{"a": {"command": "", "every": "1mins", "after": ["a"]}}"#).is_err());
+        let misspelled = checked(r#"{"a": {"command": "", "every": "1mins", "retry": 1}}"#);
+        assert!(misspelled.unwrap_err().contains("unknown field `retry`"));
     }
 
     #[test]
