@@ -148,6 +148,8 @@ pub fn verify(credentials: &Credentials, challenge: &[u8], response: &[u8]) -> O
 
 #[cfg(test)]
 mod tests {
+    use runtime::text_file::TextFile;
+
     use super::*;
 
     #[test]
@@ -171,7 +173,8 @@ mod tests {
         let challenge = b"<1896.697170952@postoffice.reston.mci.net>";
         let expected = "tim b913a602c7eda7a495b4e6e7334d3890";
         assert_eq!(response("tim", "tanstaaftanstaaf", challenge), expected);
-        let credentials = Credentials::parse("tim tanstaaftanstaaf\nbob b").unwrap();
+        let credentials =
+            Credentials::parse(&TextFile::decode(b"tim tanstaaftanstaaf\nbob b")).unwrap();
         let check = |response: &str| verify(&credentials, challenge, response.as_bytes());
         assert_eq!(check(expected).as_deref(), Some("tim"));
         for wrong in [

@@ -4,13 +4,15 @@ use actors::daemon;
 use runtime::flags::{Flag, Program, Secret};
 
 use crate::options::{containers, docker, isolation};
+use crate::{resources, unimplemented};
 
 const FLAGS: &[Flag] = &[
     Flag::text(
         "attributes",
         "Attributes of this machine, such as rack:r1;zone:z2.",
     )
-    .folder(),
+    .folder()
+    .checked(resources::check_attributes),
     Flag::json(
         "default_container_info",
         "JSON of a ContainerInfo for executors that bring none.",
@@ -142,7 +144,8 @@ const FLAGS: &[Flag] = &[
         "What this machine offers, such as cpus:4;mem:1024;ports:[31000-32000], or JSON.\n\
          Of cpus, mem, disk and ports, what is not named is detected.",
     )
-    .folder(),
+    .folder()
+    .checked(resources::check),
     Flag::path(
         "sandbox_directory",
         "Path of the sandbox in containers that have their own file system.",
@@ -181,6 +184,9 @@ pub const PROGRAM: Program = Program {
         containers::FLAGS,
         docker::FLAGS,
         isolation::FLAGS,
+        unimplemented::FLAGS,
+        daemon::unimplemented::COMMON,
+        daemon::MODULES,
         daemon::COMMON,
         daemon::AUTHENTICATION,
         daemon::AUTHORIZATION,

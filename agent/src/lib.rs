@@ -22,6 +22,7 @@ mod metrics;
 mod options;
 mod program;
 mod resources;
+mod unimplemented;
 mod work_dir;
 
 pub use checkpoints::{CheckpointError, Checkpoints, FileCheckpoints, MemoryCheckpoints, Writing};

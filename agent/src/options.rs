@@ -404,7 +404,7 @@ mod tests {
         let args = args.iter().map(|&arg| arg.to_owned());
         let none: [(String, String); 0] = [];
         let loaded = PROGRAM
-            .load(args, none)
+            .load_all(args, none)
             .map_err(|error| error.to_string())?;
         let Loaded::Run(flags) = loaded else {
             panic!("help was not asked for")
@@ -500,8 +500,8 @@ mod tests {
             ("--containerizers=lxc", "expected mesos, or docker,mesos"),
             ("--launcher=other", "--launcher=linux"),
             ("--isolation=gpu/nvidia", "cgroups/cpu"),
-            ("--resources=cpus", "--resources"),
-            ("--attributes=rack", "--attributes"),
+            ("--resources=cpus", "'resources'"),
+            ("--attributes=rack", "'attributes'"),
             ("--gc_disk_headroom=2", "0 to 1"),
             ("--gc_delay=5m", "gc_delay"),
             ("--executor_reregistration_timeout=20secs", "15secs or less"),

@@ -27,12 +27,13 @@ pub fn main() -> ExitCode {
 }
 
 async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
+    logging::start(PROGRAM.name, &flags)?;
+    daemon::log_ignored(&flags);
     let work_dir = options::work_dir(&flags)?;
     create_work_dir(&work_dir)?;
     let machine = Machine::probe(&work_dir);
     let options = Options::read(&flags, |name| std::env::var(name).ok(), &machine)?;
-    logging::start(PROGRAM.name, &flags)?;
-    advise(&flags, &options);
+    advise(&options);
     if options.cleans_up {
         clean_up(&options).await?;
         return Ok(ExitReason::Asked);
@@ -50,10 +51,7 @@ async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
 }
 
 /// Logs warnings about likely problems.
-fn advise(flags: &Flags, options: &Options) {
-    for warning in flags.warnings() {
-        warn!("{warning}");
-    }
+fn advise(options: &Options) {
     for (old, new) in &options.deprecated {
         warn!("'{old}' in --isolation is a deprecated name of {new}");
     }

@@ -1,10 +1,11 @@
-//! The resources that the agent offers. Those that the operator doesn't specify are detected.
+//! The resources and attributes that the agent offers. Resources that the operator doesn't specify are
+//! detected.
 
 use std::collections::BTreeSet;
 
 use messages::json;
-use model::resources::{ResourceError, Resources};
-use model::{Role, text};
+use model::resources::{ResourceError, Resources, advice};
+use model::{Role, attributes, text};
 use serde_json::Value;
 use tracing::warn;
 
@@ -19,6 +20,9 @@ const DEFAULT_MEM: u64 = GIGABYTE;
 const DEFAULT_DISK: u64 = 10 * GIGABYTE;
 /// Ports to offer to tasks.
 const DEFAULT_PORTS: &str = "ports:[31000-32000]";
+
+/// The resources that frameworks ask for.
+const STANDARD: [&str; 5] = ["cpus", "mem", "disk", "ports", "gpus"];
 
 /// Memory to leave to the system, on machines with at least twice as much.
 const SYSTEM_MEM_BYTES: u64 = GIGABYTE;
@@ -39,6 +43,9 @@ pub(crate) fn resources(
     let given = given.unwrap_or_default();
     let mut resources = Resources::parse(given, default_role)?;
     let named = names(given);
+    for warning in doubts(given) {
+        warn!("--resources: {warning}");
+    }
     let mut add = |name: &str, amount: u64| -> Result<(), ResourceError> {
         if !named.contains(name) {
             let detected = format!("{name}:{amount}");
@@ -63,6 +70,47 @@ pub(crate) fn resources(
         resources += &Resources::parse(DEFAULT_PORTS, default_role)?;
     }
     Ok(resources)
+}
+
+/// Checks the text of `--resources`.
+pub(crate) fn check(given: &str) -> Result<(), String> {
+    if given.starts_with('[') {
+        // Otherwise it would be taken for the other form, and refused for its colons.
+        json::parse(given.as_bytes()).map_err(|error| error.to_string())?;
+    }
+    if let Err(error) = Resources::parse(given, &Role::any()) {
+        return Err(advice(given).unwrap_or_else(|| error.to_string()));
+    }
+    names(given).iter().try_for_each(|name| check_name(name))
+}
+
+/// Checks the text of `--attributes`.
+pub(crate) fn check_attributes(given: &str) -> Result<(), String> {
+    let all = attributes::parse(given).map_err(|error| error.to_string())?;
+    all.iter().try_for_each(|it| check_name(&it.name))
+}
+
+/// Refuses a name that no framework would ask for, because it has caught a part of a file's syntax.
+fn check_name(name: &str) -> Result<(), String> {
+    match name.contains(['"', '\'', '\u{feff}', '\n']) || name.starts_with('#') {
+        true => Err(format!(
+            "the name {name:?} has a quote, a comment or an invisible character"
+        )),
+        false => Ok(()),
+    }
+}
+
+/// Returns warnings about names that look like misspelled standard ones.
+fn doubts(given: &str) -> Vec<String> {
+    let doubt = |name: &String| {
+        let lower = name.to_lowercase();
+        let advice = match STANDARD.contains(&lower.as_str()) && lower != *name {
+            true => format!("There is no resource '{name}': did you mean '{lower}'?"),
+            false => advice(&format!("{name}:1"))?,
+        };
+        Some(format!("{advice} It is offered as a custom resource"))
+    };
+    names(given).iter().filter_map(doubt).collect()
 }
 
 fn found(name: &str, value: Option<u64>, default: u64) -> u64 {
@@ -163,6 +211,21 @@ mod tests {
             of("", &Machine::default()),
             "cpus:1; mem:1024; disk:10240; ports:[31000-32000]"
         );
+    }
+
+    #[test]
+    fn mistakes_are_explained() {
+        for (given, words) in [
+            ("\"cpus:1;mem:2", "has a quote"),
+            ("\u{feff}cpus:1", "invisible"),
+            ("mem:2GB", "mem:2048"),
+            (r#"[{"name": "cpus"},]"#, "syntax error"),
+        ] {
+            let error = check(given).unwrap_err();
+            assert!(error.contains(words), "{error}");
+        }
+        assert!(check_attributes("'rack:r1'").is_err());
+        assert_eq!(doubts("CPUS:1;memory:512;disk:1;gold:1").len(), 2);
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use serde_json::Value;
@@ -137,9 +136,6 @@ fn a_master_without_usable_credentials_does_not_start() {
     let flag = format!("--credentials={}", path.display());
     assert!(start(&[&flag]).contains("No such file"));
     fs::write(&path, "{\"credentials\": [{\"principal\": \"p\"}]}").unwrap();
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
-    assert!(start(&[&flag]).contains("chmod 600"));
-    fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
     assert!(start(&[&flag]).contains("line 1, column "));
 }
 

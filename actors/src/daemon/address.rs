@@ -1,6 +1,8 @@
 //! The addresses that a daemon listens on and advertises.
 
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::process::{Command, Stdio};
 
 use runtime::Node;
 use runtime::flags::{FlagError, Flags};
@@ -9,6 +11,9 @@ use tracing::warn;
 
 /// Value of `--ip` for a daemon that listens on loopback if its cluster is on this machine.
 const AUTO: &str = "auto";
+
+/// The flag with a command that prints the address.
+const DISCOVERY: &str = "ip_discovery_command";
 
 /// The addresses of a daemon.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,9 +74,13 @@ impl Address {
     ) -> Result<Self, AddressError> {
         let given: Option<String> = flags.get("ip")?;
         let is_auto = given.as_deref() == Some(AUTO);
-        let ip = match given.filter(|_| !is_auto) {
-            Some(ip) => Some(parse_ip("--ip", &ip)?),
-            None => ip_variable("LIBPROCESS_IP", &variable)?,
+        let ip = match (given.filter(|_| !is_auto), flags.is_given(DISCOVERY)) {
+            (Some(_), true) => {
+                return Err(FlagError::Duplicate(DISCOVERY.into(), "ip".into()).into());
+            }
+            (Some(ip), false) => Some(parse_ip("--ip", &ip)?),
+            (None, true) => Some(discover_ip(&flags.get::<String>(DISCOVERY)?)?),
+            (None, false) => ip_variable("LIBPROCESS_IP", &variable)?,
         };
         let port = match port_variable("LIBPROCESS_PORT", &variable)? {
             Some(port) if port != 0 && !flags.is_given("port") => port,
@@ -100,7 +109,11 @@ impl Address {
         let advertise =
             (advertise_ip.is_some() || advertise_port.is_some() || public_ip != listen_ip)
                 .then(|| SocketAddr::new(public_ip, advertise_port.unwrap_or(port)));
-        let hostname = match flags.get::<Option<String>>("hostname")? {
+        let mut hostname: Option<String> = flags.get("hostname")?;
+        if hostname.take_if(|name| name.is_empty()).is_some() {
+            warn!("ignoring --hostname, which is empty");
+        }
+        let hostname = match hostname {
             Some(hostname) => hostname,
             None if flags.get::<bool>("hostname_lookup")? => host_name(public_ip),
             None => public_ip.to_string(),
@@ -164,6 +177,27 @@ fn is_here(peer: &str) -> bool {
             || host.eq_ignore_ascii_case("localhost")
             || host.parse().is_ok_and(is_loopback)
     })
+}
+
+/// Runs a shell command that prints an address. Its errors appear on our standard error.
+fn discover_ip(command: &str) -> Result<IpAddr, AddressError> {
+    let mut shell = Command::new("/bin/sh");
+    let output = shell
+        .args(["-c", command])
+        .stderr(Stdio::inherit())
+        .output();
+    let printed = output.and_then(|output| match output.status.success() {
+        true => Ok(output.stdout),
+        false => Err(io::Error::other(format!(
+            "--{DISCOVERY} ended with {}",
+            output.status
+        ))),
+    });
+    let printed = printed.map_err(|error| FlagError::Configuration(command.into(), error))?;
+    parse_ip(
+        "--ip_discovery_command",
+        String::from_utf8_lossy(&printed).trim(),
+    )
 }
 
 fn parse_ip(name: &'static str, value: &str) -> Result<IpAddr, AddressError> {
@@ -259,6 +293,27 @@ mod tests {
         arguments: "",
         flags: &[COMMON, &[Flag::integer("port", "Port.").default("5050")]],
     };
+
+    #[test]
+    fn a_command_can_tell_the_address() {
+        let flag = "--ip_discovery_command=echo 127.0.0.$((1 + 1))";
+        let address = resolve(
+            &[flag, "--ip=auto", "--hostname=", "--no-hostname_lookup"],
+            &[],
+        );
+        assert_eq!(address.unwrap().hostname, "127.0.0.2");
+        for (args, words) in [
+            (
+                &[flag, "--ip=127.0.0.1"][..],
+                "already loaded via name 'ip'",
+            ),
+            (&["--ip_discovery_command=exit 3"], "exit status: 3"),
+            (&["--ip_discovery_command=echo x"], "'x' of --ip_discovery"),
+        ] {
+            let error = resolve(args, &[]).unwrap_err().to_string();
+            assert!(error.contains(words), "{error}");
+        }
+    }
 
     fn resolve(args: &[&str], variables: &[(&str, &str)]) -> Result<Address, AddressError> {
         let args = args.iter().map(|&arg| arg.to_owned());

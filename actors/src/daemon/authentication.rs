@@ -10,6 +10,7 @@ use runtime::http::{Access, Request, Response};
 use thiserror::Error;
 use tracing::warn;
 
+use super::unimplemented::{ONLY_BASIC, missing_protection};
 use super::{Authorization, CredentialsError, CredentialsFile};
 
 /// The flags of both daemons.
@@ -23,8 +24,9 @@ pub const AUTHENTICATION: &[Flag] = &[
         "authenticate_http_readwrite",
         "Let only clients with credentials change anything over HTTP.",
     )
-    .default("false"),
-    Flag::text("http_authenticators", "How HTTP clients log in: basic.").default("basic"),
+    .default("false")
+    .deprecated(&["authenticate_http"]),
+    missing_protection("http_authenticators", ONLY_BASIC).default("basic"),
 ];
 
 /// The reason why authentication can't be set up.
@@ -44,7 +46,8 @@ pub enum AuthenticationError {
         /// The flag that names the file.
         credentials: &'static str,
     },
-    /// Another way to log in is asked for.
+    /// Not returned: loading the flags refuses other ways to log in.
+    #[doc(hidden)]
     #[error("--{flag}={value}: the only way to log in is 'basic'")]
     Unsupported {
         /// The flag.
@@ -77,11 +80,6 @@ impl Authentication {
         clients: Option<&'static str>,
         flags: &Flags,
     ) -> Result<Self, AuthenticationError> {
-        let flag = "http_authenticators";
-        let value: String = flags.get(flag)?;
-        if value != "basic" {
-            return Err(AuthenticationError::Unsupported { flag, value });
-        }
         let path: Option<PathBuf> = flags.get(credentials)?;
         let file = path.as_deref().map(CredentialsFile::open).transpose()?;
         let mut protected = Vec::new();

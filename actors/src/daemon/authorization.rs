@@ -14,14 +14,15 @@ use tracing::warn;
 
 use super::reload::reload;
 use super::reload_flags;
+use super::unimplemented::{ONLY_LOCAL, missing_protection};
 
 /// The flags of both daemons.
 pub const AUTHORIZATION: &[Flag] = &[
     Flag::json(
         "acls",
-        "Which principals may do what: JSON, or a file with it. It is read again when it changes.",
+        "Access control rules, as JSON or a file with it. The file is read again when it changes.",
     ),
-    Flag::text("authorizers", "Who decides about that: local.").default("local"),
+    missing_protection("authorizers", ONLY_LOCAL).default("local"),
     Flag::json(
         "firewall_rules",
         "Endpoints that answer 403: JSON such as\n\
@@ -35,7 +36,8 @@ pub enum AuthorizationError {
     /// A flag is invalid.
     #[error(transparent)]
     Flag(#[from] FlagError),
-    /// Another authorizer is asked for.
+    /// Not returned: loading the flags refuses other authorizers.
+    #[doc(hidden)]
     #[error("--authorizers={0}: the only authorizer is 'local'")]
     Unsupported(String),
 }
@@ -67,13 +69,11 @@ impl Authorization {
     ///
     /// Fails if they are invalid.
     pub fn read(flags: &Flags) -> Result<Self, AuthorizationError> {
-        let authorizers: String = flags.get("authorizers")?;
-        if authorizers != "local" {
-            return Err(AuthorizationError::Unsupported(authorizers));
-        }
         let rules: Option<FirewallRules> = flags.read_json("firewall_rules")?;
+        let acls = read_acls(flags)?;
+        warn_of_ignored(&acls);
         Ok(Self {
-            acls: Arc::new(ArcSwap::from_pointee(read_acls(flags)?)),
+            acls: Arc::new(ArcSwap::from_pointee(acls)),
             disabled: Arc::new(rules.unwrap_or_default().disabled_endpoints.paths),
         })
     }
@@ -128,6 +128,10 @@ impl Authorization {
     /// Reads the ACLs again whenever they have changed, and passes them to `changed`. Never returns.
     pub async fn watch(self, program: &Program, node: Node, changed: impl Fn(Arc<Acls>)) {
         let read = || read_acls(&reload_flags(program)?);
+        let changed = |acls: Arc<Acls>| {
+            warn_of_ignored(&acls);
+            changed(acls);
+        };
         reload("acls", &self.acls, node, read, changed).await;
     }
 }
@@ -136,6 +140,12 @@ impl Authorization {
 pub fn refusal(error: &Unauthorized) -> Response {
     warn!("audit: {error}");
     Response::text(403, format!("{error}\n"))
+}
+
+fn warn_of_ignored(acls: &Acls) {
+    for key in acls.ignored_keys() {
+        warn!("ignoring '{key}' in --acls, as Apache Mesos does: there is no such key");
+    }
 }
 
 fn read_acls(flags: &Flags) -> Result<Acls, FlagError> {
@@ -189,12 +199,11 @@ mod tests {
     #[test]
     fn invalid_flags_are_refused() {
         for (flag, reason) in [
-            ("--acls={\"run_task\": []}", "--acls: there is no action"),
+            ("--acls={\"run_task\": [{}]}", "--acls: there is no action"),
             (
                 "--firewall_rules={\"paths\": []}",
                 "--firewall_rules: unknown field",
             ),
-            ("--authorizers=module", "only authorizer"),
         ] {
             let error = authorization(&[flag]).unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");

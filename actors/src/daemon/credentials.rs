@@ -9,11 +9,12 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use runtime::Node;
+use runtime::text_file::{self, Line, LineError, TextFile};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 use thiserror::Error;
-use tracing::info;
+use tracing::{info, warn};
 
 use super::reload::reload;
 
@@ -32,15 +33,13 @@ pub struct CredentialsError {
 pub(crate) enum Reason {
     #[error("{0}")]
     Unreadable(#[from] io::Error),
-    #[error("every user can read or change it; run `chmod 600` on it")]
-    OpenToAll,
+    #[error("{0}")]
+    Line(#[from] LineError),
     // The error itself can contain a secret.
-    #[error("line {}, column {} is not as expected", .0.line(), .0.column())]
+    #[error("line {}, column {}: expected a 'principal' and a 'secret'", .0.line(), .0.column())]
     Json(#[from] serde_json::Error),
     #[error("expected the path of a file, not its content")]
     Inline,
-    #[error("line {0} is not a principal and a secret")]
-    Line(usize),
     #[error("'{0}' is there twice")]
     Twice(String),
     #[error("the file is empty")]
@@ -68,41 +67,32 @@ struct Credential {
 impl Credentials {
     /// Reads a file, in JSON or with a principal and its secret on each line.
     fn read(path: &Path) -> Result<Self, Reason> {
-        Self::parse(&read_closed(path)?)
+        Self::parse(&text_file::read(path)?)
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Self, Reason> {
-        let listed = if text.trim_start().starts_with('{') {
-            // Not an untagged enum, whose errors don't say where they are.
-            if text.contains("\"credentials\"") {
-                serde_json::from_str::<Listed>(text)?.credentials
-            } else {
-                vec![serde_json::from_str(text)?]
+    pub(crate) fn parse(file: &TextFile) -> Result<Self, Reason> {
+        let mut all = Self::default();
+        if file.is_json() {
+            for Credential { principal, secret } in listed(&file.json()?)? {
+                all.add(&principal, &secret)?;
             }
         } else {
-            let lines = text.lines().enumerate();
-            let lines = lines.filter(|(_, line)| !line.trim().is_empty());
-            let credential = |(index, line): (usize, &str)| {
-                let mut words = line.split_whitespace();
-                match (words.next(), words.next(), words.next()) {
-                    (Some(principal), Some(secret), None) => Ok(Credential {
-                        principal: principal.to_owned(),
-                        secret: secret.to_owned(),
-                    }),
-                    _ => Err(Reason::Line(index + 1)),
-                }
-            };
-            lines.map(credential).collect::<Result<_, _>>()?
-        };
-        let mut credentials = BTreeMap::new();
-        for Credential { principal, secret } in listed {
-            if credentials.insert(principal.clone(), secret).is_some() {
-                return Err(Reason::Twice(principal));
+            for line in file.lines()? {
+                let (principal, secret) = credential(line)?;
+                let added = all.add(principal, secret);
+                added.map_err(|reason| line.error(reason.to_string()))?;
             }
         }
-        match credentials.is_empty() {
+        match all.0.is_empty() {
             true => Err(Reason::Empty),
-            false => Ok(Self(credentials)),
+            false => Ok(all),
+        }
+    }
+
+    fn add(&mut self, principal: &str, secret: &str) -> Result<(), Reason> {
+        match self.0.insert(principal.to_owned(), secret.to_owned()) {
+            Some(_) => Err(Reason::Twice(principal.to_owned())),
+            None => Ok(()),
         }
     }
 
@@ -127,6 +117,33 @@ impl Credentials {
     }
 }
 
+/// Parses a list of credentials, or a single one.
+fn listed(json: &str) -> serde_json::Result<Vec<Credential>> {
+    // Not an untagged enum, whose errors don't say where they are.
+    match json.contains("\"credentials\"") {
+        true => Ok(serde_json::from_str::<Listed>(json)?.credentials),
+        false => Ok(vec![serde_json::from_str(json)?]),
+    }
+}
+
+/// Parses a principal and its secret. A secret can contain any character, so only a third word can
+/// begin a comment.
+fn credential(line: Line<'_>) -> Result<(&str, &str), LineError> {
+    let mut words = line.text.split_whitespace();
+    let (principal, secret) = (words.next(), words.next());
+    let is_all = words.next().is_none_or(|word| word.starts_with('#'));
+    match principal.zip(secret) {
+        _ if line.text.starts_with(['"', '\'']) => {
+            Err(line.error("remove the quotes, or write the file as JSON"))
+        }
+        _ if line.text.starts_with("//") || line.text.starts_with(';') => {
+            Err(line.error("comments begin with '#'"))
+        }
+        Some(credential) if is_all => Ok(credential),
+        _ => Err(line.error("expected a principal and its secret, separated by a space")),
+    }
+}
+
 /// Lists only the principals.
 impl std::fmt::Debug for Credentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -138,11 +155,13 @@ impl std::fmt::Debug for Credentials {
 ///
 /// # Errors
 ///
-/// Fails if the file can't be read, if everybody else can read it, too, or if it is empty.
+/// Fails if the file can't be read or is empty.
 pub fn read_secret(path: &Path) -> Result<String, CredentialsError> {
     let path = without_scheme(path);
-    let secret = read_closed(&path).map(|text| text.trim().to_owned());
-    match secret {
+    warn_if_open(&path);
+    // A key is random text, so nothing in it is a comment.
+    let secret = fs::read_to_string(&path).map(|text| text.trim().to_owned());
+    match secret.map_err(Reason::from) {
         Ok(secret) if !secret.is_empty() => Ok(secret),
         Ok(_) => Err(CredentialsError {
             path,
@@ -152,12 +171,12 @@ pub fn read_secret(path: &Path) -> Result<String, CredentialsError> {
     }
 }
 
-/// Reads a file that other users can't.
-fn read_closed(path: &Path) -> Result<String, Reason> {
-    if fs::metadata(path)?.permissions().mode() & OPEN_TO_ALL != 0 {
-        return Err(Reason::OpenToAll);
+/// Warns if every user can read or change a file with secrets.
+fn warn_if_open(path: &Path) {
+    if fs::metadata(path).is_ok_and(|file| file.permissions().mode() & OPEN_TO_ALL != 0) {
+        let path = path.display();
+        warn!("every user, and so every task, can read or change '{path}'; run `chmod 600` on it");
     }
-    Ok(fs::read_to_string(path)?)
 }
 
 /// Returns a path without `file://` before it.
@@ -178,13 +197,14 @@ impl CredentialsFile {
     ///
     /// # Errors
     ///
-    /// Fails if the file can't be read, if everybody else can read it, too, or if it is malformed.
+    /// Fails if the file can't be read or is malformed.
     pub fn open(path: &Path) -> Result<Self, CredentialsError> {
         if path.as_os_str().as_encoded_bytes().starts_with(b"{") {
             let (path, reason) = (PathBuf::from("{…}"), Reason::Inline);
             return Err(CredentialsError { path, reason });
         }
         let path = without_scheme(path);
+        warn_if_open(&path);
         match Credentials::read(&path) {
             Ok(credentials) => Ok(Self {
                 path,
@@ -227,14 +247,29 @@ impl CredentialsFile {
 mod tests {
     use super::*;
 
+    fn parse(text: &str) -> Result<Credentials, Reason> {
+        Credentials::parse(&TextFile::decode(text.as_bytes()))
+    }
+
+    #[test]
+    fn comments_are_no_logins() {
+        for text in [
+            "\u{feff}p #one\r\n# production\r\n\r\n",
+            "#q two\rp\t#one # the first",
+            "\u{feff}# production\n{\"principal\": \"p\", \"secret\": \"#one\"}",
+        ] {
+            assert_eq!(parse(text).unwrap().only(), Some(("p", "#one")), "{text}");
+        }
+    }
+
     #[test]
     fn both_formats_are_read() {
         let json = r#"{"credentials": [{"principal": "p", "secret": "a b"}]}"#;
-        let credentials = Credentials::parse(json).unwrap();
+        let credentials = parse(json).unwrap();
         assert!(credentials.are_valid("p", "a b"));
         assert!(!credentials.are_valid("p", "a"));
         assert!(!credentials.are_valid("q", ""));
-        let text = Credentials::parse("p  one\n\n q two \n").unwrap();
+        let text = parse("p  one\n\n q two \n").unwrap();
         assert!(text.are_valid("p", "one") && text.are_valid("q", "two"));
         assert_eq!(format!("{text:?}"), r#"{"p", "q"}"#);
     }
@@ -243,26 +278,24 @@ mod tests {
     fn errors_say_where() {
         for (text, error) in [
             ("p one\nq", "line 2"),
-            ("p one\np two", "'p' is there twice"),
+            ("p one\np two", "line 2: 'p' is there twice"),
+            ("p one\n// production", "line 2: comments begin with"),
+            ("\"p\" \"one\"", "line 1: remove the quotes"),
             ("{\n\"credentials\": [{}]}", "line 2"),
             ("{\n\"credentials\": [}", "line 2"),
             ("", "the file is empty"),
         ] {
-            let reason = Credentials::parse(text).unwrap_err().to_string();
+            let reason = parse(text).unwrap_err().to_string();
             assert!(reason.contains(error), "{reason}");
         }
     }
 
     #[test]
-    fn files_that_others_can_read_are_refused() {
+    fn files_that_others_can_read_are_accepted() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("credentials");
         fs::write(&path, "p one").unwrap();
-        let mode = |mode| fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
-        mode(0o644);
-        let error = CredentialsFile::open(&path).unwrap_err().to_string();
-        assert!(error.contains("chmod 600"), "{error}");
-        mode(0o640);
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
         let url = format!("file://{}", path.display());
         let file = CredentialsFile::open(Path::new(&url)).unwrap();
         assert!(file.current().are_valid("p", "one"));

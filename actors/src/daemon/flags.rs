@@ -31,6 +31,10 @@ pub const COMMON: &[Flag] = &[
         "IP address to listen on; the host's own if not given. 'auto' is 127.0.0.1 if\n\
          --zk or --master names this host.",
     ),
+    Flag::text(
+        "ip_discovery_command",
+        "Shell command that prints the IP address to listen on, instead of --ip.",
+    ),
 ];
 
 /// Returns the handler of `/flags`.

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use runtime::flags::{FlagError, Flags, Loaded, Program};
 use tokio::signal::unix::{SignalKind, signal};
-use tracing::warn;
+use tracing::{info, warn};
 
 /// The reason why a daemon ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,7 +20,11 @@ pub enum ExitReason {
 /// Loads a daemon's flags from the process's arguments and environment. Returns an exit code if the
 /// process must end: help was printed, or a flag is invalid.
 pub fn load_flags(program: &Program) -> Result<Flags, ExitCode> {
-    match load(program) {
+    if let Some(text) = not_unicode(program) {
+        complain(&format!("'{text}' is not UTF-8"));
+        return Err(ExitCode::FAILURE);
+    }
+    match program.load_all(std::env::args().skip(1), environment()) {
         Ok(Loaded::Run(flags)) => {
             if program.arguments.is_empty()
                 && let Some(stray) = flags.rest().first()
@@ -51,15 +55,34 @@ pub fn load_flags(program: &Program) -> Result<Flags, ExitCode> {
 ///
 /// If a file is missing or invalid.
 pub fn reload_flags(program: &Program) -> Result<Flags, FlagError> {
-    Ok(match load(program)? {
-        Loaded::Run(flags) => flags,
-        // Not possible: then the program would not run.
-        Loaded::Print(_) => Flags::default(),
-    })
+    Ok(
+        match program.load(std::env::args().skip(1), environment())? {
+            Loaded::Run(flags) => flags,
+            // Not possible: then the program would not run.
+            Loaded::Print(_) => Flags::default(),
+        },
+    )
 }
 
-fn load(program: &Program) -> Result<Loaded, FlagError> {
-    program.load(std::env::args().skip(1), environment())
+/// Logs the flags that have no effect, and other warnings about them.
+pub fn log_ignored(flags: &Flags) {
+    for warning in flags.warnings() {
+        warn!("{warning}");
+    }
+    let needless = flags.needless().join(", --");
+    if !needless.is_empty() {
+        info!("these flags are needless here, and have no effect: --{needless}");
+    }
+}
+
+/// Returns an argument that is not UTF-8, or the name of a flag's variable that isn't.
+fn not_unicode(program: &Program) -> Option<String> {
+    let argument = std::env::args_os().find(|argument| argument.to_str().is_none());
+    let variable = std::env::vars_os().find_map(|(name, value)| {
+        let flag = name.to_str()?.strip_prefix(program.environment_prefix)?;
+        (value.to_str().is_none() && program.takes(&format!("--{flag}"))).then_some(name)
+    });
+    Some(argument.or(variable)?.to_string_lossy().into_owned())
 }
 
 /// Returns the environment variables that are valid UTF-8.

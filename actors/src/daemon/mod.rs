@@ -8,7 +8,9 @@ mod credentials;
 mod files;
 mod flags;
 mod launch;
+mod modules;
 mod reload;
+pub mod unimplemented;
 
 pub use address::{Address, AddressError};
 pub use authentication::{AUTHENTICATION, Authentication, AuthenticationError};
@@ -17,4 +19,7 @@ pub use build::{Build, VERSION};
 pub use credentials::{Credentials, CredentialsError, CredentialsFile, read_secret};
 pub use files::{FileRoots, Files, FilesError};
 pub use flags::{COMMON, publish_flags};
-pub use launch::{ExitReason, interrupted, load_flags, main, notify_ready, reload_flags};
+pub use launch::{
+    ExitReason, interrupted, load_flags, log_ignored, main, notify_ready, reload_flags,
+};
+pub use modules::{MODULES, Module, Modules};

@@ -1,29 +1,44 @@
-//! Compares `docs/all-flags.md` with the flags of the daemons. `UPDATE_DOCS=1` writes the page again.
+//! Compares the pages that list flags with those of the daemons. `UPDATE_DOCS=1` writes them again.
 
-use std::collections::BTreeMap;
+mod apache;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/all-flags.md");
+use runtime::flags::{Flag, Support};
 
-const HEAD: &str = "\
+const DOCS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs");
+
+/// Returns the flags of one class, each with its daemon.
+fn flags(support: Support) -> impl Iterator<Item = (&'static str, &'static Flag)> {
+    let daemons = [("master", master::PROGRAM), ("agent", agent::PROGRAM)].into_iter();
+    let all = daemons.flat_map(|(daemon, program)| {
+        let flags = program.flags.iter().copied().flatten();
+        flags.map(move |flag| (daemon, flag))
+    });
+    all.filter(move |(_, flag)| flag.support() == support)
+}
+
+fn meaning(flag: &Flag) -> String {
+    flag.description().replace('\n', " ").replace('|', "\\|")
+}
+
+fn all_flags() -> String {
+    let mut rows = BTreeMap::new();
+    for (daemon, flag) in flags(Support::Implemented) {
+        let row = (flag.name(), flag.usage(), meaning(flag));
+        rows.entry(row).or_insert_with(Vec::new).push(daemon);
+    }
+    let mut page = "\
 # All flags
 
-The flags of the master and the agent. [Flags](flags.md) explains the forms of their values.
+The flags of the master and the agent. [Flags](flags.md) explains the forms of their values. The
+[other flags of Apache Mesos](apache-flags.md) are known, but have no effect.
 
 | flag | of | meaning |
 | --- | --- | --- |
-";
-
-fn page() -> String {
-    let mut rows = BTreeMap::new();
-    for (daemon, program) in [("master", master::PROGRAM), ("agent", agent::PROGRAM)] {
-        for flag in program.flags.iter().copied().flatten() {
-            let meaning = flag.description().replace('\n', " ").replace('|', "\\|");
-            let row = (flag.name(), flag.usage(), meaning);
-            rows.entry(row).or_insert_with(Vec::new).push(daemon);
-        }
-    }
-    let mut page = HEAD.to_owned();
+"
+    .to_owned();
     for ((_, usage, meaning), daemons) in rows {
         let daemons = daemons.join(", ");
         page.push_str(&format!("| `{usage}` | {daemons} | {meaning} |\n"));
@@ -31,14 +46,62 @@ fn page() -> String {
     page
 }
 
-#[test]
-fn the_page_lists_all_flags() {
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        fs::write(PAGE, page()).unwrap();
+/// Returns a table with a row for each text, and the flags that share it.
+fn table(support: Support, heading: &str) -> String {
+    let mut rows = BTreeMap::<_, BTreeSet<_>>::new();
+    for (_, flag) in flags(support) {
+        let text = meaning(flag).replace(" (default: false)", "");
+        let names = rows.entry(text).or_default();
+        names.insert(format!("`--{}`", flag.name()));
     }
-    let written = fs::read_to_string(PAGE).unwrap_or_default();
-    assert!(
-        written == page(),
-        "docs/all-flags.md is old: run `UPDATE_DOCS=1 cargo test -p cli --test flags_page`"
-    );
+    let rows = rows.into_iter().map(|(text, names)| {
+        let names = Vec::from_iter(names).join(", ");
+        format!("| {names} | {text} |\n")
+    });
+    let rows = String::from_iter(rows.collect::<BTreeSet<_>>());
+    format!("| flags | {heading} |\n| --- | --- |\n{rows}")
+}
+
+fn apache_flags() -> String {
+    format!(
+        "\
+# Flags of Apache Mesos without effect
+
+The daemons know every flag of Apache Mesos 1.11, as argument, variable or file. Those on this page have no
+effect; [all others](all-flags.md) work. [Isolation](isolation.md) lists the isolators in the same way.
+
+## Refused
+
+A daemon doesn't start if one of these has another value than its default. The cluster would be less safe than
+its configuration says.
+
+{}
+## Missing features
+
+A daemon starts, and warns with the consequence.
+
+{}
+## Needless
+
+A daemon accepts these, and logs one line for all of them.
+
+{}",
+        table(Support::MissingProtection, "reason"),
+        table(Support::MissingFeature, "consequence"),
+        table(Support::Needless, "reason"),
+    )
+}
+
+#[test]
+fn the_pages_list_all_flags() {
+    for (name, page) in [("all-flags", all_flags()), ("apache-flags", apache_flags())] {
+        let path = format!("{DOCS}/{name}.md");
+        if std::env::var_os("UPDATE_DOCS").is_some() {
+            fs::write(&path, &page).unwrap();
+        }
+        assert!(
+            fs::read_to_string(&path).unwrap_or_default() == page,
+            "docs/{name}.md is old: run `UPDATE_DOCS=1 cargo test -p cli --test flags_page`"
+        );
+    }
 }

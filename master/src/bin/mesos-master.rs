@@ -6,7 +6,7 @@ use actors::daemon::{self, ExitReason};
 use master::{PROGRAM, Ports, start};
 use runtime::flags::Flags;
 use runtime::{Limits, World, logging, tls};
-use tracing::{info, warn};
+use tracing::info;
 
 /// Faster than the C library's allocator when one thread frees memory that another has allocated.
 #[global_allocator]
@@ -20,11 +20,9 @@ fn main() -> ExitCode {
 }
 
 async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
-    let options = master::Options::read(&flags, |name| std::env::var(name).ok())?;
     logging::start(PROGRAM.name, &flags)?;
-    for warning in flags.warnings() {
-        warn!("{warning}");
-    }
+    daemon::log_ignored(&flags);
+    let options = master::Options::read(&flags, |name| std::env::var(name).ok())?;
     let ports = Ports::real(&options)?;
     let surroundings = master::Surroundings {
         world: World::Real,

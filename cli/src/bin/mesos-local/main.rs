@@ -31,7 +31,7 @@ type Problem = Box<dyn std::error::Error>;
 
 fn main() -> ExitCode {
     let (own, rest) = split(std::env::args().skip(1));
-    match PROGRAM.load(own, no_environment()) {
+    match PROGRAM.load_all(own, no_environment()) {
         Ok(Loaded::Run(flags)) => daemon::main(run(flags, rest)),
         Ok(Loaded::Print(text)) => {
             say(&flags::with_others(text.trim_end()));
@@ -125,8 +125,13 @@ fn arguments(program: &Program, rest: &[String], set: Vec<String>) -> Vec<String
 
 /// Loads the flags of a daemon.
 fn load(program: &Program, rest: &[String], set: Vec<String>) -> Result<Flags, Problem> {
-    match program.load(arguments(program, rest, set), no_environment())? {
-        Loaded::Run(flags) => Ok(flags),
+    match program.load_all(arguments(program, rest, set), no_environment())? {
+        Loaded::Run(flags) => {
+            // The daemons log to a file, where nobody would look for these.
+            flags.warnings().iter().for_each(|it| complain(it));
+            daemon::log_ignored(&flags);
+            Ok(flags)
+        }
         Loaded::Print(text) => Err(text.into()),
     }
 }
