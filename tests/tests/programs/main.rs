@@ -1,5 +1,7 @@
 //! Tests the command-line programs: flags, exit codes, `mesos-execute` and `mesos-local`.
 
+mod settings;
+
 use std::process::Command;
 
 use tests::cluster::Cluster;
