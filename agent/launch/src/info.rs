@@ -1,5 +1,6 @@
 //! The agent's message to the launch helper.
 
+use std::fmt;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -33,7 +34,7 @@ pub struct LaunchInfo {
     pub namespaces: Namespaces,
     /// The command's standard input.
     pub input: Input,
-    /// Folders of the host to show in the container.
+    /// Folders and files to show in the container, in the order in which they are mounted.
     pub volumes: Vec<Volume>,
     /// Capabilities of the command. `None` changes nothing.
     pub capabilities: Option<Capabilities>,
@@ -79,17 +80,85 @@ pub struct Namespaces {
     pub pid: bool,
     /// Shared memory, semaphores and message queues.
     pub ipc: bool,
+    /// Size in bytes of the `/dev/shm` that comes with `ipc`. `None` for the kernel's default.
+    #[serde(default)]
+    pub shm_bytes: Option<u64>,
 }
 
-/// A folder or file of the host that is shown at another path in the container.
+/// A folder or file that is mounted in the container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
-    /// Path on the host.
-    pub source: PathBuf,
+    pub(crate) source: Source,
     /// Path in the container. A relative one starts in the sandbox.
     pub target: PathBuf,
     /// Whether the container can't write to it.
     pub read_only: bool,
+}
+
+impl Volume {
+    /// Shows a folder or file of the host.
+    pub fn of_host(path: PathBuf, target: PathBuf) -> Self {
+        Self::new(Source::Host(path), target)
+    }
+
+    /// Shows a path in a sandbox, which is created as a folder if it is missing. With `like_target`, it gets the
+    /// owner and mode of the path that it hides.
+    pub fn of_sandbox(sandbox: PathBuf, path: PathBuf, like_target: bool, target: PathBuf) -> Self {
+        Self::new(
+            Source::Sandbox {
+                sandbox,
+                path,
+                like_target,
+            },
+            target,
+        )
+    }
+
+    /// Shows a secret as a file that is only in memory.
+    pub fn of_secret(data: Vec<u8>, target: PathBuf) -> Self {
+        Self::new(Source::Secret(SecretData(data)), target)
+    }
+
+    const fn new(source: Source, target: PathBuf) -> Self {
+        Self {
+            source,
+            target,
+            read_only: false,
+        }
+    }
+}
+
+/// The content of a volume. See the constructors of [`Volume`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Source {
+    Sandbox {
+        sandbox: PathBuf,
+        path: PathBuf,
+        like_target: bool,
+    },
+    Secret(SecretData),
+    /// Has no tag, as in the messages of older agents.
+    #[serde(untagged)]
+    Host(PathBuf),
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Sandbox { path, .. } | Self::Host(path) => write!(f, "'{}'", path.display()),
+            Self::Secret(_) => f.write_str("a secret"),
+        }
+    }
+}
+
+/// The bytes of a secret. `Debug` hides them.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SecretData(pub(crate) Vec<u8>);
+
+impl fmt::Debug for SecretData {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
 }
 
 /// Sets of Linux capabilities. The bits are the kernel's numbers.
@@ -99,4 +168,24 @@ pub struct Capabilities {
     pub effective: Option<u64>,
     /// Capabilities that the command and its children can ever get.
     pub bounding: u64,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn volumes_and_namespaces_of_an_older_agent_are_understood() {
+        let text = r#"{"source": "/data", "target": "data", "read_only": false}"#;
+        let volume: Volume = serde_json::from_str(text).unwrap();
+        assert_eq!(volume, Volume::of_host("/data".into(), "data".into()));
+        let namespaces: Namespaces = serde_json::from_str(r#"{"pid": true, "ipc": true}"#).unwrap();
+        assert_eq!(namespaces.shm_bytes, None);
+    }
+
+    #[test]
+    fn a_secret_is_not_printed() {
+        let volume = Volume::of_secret(vec![77], "key".into());
+        assert!(!format!("{volume:?} {}", volume.source).contains("77"));
+    }
 }
