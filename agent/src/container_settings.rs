@@ -21,12 +21,16 @@ const ACCEPTED: &[(&str, &str)] = &[
     ("bounding_capabilities", FOR_NEW),
     ("cgroups_enable_cfs", FOR_ALL),
     ("cgroups_hierarchy", OTHER_CGROUPS),
+    ("cgroups_limit_swap", FOR_ALL),
     ("cgroups_pids_limit", FOR_ALL),
     ("cgroups_root", OTHER_CGROUPS),
     (
         "containerizers",
         "without docker, tasks in Docker go on, but the agent no longer measures or removes their containers",
     ),
+    ("default_container_shm_size", FOR_NEW),
+    ("disallow_sharing_agent_ipc_namespace", FOR_NEW),
+    ("disallow_sharing_agent_pid_namespace", FOR_NEW),
     ("effective_capabilities", FOR_NEW),
     ("enforce_container_disk_quota", FOR_ALL),
     (

@@ -1,5 +1,8 @@
 //! The cgroups of containers, in version 1 or 2 of the kernel's interface.
 
+mod controller;
+mod setup;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
@@ -9,12 +12,14 @@ use std::thread;
 use std::time::Duration;
 
 use model::ids::ContainerId;
-use procfs::process::{MountInfo, MountInfos};
-use procfs::{FromRead as _, ProcError};
 
 use crate::isolator::{IsolatorError, write};
 use crate::process::{KillError, ProcessId, kill_all};
 use crate::process_table::Entry;
+
+pub(crate) use controller::Controller;
+pub use setup::CgroupError;
+pub(crate) use setup::{Root, Wanted};
 
 /// Polling interval while a cgroup is being frozen or removed.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -30,54 +35,11 @@ pub(crate) enum Version {
     V2,
 }
 
-/// A part of the kernel that limits or measures cgroups.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Controller {
-    Cpu,
-    Cpuacct,
-    Memory,
-    Pids,
-    Devices,
-    Freezer,
-    /// The hierarchy in which systemd of version 1 keeps its units. Processes that stay in the agent's
-    /// unit would be killed with it. All containers share one cgroup there.
-    Systemd,
-}
-
-impl Controller {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Cpu => "cpu",
-            Self::Cpuacct => "cpuacct",
-            Self::Memory => "memory",
-            Self::Pids => "pids",
-            Self::Devices => "devices",
-            Self::Freezer => "freezer",
-            Self::Systemd => "systemd",
-        }
-    }
-
-    /// Returns whether this is a controller of version 2. The others are built in or not necessary.
-    const fn is_in_v2(self) -> bool {
-        matches!(self, Self::Cpu | Self::Memory | Self::Pids)
-    }
-
-    fn is_mounted_at(self, mount: &MountInfo) -> bool {
-        let options = &mount.super_options;
-        mount.fs_type == "cgroup"
-            && match self {
-                Self::Systemd => {
-                    options.get("name").and_then(Option::as_deref) == Some(self.name())
-                }
-                _ => options.contains_key(self.name()),
-            }
-    }
-}
-
 /// The cgroups of all containers of an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Cgroups {
     version: Version,
+    root: Root,
     /// The folder with the containers' cgroups, by controller. In version 2 they are all the same.
     folders: BTreeMap<Controller, PathBuf>,
     /// `--cgroups_root` in every hierarchy that has it, for cleanup. An earlier agent may have used other
@@ -85,126 +47,22 @@ pub(crate) struct Cgroups {
     all_folders: BTreeSet<PathBuf>,
 }
 
-/// The reason why an agent can't use cgroups.
-#[derive(Debug, thiserror::Error)]
-pub enum CgroupError {
-    /// The mounts of this machine can't be read.
-    #[error("cannot read the mounts: {0}")]
-    Mounts(#[from] ProcError),
-    /// There are no cgroups.
-    #[error("no cgroups are mounted at '{}'; see --cgroups_hierarchy", .0.display())]
-    NotMounted(PathBuf),
-    /// The kernel doesn't offer a controller, or it is disabled.
-    #[error(
-        "the cgroup controller '{name}' is not available at '{}'; mount or enable it, or leave its \
-         isolator out of --isolation",
-        hierarchy.display()
-    )]
-    NoController {
-        /// The controller.
-        name: &'static str,
-        /// The folder in which it was expected.
-        hierarchy: PathBuf,
-    },
-    /// The cgroups can't be changed.
-    #[error(
-        "{0}; cgroups need root, and a writable '/sys/fs/cgroup' if the agent runs in a container"
-    )]
-    NotAllowed(#[from] IsolatorError),
-}
-
 impl Cgroups {
-    /// Finds the hierarchies below `hierarchy` and creates the cgroup `root` in them.
-    pub(crate) fn open(
-        hierarchy: &Path,
-        root: &str,
-        controllers: &BTreeSet<Controller>,
-    ) -> Result<Self, CgroupError> {
-        let mounts = MountInfos::from_file("/proc/self/mountinfo")?;
-        let mounts = mounts.into_iter();
-        let mounts: Vec<_> = mounts
-            .filter(|mount| mount.mount_point.starts_with(hierarchy))
-            // The list includes mounts that are hidden by later ones.
-            .filter(|mount| mount.mount_point.join("cgroup.procs").exists())
-            .collect();
-        let is_v2 =
-            |mount: &MountInfo| mount.fs_type == "cgroup2" && mount.mount_point == hierarchy;
-        let cgroups = if mounts.iter().any(is_v2) {
-            Self::find_v2(hierarchy, root, controllers)?
-        } else if mounts.iter().any(|mount| mount.fs_type == "cgroup") {
-            Self::find_v1(hierarchy, root, controllers, &mounts)?
-        } else {
-            return Err(CgroupError::NotMounted(hierarchy.to_owned()));
-        };
-        for folder in cgroups.folders.values() {
-            create(folder)?;
-        }
-        if cgroups.version == Version::V2 {
-            enable(hierarchy, root, controllers)?;
-        }
-        Ok(cgroups)
-    }
-
-    fn find_v1(
-        hierarchy: &Path,
-        root: &str,
-        controllers: &BTreeSet<Controller>,
-        mounts: &[MountInfo],
-    ) -> Result<Self, CgroupError> {
-        let mut folders = BTreeMap::new();
-        for controller in controllers {
-            match mounts.iter().find(|mount| controller.is_mounted_at(mount)) {
-                Some(mount) => {
-                    folders.insert(*controller, mount.mount_point.join(root));
-                }
-                None if *controller == Controller::Systemd => {}
-                None => {
-                    return Err(CgroupError::NoController {
-                        name: controller.name(),
-                        hierarchy: hierarchy.to_owned(),
-                    });
-                }
-            }
-        }
-        let possible = mounts.iter().map(|mount| mount.mount_point.join(root));
-        let existing = possible.filter(|folder| folder.exists());
-        Ok(Self {
-            version: Version::V1,
-            all_folders: existing.chain(folders.values().cloned()).collect(),
-            folders,
-        })
-    }
-
-    fn find_v2(
-        hierarchy: &Path,
-        root: &str,
-        controllers: &BTreeSet<Controller>,
-    ) -> Result<Self, CgroupError> {
-        let available = fs::read_to_string(hierarchy.join("cgroup.controllers"));
-        let available = available.unwrap_or_default();
-        let is_missing = |controller: &&Controller| {
-            controller.is_in_v2()
-                && !available
-                    .split_whitespace()
-                    .any(|name| name == controller.name())
-        };
-        if let Some(missing) = controllers.iter().find(is_missing) {
-            return Err(CgroupError::NoController {
-                name: missing.name(),
-                hierarchy: hierarchy.to_owned(),
-            });
-        }
-        let folder = hierarchy.join(root);
-        let folders = controllers.iter().map(|one| (*one, folder.clone()));
-        Ok(Self {
-            version: Version::V2,
-            folders: folders.collect(),
-            all_folders: [folder].into(),
-        })
-    }
-
     pub(crate) const fn version(&self) -> Version {
         self.version
+    }
+
+    /// Returns whether containers have cgroups of this controller.
+    pub(crate) fn uses(&self, controller: Controller) -> bool {
+        self.folders.contains_key(&controller)
+    }
+
+    /// Returns `--cgroups_root` and then the cgroups above it, without the top of the hierarchy.
+    pub(crate) fn ancestors(&self, controller: Controller) -> impl Iterator<Item = &Path> {
+        let folder = self.folders.get(&controller).into_iter();
+        folder
+            .flat_map(|folder| folder.ancestors())
+            .take(self.root.depth())
     }
 
     /// Returns the path of a control file of a container.
@@ -212,7 +70,7 @@ impl Cgroups {
         self.folder(controller, id).join(name)
     }
 
-    /// Returns the cgroup of a container for a controller that was passed to [`open`](Self::open).
+    /// Returns the cgroup of a container for a controller that is [in use](Self::uses).
     fn folder(&self, controller: Controller, id: &ContainerId) -> PathBuf {
         let folder = self.folders.get(&controller).cloned().unwrap_or_default();
         self.folder_of(controller, &folder, id)
@@ -223,7 +81,7 @@ impl Cgroups {
     fn folder_of(&self, controller: Controller, folder: &Path, id: &ContainerId) -> PathBuf {
         match (self.version, controller) {
             (Version::V2, _) | (Version::V1, Controller::Freezer) => self.own_folder(folder, id),
-            (Version::V1, Controller::Systemd) => folder.to_owned(),
+            (Version::V1, Controller::Systemd | Controller::Unified) => folder.to_owned(),
             (Version::V1, _) => self.own_folder(folder, &id.root()),
         }
     }
@@ -270,12 +128,14 @@ impl Cgroups {
     /// Moving a whole process, as [`add`](Self::add) does, takes a lock that delays every fork on the machine.
     /// In version 1, a thread can move itself without that lock.
     pub(crate) fn entry_files(&self, id: &ContainerId) -> Vec<PathBuf> {
-        let name = match self.version {
-            Version::V1 => "tasks",
-            Version::V2 => "cgroup.procs",
-        };
-        let folders = self.folders_of(id);
-        folders.iter().map(|folder| folder.join(name)).collect()
+        let files = self.folders.iter().map(|(&controller, folder)| {
+            let name = match (self.version, controller) {
+                (Version::V2, _) | (_, Controller::Unified) => "cgroup.procs",
+                (Version::V1, _) => "tasks",
+            };
+            self.folder_of(controller, folder, id).join(name)
+        });
+        files.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Returns the processes of a container, without those in cgroups below its own.
@@ -309,6 +169,10 @@ impl Cgroups {
                 Version::V1 => read("freezer.state") == "FROZEN\n",
                 Version::V2 => number(&read("cgroup.events"), "frozen") == Some(1),
             });
+        } else {
+            // Version 2 has no freezer before Linux 5.2. Without this limit, which needs `cgroups/pids`,
+            // killing is repeated until no process is left.
+            let _ = write(&folder.join("pids.max"), 0);
         }
     }
 
@@ -421,22 +285,26 @@ fn create(folder: &Path) -> Result<(), IsolatorError> {
     })
 }
 
-/// Enables controllers for the cgroups below `root`, and so for all above it.
-fn enable(
-    hierarchy: &Path,
-    root: &str,
-    controllers: &BTreeSet<Controller>,
-) -> Result<(), IsolatorError> {
-    let names = controllers
-        .iter()
-        .filter(|controller| controller.is_in_v2());
-    let names: Vec<_> = names.map(|one| format!("+{}", one.name())).collect();
-    let mut folder = hierarchy.to_owned();
-    for part in [""].into_iter().chain(root.split('/')) {
-        folder.push(part);
-        write(&folder.join("cgroup.subtree_control"), names.join(" "))?;
+#[cfg(test)]
+impl Cgroups {
+    /// Returns cgroups of version 2 in an ordinary folder, with one container that has only these files.
+    pub(crate) fn mock_v2(id: &str, files: &[&str]) -> (tempfile::TempDir, Self) {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join(id)).unwrap();
+        for name in files {
+            fs::write(folder.path().join(id).join(name), "").unwrap();
+        }
+        let controllers = [Controller::Freezer, Controller::Memory, Controller::Pids];
+        let cgroups = Self {
+            version: Version::V2,
+            root: Root::default(),
+            folders: controllers
+                .map(|one| (one, folder.path().to_owned()))
+                .into(),
+            all_folders: BTreeSet::new(),
+        };
+        (folder, cgroups)
     }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -451,10 +319,12 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_the_place_and_the_flag() {
-        let folder = tempfile::tempdir().unwrap();
-        let error = Cgroups::open(folder.path(), "mesos", &BTreeSet::new()).unwrap_err();
-        assert!(matches!(error, CgroupError::NotMounted(_)));
-        assert!(error.to_string().contains("--cgroups_hierarchy"), "{error}");
+    fn without_a_freezer_a_container_is_kept_from_starting_processes() {
+        let (_folder, cgroups) = Cgroups::mock_v2("c", &["pids.max"]);
+        let folder = cgroups.folder(Controller::Freezer, &"c".into());
+        cgroups.freeze(&folder);
+        cgroups.thaw(&folder);
+        assert_eq!(cgroups.read(Controller::Pids, &"c".into(), "pids.max"), "0");
+        assert!(!folder.join("cgroup.freeze").exists());
     }
 }

@@ -1,11 +1,12 @@
 //! The interface of isolators.
 
 use std::fmt;
-use std::io;
+use std::fs::File;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use launch::LaunchInfo;
-use messages::v1::ResourceStatistics;
+use messages::v1::{LinuxInfo, ResourceStatistics};
 use model::ids::ContainerId;
 use rustix::process::Pid;
 use tokio::sync::watch;
@@ -15,7 +16,7 @@ use crate::process::ProcessId;
 use crate::process_table::Entry;
 
 /// One way to isolate containers, or to limit or measure what they use. To add one, implement this trait
-/// in a file of `isolators`, and name it in `isolators/mod.rs`.
+/// in a file of `isolators`, and name it in `isolators/known.rs`.
 ///
 /// The state of a container is in the kernel and in its sandbox. So most isolators have nothing to
 /// recover after a restart of the agent. All methods but [`watch`](Self::watch) may block for a moment.
@@ -110,10 +111,23 @@ pub enum IsolatorError {
         /// The cause.
         reason: io::Error,
     },
-    /// The task asks for something that only this isolator provides.
-    #[error("the task's container needs an agent with {0} in --isolation")]
-    NotInUse(&'static str),
-    /// A nested container asks for something that this isolator provides.
+    /// The task asks for something that only an isolator provides which is not in use.
+    #[error("the task's container needs an agent with {isolator} in --isolation for {field}")]
+    NotInUse {
+        /// The isolator.
+        isolator: &'static str,
+        /// The request.
+        field: &'static str,
+    },
+    /// The task asks for something that only an isolator of Apache Mesos provides.
+    #[error("{field} needs the isolator {isolator}, which is not supported yet")]
+    Lacking {
+        /// The isolator.
+        isolator: &'static str,
+        /// The request.
+        field: &'static str,
+    },
+    /// A nested container asks for something that it shares with its parent.
     #[error("a nested container shares its parent's settings for {0}; request them for the parent")]
     Nested(&'static str),
     /// The task asks for something invalid.
@@ -138,11 +152,18 @@ pub(crate) const fn megabytes(bytes: u64) -> u64 {
     bytes.div_ceil(1 << 20)
 }
 
-/// Writes a file of the system.
+/// Writes a file of the system. Never creates one: an ordinary file in its place would have no effect.
 pub(crate) fn write(path: &Path, value: impl fmt::Display) -> Result<(), IsolatorError> {
-    std::fs::write(path, value.to_string()).map_err(|reason| IsolatorError::File {
+    let file = File::options().write(true).open(path);
+    let written = file.and_then(|mut file| file.write_all(value.to_string().as_bytes()));
+    written.map_err(|reason| IsolatorError::File {
         action: "write",
         path: path.to_owned(),
         reason,
     })
+}
+
+/// Returns the Linux settings of a container.
+pub(crate) fn linux_info(config: &ContainerConfig) -> Option<&LinuxInfo> {
+    config.container_info.as_ref()?.linux_info.as_ref()
 }

@@ -4,6 +4,7 @@ use containerizer::{Isolation, IsolatorOptions};
 use messages::json;
 use messages::v1::CapabilityInfo;
 use runtime::flags::{Flag, Flags};
+use runtime::units::Bytes;
 use serde_json::Value;
 
 use super::{OptionError, message};
@@ -20,19 +21,29 @@ pub(crate) const FLAGS: &[Flag] = &[
          Needs the isolator linux/capabilities.",
     ),
     Flag::bool(
+        "cgroups_cpu_enable_pids_and_tids_count",
+        "Has no effect: the statistics of containers in cgroups always count processes and threads.",
+    )
+    .default("false"),
+    Flag::bool(
         "cgroups_enable_cfs",
         "Limit containers to the processors that they have requested. By default they can use idle ones.",
     )
     .default("false"),
     Flag::path("cgroups_hierarchy", "Directory in which cgroups are mounted.")
         .default("/sys/fs/cgroup"),
+    Flag::bool(
+        "cgroups_limit_swap",
+        "Keep containers from exceeding their memory limit by swapping. Needs the isolator cgroups/mem.",
+    )
+    .default("false"),
     Flag::integer(
         "cgroups_pids_limit",
         "Maximum number of processes and threads in a container. Needs the isolator cgroups/pids.",
     ),
     Flag::text(
         "cgroups_root",
-        "Name of the cgroup that contains those of the containers.",
+        "Cgroup that contains those of the containers, as a path below --cgroups_hierarchy.",
     )
     .default("mesos"),
     Flag::duration(
@@ -40,16 +51,37 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Time between measurements of a sandbox. Needs the isolator disk/du.",
     )
     .default("15secs"),
+    Flag::bytes(
+        "default_container_shm_size",
+        "Size of /dev/shm in containers that request none. By default, half of the memory.\n\
+         Needs the isolator namespaces/ipc.",
+    ),
+    Flag::bool(
+        "disallow_sharing_agent_ipc_namespace",
+        "Fail tasks that ask for the shared memory of the host. Needs the isolator namespaces/ipc.",
+    )
+    .default("false"),
+    Flag::bool(
+        "disallow_sharing_agent_pid_namespace",
+        "Fail tasks that ask to see the processes of the host. Needs the isolator namespaces/pid.",
+    )
+    .default("false"),
     Flag::json(
         "effective_capabilities",
         "JSON of a CapabilityInfo: the Linux capabilities of tasks that request none.\n\
          Needs the isolator linux/capabilities.",
-    ),
+    )
+    .deprecated(&["allowed_capabilities"]),
     Flag::bool(
         "enforce_container_disk_quota",
         "Kill containers whose sandbox exceeds their disk resources. Needs the isolator disk/du.",
     )
     .default("false"),
+    Flag::text(
+        "host_path_volume_force_creation",
+        "Colon-separated directories in which the missing host path of a volume is created.\n\
+         Needs the isolator volume/host_path.",
+    ),
     Flag::text(
         "isolation",
         "Isolators of containers, separated by commas. cgroups/cpu,cgroups/mem enforce limits.",
@@ -76,12 +108,16 @@ pub(crate) const FLAGS: &[Flag] = &[
 pub(super) fn read(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
     let isolation: Isolation = flags.get::<String>("isolation")?.parse()?;
     let launcher = Some(flags.get::<String>("launcher")?).filter(|launcher| launcher != "auto");
+    let shm_size: Option<Bytes> = flags.get("default_container_shm_size")?;
+    let creation: Option<String> = flags.get("host_path_volume_force_creation")?;
+    let creation = creation.iter().flat_map(|list| list.split(':'));
     Ok(IsolatorOptions {
         isolation,
         launcher: launcher.map(|launcher| launcher.parse()).transpose()?,
         cgroups_hierarchy: flags.get("cgroups_hierarchy")?,
         cgroups_root: flags.get("cgroups_root")?,
         cgroups_enable_cfs: flags.get("cgroups_enable_cfs")?,
+        cgroups_limit_swap: flags.get("cgroups_limit_swap")?,
         cgroups_pids_limit: flags.get("cgroups_pids_limit")?,
         allowed_devices: message(flags, "allowed_devices")?,
         enforce_disk_quota: flags.get("enforce_container_disk_quota")?,
@@ -90,6 +126,13 @@ pub(super) fn read(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
         bounding_capabilities: capabilities(flags, "bounding_capabilities")?,
         seccomp_config_dir: flags.get("seccomp_config_dir")?,
         seccomp_profile_name: flags.get("seccomp_profile_name")?,
+        disallow_sharing_agent_pid_namespace: flags.get("disallow_sharing_agent_pid_namespace")?,
+        disallow_sharing_agent_ipc_namespace: flags.get("disallow_sharing_agent_ipc_namespace")?,
+        default_shm_bytes: shm_size.map(|size| size.get()),
+        host_path_creation: creation
+            .filter(|path| !path.is_empty())
+            .map(Into::into)
+            .collect(),
     })
 }
 

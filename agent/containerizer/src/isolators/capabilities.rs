@@ -5,7 +5,7 @@ use messages::v1::{CapabilityInfo, ContainerInfo};
 
 use super::IsolatorOptions;
 use crate::containerizer::ContainerConfig;
-use crate::isolator::{Isolator, IsolatorError};
+use crate::isolator::{Isolator, IsolatorError, linux_info};
 
 /// Number of the first capability in messages. The kernel's numbers start with zero.
 const FIRST: i32 = 1000;
@@ -59,6 +59,11 @@ impl Isolator for Capabilities {
                  whatever capabilities it requests, also those that make it root"
             );
         }
+        if self.effective.unwrap_or(0) & !self.bounding.unwrap_or(u64::MAX) != 0 {
+            tracing::warn!(
+                "tasks get only those --effective_capabilities that --bounding_capabilities allows"
+            );
+        }
         Ok(())
     }
 
@@ -67,8 +72,15 @@ impl Isolator for Capabilities {
         config: &ContainerConfig,
         launch: &mut LaunchInfo,
     ) -> Result<(), IsolatorError> {
-        let info = config.container_info.as_ref();
-        let linux = info.and_then(|info| info.linux_info.as_ref());
+        let invalid = |text: &str| Err(IsolatorError::Invalid(text.to_owned()));
+        let linux = linux_info(config);
+        if linux
+            .is_some_and(|it| it.capability_info.is_some() && it.effective_capabilities.is_some())
+        {
+            return invalid(
+                "linux_info.capability_info is the former name of effective_capabilities; set only one",
+            );
+        }
         let requested = linux.and_then(|linux| {
             let former = linux.capability_info.as_ref();
             linux.effective_capabilities.as_ref().or(former).map(set)
@@ -76,8 +88,14 @@ impl Isolator for Capabilities {
         let bounding = linux.and_then(|linux| linux.bounding_capabilities.as_ref().map(set));
         let allowed = self.bounding.unwrap_or(u64::MAX);
         if (requested.unwrap_or(0) | bounding.unwrap_or(0)) & !allowed != 0 {
-            let text = "the task requests capabilities that --bounding_capabilities doesn't allow";
-            return Err(IsolatorError::Invalid(text.to_owned()));
+            return invalid(
+                "the task requests capabilities that --bounding_capabilities doesn't allow",
+            );
+        }
+        if requested.unwrap_or(0) & !bounding.unwrap_or(u64::MAX) != 0 {
+            return invalid(
+                "linux_info.effective_capabilities must be among its bounding_capabilities",
+            );
         }
         let effective = requested.or(self.effective);
         let bounding = bounding.or(self.bounding).or(effective);

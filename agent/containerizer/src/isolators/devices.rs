@@ -1,4 +1,4 @@
-//! `cgroups/devices`: the devices that containers can open or create.
+//! `cgroups/devices` and `linux/devices`: the devices that containers can open or create.
 
 use std::fmt;
 use std::fs;
@@ -153,12 +153,32 @@ impl Devices {
     }
 }
 
+/// Returns the rules for the standard devices and for `--allowed_devices`.
+fn rules(allowed: &DeviceWhitelist) -> Result<Vec<Rule>, IsolatorError> {
+    let allowed = allowed.allowed_devices.iter().map(Rule::of);
+    STANDARD.into_iter().map(Ok).chain(allowed).collect()
+}
+
+/// `linux/devices`: the nodes of `--allowed_devices` exist in every container. Containers see the `/dev` of the
+/// host, so it is enough that they exist there.
+#[derive(Debug)]
+pub(super) struct DeviceNodes(DeviceWhitelist);
+
+impl DeviceNodes {
+    pub(super) fn new(options: &IsolatorOptions) -> Self {
+        Self(options.allowed_devices.clone().unwrap_or_default())
+    }
+}
+
+impl Isolator for DeviceNodes {
+    fn check_settings(&self) -> Result<(), IsolatorError> {
+        rules(&self.0).map(drop)
+    }
+}
+
 impl Isolator for Devices {
     fn isolate(&self, config: &ContainerConfig, _: Pid) -> Result<(), IsolatorError> {
-        let mut rules = STANDARD.to_vec();
-        for device in &self.allowed.allowed_devices {
-            rules.push(Rule::of(device)?);
-        }
+        let rules = rules(&self.allowed)?;
         let id = &config.container_id;
         let file = |name| self.cgroups.file(Controller::Devices, id, name);
         match self.cgroups.version() {

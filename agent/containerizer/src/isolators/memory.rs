@@ -11,10 +11,13 @@ use model::ids::ContainerId;
 use rustix::event::{EventfdFlags, eventfd};
 use tokio::time::sleep;
 
+use super::IsolatorOptions;
+use super::memory_protection::MemoryProtection;
+use super::swap::Swap;
 use crate::cgroups::{Cgroups, Controller, Version, number};
 use crate::containerizer::{Answer, ContainerResources, Limitation, LimitedResource};
 use crate::isolator::{Container, Isolator, IsolatorError, megabytes, write};
-use crate::process::readable;
+use crate::process::{ProcessId, readable};
 use crate::process_table::Entry;
 
 /// Smallest limit. Hardly any program starts with less.
@@ -28,9 +31,16 @@ const KILL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of polls after which the kernel has evidently chosen another container.
 const MAX_KILL_POLLS: usize = 100;
 
+/// The file that makes version 2 kill the whole container instead of one process. Linux has it since 4.19.
+const KILL_GROUP: &str = "memory.oom.group";
+/// Polling interval for killed processes on a kernel without [`KILL_GROUP`].
+const OLD_KERNEL_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
 #[derive(Debug, Clone)]
 pub(super) struct Memory {
-    pub(super) cgroups: Arc<Cgroups>,
+    cgroups: Arc<Cgroups>,
+    swap: Swap,
+    protection: Arc<MemoryProtection>,
 }
 
 /// Names of control files, and of values in them.
@@ -68,6 +78,18 @@ const FILES_V2: Files = Files {
 };
 
 impl Memory {
+    pub(super) fn new(options: &IsolatorOptions, cgroups: Arc<Cgroups>) -> Self {
+        Self::with(options.cgroups_limit_swap, cgroups)
+    }
+
+    fn with(limits_swap: bool, cgroups: Arc<Cgroups>) -> Self {
+        Self {
+            swap: Swap::new(limits_swap, Arc::clone(&cgroups)),
+            protection: Arc::new(MemoryProtection::new(Arc::clone(&cgroups))),
+            cgroups,
+        }
+    }
+
     fn files(&self) -> &'static Files {
         match self.cgroups.version() {
             Version::V1 => &FILES_V1,
@@ -95,13 +117,18 @@ impl Memory {
         let files = self.files();
         let path = self.cgroups.file(Controller::Memory, id, files.limit);
         let Some(limit) = limit.map(|limit| limit.max(MIN_LIMIT_BYTES)) else {
-            return write(&path, files.unlimited);
+            return self
+                .swap
+                .set_limits(id, None, || write(&path, files.unlimited));
         };
         let used = self.needed(id);
         if used >= limit {
             return Err(IsolatorError::MemoryInUse { limit, used });
         }
-        match write(&path, limit) {
+        match self
+            .swap
+            .set_limits(id, Some(limit), || write(&path, limit))
+        {
             // Version 1 refuses a limit if it can't free enough.
             Err(IsolatorError::File { reason, .. })
                 if reason.kind() == io::ErrorKind::ResourceBusy =>
@@ -115,32 +142,41 @@ impl Memory {
 }
 
 impl Isolator for Memory {
+    fn check_settings(&self) -> Result<(), IsolatorError> {
+        self.swap.check_kernel()
+    }
+
     fn update(
         &self,
         id: &ContainerId,
         resources: &ContainerResources,
     ) -> Result<(), IsolatorError> {
-        if self.cgroups.version() == Version::V2 {
-            // Kills the whole container instead of one process.
-            let group = self
-                .cgroups
-                .file(Controller::Memory, id, "memory.oom.group");
+        let group = self.cgroups.file(Controller::Memory, id, KILL_GROUP);
+        if self.cgroups.version() == Version::V2 && group.exists() {
             write(&group, 1)?;
         }
         let request = self
             .cgroups
             .file(Controller::Memory, id, self.files().request);
         write(&request, resources.mem_bytes)?;
+        self.protection.set(id, resources.mem_bytes);
         self.set_limit(id, resources.max_mem_bytes())
     }
 
-    /// In version 1, the kernel kills only one process when the limit is reached. The agent has to end
-    /// the others.
+    /// Without [`KILL_GROUP`], the kernel kills only one process when the limit is reached. The agent has to
+    /// end the others.
     fn watch(&self, container: &Container) -> Option<Answer<Limitation>> {
-        if self.cgroups.version() == Version::V2 {
-            return None;
-        }
         let id = container.id.clone();
+        if self.cgroups.version() == Version::V2 {
+            if self
+                .cgroups
+                .file(Controller::Memory, &id, KILL_GROUP)
+                .exists()
+            {
+                return None;
+            }
+            return Some(Box::pin(self.clone().poll_for_kill(id)));
+        }
         let events = listen(&self.cgroups, &id).inspect_err(|error| {
             tracing::error!(container = %id, %error, "cannot watch the memory of a container");
         });
@@ -175,10 +211,34 @@ impl Isolator for Memory {
         usage.mem_file_bytes = usage.mem_cache_bytes;
         usage.mem_mapped_file_bytes = first(["total_mapped_file", "file_mapped"]);
         usage.mem_unevictable_bytes = first(["total_unevictable", "unevictable"]);
+        usage.mem_swap_bytes =
+            number(&stat, "total_swap").or_else(|| self.read(id, "memory.swap.current"));
+        let total = usage.mem_total_bytes.zip(usage.mem_swap_bytes);
+        usage.mem_total_memsw_bytes = total.map(|(memory, swap)| memory + swap);
+    }
+
+    fn recover(&self, id: &ContainerId, _: ProcessId) -> Result<(), IsolatorError> {
+        self.protection
+            .set(id, self.read(id, self.files().request).unwrap_or(0));
+        self.swap.recover(id)
+    }
+
+    fn cleanup(&self, id: &ContainerId) {
+        self.protection.set(id, 0);
     }
 }
 
 impl Memory {
+    /// Waits until the kernel has killed a process of this container, without the help of events.
+    async fn poll_for_kill(self, id: ContainerId) -> Limitation {
+        loop {
+            match self.limitation(&id) {
+                Some(limitation) => return limitation,
+                None => sleep(OLD_KERNEL_POLL_INTERVAL).await,
+            }
+        }
+    }
+
     /// Waits until the kernel has killed a process of this container. `events` also fires when a parent
     /// cgroup runs out of memory, so this checks the container's own counter of kills.
     async fn wait_for_kill(
@@ -235,4 +295,29 @@ fn listen(cgroups: &Cgroups, id: &ContainerId) -> io::Result<Arc<OwnedFd>> {
     let file = cgroups.file(Controller::Memory, id, "cgroup.event_control");
     std::fs::write(file, order)?;
     Ok(Arc::new(events))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_agent_ends_a_container_if_the_kernel_kills_only_one_process() {
+        let files = ["memory.low", "memory.max", "memory.events"];
+        let (folder, cgroups) = Cgroups::mock_v2("c", &files);
+        let memory = Memory::with(false, Arc::new(cgroups));
+        let resources = ContainerResources {
+            mem_bytes: 64 << 20,
+            ..ContainerResources::default()
+        };
+        let container = Container {
+            id: "c".into(),
+            directory: folder.path().to_owned(),
+            resources: tokio::sync::watch::channel(resources).1,
+        };
+        memory.update(&container.id, &resources).unwrap();
+        let limitation = memory.watch(&container).unwrap();
+        write(&folder.path().join("c/memory.events"), "oom_kill 1\n").unwrap();
+        assert_eq!(limitation.await.limit, 64 << 20);
+    }
 }

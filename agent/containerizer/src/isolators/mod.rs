@@ -1,233 +1,43 @@
-//! The isolators and the flag `--isolation`, which selects them.
+//! The isolators and their settings.
 
+mod block_io;
 mod capabilities;
 mod cpu;
 mod device_program;
 mod devices;
 mod disk;
 mod groups;
+mod host_path;
+mod isolation;
+mod known;
 mod memory;
+mod memory_protection;
 mod namespaces;
 mod pids;
 mod posix;
 mod rlimits;
+mod sandbox_path;
 mod seccomp;
+mod secret;
+mod swap;
 mod volumes;
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use launch::LaunchInfo;
-use messages::v1::{CapabilityInfo, ContainerInfo, DeviceWhitelist};
+use messages::v1::{CapabilityInfo, DeviceWhitelist};
 use rustix::process::geteuid;
 
-use crate::cgroups::{CgroupError, Cgroups, Controller};
+use crate::cgroups::{CgroupError, Cgroups, Controller, Root, Wanted};
 use crate::containerizer::ContainerConfig;
 use crate::isolator::{Isolator, IsolatorError};
 use crate::launcher::{Launcher, Processes};
+use known::{KNOWN, Support};
 
+pub use isolation::{Isolation, IsolationError};
 pub(crate) use rlimits::{set as set_rlimit, set_all as set_rlimits};
-
-/// An isolator that `--isolation` can select.
-struct Known {
-    name: &'static str,
-    needs_root: bool,
-    create: Create,
-    /// Returns whether a container asks for something that only this isolator provides.
-    is_requested: fn(&ContainerInfo) -> bool,
-}
-
-impl Known {
-    const fn requested_if(self, is_requested: fn(&ContainerInfo) -> bool) -> Self {
-        Self {
-            is_requested,
-            ..self
-        }
-    }
-}
-
-/// The way in which an isolator is created.
-enum Create {
-    /// There is nothing to do: containers see the agent's file system in any case.
-    Nothing,
-    Alone(fn(&IsolatorOptions) -> Box<dyn Isolator>),
-    /// The isolator needs these controllers.
-    InCgroups(
-        &'static [Controller],
-        fn(&IsolatorOptions, Arc<Cgroups>) -> Box<dyn Isolator>,
-    ),
-}
-
-const fn known(name: &'static str, create: Create) -> Known {
-    Known {
-        name,
-        needs_root: false,
-        create,
-        is_requested: |_| false,
-    }
-}
-
-const fn for_root(name: &'static str, create: Create) -> Known {
-    Known {
-        needs_root: true,
-        ..known(name, create)
-    }
-}
-
-const KNOWN: [Known; 16] = [
-    known("filesystem/posix", Create::Nothing),
-    known("filesystem/linux", Create::Nothing),
-    known("posix/cpu", Create::Alone(|_| Box::new(posix::Cpu))),
-    known("posix/mem", Create::Alone(|_| Box::new(posix::Mem))),
-    known(
-        "posix/rlimits",
-        Create::Alone(|_| Box::new(rlimits::Rlimits)),
-    )
-    .requested_if(rlimits::is_requested),
-    for_root(
-        "cgroups/cpu",
-        Create::InCgroups(
-            &[Controller::Cpu, Controller::Cpuacct],
-            |options, cgroups| Box::new(cpu::Cpu::new(options, cgroups)),
-        ),
-    ),
-    for_root(
-        "cgroups/mem",
-        Create::InCgroups(&[Controller::Memory], |_, cgroups| {
-            Box::new(memory::Memory { cgroups })
-        }),
-    ),
-    for_root(
-        "cgroups/pids",
-        Create::InCgroups(&[Controller::Pids], |options, cgroups| {
-            Box::new(pids::Pids::new(options, cgroups))
-        }),
-    ),
-    for_root(
-        "cgroups/devices",
-        Create::InCgroups(&[Controller::Devices], |options, cgroups| {
-            Box::new(devices::Devices::new(options, cgroups))
-        }),
-    ),
-    known(
-        "disk/du",
-        Create::Alone(|options| Box::new(disk::Disk::new(options))),
-    ),
-    for_root(
-        "volume/host_path",
-        Create::Alone(|_| Box::new(volumes::Volumes)),
-    )
-    .requested_if(volumes::is_requested),
-    for_root(
-        "namespaces/pid",
-        Create::Alone(|_| Box::new(namespaces::Pid)),
-    ),
-    for_root(
-        "namespaces/ipc",
-        Create::Alone(|_| Box::new(namespaces::Ipc)),
-    ),
-    for_root(
-        "linux/capabilities",
-        Create::Alone(|options| Box::new(capabilities::Capabilities::new(options))),
-    )
-    .requested_if(capabilities::is_requested),
-    // Profiles depend on the capabilities.
-    known(
-        "linux/seccomp",
-        Create::Alone(|options| Box::new(seccomp::Seccomp::new(options))),
-    )
-    .requested_if(seccomp::is_requested),
-    known(
-        "linux/nnp",
-        Create::Alone(|_| Box::new(capabilities::NoNewPrivileges)),
-    ),
-];
-
-/// Former names that Apache Mesos still accepts, with their replacements.
-const FORMER_NAMES: [(&str, &str); 3] = [
-    ("process", "posix/cpu,posix/mem"),
-    ("cgroups", "cgroups/cpu,cgroups/mem"),
-    ("posix/disk", "disk/du"),
-];
-
-/// The value of `--isolation`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Isolation {
-    names: BTreeSet<&'static str>,
-    /// Former names that were used, with their replacements.
-    pub deprecated: Vec<(&'static str, &'static str)>,
-}
-
-/// The reason why `--isolation` is invalid.
-#[derive(Debug, thiserror::Error)]
-pub enum IsolationError {
-    /// A name occurs twice.
-    #[error("Duplicate entries found in --isolation flag '{0}'")]
-    Duplicate(String),
-    /// A name is unknown.
-    #[error("isolator '{0}' in --isolation is not supported; supported are {names}", names = supported())]
-    Unsupported(String),
-}
-
-fn supported() -> String {
-    KNOWN.map(|known| known.name).join(", ")
-}
-
-impl FromStr for Isolation {
-    type Err = IsolationError;
-
-    fn from_str(text: &str) -> Result<Self, IsolationError> {
-        let mut isolation = Self {
-            names: BTreeSet::new(),
-            deprecated: Vec::new(),
-        };
-        let words = text.split(',').map(str::trim);
-        for word in words.filter(|word| !word.is_empty()) {
-            let former = FORMER_NAMES.iter().find(|(former, _)| *former == word);
-            isolation.deprecated.extend(former);
-            for word in former.map_or(word, |(_, names)| names).split(',') {
-                let known = KNOWN.iter().find(|known| known.name == word);
-                let known = known.ok_or_else(|| IsolationError::Unsupported(word.to_owned()))?;
-                if !isolation.names.insert(known.name) {
-                    return Err(IsolationError::Duplicate(text.to_owned()));
-                }
-            }
-        }
-        // As in Apache Mesos, where volumes were once part of that isolator.
-        if isolation.names.contains("filesystem/linux") {
-            isolation.names.insert("volume/host_path");
-        }
-        Ok(isolation)
-    }
-}
-
-impl Isolation {
-    /// Returns whether an isolator enforces limits on processors.
-    pub fn limits_cpus(&self) -> bool {
-        self.names.contains("cgroups/cpu")
-    }
-
-    /// Returns whether an isolator enforces limits on memory.
-    pub fn limits_mem(&self) -> bool {
-        self.names.contains("cgroups/mem")
-    }
-
-    fn selected(&self) -> impl Iterator<Item = &'static Known> {
-        let known: &'static [Known] = &KNOWN;
-        known.iter().filter(|known| self.names.contains(known.name))
-    }
-
-    fn controllers(&self) -> impl Iterator<Item = Controller> {
-        let controllers = self.selected().filter_map(|known| match known.create {
-            Create::InCgroups(controllers, _) => Some(controllers),
-            Create::Nothing | Create::Alone(_) => None,
-        });
-        controllers.flatten().copied()
-    }
-}
 
 /// Settings of the isolators.
 #[derive(Debug, Clone)]
@@ -242,6 +52,8 @@ pub struct IsolatorOptions {
     pub cgroups_root: String,
     /// `--cgroups_enable_cfs`: limit each container to the processors that it has requested.
     pub cgroups_enable_cfs: bool,
+    /// `--cgroups_limit_swap`: count swap space against the memory limit.
+    pub cgroups_limit_swap: bool,
     /// `--cgroups_pids_limit`: the maximum number of processes and threads in a container.
     pub cgroups_pids_limit: Option<u64>,
     /// `--allowed_devices`, in addition to the standard ones.
@@ -258,6 +70,14 @@ pub struct IsolatorOptions {
     pub seccomp_config_dir: PathBuf,
     /// `--seccomp_profile_name`: the profile of tasks that request none.
     pub seccomp_profile_name: Option<String>,
+    /// `--disallow_sharing_agent_pid_namespace`: refuse containers that ask to see the agent's processes.
+    pub disallow_sharing_agent_pid_namespace: bool,
+    /// `--disallow_sharing_agent_ipc_namespace`: refuse containers that ask for the agent's shared memory.
+    pub disallow_sharing_agent_ipc_namespace: bool,
+    /// `--default_container_shm_size`, in bytes.
+    pub default_shm_bytes: Option<u64>,
+    /// `--host_path_volume_force_creation`: the folders in which missing host paths of volumes are created.
+    pub host_path_creation: Vec<PathBuf>,
 }
 
 impl IsolatorOptions {
@@ -295,11 +115,31 @@ impl IsolatorOptions {
                 "linux/seccomp",
                 self.seccomp_profile_name.is_some(),
             ),
+            ("cgroups_limit_swap", "cgroups/mem", self.cgroups_limit_swap),
+            (
+                "disallow_sharing_agent_pid_namespace",
+                "namespaces/pid",
+                self.disallow_sharing_agent_pid_namespace,
+            ),
+            (
+                "disallow_sharing_agent_ipc_namespace",
+                "namespaces/ipc",
+                self.disallow_sharing_agent_ipc_namespace,
+            ),
+            (
+                "default_container_shm_size",
+                "namespaces/ipc",
+                self.default_shm_bytes.is_some(),
+            ),
+            (
+                "host_path_volume_force_creation",
+                "volume/host_path",
+                !self.host_path_creation.is_empty(),
+            ),
         ];
-        let names = &self.isolation.names;
         let ignored = flags
             .into_iter()
-            .filter(|(_, isolator, is_set)| *is_set && !names.contains(isolator));
+            .filter(|(_, isolator, is_set)| *is_set && !self.isolation.contains(isolator));
         ignored.map(|(flag, isolator, _)| (flag, isolator))
     }
 }
@@ -332,55 +172,64 @@ pub(crate) struct Isolators {
 impl Isolators {
     /// Creates the isolators.
     pub(crate) fn open(options: &IsolatorOptions) -> Result<Self, IsolatorsError> {
-        let isolation = &options.isolation;
+        let mut isolation = options.isolation.clone();
         let cgroups = open_cgroups(options)?;
         let mut all: Vec<Box<dyn Isolator>> = Vec::new();
         if let Some(cgroups) = &cgroups {
             all.push(Box::new(groups::Groups(Arc::clone(cgroups))));
+            isolation.remove_unavailable(|controller| cgroups.uses(controller));
         }
         for known in isolation.selected() {
             if known.needs_root && !geteuid().is_root() {
                 return Err(IsolatorsError::NotRoot(known.name));
             }
-            match (&known.create, &cgroups) {
-                (Create::Alone(create), _) => all.push(create(options)),
-                (Create::InCgroups(_, create), Some(cgroups)) => {
+            match (&known.support, &cgroups) {
+                (Support::Alone(create), _) => all.push(create(options)),
+                (Support::InCgroups(_, create), Some(cgroups)) => {
                     all.push(create(options, Arc::clone(cgroups)));
                 }
-                (Create::Nothing | Create::InCgroups(..), _) => {}
+                _ => {}
             }
         }
         all.iter().try_for_each(|one| one.check_settings())?;
-        let names: Vec<_> = isolation.selected().map(|known| known.name).collect();
+        let used = isolation
+            .selected()
+            .filter(|known| !matches!(known.support, Support::Lacking(_)));
+        let names: Vec<_> = used.map(|known| known.name).collect();
         let version = cgroups.as_ref().map(|cgroups| cgroups.version());
         let version = version.map_or("none".to_owned(), |version| format!("{version:?}"));
         tracing::info!(cgroups = version, "using the isolators {}", names.join(","));
         Ok(Self {
             all,
             processes: cgroups.map_or(Processes::BySession, Processes::ByCgroup),
-            isolation: isolation.clone(),
+            isolation,
         })
     }
 
     /// Lets all isolators prepare a launch. Refuses a container that needs an isolator which is not in use,
-    /// since it would seem to be confined without being so. Nested containers can't choose their own isolation.
+    /// since it would seem to be confined without being so.
     pub(crate) fn prepare(
         &self,
         config: &ContainerConfig,
         launch: &mut LaunchInfo,
     ) -> Result<(), IsolatorError> {
-        for known in &KNOWN {
-            let is_requested = config
-                .container_info
-                .as_ref()
-                .is_some_and(known.is_requested);
-            if is_requested && !self.isolation.names.contains(known.name) {
-                return Err(IsolatorError::NotInUse(known.name));
+        let info = config.container_info.as_ref();
+        for known in KNOWN {
+            let Some(request) = known.request.filter(|it| info.is_some_and(it.is_made)) else {
+                continue;
+            };
+            let (isolator, field) = (known.name, request.field);
+            if matches!(known.support, Support::Lacking(_)) {
+                return Err(IsolatorError::Lacking { isolator, field });
             }
-            if is_requested && config.container_id.parent().is_some() {
-                return Err(IsolatorError::Nested(known.name));
+            if !self.isolation.contains(isolator) {
+                return Err(IsolatorError::NotInUse { isolator, field });
+            }
+            if !request.may_be_nested && config.container_id.parent().is_some() {
+                return Err(IsolatorError::Nested(field));
             }
         }
+        volumes::check(config)?;
         self.all
             .iter()
             .try_for_each(|one| one.prepare(config, launch))
@@ -389,16 +238,11 @@ impl Isolators {
 
 /// Opens the cgroups, unless the launcher doesn't use them.
 fn open_cgroups(options: &IsolatorOptions) -> Result<Option<Arc<Cgroups>>, IsolatorsError> {
-    let open = || {
-        let mut controllers = BTreeSet::from([Controller::Freezer, Controller::Systemd]);
-        controllers.extend(options.isolation.controllers());
-        Cgroups::open(
-            &options.cgroups_hierarchy,
-            &options.cgroups_root,
-            &controllers,
-        )
-    };
-    let needs_cgroups = options.isolation.controllers().next().is_some();
+    let root: Root = options.cgroups_root.parse()?;
+    let mut wanted = options.isolation.controllers();
+    let needs_cgroups = wanted != Wanted::default();
+    wanted.required.insert(Controller::Freezer);
+    let open = || Cgroups::open(&options.cgroups_hierarchy, &root, &wanted);
     match options.launcher {
         Some(Launcher::Posix) if needs_cgroups => Err(IsolatorsError::Launcher),
         Some(Launcher::Posix) => Ok(None),
@@ -413,38 +257,5 @@ fn open_cgroups(options: &IsolatorOptions) -> Result<Option<Arc<Cgroups>>, Isola
             }
         },
         Some(Launcher::Linux) | None => Ok(Some(Arc::new(open()?))),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn former_names_mean_the_present_ones_and_are_reported() {
-        let isolation: Isolation = "process, disk/du".parse().unwrap();
-        assert_eq!(
-            isolation.names,
-            ["disk/du", "posix/cpu", "posix/mem"].into()
-        );
-        assert_eq!(isolation.deprecated, [("process", "posix/cpu,posix/mem")]);
-        let isolation: Isolation = "cgroups".parse().unwrap();
-        assert!(isolation.limits_cpus() && isolation.limits_mem());
-    }
-
-    #[test]
-    fn errors_say_what_is_wrong_and_what_is_right() {
-        let duplicate = "posix/cpu,process".parse::<Isolation>().unwrap_err();
-        assert_eq!(
-            duplicate.to_string(),
-            "Duplicate entries found in --isolation flag 'posix/cpu,process'"
-        );
-        let unknown = "gpu/nvidia".parse::<Isolation>().unwrap_err().to_string();
-        assert!(
-            unknown.starts_with(
-                "isolator 'gpu/nvidia' in --isolation is not supported; supported are filesystem/posix, "
-            ),
-            "{unknown}"
-        );
     }
 }

@@ -1,13 +1,30 @@
 //! `namespaces/pid` and `namespaces/ipc`.
 
 use launch::LaunchInfo;
+use messages::v1::ContainerInfo;
+use messages::v1::linux_info::IpcMode;
 
+use super::IsolatorOptions;
 use crate::containerizer::ContainerConfig;
-use crate::isolator::{Isolator, IsolatorError};
+use crate::isolator::{Isolator, IsolatorError, linux_info};
+
+fn invalid(text: &str) -> Result<(), IsolatorError> {
+    Err(IsolatorError::Invalid(text.to_owned()))
+}
 
 /// `namespaces/pid`: a container sees only its own processes.
 #[derive(Debug)]
-pub(super) struct Pid;
+pub(super) struct Pid {
+    allows_sharing: bool,
+}
+
+impl Pid {
+    pub(super) const fn new(options: &IsolatorOptions) -> Self {
+        Self {
+            allows_sharing: !options.disallow_sharing_agent_pid_namespace,
+        }
+    }
+}
 
 impl Isolator for Pid {
     fn prepare(
@@ -15,20 +32,77 @@ impl Isolator for Pid {
         config: &ContainerConfig,
         launch: &mut LaunchInfo,
     ) -> Result<(), IsolatorError> {
-        let info = config.container_info.as_ref();
-        let linux = info.and_then(|info| info.linux_info.as_ref());
-        launch.namespaces.pid = !linux.is_some_and(|info| info.share_pid_namespace());
-        Ok(())
+        let shares = linux_info(config).and_then(|linux| linux.share_pid_namespace);
+        let is_nested = config.container_id.parent().is_some();
+        match shares {
+            Some(false) if is_nested && !config.is_session => {
+                Err(IsolatorError::Nested("linux_info.share_pid_namespace"))
+            }
+            Some(true) if !is_nested && !self.allows_sharing => invalid(
+                "linux_info.share_pid_namespace is not allowed on an agent with \
+                 --disallow_sharing_agent_pid_namespace",
+            ),
+            _ => {
+                launch.namespaces.pid = shares != Some(true);
+                Ok(())
+            }
+        }
     }
 }
 
 /// `namespaces/ipc`: a container has its own shared memory, semaphores and message queues.
 #[derive(Debug)]
-pub(super) struct Ipc;
+pub(super) struct Ipc {
+    allows_sharing: bool,
+    default_shm_bytes: Option<u64>,
+}
+
+impl Ipc {
+    pub(super) const fn new(options: &IsolatorOptions) -> Self {
+        Self {
+            allows_sharing: !options.disallow_sharing_agent_ipc_namespace,
+            default_shm_bytes: options.default_shm_bytes,
+        }
+    }
+}
+
+/// Returns whether a container asks for shared memory of its own.
+pub(super) fn requests_own_ipc(info: &ContainerInfo) -> bool {
+    let linux = info.linux_info.as_ref();
+    linux.is_some_and(|it| it.ipc_mode() == IpcMode::Private || it.shm_size.is_some())
+}
 
 impl Isolator for Ipc {
-    fn prepare(&self, _: &ContainerConfig, launch: &mut LaunchInfo) -> Result<(), IsolatorError> {
-        launch.namespaces.ipc = true;
-        Ok(())
+    fn prepare(
+        &self,
+        config: &ContainerConfig,
+        launch: &mut LaunchInfo,
+    ) -> Result<(), IsolatorError> {
+        let linux = linux_info(config);
+        let mode = linux.and_then(|linux| linux.ipc_mode.map(|_| linux.ipc_mode()));
+        let megabytes = linux.and_then(|linux| linux.shm_size);
+        if megabytes.is_some() && mode != Some(IpcMode::Private) {
+            return invalid("linux_info.shm_size needs the ipc_mode PRIVATE");
+        }
+        match mode {
+            None | Some(IpcMode::Private) => {
+                let bytes = megabytes.map(|megabytes| u64::from(megabytes) << 20);
+                launch.namespaces.ipc = true;
+                launch.namespaces.shm_bytes = bytes.or(self.default_shm_bytes);
+                Ok(())
+            }
+            Some(IpcMode::ShareParent)
+                if self.allows_sharing || config.container_id.parent().is_some() =>
+            {
+                Ok(())
+            }
+            Some(IpcMode::ShareParent) => invalid(
+                "linux_info.ipc_mode SHARE_PARENT is not allowed on an agent with \
+                 --disallow_sharing_agent_ipc_namespace",
+            ),
+            Some(IpcMode::Unknown) => {
+                invalid("linux_info.ipc_mode must be PRIVATE or SHARE_PARENT")
+            }
+        }
     }
 }

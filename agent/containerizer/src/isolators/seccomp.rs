@@ -1,9 +1,11 @@
 //! `linux/seccomp`: the system calls of containers. Profiles have the format of Docker.
 
-use std::collections::BTreeMap;
+mod new_calls;
+
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::str::FromStr as _;
 
 use launch::LaunchInfo;
@@ -13,13 +15,13 @@ use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
     SeccompRule, TargetArch,
 };
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use syscalls::Sysno;
 
 use super::IsolatorOptions;
 use super::capabilities::bit;
 use crate::containerizer::ContainerConfig;
-use crate::isolator::{Isolator, IsolatorError};
+use crate::isolator::{Isolator, IsolatorError, linux_info};
 
 /// Error number of refused calls if the profile has none: EPERM.
 const DEFAULT_ERROR: u32 = 1;
@@ -30,8 +32,15 @@ const DEFAULT_ERROR: u32 = 1;
 struct Profile {
     default_action: Action,
     default_errno_ret: Option<u32>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     syscalls: Vec<Rule>,
+}
+
+/// Reads `null` as an empty value. Programs in Go write their empty lists that way.
+fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    from: D,
+) -> Result<T, D::Error> {
+    Ok(Option::deserialize(from)?.unwrap_or_default())
 }
 
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -48,6 +57,8 @@ enum Action {
     Log,
     #[serde(rename = "SCMP_ACT_TRAP")]
     Trap,
+    #[serde(rename = "SCMP_ACT_TRACE")]
+    Trace,
 }
 
 impl Action {
@@ -62,6 +73,7 @@ impl Action {
             Self::KillProcess => SeccompAction::KillProcess,
             Self::Log => SeccompAction::Log,
             Self::Trap => SeccompAction::Trap,
+            Self::Trace => SeccompAction::Trace(DEFAULT_ERROR),
         }
     }
 }
@@ -72,17 +84,17 @@ impl Action {
 struct Rule {
     /// The name in older profiles.
     name: Option<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     names: Vec<String>,
     action: Action,
     errno_ret: Option<u32>,
-    /// Conditions that must all be true.
+    /// Conditions that must all be true. If two are on the same argument, any one is enough, as in Docker.
     args: Option<Vec<Condition>>,
     /// The rule only applies to containers that fit these circumstances …
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     includes: Circumstances,
     /// … and not these.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "or_default")]
     excludes: Circumstances,
 }
 
@@ -135,12 +147,37 @@ impl Condition {
 #[serde(default)]
 struct Circumstances {
     /// Capabilities of the container, such as `CAP_SYS_ADMIN`.
+    #[serde(deserialize_with = "or_default")]
     caps: Vec<String>,
     /// Names of processors, such as `amd64`.
+    #[serde(deserialize_with = "or_default")]
     arches: Vec<String>,
 }
 
 impl Rule {
+    /// Returns the numbers of the rule's system calls. Skips those that this kind of processor doesn't have.
+    fn numbers(&self) -> impl Iterator<Item = i64> {
+        let names = self.names.iter().chain(&self.name);
+        let calls = names.filter_map(|name| Sysno::from_str(name).ok());
+        calls.map(|call| i64::from(call.id()))
+    }
+
+    /// Returns the sets of conditions of which one must be true. There is none if the rule has no conditions.
+    fn alternatives(&self) -> Result<Vec<SeccompRule>, String> {
+        let all = self.args.as_deref().unwrap_or_default();
+        let arguments: BTreeSet<_> = all.iter().map(|condition| condition.index).collect();
+        let size = if arguments.len() < all.len() {
+            1
+        } else {
+            all.len().max(1)
+        };
+        let compile = |set: &[Condition]| {
+            let conditions: Result<_, _> = set.iter().map(Condition::compile).collect();
+            SeccompRule::new(conditions?).map_err(|error| error.to_string())
+        };
+        all.chunks(size).map(compile).collect()
+    }
+
     /// Returns whether the rule applies to a container that can have these capabilities.
     fn applies(&self, capabilities: u64) -> bool {
         let has = |name: &String| {
@@ -164,23 +201,16 @@ impl Rule {
 /// Conditions by the number of a system call. One of them must be true. An empty list is always true.
 type Calls = BTreeMap<i64, Vec<SeccompRule>>;
 
-/// Adds the system calls of a rule. Skips those that this kind of processor doesn't have.
+/// Adds the system calls of a rule.
 fn add(calls: &mut Calls, rule: &Rule) -> Result<(), String> {
-    let conditions = rule.args.iter().flatten().map(Condition::compile);
-    let conditions: Vec<_> = conditions.collect::<Result<_, _>>()?;
-    let names = rule.names.iter().chain(&rule.name);
-    for call in names.filter_map(|name| Sysno::from_str(name).ok()) {
-        let number = i64::from(call.id());
-        if conditions.is_empty() {
-            calls.insert(number, Vec::new());
-            continue;
-        }
-        let condition = SeccompRule::new(conditions.clone()).map_err(|error| error.to_string())?;
+    let alternatives = rule.alternatives()?;
+    for number in rule.numbers() {
         match calls.entry(number) {
+            Entry::Occupied(mut others) if alternatives.is_empty() => others.get_mut().clear(),
             Entry::Occupied(others) if others.get().is_empty() => {}
-            Entry::Occupied(mut others) => others.get_mut().push(condition),
+            Entry::Occupied(mut others) => others.get_mut().extend_from_slice(&alternatives),
             Entry::Vacant(entry) => {
-                entry.insert(vec![condition]);
+                entry.insert(alternatives.clone());
             }
         }
     }
@@ -222,7 +252,13 @@ impl Profile {
             .map(|(action, calls)| compile(calls, SeccompAction::Allow, action));
         let known = match default {
             SeccompAction::Allow => None,
-            default => Some(compile(known, default, SeccompAction::Allow)),
+            SeccompAction::Log => Some(compile(known, default, SeccompAction::Allow)),
+            default => {
+                let last = self.syscalls.iter().flat_map(Rule::numbers).max();
+                let start = new_calls::hide(last.unwrap_or(0), known.keys().copied());
+                let rest = compile(known, default, SeccompAction::Allow);
+                Some(rest.map(|rest: BpfProgram| [start, rest].concat()))
+            }
         };
         let programs: Result<_, seccompiler::BackendError> = others.chain(known).collect();
         programs.map_err(|error| error.to_string())
@@ -274,13 +310,12 @@ impl Isolator for Seccomp {
         config: &ContainerConfig,
         launch: &mut LaunchInfo,
     ) -> Result<(), IsolatorError> {
-        let info = config.container_info.as_ref();
-        let linux = info.and_then(|info| info.linux_info.as_ref());
-        let seccomp = linux.and_then(|linux| linux.seccomp.as_ref());
-        if seccomp.is_some_and(|seccomp| seccomp.unconfined()) {
-            return Ok(());
-        }
+        let seccomp = linux_info(config).and_then(|linux| linux.seccomp.as_ref());
         let requested = seccomp.and_then(|seccomp| seccomp.profile_name.as_ref());
+        if seccomp.is_some_and(|seccomp| seccomp.unconfined()) {
+            let text = "linux_info.seccomp has both unconfined and a profile_name; set only one";
+            return requested.map_or(Ok(()), |_| Err(IsolatorError::Invalid(text.to_owned())));
+        }
         let Some(name) = requested.or(self.default_profile.as_ref()) else {
             return Ok(());
         };
@@ -301,11 +336,12 @@ impl Isolator for Seccomp {
 }
 
 fn read(folder: &Path, name: &str) -> Result<Profile, String> {
-    if Path::new(name).file_name() != Some(name.as_ref()) {
-        return Err("the name must not contain '/'".to_owned());
+    let mut parts = Path::new(name).components();
+    if !parts.all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
+        return Err("the name must not start with '/' or contain '..'".to_owned());
     }
-    let text = fs::read(folder.join(name)).map_err(|error| error.to_string())?;
-    serde_json::from_slice(&text).map_err(|error| error.to_string())
+    let text = fs::read_to_string(folder.join(name)).map_err(|error| error.to_string())?;
+    serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -340,14 +376,29 @@ mod tests {
     }
 
     #[test]
+    fn conditions_on_the_same_argument_are_alternatives() {
+        let alternatives = |second: u8| {
+            let text = format!(
+                r#"{{"name": "personality", "names": null, "includes": {{"caps": null}}, "excludes": null,
+                "action": "SCMP_ACT_TRACE", "args": [{{"index": 0, "value": 0, "op": "SCMP_CMP_EQ"}},
+                {{"index": {second}, "value": 8, "op": "SCMP_CMP_EQ"}}]}}"#
+            );
+            let rule: Rule = serde_json::from_str(&text).unwrap();
+            rule.alternatives().unwrap().len()
+        };
+        assert_eq!((alternatives(0), alternatives(1)), (2, 1));
+    }
+
+    #[test]
     fn a_profile_is_a_file_in_the_folder() {
         let folder = tempfile::tempdir().unwrap();
         fs::write(
             folder.path().join("a"),
-            r#"{"defaultAction": "SCMP_ACT_ALLOW"}"#,
+            "\u{feff}{\"defaultAction\": \"SCMP_ACT_ALLOW\"}\r\n",
         )
         .unwrap();
         read(folder.path(), "a").unwrap();
+        read(folder.path(), "./a").unwrap();
         assert!(read(folder.path(), "../a").unwrap_err().contains('/'));
         assert!(
             read(folder.path(), "b")

@@ -1,111 +1,120 @@
-//! `volume/host_path`: folders and files of the host in the container.
+//! The kinds of volumes, and the checks that all of them share.
 
 use std::path::{Component, Path};
 
-use launch::{LaunchInfo, Volume};
+use launch::LaunchInfo;
 use messages::v1::volume::Mode;
-use messages::v1::{self, ContainerInfo};
+use messages::v1::volume::source::{Type, sandbox_path};
+use messages::v1::{ContainerInfo, Secret, Volume};
 
 use crate::containerizer::ContainerConfig;
-use crate::isolator::{Isolator, IsolatorError};
+use crate::isolator::IsolatorError;
 
-#[derive(Debug)]
-pub(super) struct Volumes;
+/// Folders to which every user can write. No setuid program trusts their files.
+const UNTRUSTED_FOLDERS: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
 
-/// Returns whether a container asks for paths of the host.
-pub(super) fn is_requested(info: &ContainerInfo) -> bool {
-    info.volumes
-        .iter()
-        .filter_map(host_path)
-        .any(Path::is_absolute)
+/// The place from which a volume comes.
+#[derive(Clone, Copy)]
+pub(super) enum Origin<'a> {
+    Host(&'a Path),
+    Sandbox(sandbox_path::Type, &'a Path),
+    Secret(&'a Secret),
+    Image,
+    Docker,
+    Csi,
 }
 
-impl Isolator for Volumes {
-    fn prepare(
-        &self,
-        config: &ContainerConfig,
-        launch: &mut LaunchInfo,
-    ) -> Result<(), IsolatorError> {
-        let info = config.container_info.as_ref();
-        for volume in info.iter().flat_map(|info| &info.volumes) {
-            let Some(volume) = parse(volume)? else {
-                continue;
-            };
-            // Its files can replace those that setuid programs trust, such as /etc/passwd.
-            let is_root = launch.user.as_ref().is_none_or(|user| user.uid == 0);
-            launch.no_new_privileges |= volume.target.is_absolute() && !is_root;
-            launch.volumes.push(volume);
+impl<'a> Origin<'a> {
+    /// Returns `None` unless the volume has exactly one origin.
+    fn of(volume: &'a Volume) -> Option<Self> {
+        let source = match (
+            volume.host_path.as_ref().map(Path::new),
+            &volume.image,
+            &volume.source,
+        ) {
+            (Some(path), None, None) if path.is_absolute() => return Some(Self::Host(path)),
+            (Some(path), None, None) => {
+                return Some(Self::Sandbox(sandbox_path::Type::Self_, path));
+            }
+            (None, Some(_), None) => return Some(Self::Image),
+            (None, None, Some(source)) => source,
+            _ => return None,
+        };
+        match source.r#type() {
+            Type::HostPath => Some(Self::Host(Path::new(&source.host_path.as_ref()?.path))),
+            Type::SandboxPath => {
+                let inner = source.sandbox_path.as_ref()?;
+                Some(Self::Sandbox(inner.r#type(), Path::new(&inner.path)))
+            }
+            Type::Secret => source.secret.as_ref().map(Self::Secret),
+            Type::DockerVolume => Some(Self::Docker),
+            Type::CsiVolume => Some(Self::Csi),
+            Type::Unknown => None,
         }
-        Ok(())
     }
 }
 
-fn host_path(volume: &v1::Volume) -> Option<&Path> {
-    let source = volume.source.as_ref().and_then(|it| it.host_path.as_ref());
-    let path = volume.host_path.as_ref().or(source.map(|it| &it.path));
-    path.map(Path::new)
+pub(super) fn origins(info: &ContainerInfo) -> impl Iterator<Item = Origin<'_>> {
+    info.volumes.iter().filter_map(Origin::of)
 }
 
-/// Checks a volume. Returns `None` for other kinds of volumes.
-fn parse(volume: &v1::Volume) -> Result<Option<Volume>, IsolatorError> {
-    let Some(source) = host_path(volume) else {
-        return Ok(None);
-    };
-    let target = Path::new(&volume.container_path);
-    let invalid = |text: &str| {
-        let text = format!(
-            "volume '{}' at '{}': {text}",
-            source.display(),
-            target.display()
-        );
-        Err(IsolatorError::Invalid(text))
-    };
-    if !source.is_absolute() {
-        return invalid("the path on the host must be absolute");
-    }
-    if !source.exists() {
-        return invalid("there is no such path on this agent");
-    }
-    if target.is_absolute() {
-        if !target.exists() {
-            return invalid("the path in the container must exist, or be relative to the sandbox");
-        }
-    } else if !target
-        .components()
-        .all(|part| matches!(part, Component::Normal(_)))
-    {
-        return invalid("the path in the container must not contain '..'");
-    }
-    Ok(Some(Volume {
-        source: source.to_owned(),
-        target: target.to_owned(),
-        read_only: volume.mode() == Mode::Ro,
-    }))
+fn all(config: &ContainerConfig) -> impl Iterator<Item = &Volume> {
+    config.container_info.iter().flat_map(|info| &info.volumes)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+fn invalid(volume: &Volume, text: &str) -> IsolatorError {
+    IsolatorError::Invalid(format!("volume at '{}': {text}", volume.container_path))
+}
 
-    fn volume(host_path: &str, container_path: &str) -> v1::Volume {
-        v1::Volume {
-            mode: Mode::Ro as i32,
-            host_path: Some(host_path.to_owned()),
-            container_path: container_path.to_owned(),
-            ..Default::default()
-        }
-    }
+/// Returns whether a path is relative and doesn't lead upwards.
+pub(super) fn stays_inside(path: &Path) -> bool {
+    path.components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+}
 
-    #[test]
-    fn invalid_volumes_are_explained() {
-        for (host, container, expected) in [
-            ("etc", "a", "must be absolute"),
-            ("/nonexistent", "a", "no such path"),
-            ("/etc", "/nonexistent", "must exist"),
-            ("/etc", "../a", "'..'"),
-        ] {
-            let error = parse(&volume(host, container)).unwrap_err();
-            assert!(error.to_string().contains(expected), "{error}");
-        }
+/// Checks the parts of a container's volumes that don't depend on their kind.
+pub(super) fn check(config: &ContainerConfig) -> Result<(), IsolatorError> {
+    for volume in all(config) {
+        let target = Path::new(&volume.container_path);
+        let text = if Origin::of(volume).is_none() {
+            "it needs either a host_path, an image, or a source with a type and the field of that type"
+        } else if target.is_absolute() && config.container_id.parent().is_some() {
+            return Err(IsolatorError::Nested(
+                "volumes with an absolute container_path",
+            ));
+        } else if target.is_absolute() && !target.exists() {
+            "container_path must exist on this agent, or be relative to the sandbox"
+        } else if target.is_relative() && (!stays_inside(target) || target.file_name().is_none()) {
+            "container_path must name a place in the sandbox, without '..'"
+        } else {
+            continue;
+        };
+        return Err(invalid(volume, text));
     }
+    Ok(())
+}
+
+/// Adds the volumes of one kind to a launch. `convert` returns `None` for other kinds, or the reason why a volume
+/// is invalid.
+pub(super) fn add(
+    config: &ContainerConfig,
+    launch: &mut LaunchInfo,
+    convert: impl Fn(&Volume, Origin<'_>) -> Result<Option<launch::Volume>, String>,
+) -> Result<(), IsolatorError> {
+    for volume in all(config) {
+        let converted = Origin::of(volume).map_or(Ok(None), |origin| convert(volume, origin));
+        let Some(mut mount) = converted.map_err(|text| invalid(volume, &text))? else {
+            continue;
+        };
+        mount.read_only = volume.mode() == Mode::Ro;
+        // Its files can replace those that setuid programs trust, such as /etc/passwd.
+        let is_trusted = mount.target.is_absolute()
+            && !UNTRUSTED_FOLDERS
+                .iter()
+                .any(|folder| mount.target == Path::new(folder));
+        let is_root = launch.user.as_ref().is_none_or(|user| user.uid == 0);
+        launch.no_new_privileges |= is_trusted && !is_root;
+        launch.volumes.push(mount);
+    }
+    Ok(())
 }

@@ -319,7 +319,10 @@ fn check_support(config: &ContainerConfig) -> Result<(), LaunchError> {
     }
     let mesos = info.mesos.as_ref();
     if mesos.is_some_and(|mesos| mesos.image.is_some()) {
-        return refused("container images are not supported yet");
+        return refused(
+            "container images are not supported yet: mesos.image needs the isolator docker/runtime or \
+             appc/runtime; use a container of type DOCKER",
+        );
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use super::*;
 
 /// Returns a fixture with isolators that need cgroups and root, or `None` if this machine has none.
 #[expect(clippy::print_stdout, reason = "only tests call it")]
-fn limited(isolation: &str) -> Option<Fixture> {
+pub(crate) fn limited(isolation: &str) -> Option<Fixture> {
     let is_mounted = ["memory", "cgroup.controllers"]
         .iter()
         .any(|name| Path::new("/sys/fs/cgroup").join(name).exists());
@@ -26,7 +26,7 @@ fn launch_and_exit(fixture: &Fixture, config: ContainerConfig) {
 }
 
 /// Allocates memory in a child of the shell, which survives it.
-const EAT_MEMORY: &str = "head -c 200m /dev/zero | tail | wc -c; sleep 1000";
+pub(crate) const EAT_MEMORY: &str = "head -c 200m /dev/zero | tail | wc -c; sleep 1000";
 
 #[tokio::test]
 async fn a_container_that_needs_too_much_memory_is_killed() {
@@ -418,7 +418,7 @@ fn cgroups_of_former_isolators_are_removed() {
     assert_no_cgroup(&fixture, "c");
 }
 
-fn assert_no_cgroup(fixture: &Fixture, id: &str) {
+pub(crate) fn assert_no_cgroup(fixture: &Fixture, id: &str) {
     let root = fixture.options.isolators.cgroups_root.clone();
     let hierarchies = fs::read_dir("/sys/fs/cgroup").unwrap();
     let folders = hierarchies.map(|folder| folder.unwrap().path().join(&root));

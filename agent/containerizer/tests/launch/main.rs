@@ -7,14 +7,17 @@
 )]
 
 mod attacks;
+mod cgroups;
 mod cgroups_2;
 mod ending;
 mod fetching;
 mod isolators;
 mod limits;
+mod linux_info;
 mod recovery;
 mod starting;
 mod users;
+mod volumes;
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -50,6 +53,7 @@ fn isolators(isolation: &str) -> IsolatorOptions {
         cgroups_hierarchy: "/sys/fs/cgroup".into(),
         cgroups_root: String::new(),
         cgroups_enable_cfs: false,
+        cgroups_limit_swap: false,
         cgroups_pids_limit: Some(10),
         allowed_devices: None,
         enforce_disk_quota: true,
@@ -58,6 +62,10 @@ fn isolators(isolation: &str) -> IsolatorOptions {
         bounding_capabilities: None,
         seccomp_config_dir: PathBuf::new(),
         seccomp_profile_name: None,
+        disallow_sharing_agent_pid_namespace: false,
+        disallow_sharing_agent_ipc_namespace: false,
+        default_shm_bytes: None,
+        host_path_creation: Vec::new(),
     }
 }
 
@@ -148,6 +156,27 @@ impl Fixture {
         }
     }
 
+    /// Returns a container of type MESOS with these further fields, given as JSON.
+    fn with_container(
+        &self,
+        id: &str,
+        command: &str,
+        mut fields: serde_json::Value,
+    ) -> ContainerConfig {
+        fields["type"] = "MESOS".into();
+        ContainerConfig {
+            container_info: Some(messages::json::from_value_strictly(&fields).unwrap()),
+            latest_link: None,
+            ..self.config(id, command)
+        }
+    }
+
+    /// Asserts that a launch fails with an error that contains `expected`.
+    async fn assert_refused(&self, config: ContainerConfig, expected: &str) {
+        let error = self.containerizer.launch(config).await.unwrap_err();
+        assert!(error.to_string().contains(expected), "{expected}: {error}");
+    }
+
     /// Runs a container to its end; its exit code and its output.
     async fn run(&self, config: ContainerConfig) -> (Option<i32>, String) {
         let id = config.container_id.clone();
@@ -186,6 +215,7 @@ impl Drop for Fixture {
         for controller in controllers.flatten() {
             let _ = fs::remove_dir(controller.path().join(root));
         }
+        let _ = fs::remove_dir(Path::new("/sys/fs/cgroup").join(root));
     }
 }
 

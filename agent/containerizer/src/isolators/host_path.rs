@@ -1,0 +1,87 @@
+//! `volume/host_path`: folders and files of the host in the container.
+
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use launch::{LaunchInfo, Volume};
+use messages::v1::{self, mount_propagation};
+
+use super::IsolatorOptions;
+use super::volumes::{self, Origin};
+use crate::containerizer::ContainerConfig;
+use crate::isolator::{Isolator, IsolatorError};
+
+/// Mode of host paths that the agent creates.
+const FOLDER_MODE: u32 = 0o755;
+
+#[derive(Debug)]
+pub(super) struct HostPaths {
+    /// The folders in which missing paths are created.
+    creates_in: Vec<PathBuf>,
+}
+
+impl HostPaths {
+    pub(super) fn new(options: &IsolatorOptions) -> Self {
+        Self {
+            creates_in: options.host_path_creation.clone(),
+        }
+    }
+
+    fn create(&self, path: &Path) -> Result<(), String> {
+        let is_allowed = |folder| path.strip_prefix(folder).is_ok_and(volumes::stays_inside);
+        let shown = path.display();
+        if !self.creates_in.iter().any(is_allowed) {
+            return Err(format!(
+                "there is no such path as host_path '{shown}' on this agent; create it, or let the agent do \
+                 so with --host_path_volume_force_creation"
+            ));
+        }
+        let created = DirBuilder::new()
+            .recursive(true)
+            .mode(FOLDER_MODE)
+            .create(path);
+        created.map_err(|error| format!("cannot create host_path '{shown}': {error}"))
+    }
+}
+
+fn is_bidirectional(volume: &v1::Volume) -> bool {
+    let host_path = volume.source.as_ref().and_then(|it| it.host_path.as_ref());
+    let propagation = host_path.and_then(|it| it.mount_propagation.as_ref());
+    propagation.is_some_and(|it| it.mode() == mount_propagation::Mode::Bidirectional)
+}
+
+impl Isolator for HostPaths {
+    fn check_settings(&self) -> Result<(), IsolatorError> {
+        for folder in self.creates_in.iter().filter(|it| it.is_relative()) {
+            tracing::warn!(
+                "'{}' in --host_path_volume_force_creation has no effect: it is not absolute",
+                folder.display()
+            );
+        }
+        Ok(())
+    }
+
+    fn prepare(
+        &self,
+        config: &ContainerConfig,
+        launch: &mut LaunchInfo,
+    ) -> Result<(), IsolatorError> {
+        volumes::add(config, launch, |volume, origin| {
+            let Origin::Host(path) = origin else {
+                return Ok(None);
+            };
+            if path.is_relative() {
+                return Err("source.host_path.path must be absolute".to_owned());
+            }
+            if is_bidirectional(volume) {
+                return Err("mount_propagation BIDIRECTIONAL is not supported".to_owned());
+            }
+            if !path.exists() {
+                self.create(path)?;
+            }
+            let target = PathBuf::from(&volume.container_path);
+            Ok(Some(Volume::of_host(path.to_owned(), target)))
+        })
+    }
+}

@@ -1,0 +1,270 @@
+//! The table of all isolators that Apache Mesos 1.11 has on Linux.
+
+use std::sync::Arc;
+
+use messages::v1::ContainerInfo;
+
+use super::volumes::{Origin, origins};
+use super::{
+    IsolatorOptions, block_io, capabilities, cpu, devices, disk, host_path, memory, namespaces,
+    pids, posix, rlimits, sandbox_path, seccomp, secret,
+};
+use crate::cgroups::{Cgroups, Controller};
+use crate::isolator::Isolator;
+
+/// An isolator that `--isolation` can name.
+pub(super) struct Known {
+    pub(super) name: &'static str,
+    pub(super) support: Support,
+    pub(super) needs_root: bool,
+    /// Whether the agent starts without it if the machine lacks its controller, since it limits nothing.
+    pub(super) is_optional: bool,
+    pub(super) request: Option<Request>,
+}
+
+/// The way in which this agent provides an isolator.
+pub(super) enum Support {
+    /// There is nothing to do.
+    Needless,
+    /// The name selects other isolators.
+    Others(&'static [&'static str]),
+    Alone(fn(&IsolatorOptions) -> Box<dyn Isolator>),
+    /// The isolator needs these controllers.
+    InCgroups(
+        &'static [Controller],
+        fn(&IsolatorOptions, Arc<Cgroups>) -> Box<dyn Isolator>,
+    ),
+    /// Containers only get a cgroup of this controller, which other tools can use.
+    OnlyCgroup(Controller),
+    /// The agent starts without it, and warns with this consequence.
+    Lacking(&'static str),
+}
+
+/// A part of a container's settings that only one isolator provides.
+#[derive(Clone, Copy)]
+pub(super) struct Request {
+    /// Its name in errors.
+    pub(super) field: &'static str,
+    pub(super) is_made: fn(&ContainerInfo) -> bool,
+    /// Whether a nested container can make it. Most could escape the restrictions of their parent that way.
+    pub(super) may_be_nested: bool,
+}
+
+impl Known {
+    const fn new(name: &'static str, support: Support) -> Self {
+        Self {
+            name,
+            support,
+            needs_root: false,
+            is_optional: false,
+            request: None,
+        }
+    }
+
+    const fn for_root(mut self) -> Self {
+        self.needs_root = true;
+        self
+    }
+
+    const fn optional(mut self) -> Self {
+        self.is_optional = true;
+        self
+    }
+
+    const fn provides(mut self, field: &'static str, is_made: fn(&ContainerInfo) -> bool) -> Self {
+        self.request = Some(Request {
+            field,
+            is_made,
+            may_be_nested: false,
+        });
+        self
+    }
+
+    const fn also_nested(mut self) -> Self {
+        if let Some(request) = &mut self.request {
+            request.may_be_nested = true;
+        }
+        self
+    }
+
+    pub(super) const fn controllers(&self) -> &[Controller] {
+        match &self.support {
+            Support::InCgroups(controllers, _) => controllers,
+            Support::OnlyCgroup(controller) => std::slice::from_ref(controller),
+            _ => &[],
+        }
+    }
+}
+
+const fn alone(name: &'static str, create: fn(&IsolatorOptions) -> Box<dyn Isolator>) -> Known {
+    Known::new(name, Support::Alone(create))
+}
+
+const fn in_cgroups(
+    name: &'static str,
+    controllers: &'static [Controller],
+    create: fn(&IsolatorOptions, Arc<Cgroups>) -> Box<dyn Isolator>,
+) -> Known {
+    Known::new(name, Support::InCgroups(controllers, create)).for_root()
+}
+
+const fn only_cgroup(name: &'static str, controller: Controller) -> Known {
+    Known::new(name, Support::OnlyCgroup(controller))
+        .for_root()
+        .optional()
+}
+
+const fn lacking(name: &'static str, consequence: &'static str) -> Known {
+    Known::new(name, Support::Lacking(consequence))
+}
+
+const VOLUMES: &[&str] = &["volume/host_path", "volume/sandbox_path"];
+const CGROUPS: &[&str] = &[
+    "cgroups/blkio",
+    "cgroups/cpu",
+    "cgroups/cpuset",
+    "cgroups/devices",
+    "cgroups/hugetlb",
+    "cgroups/mem",
+    "cgroups/net_prio",
+    "cgroups/pids",
+];
+const NO_IMAGES: &str = "containers of type MESOS with an image fail";
+
+/// All isolators, in the order in which they prepare a container.
+pub(super) const KNOWN: &[Known] = &[
+    // Containers see the agent's files in any case.
+    Known::new("filesystem/posix", Support::Needless),
+    Known::new("filesystem/linux", Support::Others(VOLUMES)),
+    Known::new("filesystem/shared", Support::Others(VOLUMES)),
+    // Apache Mesos always turns these two on. The first is idle without named networks.
+    Known::new("network/cni", Support::Needless),
+    Known::new("environment_secret", Support::Needless),
+    alone("posix/cpu", |_| Box::new(posix::Cpu)),
+    alone("posix/mem", |_| Box::new(posix::Mem)),
+    alone("posix/rlimits", |_| Box::new(rlimits::Rlimits))
+        .provides("rlimit_info", rlimits::is_requested),
+    Known::new("cgroups/all", Support::Others(CGROUPS)),
+    in_cgroups(
+        "cgroups/cpu",
+        &[Controller::Cpu, Controller::Cpuacct],
+        |options, cgroups| Box::new(cpu::Cpu::new(options, cgroups)),
+    ),
+    in_cgroups("cgroups/mem", &[Controller::Memory], |options, cgroups| {
+        Box::new(memory::Memory::new(options, cgroups))
+    }),
+    in_cgroups("cgroups/pids", &[Controller::Pids], |options, cgroups| {
+        Box::new(pids::Pids::new(options, cgroups))
+    }),
+    in_cgroups(
+        "cgroups/devices",
+        &[Controller::Devices],
+        |options, cgroups| Box::new(devices::Devices::new(options, cgroups)),
+    ),
+    in_cgroups("cgroups/blkio", &[Controller::BlockIo], |_, cgroups| {
+        Box::new(block_io::BlockIo(cgroups))
+    })
+    .optional(),
+    only_cgroup("cgroups/cpuset", Controller::Cpuset),
+    only_cgroup("cgroups/hugetlb", Controller::Hugetlb),
+    only_cgroup("cgroups/net_prio", Controller::NetPrio),
+    alone("disk/du", |options| Box::new(disk::Disk::new(options))),
+    alone("volume/sandbox_path", |options| {
+        Box::new(sandbox_path::SandboxPaths::new(options))
+    })
+    .provides(
+        "volumes with a sandbox_path or a relative host_path",
+        |info| origins(info).any(|origin| matches!(origin, Origin::Sandbox(..))),
+    )
+    .also_nested(),
+    alone("volume/host_path", |options| {
+        Box::new(host_path::HostPaths::new(options))
+    })
+    .for_root()
+    .provides("volumes with a host_path", |info| {
+        origins(info).any(|origin| matches!(origin, Origin::Host(_)))
+    }),
+    alone("volume/secret", |_| Box::new(secret::Secrets))
+        .for_root()
+        .provides("volumes with a secret", |info| {
+            origins(info).any(|origin| matches!(origin, Origin::Secret(_)))
+        })
+        .also_nested(),
+    alone("namespaces/pid", |options| {
+        Box::new(namespaces::Pid::new(options))
+    })
+    .for_root(),
+    alone("namespaces/ipc", |options| {
+        Box::new(namespaces::Ipc::new(options))
+    })
+    .for_root()
+    .provides(
+        "linux_info.ipc_mode PRIVATE and shm_size",
+        namespaces::requests_own_ipc,
+    ),
+    alone("linux/devices", |options| {
+        Box::new(devices::DeviceNodes::new(options))
+    }),
+    alone("linux/capabilities", |options| {
+        Box::new(capabilities::Capabilities::new(options))
+    })
+    .for_root()
+    .provides(
+        "linux_info.effective_capabilities and bounding_capabilities",
+        capabilities::is_requested,
+    ),
+    // Profiles depend on the capabilities.
+    alone("linux/seccomp", |options| {
+        Box::new(seccomp::Seccomp::new(options))
+    })
+    .provides("linux_info.seccomp.profile_name", seccomp::is_requested),
+    alone("linux/nnp", |_| Box::new(capabilities::NoNewPrivileges)),
+    lacking("docker/runtime", NO_IMAGES),
+    lacking("appc/runtime", NO_IMAGES),
+    lacking("volume/image", "tasks with an image as a volume fail")
+        .provides("a volume with an image", |info| {
+            origins(info).any(|origin| matches!(origin, Origin::Image))
+        }),
+    lacking(
+        "docker/volume",
+        "containers of type MESOS with a Docker volume fail",
+    )
+    .provides("a volume with a docker_volume", |info| {
+        origins(info).any(|origin| matches!(origin, Origin::Docker))
+    }),
+    lacking("volume/csi", "tasks with a CSI volume fail")
+        .provides("a volume with a csi_volume", |info| {
+            origins(info).any(|origin| matches!(origin, Origin::Csi))
+        }),
+    lacking(
+        "gpu/nvidia",
+        "the agent detects no GPUs, and containers of type MESOS with gpus fail",
+    ),
+    lacking(
+        "disk/xfs",
+        "it sets no quotas; use disk/du with --enforce_container_disk_quota",
+    ),
+    lacking(
+        "network/port_mapping",
+        "containers share the host's network, with no limits on ports or bandwidth",
+    ),
+    lacking(
+        "network/ports",
+        "tasks can listen on ports that they have not requested",
+    ),
+    lacking(
+        "cgroups/net_cls",
+        "packets have no class ID, so firewall and traffic rules that match one don't apply",
+    ),
+    lacking(
+        "cgroups/perf_event",
+        "the statistics of containers have no perf counters",
+    ),
+];
+
+/// Former names that Apache Mesos still accepts, with their replacements.
+pub(super) const FORMER_NAMES: [(&str, &str); 3] = [
+    ("process", "posix/cpu,posix/mem"),
+    ("cgroups", "cgroups/cpu,cgroups/mem"),
+    ("posix/disk", "disk/du"),
+];

@@ -1,0 +1,215 @@
+//! The place of containers in the cgroups of this machine.
+
+use super::limits::{EAT_MEMORY, assert_no_cgroup, limited};
+use super::*;
+
+const TOP: &str = "/sys/fs/cgroup";
+
+fn is_v2() -> bool {
+    Path::new(TOP).join("cgroup.controllers").exists()
+}
+
+/// Returns the number in a control file of a memory cgroup, or `None` for `max`.
+fn memory_value(cgroup: &str, name: &str) -> Option<u64> {
+    let top = Path::new(TOP).join(if is_v2() { "" } else { "memory" });
+    let text = fs::read_to_string(top.join(cgroup).join(name)).unwrap();
+    text.trim().parse().ok()
+}
+
+/// Gives a fixture a new containerizer, as if its agent had been restarted with other flags.
+fn reconfigure(fixture: &mut Fixture, change: impl FnOnce(&mut IsolatorOptions)) {
+    let mut options = fixture.options.clone();
+    change(&mut options.isolators);
+    fixture.containerizer = MesosContainerizer::new(options).unwrap();
+}
+
+/// Removes a cgroup from all hierarchies.
+fn remove(cgroup: &str) {
+    let tops = fs::read_dir(TOP).unwrap().map(|top| top.unwrap().path());
+    for top in tops.chain([TOP.into()]) {
+        let _ = fs::remove_dir(top.join(cgroup));
+    }
+}
+
+/// Runs the calling test again, in a process of its own and in a new cgroup below `top`. Returns that cgroup in
+/// the new process, and `None` in this one when the test has passed.
+fn in_own_cgroup(top: &Path) -> Option<PathBuf> {
+    const VARIABLE: &str = "TEST_CGROUP";
+    if let Some(cgroup) = std::env::var_os(VARIABLE).map(PathBuf::from) {
+        fs::write(cgroup.join("cgroup.procs"), "0").unwrap();
+        return Some(cgroup);
+    }
+    let cgroup = TempDir::with_prefix_in("mesos-test-unit", top)
+        .unwrap()
+        .keep();
+    let output = Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", std::thread::current().name().unwrap()])
+        .env(VARIABLE, &cgroup)
+        .output();
+    let _ = fs::remove_dir(cgroup.join("agent.leaf"));
+    let _ = fs::remove_dir(cgroup);
+    let output = String::from_utf8(output.unwrap().stdout).unwrap();
+    assert!(output.contains("ok. 1 passed"), "{output}");
+    None
+}
+
+#[tokio::test]
+async fn limits_hold_with_any_spelling_of_the_root() {
+    let Some(mut fixture) = limited("cgroups/mem,cgroups/cpuset") else {
+        return;
+    };
+    let root = fixture.options.isolators.cgroups_root.clone();
+    for (id, spelling) in [
+        ("a", format!("/{root}")),
+        ("b", format!("//{root}/./inner/")),
+    ] {
+        reconfigure(&mut fixture, |options| options.cgroups_root = spelling);
+        let launched = fixture.containerizer.launch(fixture.config(id, EAT_MEMORY));
+        launched.await.unwrap();
+        assert!(!Path::new("/").join(&root).exists());
+        let ended = fixture.containerizer.wait(&id.into()).await.unwrap();
+        assert_eq!(ended.limitation.unwrap().limit, 64 * MEGABYTE);
+    }
+    remove(&format!("{root}/inner"));
+    // Without isolators that need cgroups, other errors make the agent do without them.
+    let mut options = fixture.options.clone();
+    options.isolators = isolators("posix/mem");
+    options.isolators.cgroups_root = format!("../{root}");
+    let error = MesosContainerizer::new(options).unwrap_err().to_string();
+    assert!(error.contains("--cgroups_root"), "{error}");
+}
+
+#[tokio::test]
+async fn all_cgroups_are_those_that_the_machine_has() {
+    let Some(fixture) = limited("cgroups/all,cgroups/net_prio") else {
+        return;
+    };
+    let (containerizer, id) = (&fixture.containerizer, ["c".into()]);
+    containerizer
+        .launch(fixture.config("c", "sleep 1000"))
+        .await
+        .unwrap();
+    let usage = containerizer.usage(&id).await.unwrap().remove("c").unwrap();
+    let root = &fixture.options.isolators.cgroups_root;
+    let cpuset = match is_v2() {
+        true => format!("{TOP}/{root}/c/cpuset.cpus.effective"),
+        false => format!("{TOP}/cpuset/{root}/c/cpuset.cpus"),
+    };
+    let processors = fs::read_to_string(cpuset);
+    containerizer.destroy(&id[0]).await.unwrap();
+    assert_ne!(processors.unwrap().trim(), "");
+    assert!(usage.mem_total_bytes.is_some() && usage.cpus_user_time_secs.is_some());
+    assert!(usage.processes >= Some(1) && usage.threads >= Some(1));
+    assert!(!usage.blkio_statistics.unwrap().throttling.is_empty());
+    assert_no_cgroup(&fixture, "c");
+}
+
+#[tokio::test]
+async fn the_limit_on_swap_space_follows_that_on_memory() {
+    let Some(mut fixture) = limited("cgroups/mem") else {
+        return;
+    };
+    reconfigure(&mut fixture, |options| options.cgroups_limit_swap = true);
+    let config = fixture.config("c", "sleep 1000");
+    let (id, mut resources) = (config.container_id.clone(), config.resources);
+    let cgroup = format!("{}/c", fixture.options.isolators.cgroups_root);
+    // Returns the limit on memory and swap space together.
+    let sum = || match is_v2() {
+        true => {
+            Some(memory_value(&cgroup, "memory.swap.max")? + memory_value(&cgroup, "memory.max")?)
+        }
+        false => memory_value(&cgroup, "memory.memsw.limit_in_bytes").filter(|it| *it < 1 << 62),
+    };
+    fixture.containerizer.launch(config).await.unwrap();
+    assert_eq!(sum(), Some(64 * MEGABYTE));
+    for limit in [
+        Some(128 * MEGABYTE),
+        Some(48 * MEGABYTE),
+        None,
+        Some(64 * MEGABYTE),
+    ] {
+        resources.mem_limit_bytes = limit.or(Some(u64::MAX));
+        fixture.containerizer.update(&id, resources).unwrap();
+        assert_eq!(sum(), limit);
+    }
+    let next = MesosContainerizer::new(fixture.options.clone()).unwrap();
+    next.recover([id.clone()].into()).await.unwrap();
+    next.limit_memory(&id, 256 * MEGABYTE).await.unwrap();
+    assert_eq!(sum(), None);
+    fixture.containerizer.destroy(&id).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_cgroups_above_containers_protect_their_memory() {
+    let Some(mut fixture) = limited("cgroups/mem").filter(|_| is_v2()) else {
+        return;
+    };
+    let outer = fixture.options.isolators.cgroups_root.clone();
+    let root = format!("{outer}/inner");
+    reconfigure(&mut fixture, |options| {
+        options.cgroups_root.clone_from(&root)
+    });
+    let protected = || [&root, &outer].map(|it| memory_value(it, "memory.low").unwrap() / MEGABYTE);
+    let containerizer = &fixture.containerizer;
+    for id in ["a", "b"] {
+        containerizer
+            .launch(fixture.config(id, "sleep 1000"))
+            .await
+            .unwrap();
+    }
+    assert_eq!(protected(), [128, 128]);
+    containerizer.destroy(&"a".into()).await.unwrap();
+    assert_eq!(protected(), [64, 128]);
+    containerizer.destroy(&"b".into()).await.unwrap();
+    remove(&root);
+}
+
+#[tokio::test]
+async fn an_agent_at_the_top_of_a_cgroup_namespace_moves_to_a_leaf() {
+    use nix::sched::{CloneFlags, unshare};
+    use rustix::mount::{
+        MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_change, unmount,
+    };
+    // This also enables the controllers at the top of the machine.
+    if limited("cgroups/cpu,cgroups/mem").is_none() || !is_v2() {
+        return;
+    }
+    if in_own_cgroup(Path::new(TOP)).is_none() {
+        return;
+    }
+    unshare(CloneFlags::CLONE_NEWCGROUP | CloneFlags::CLONE_NEWNS).unwrap();
+    // The root of an initial RAM disk refuses this, but it shares no mounts either.
+    let _ = mount_change(
+        "/",
+        MountPropagationFlags::PRIVATE | MountPropagationFlags::REC,
+    );
+    unmount(TOP, UnmountFlags::DETACH).unwrap();
+    mount("cgroup2", TOP, "cgroup2", MountFlags::empty(), None).unwrap();
+    let fixture = Fixture::isolated("cgroups/cpu,cgroups/mem");
+    assert_eq!(
+        fs::read_to_string("/proc/self/cgroup").unwrap(),
+        "0::/agent.leaf\n"
+    );
+    fixture
+        .containerizer
+        .launch(fixture.config("c", EAT_MEMORY))
+        .await
+        .unwrap();
+    let ended = fixture.containerizer.wait(&"c".into()).await.unwrap();
+    assert_eq!(ended.limitation.unwrap().limit, 64 * MEGABYTE);
+}
+
+#[tokio::test]
+async fn containers_leave_the_agents_unit_on_a_hybrid_system() {
+    let unified = Path::new(TOP).join("unified");
+    if !is_root() || !unified.join("cgroup.procs").exists() {
+        return println!("needs root and both versions of cgroups");
+    }
+    if in_own_cgroup(&unified).is_none() {
+        return;
+    }
+    let fixture = Fixture::new();
+    let config = fixture.config("c", "grep ^0:: /proc/self/cgroup");
+    let root = &fixture.options.isolators.cgroups_root;
+    assert_eq!(fixture.run(config).await.1, format!("0::/{root}\n"));
+}
