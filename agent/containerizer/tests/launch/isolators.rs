@@ -140,3 +140,14 @@ async fn what_no_isolator_can_give_is_refused() {
         assert!(matches!(error, LaunchError::Unsupported(_)), "{error}");
     }
 }
+
+#[test]
+fn a_missing_device_is_reported_at_the_start() {
+    let mut options = Fixture::new().options.clone();
+    options.isolators.isolation = "linux/devices".parse().unwrap();
+    options.isolators.launcher = Some(Launcher::Posix);
+    let devices = br#"{"allowed_devices": [{"device": {"path": "/dev/missing"}, "access": {}}]}"#;
+    options.isolators.allowed_devices = Some(messages::json::from_json(devices).unwrap());
+    let error = MesosContainerizer::new(options).unwrap_err();
+    assert!(error.to_string().contains("/dev/missing"), "{error}");
+}
