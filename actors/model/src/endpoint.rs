@@ -9,6 +9,7 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use crate::attributes;
 use crate::resources::{Quantities, Resources};
+use crate::secrets::Secrets as _;
 use crate::task_state::TaskStateExt;
 
 /// Serializes a borrowed value in the format of the V0 endpoints:
@@ -81,7 +82,8 @@ impl Serialize for V0<'_, v1::CommandInfo> {
         entry_if(&mut map, "shell", command.shell.as_ref())?;
         entry_if(&mut map, "value", command.value.as_ref())?;
         map.serialize_entry("argv", &command.arguments)?;
-        entry_if(&mut map, "environment", command.environment.as_ref())?;
+        let environment = command.environment.without_secrets();
+        entry_if(&mut map, "environment", environment.as_ref())?;
         map.serialize_entry("uris", &List(&command.uris))?;
         map.end()
     }

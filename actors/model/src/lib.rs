@@ -13,6 +13,7 @@ pub mod offer_constraints;
 pub mod resources;
 pub mod role;
 pub mod sandbox;
+pub mod secrets;
 pub mod task_reason;
 pub mod task_state;
 pub mod text;

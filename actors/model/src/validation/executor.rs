@@ -12,6 +12,7 @@ use super::{
 use crate::{
     Resources,
     ids::{self, IdError},
+    secrets::Secrets as _,
 };
 
 /// Reason for rejecting an executor.
@@ -172,8 +173,9 @@ pub fn validate_launch(
     }
 }
 
+/// Formats an executor for a message, which is logged.
 fn as_json(executor: &v1::ExecutorInfo) -> String {
-    let bytes = messages::json::to_json(executor).unwrap_or_default();
+    let bytes = messages::json::to_json(&executor.without_secrets()).unwrap_or_default();
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
