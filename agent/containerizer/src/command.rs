@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use messages::v1::CommandInfo;
-use messages::v1::environment::variable::Type as VariableType;
+use model::secrets::{self, UnresolvedSecret};
 
 /// Search path of containers whose environment has none.
 pub const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -14,9 +14,14 @@ pub enum CommandError {
     /// The command is empty.
     #[error("the command has no value: there is nothing to run")]
     Empty,
-    /// The value of a variable is a secret.
-    #[error("environment variable '{0}' is a secret, which is not supported yet")]
-    Secret(String),
+    /// A variable refers to a secret.
+    #[error(transparent)]
+    Secret(#[from] UnresolvedSecret),
+    /// The secret of a variable is binary.
+    #[error(
+        "the secret in the environment variable '{0}' is not UTF-8; encode it, such as in base64"
+    )]
+    NotText(String),
 }
 
 /// The program and its arguments.
@@ -95,17 +100,17 @@ pub(crate) fn environment(
         .iter()
         .flat_map(|environment| &environment.variables)
     {
-        if variable.r#type() == VariableType::Secret {
-            return Err(CommandError::Secret(variable.name.clone()));
-        }
-        set(&variable.name, variable.value());
+        let value = str::from_utf8(secrets::value_of(variable)?);
+        let value = value.map_err(|_| CommandError::NotText(variable.name.clone()))?;
+        set(&variable.name, value);
     }
     Ok(environment)
 }
 
 #[cfg(test)]
 mod tests {
-    use messages::v1::{Environment, environment::Variable};
+    use messages::v1::environment::{Variable, variable};
+    use messages::v1::{Environment, Secret, secret};
 
     use super::*;
 
@@ -172,20 +177,30 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_refused() {
-        let secret = Variable {
-            r#type: Some(VariableType::Secret as i32),
-            ..variable("KEY", "")
+    fn a_secret_needs_a_value_that_is_text() {
+        let with = |data: Option<&'static [u8]>| {
+            let secret = Variable {
+                name: "KEY".into(),
+                r#type: Some(variable::Type::Secret.into()),
+                secret: Some(Secret {
+                    value: data.map(|data| secret::Value { data: data.into() }),
+                    ..Secret::default()
+                }),
+                value: None,
+            };
+            let command = CommandInfo {
+                environment: Some(Environment {
+                    variables: vec![secret],
+                }),
+                ..CommandInfo::default()
+            };
+            environment(&[], &command)
         };
-        let command = CommandInfo {
-            environment: Some(Environment {
-                variables: vec![secret],
-            }),
-            ..CommandInfo::default()
-        };
+        assert_eq!(with(Some(b"a b")).unwrap()[1], ("KEY".into(), "a b".into()));
+        assert_eq!(with(None), Err(UnresolvedSecret("KEY".into()).into()));
         assert_eq!(
-            environment(&[], &command),
-            Err(CommandError::Secret("KEY".into()))
+            with(Some(b"\xff")),
+            Err(CommandError::NotText("KEY".into()))
         );
     }
 }

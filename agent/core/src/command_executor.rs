@@ -78,9 +78,14 @@ fn executor_command(config: &Config, command: &v1::CommandInfo) -> v1::CommandIn
         Ok(path) => (false, path.display().to_string(), arguments(config)),
         Err(error) => (true, format!("echo '{error}'; exit 1"), Vec::new()),
     };
+    // Secrets are for the task alone, which gets them from its own command.
+    let mut environment = command.environment.clone();
+    if let Some(v1::Environment { variables }) = &mut environment {
+        variables.retain(|it| it.r#type() != v1::environment::variable::Type::Secret);
+    }
     v1::CommandInfo {
         uris: command.uris.clone(),
-        environment: command.environment.clone(),
+        environment,
         shell: Some(shell),
         value: Some(value),
         arguments,

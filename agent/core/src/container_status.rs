@@ -22,17 +22,16 @@ impl Agent {
         }
         let container_id = executor.container_id.to_proto();
         let filled = status.container_status.get_or_insert_default();
-        if *filled
+        let reported = filled
             .container_id
-            .get_or_insert_with(|| container_id.clone())
-            != container_id
-        {
-            // This is a nested container, which only the executor knows.
-            return;
-        }
+            .get_or_insert_with(|| container_id.clone());
+        // A nested container shares only the network with its executor.
+        let is_nested = *reported != container_id;
         if let Some(known) = &executor.container_status {
-            filled.executor_pid = known.executor_pid.or(filled.executor_pid);
-            filled.cgroup_info = known.cgroup_info.or(filled.cgroup_info);
+            if !is_nested {
+                filled.executor_pid = known.executor_pid.or(filled.executor_pid);
+                filled.cgroup_info = known.cgroup_info.or(filled.cgroup_info);
+            }
             let networks = known.network_infos.iter().cloned();
             filled.network_infos.extend(networks);
         }
@@ -56,15 +55,15 @@ fn host_network(pid: &Pid) -> v1::NetworkInfo {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{World, update_call, uuid};
+    use crate::testing::{World, config, update_call, uuid};
 
     #[test]
-    fn the_status_of_a_nested_container_is_kept() {
+    fn a_nested_container_keeps_its_id_and_gets_the_agents_address() {
         let mut world = World::registered();
         world.running_command_task("t");
         world.take();
         let mut status = world.status("t", v1::TaskState::TaskRunning, uuid(1));
-        let own = v1::ContainerStatus {
+        let mut own = v1::ContainerStatus {
             container_id: Some(v1::ContainerId {
                 value: "inner".into(),
                 parent: None,
@@ -73,6 +72,7 @@ mod tests {
         };
         status.container_status = Some(own.clone());
         world.call("t", update_call(status));
+        own.network_infos.push(host_network(&config().pid));
         assert_eq!(world.only_update().status.container_status, Some(own));
     }
 }

@@ -25,6 +25,7 @@ pub mod metrics;
 pub mod paths;
 pub mod state;
 mod streams;
+pub mod support;
 mod task;
 #[cfg(test)]
 mod testing;

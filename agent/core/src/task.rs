@@ -3,6 +3,7 @@
 use messages::v1;
 use model::capabilities::framework_has;
 use model::ids::FrameworkId;
+use model::secrets::Secrets as _;
 use model::task_state::TaskStateExt;
 use v1::framework_info::capability::Type as FrameworkCapability;
 
@@ -28,7 +29,8 @@ fn for_framework(framework: &v1::FrameworkInfo, state: v1::TaskState) -> v1::Tas
     }
 }
 
-/// Creates the record of a task that was just delivered, or that will never be.
+/// Creates the record of a task that was just delivered, or that will never be. It has no secrets, since
+/// endpoints show it.
 pub(crate) fn from_info(
     info: &v1::TaskInfo,
     state: v1::TaskState,
@@ -56,8 +58,8 @@ pub(crate) fn from_info(
         limits: info.limits.clone(),
         labels: info.labels.clone(),
         discovery: info.discovery.clone(),
-        container: info.container.clone(),
-        health_check: info.health_check.clone(),
+        container: info.container.without_secrets(),
+        health_check: info.health_check.without_secrets(),
         kill_policy: info.kill_policy,
         user: own_user.or_else(executor_user),
         ..v1::Task::default()

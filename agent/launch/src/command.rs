@@ -16,13 +16,18 @@ pub(crate) fn execute(info: &LaunchInfo) -> LaunchError {
     for program in &info.programs {
         let error = command(info, program).exec();
         match error.raw_os_error() {
-            Some(libc::ENOENT | libc::ENOTDIR) => {}
+            Some(libc::ENOENT | libc::ENOTDIR | libc::ESTALE | libc::ENODEV | libc::ETIMEDOUT) => {}
             // Like execvp(3), take a script without `#!` for one of the shell.
             Some(libc::ENOEXEC) => {
                 reason = script(info, program).exec();
                 break;
             }
-            _ => reason = error,
+            // A later folder may have a file that can be executed.
+            Some(libc::EACCES) => reason = error,
+            _ => {
+                reason = error;
+                break;
+            }
         }
     }
     failed(format!("execute '{name}'"))(reason)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use actors::v1_api::Media;
 use agent_core::state::ExecutorPhase;
+use agent_core::support;
 use containerizer::{ContainerConfig, ContainerResources, Containerizer, LaunchError, Termination};
 use messages::v1::agent::{Call, Response as Message, call, response};
 use messages::v1::{CommandInfo, ContainerId as ContainerIdProto, ContainerInfo, TaskState};
@@ -138,6 +139,9 @@ impl Nested {
         info: Option<ContainerInfo>,
         responder: Responder,
     ) {
+        if let Some(Err(unsupported)) = info.as_ref().map(support::check_container) {
+            return responder.answer(Response::text(400, unsupported.to_string()));
+        }
         let config = match self.config(id, command, info) {
             Ok(config) => config,
             Err(refusal) => return responder.answer(refusal),

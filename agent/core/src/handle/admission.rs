@@ -8,6 +8,7 @@ use crate::agent::Agent;
 use crate::handle::run_task::Request;
 use crate::handle::status::NewStatus;
 use crate::state::Work;
+use crate::support::{self, Unsupported};
 use crate::task;
 use crate::turn::Turn;
 
@@ -25,6 +26,8 @@ enum RefusalKind {
     Dropped,
     /// Tasks that can never run.
     Error,
+    /// Tasks that need something which this agent lacks.
+    Failed,
 }
 
 impl Refusal {
@@ -44,6 +47,17 @@ impl Refusal {
             kind: RefusalKind::Error,
             reason,
             message: message.into(),
+        }
+    }
+}
+
+impl From<Unsupported> for Refusal {
+    /// Creates a refusal with the state and reason of a container that could not be launched.
+    fn from(unsupported: Unsupported) -> Self {
+        Self {
+            kind: RefusalKind::Failed,
+            reason: v1::task_status::Reason::ContainerLaunchFailed,
+            message: format!("Failed to launch container: {unsupported}"),
         }
     }
 }
@@ -76,6 +90,7 @@ impl Agent {
         for task in tasks {
             self.check_limits(task)?;
         }
+        support::check_launch(&self.config, &request.executor, request.generated, tasks)?;
         self.check_reservations(tasks, &request.executor)
     }
 
@@ -135,6 +150,7 @@ impl Agent {
         };
         let state = match refusal.kind {
             RefusalKind::Error => v1::TaskState::TaskError,
+            RefusalKind::Failed => v1::TaskState::TaskFailed,
             RefusalKind::Dropped => task::dropped_state(&framework.info),
         };
         let executor_id = ExecutorId::from(&executor.executor_id);

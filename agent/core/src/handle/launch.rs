@@ -23,6 +23,7 @@ use crate::state::{
     Executor, ExecutorConnection, ExecutorPhase, FrameworkPhase, PendingLaunch, Phase, Queued,
     Work, container_limits,
 };
+use crate::support;
 use crate::timer::Timer;
 use crate::turn::Turn;
 
@@ -57,13 +58,8 @@ impl Agent {
             self.remove_framework_if_idle(turn, framework_id);
             return;
         }
-        match plan(
-            framework
-                .executors
-                .get(&executor_id)
-                .map(|executor| &**executor),
-            launch,
-        ) {
+        let executor = framework.executors.get(&executor_id);
+        match plan(executor.map(|it| &**it), launch, &framework.info.user) {
             Plan::Refuse(refusal) => {
                 let (executor, work) = (&launch.executor_info, &launch.work);
                 self.refuse(turn, framework_id, executor, work, refusal);
@@ -180,14 +176,8 @@ impl Agent {
         let Some(framework) = self.framework(framework_id) else {
             return;
         };
-        let user = self.config.switch_user.then(|| {
-            let own = launch
-                .executor_info
-                .command
-                .as_ref()
-                .and_then(|one| one.user.clone());
-            own.unwrap_or_else(|| framework.info.user.clone())
-        });
+        let user = self.config.switch_user;
+        let user = user.then(|| executor_user(launch, &framework.info.user).to_owned());
         let checkpoint = framework.info.checkpoint();
         let mut environment = executor_environment(
             &self.config,
@@ -372,7 +362,25 @@ impl Agent {
     }
 }
 
-fn plan(executor: Option<&Executor>, launch: &PendingLaunch) -> Plan {
+/// Returns the user of a new executor. The executor for groups can't switch users, so it runs as that of its tasks
+/// if they all have the same.
+fn executor_user<'a>(launch: &'a PendingLaunch, framework_user: &'a str) -> &'a str {
+    let user = |command: &'a Option<v1::CommandInfo>| {
+        let own = command.as_ref().and_then(|it| it.user.as_deref());
+        own.unwrap_or(framework_user)
+    };
+    if launch.executor_info.r#type() != v1::executor_info::Type::Default {
+        return user(&launch.executor_info.command);
+    }
+    let mut users = launch.work.tasks().iter().map(|task| user(&task.command));
+    let first = users.next().unwrap_or(framework_user);
+    match users.all(|other| other == first) {
+        true => first,
+        false => framework_user,
+    }
+}
+
+fn plan(executor: Option<&Executor>, launch: &PendingLaunch, framework_user: &str) -> Plan {
     use v1::task_status::Reason;
     let Some(executor) = executor else {
         if launch.launch_executor == Some(false) && !launch.generated {
@@ -393,7 +401,13 @@ fn plan(executor: Option<&Executor>, launch: &PendingLaunch) -> Plan {
         ));
     }
     match executor.phase {
-        ExecutorPhase::Registering | ExecutorPhase::Running => Plan::Enqueue,
+        ExecutorPhase::Registering | ExecutorPhase::Running => {
+            let tasks = launch.work.tasks();
+            match support::check_default_user(executor, tasks, framework_user) {
+                Ok(()) => Plan::Enqueue,
+                Err(unsupported) => Plan::Refuse(unsupported.into()),
+            }
+        }
         ExecutorPhase::Terminating => Plan::Refuse(Refusal::dropped(
             Reason::ExecutorTerminated,
             "Executor terminating",

@@ -158,7 +158,8 @@ impl Executor {
     pub fn user_or<'a>(&'a self, default: &'a str) -> &'a str {
         let command = self.info.command.as_ref();
         let user = command.and_then(|command| command.user.as_deref());
-        user.unwrap_or(default)
+        // An executor for groups can have the user of its tasks.
+        self.user.as_deref().or(user).unwrap_or(default)
     }
 
     /// Returns whether there are tasks that are not completed.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use messages::v1;
 use model::endpoint::entry_if;
 use model::ids::FrameworkId;
+use model::secrets::Secrets as _;
 use serde::Serialize;
 use serde::ser::{SerializeMap, SerializeSeq, Serializer};
 use v1::agent::{
@@ -82,7 +83,7 @@ fn frameworks(snapshot: &Snapshot) -> response::GetFrameworks {
 
 fn executors(snapshot: &Snapshot) -> response::GetExecutors {
     let show = |executor: &Executor| get_executors::Executor {
-        executor_info: (*executor.info).clone(),
+        executor_info: executor.info.without_secrets(),
     };
     response::GetExecutors {
         executors: snapshot.state.executors().map(show).collect(),
@@ -279,7 +280,7 @@ struct ExecutorsJson<'a>(&'a Snapshot);
 impl Serialize for ExecutorsJson<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let show = |executor: &Executor| ExecutorJson {
-            executor_info: Arc::clone(&executor.info),
+            executor_info: executor.info.without_secrets(),
         };
         let live: Vec<ExecutorJson> = self.0.state.executors().map(show).collect();
         let completed: Vec<ExecutorJson> = completed_executors(self.0).map(show).collect();
@@ -292,7 +293,7 @@ impl Serialize for ExecutorsJson<'_> {
 
 #[derive(Serialize)]
 struct ExecutorJson {
-    executor_info: Arc<v1::ExecutorInfo>,
+    executor_info: v1::ExecutorInfo,
 }
 
 struct TasksJson<'a>(&'a Snapshot);

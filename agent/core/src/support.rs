@@ -1,0 +1,212 @@
+//! The fields of tasks and executors that this agent can't honour. A task that sets one fails with the field's
+//! name. `docs/task-fields.md` lists all fields.
+//!
+//! The volumes and Linux settings of an executor's container are checked by the isolators, and Docker containers by
+//! their executor.
+
+mod group;
+
+use std::fmt::Display;
+
+use messages::v1::{self, container_info, executor_info};
+use model::resources::Resources;
+use model::secrets;
+
+use crate::config::Config;
+use crate::docker_executor::is_docker;
+use crate::state::Executor;
+
+/// A field that this agent can't honour.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("'{field}'{owner}: {reason}")]
+pub struct Unsupported {
+    field: &'static str,
+    /// The message that has the field, such as ` of task 'web'`. Empty if there is only one.
+    owner: String,
+    reason: String,
+}
+
+impl Unsupported {
+    fn of(self, owner: impl Display) -> Self {
+        let owner = format!(" of {owner}");
+        Self { owner, ..self }
+    }
+
+    fn of_task(self, task: &v1::TaskInfo) -> Self {
+        self.of(format_args!("task '{}'", task.task_id.value))
+    }
+}
+
+fn refuse(field: &'static str, reason: impl Display) -> Result<(), Unsupported> {
+    Err(Unsupported {
+        field,
+        owner: String::new(),
+        reason: reason.to_string(),
+    })
+}
+
+/// Checks tasks and their executor. `is_generated` tells whether that is the agent's own for a single task.
+pub(crate) fn check_launch(
+    config: &Config,
+    executor: &v1::ExecutorInfo,
+    is_generated: bool,
+    tasks: &[v1::TaskInfo],
+) -> Result<(), Unsupported> {
+    let runs_groups = executor.r#type() == executor_info::Type::Default;
+    let default = config.default_container_info.as_ref();
+    let container = executor.container.as_ref().or(default);
+    if executor.container.is_none() {
+        let checked = match is_docker(default) && runs_groups {
+            true => refuse("container.type", "groups of tasks can't run in Docker"),
+            false => default.map_or(Ok(()), check_container),
+        };
+        checked.map_err(|it| it.of("--default_container_info"))?;
+    }
+    let check_gpus = |resources| match is_docker(container) {
+        true => Ok(()),
+        false => check_gpus(config, resources),
+    };
+    if !is_generated {
+        let checked = check_secrets("command.environment", executor.command.as_ref())
+            .and(executor.container.iter().try_for_each(check_container))
+            .and(check_gpus(&executor.resources));
+        checked.map_err(|it| it.of("the executor"))?;
+    }
+    for task in tasks {
+        let mut checked = check_gpus(&task.resources);
+        // A framework's own executor decides what the other fields of its tasks mean.
+        if is_generated || runs_groups {
+            checked = checked.and(check_task(task));
+        }
+        if runs_groups {
+            checked = checked.and(group::check_task(config, task, container));
+        }
+        checked.map_err(|it| it.of_task(task))?;
+    }
+    Ok(())
+}
+
+/// Checks that an executor for groups runs as the framework's user if further tasks name none. The executor itself
+/// refuses tasks that name another.
+pub(crate) fn check_default_user(
+    executor: &Executor,
+    tasks: &[v1::TaskInfo],
+    framework_user: &str,
+) -> Result<(), Unsupported> {
+    let user = executor.user_or(framework_user);
+    if executor.info.r#type() != executor_info::Type::Default || user == framework_user {
+        return Ok(());
+    }
+    let has_no_user = |task: &&v1::TaskInfo| task.command.iter().all(|it| it.user.is_none());
+    let reason = format!("all tasks of an executor have one user, which is '{user}' here");
+    match tasks.iter().find(has_no_user) {
+        Some(task) => refuse("command.user", reason).map_err(|it| it.of_task(task)),
+        None => Ok(()),
+    }
+}
+
+/// Checks a task for one of the agent's own executors.
+fn check_task(task: &v1::TaskInfo) -> Result<(), Unsupported> {
+    check_secrets("command.environment", task.command.as_ref())?;
+    for (field, command) in check_commands(task) {
+        check_secrets(field, command)?;
+    }
+    task.container.iter().try_for_each(check_container)
+}
+
+/// Returns the commands of a task's checks, each with the name of its field.
+fn check_commands(task: &v1::TaskInfo) -> [(&'static str, Option<&v1::CommandInfo>); 2] {
+    let health = task.health_check.as_ref();
+    let check = task.check.as_ref().and_then(|it| it.command.as_ref());
+    [
+        (
+            "health_check.command",
+            health.and_then(|it| it.command.as_ref()),
+        ),
+        ("check.command", check.map(|it| &it.command)),
+    ]
+}
+
+fn check_secrets(
+    field: &'static str,
+    command: Option<&v1::CommandInfo>,
+) -> Result<(), Unsupported> {
+    let environment = command.and_then(|command| command.environment.as_ref());
+    let mut variables = environment.iter().flat_map(|it| &it.variables);
+    let unresolved = variables.find_map(|it| secrets::value_of(it).err());
+    unresolved.map_or(Ok(()), |error| refuse(field, error))
+}
+
+/// Refuses GPUs if the operator expects them to be isolated. Otherwise they are only counted, as in Apache Mesos.
+fn check_gpus(config: &Config, resources: &[v1::Resource]) -> Result<(), Unsupported> {
+    if !config.names_isolator("gpu/nvidia") {
+        return Ok(());
+    }
+    match Resources::from_proto_lossy(resources)
+        .scalar("gpus")
+        .is_zero()
+    {
+        true => Ok(()),
+        false => refuse(
+            "gpus",
+            "the isolator gpu/nvidia is not supported yet; \
+             without it in --isolation, tasks can use all GPUs of the agent",
+        ),
+    }
+}
+
+/// Checks a container of the type `MESOS` that is not a session's. Accepts those of other types.
+///
+/// # Errors
+///
+/// Fails with the first field that can't be honoured.
+pub fn check_container(container: &v1::ContainerInfo) -> Result<(), Unsupported> {
+    if container.r#type() != container_info::Type::Mesos {
+        return Ok(());
+    }
+    if container.mesos.iter().any(|it| it.image.is_some()) {
+        let reason = "container images are not supported yet; use a container of the type DOCKER";
+        return refuse("container.mesos.image", reason);
+    }
+    if container.docker.iter().any(|it| !it.image.is_empty()) {
+        return refuse(
+            "container.docker",
+            "it needs a container of the type DOCKER",
+        );
+    }
+    container.network_infos.iter().try_for_each(check_network)?;
+    if !container.hostname().is_empty() {
+        let reason = "it needs a CNI network, which is not supported yet; \
+                      remove it to use the agent's hostname";
+        return refuse("container.hostname", reason);
+    }
+    if container.tty_info.is_some() {
+        let reason = "only sessions and containers of the type DOCKER can have a terminal";
+        return refuse("container.tty_info", reason);
+    }
+    Ok(())
+}
+
+/// Accepts only the agent's network, which has no name.
+fn check_network(network: &v1::NetworkInfo) -> Result<(), Unsupported> {
+    if let Some(name) = &network.name {
+        let reason = format!(
+            "cannot join the network '{name}': CNI networks are not supported yet; \
+             use the agent's network, or a container of the type DOCKER"
+        );
+        return refuse("container.network_infos", reason);
+    }
+    let reason = "they need a CNI network, which is not supported yet";
+    let mut addresses = network.ip_addresses.iter();
+    if addresses.any(|it| !it.ip_address().is_empty()) {
+        return refuse("container.network_infos.ip_addresses", reason);
+    }
+    let mut mappings = network.port_mappings.iter();
+    if mappings.any(|it| it.host_port != it.container_port) {
+        return refuse("container.network_infos.port_mappings", reason);
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests;

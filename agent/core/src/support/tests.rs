@@ -1,0 +1,222 @@
+use messages::json::from_value;
+use serde_json::{Value, json};
+
+use super::*;
+use crate::testing::{World, command_task, config, custom_executor, executor_task, resources};
+
+fn container(mut fields: Value) -> Option<v1::ContainerInfo> {
+    fields["type"] = json!("MESOS");
+    Some(from_value(&fields).unwrap())
+}
+
+fn task_in(fields: Value) -> v1::TaskInfo {
+    v1::TaskInfo {
+        container: container(fields),
+        ..command_task("t", "true")
+    }
+}
+
+fn group_executor() -> v1::ExecutorInfo {
+    v1::ExecutorInfo {
+        r#type: Some(executor_info::Type::Default.into()),
+        command: None,
+        ..custom_executor("e")
+    }
+}
+
+fn isolating(isolation: &str) -> Config {
+    let mut config = config();
+    config.flags.insert("isolation".into(), isolation.into());
+    config
+}
+
+/// Returns the message with which the launched task has failed, or `None` if it is being started.
+fn failure(config: Config, launch: impl FnOnce(&mut World)) -> Option<String> {
+    let mut world = World::registered_with(config);
+    launch(&mut world);
+    if !world.launches().is_empty() {
+        return None;
+    }
+    let status = world.only_update().status;
+    assert_eq!(status.state(), v1::TaskState::TaskFailed);
+    assert_eq!(
+        status.reason(),
+        v1::task_status::Reason::ContainerLaunchFailed
+    );
+    status.message
+}
+
+#[track_caller]
+fn assert_names(failure: Option<String>, words: &str) {
+    let message = failure.unwrap_or_default();
+    assert!(message.contains(words), "{words}: {message}");
+}
+
+#[test]
+fn a_field_of_a_container_is_refused_wherever_it_is_set() {
+    let mapping = json!([{"host_port": 31000, "container_port": 80}]);
+    let image = json!({"type": "DOCKER", "docker": {"name": "busybox"}});
+    for (field, fields) in [
+        ("hostname", json!({"hostname": "web"})),
+        ("tty_info", json!({"tty_info": {}})),
+        ("docker", json!({"docker": {"image": "busybox"}})),
+        ("mesos.image", json!({"mesos": {"image": image}})),
+        (
+            "network_infos",
+            json!({"network_infos": [{}, {"name": "overlay"}]}),
+        ),
+        (
+            "network_infos.port_mappings",
+            json!({"network_infos": [{"port_mappings": mapping}]}),
+        ),
+        (
+            "network_infos.ip_addresses",
+            json!({"network_infos": [{"ip_addresses": [{"ip_address": "192.0.2.1"}]}]}),
+        ),
+    ] {
+        let of = |owner| format!("'container.{field}' of {owner}");
+        let task = task_in(fields.clone());
+        assert_names(
+            failure(config(), |it| it.run(task.clone())),
+            &of("task 't'"),
+        );
+        let in_group = failure(config(), |it| {
+            it.run_group(group_executor(), vec![task.clone()])
+        });
+        assert_names(in_group, &of("task 't'"));
+        let mut custom = executor_task("t", "e");
+        custom.container = container(fields.clone());
+        assert_eq!(failure(config(), |it| it.run(custom.clone())), None);
+        custom.executor.as_mut().unwrap().container = container(fields.clone());
+        assert_names(failure(config(), |it| it.run(custom)), &of("the executor"));
+        let config = Config {
+            default_container_info: container(fields),
+            ..config()
+        };
+        let plain = failure(config.clone(), |it| it.run(command_task("t", "true")));
+        assert_names(plain, &of("--default_container_info"));
+        assert_eq!(failure(config, |it| it.run(task_in(json!({})))), None);
+    }
+}
+
+#[test]
+fn a_network_without_a_name_is_the_agents() {
+    let mapping = json!([{"host_port": 31000, "container_port": 31000}]);
+    let network = json!({"ip_addresses": [{"protocol": "IPv4"}], "port_mappings": mapping});
+    let task = task_in(json!({"network_infos": [network], "mesos": {}, "hostname": ""}));
+    assert_eq!(failure(config(), |it| it.run(task)), None);
+}
+
+#[test]
+fn gpus_are_refused_only_if_they_should_be_isolated() {
+    let mut task = command_task("t", "true");
+    task.resources = resources("cpus:1;mem:64;gpus:1").to_proto();
+    assert_eq!(failure(config(), |it| it.run(task.clone())), None);
+    let config = isolating("cgroups/devices,gpu/nvidia");
+    assert_names(failure(config.clone(), |it| it.run(task)), "gpu/nvidia");
+    assert_eq!(
+        failure(config, |it| it.run(command_task("t", "true"))),
+        None
+    );
+}
+
+#[test]
+fn a_reference_to_a_secret_is_refused_with_its_variable() {
+    let secret = json!({"type": "REFERENCE", "reference": {"name": "/db"}});
+    let variables = json!([{"name": "KEY", "type": "SECRET", "secret": secret}]);
+    let command = json!({"value": "true", "environment": {"variables": variables}});
+    let mut tasks = [(); 3].map(|()| command_task("t", "true"));
+    tasks[0].command = Some(from_value(&command).unwrap());
+    tasks[1].health_check = Some(from_value(&json!({"command": command})).unwrap());
+    tasks[2].check = Some(from_value(&json!({"command": {"command": command}})).unwrap());
+    let mut custom = executor_task("t", "e");
+    custom.executor.as_mut().unwrap().command = tasks[0].command.clone();
+    for task in tasks.into_iter().chain([custom]) {
+        assert_names(failure(config(), |it| it.run(task)), "variable 'KEY'");
+    }
+}
+
+#[test]
+fn a_task_of_a_group_has_only_the_linux_settings_of_its_executor() {
+    let in_group = |isolation, own: &Value, shared: &Value| {
+        let executor = v1::ExecutorInfo {
+            container: container(shared.clone()),
+            ..group_executor()
+        };
+        failure(isolating(isolation), |it| {
+            it.run_group(executor, vec![task_in(own.clone())])
+        })
+    };
+    let (none, linux) = (json!({}), |info: Value| json!({"linux_info": info}));
+    let harmless = linux(json!({
+        "share_cgroups": false,
+        "share_pid_namespace": true,
+        "ipc_mode": "SHARE_PARENT",
+        "seccomp": {"unconfined": false},
+    }));
+    assert_eq!(
+        in_group("namespaces/pid,linux/seccomp", &harmless, &none),
+        None
+    );
+    let set = json!({"capabilities": ["NET_RAW"]});
+    for (field, own) in [
+        (
+            "rlimit_info",
+            json!({"rlimit_info": {"rlimits": [{"type": "RLMT_CORE"}]}}),
+        ),
+        ("capability_info", linux(json!({"capability_info": set}))),
+        (
+            "effective_capabilities",
+            linux(json!({"effective_capabilities": set})),
+        ),
+        (
+            "bounding_capabilities",
+            linux(json!({"bounding_capabilities": set})),
+        ),
+        (
+            "seccomp",
+            linux(json!({"seccomp": {"profile_name": "strict"}})),
+        ),
+    ] {
+        assert_names(in_group("", &own, &none), field);
+        assert_eq!(in_group("", &own, &own), None);
+    }
+    for (field, value) in [("ipc_mode", json!("PRIVATE")), ("shm_size", json!(64))] {
+        let own = linux(json!({field: value}));
+        assert_names(in_group("", &own, &own), field);
+    }
+    for (isolator, field, value) in [
+        ("namespaces/pid", "share_pid_namespace", json!(false)),
+        ("linux/seccomp", "seccomp", json!({"unconfined": true})),
+    ] {
+        let own = linux(json!({field: value}));
+        assert_eq!(in_group("", &own, &none), None);
+        assert_names(in_group(isolator, &own, &none), field);
+    }
+}
+
+#[test]
+fn an_executor_for_groups_has_the_user_of_its_tasks() {
+    let task_of = |id, user: Option<&str>| {
+        let mut task = command_task(id, "true");
+        task.command.as_mut().unwrap().user = user.map(str::to_owned);
+        task
+    };
+    let mut world = World::registered();
+    let mixed = vec![task_of("a", Some("alice")), task_of("b", None)];
+    world.run_group(group_executor(), mixed);
+    assert_eq!(world.executor("e").user_or("nobody"), "nobody");
+
+    let mut world = World::registered();
+    let tasks = ["a", "b"].map(|id| task_of(id, Some("alice")));
+    world.run_group(group_executor(), tasks.into());
+    assert_eq!(world.launches()[0].user.as_deref(), Some("alice"));
+    // Access to the container is authorized for this user.
+    assert_eq!(world.executor("e").user_or("nobody"), "alice");
+    world.take();
+    world.run_group(group_executor(), vec![task_of("c", None)]);
+    assert_names(
+        world.only_update().status.message,
+        "'command.user' of task 'c'",
+    );
+}
