@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use messages::v1::network_info::Protocol;
 use messages::v1::{
     CheckInfo, CheckStatusInfo, CommandInfo, HealthCheck, check_info, check_status_info,
     health_check,
@@ -45,6 +46,8 @@ pub enum Target {
         is_encrypted: bool,
         /// The port.
         port: u16,
+        /// Whether to try the loopback address of IPv6 first.
+        is_ipv6: bool,
         /// The path with its query.
         path: String,
     },
@@ -52,6 +55,8 @@ pub enum Target {
     Tcp {
         /// The port.
         port: u16,
+        /// Whether to try the loopback address of IPv6 first.
+        is_ipv6: bool,
     },
 }
 
@@ -89,8 +94,10 @@ impl Schedule {
         let tcp = check.tcp.as_ref().filter(|_| is(Type::Tcp));
         let target = command
             .map(|it| Target::Command(Box::new(it.command.clone())))
-            .or_else(|| http.map(|it| http_target(None, it.port, it.path.as_deref())))
-            .or_else(|| tcp.map(|it| tcp_target(it.port)));
+            .or_else(|| {
+                http.map(|it| http_target(None, Protocol::IPv4, it.port, it.path.as_deref()))
+            })
+            .or_else(|| tcp.map(|it| tcp_target(Protocol::IPv4, it.port)));
         let (delay, interval) = (check.delay_seconds(), check.interval_seconds());
         Some(Self::new(target?, delay, interval, check.timeout_seconds()))
     }
@@ -105,9 +112,16 @@ impl Schedule {
         let target = command
             .map(|it| Target::Command(Box::new(it.clone())))
             .or_else(|| {
-                http.map(|it| http_target(it.scheme.as_deref(), it.port, it.path.as_deref()))
+                http.map(|it| {
+                    http_target(
+                        it.scheme.as_deref(),
+                        it.protocol(),
+                        it.port,
+                        it.path.as_deref(),
+                    )
+                })
             })
-            .or_else(|| tcp.map(|it| tcp_target(it.port)));
+            .or_else(|| tcp.map(|it| tcp_target(it.protocol(), it.port)));
         let (delay, interval) = (check.delay_seconds(), check.interval_seconds());
         Some(Self::new(target?, delay, interval, check.timeout_seconds()))
     }
@@ -125,10 +139,16 @@ impl Schedule {
     }
 }
 
-fn http_target(scheme: Option<&str>, number: u32, path: Option<&str>) -> Target {
+fn http_target(
+    scheme: Option<&str>,
+    protocol: Protocol,
+    number: u32,
+    path: Option<&str>,
+) -> Target {
     Target::Http {
         is_encrypted: scheme == Some("https"),
         port: port(number),
+        is_ipv6: protocol == Protocol::IPv6,
         path: path
             .filter(|path| !path.is_empty())
             .unwrap_or(ROOT)
@@ -136,8 +156,11 @@ fn http_target(scheme: Option<&str>, number: u32, path: Option<&str>) -> Target 
     }
 }
 
-fn tcp_target(number: u32) -> Target {
-    Target::Tcp { port: port(number) }
+fn tcp_target(protocol: Protocol, number: u32) -> Target {
+    Target::Tcp {
+        port: port(number),
+        is_ipv6: protocol == Protocol::IPv6,
+    }
 }
 
 /// The master has checked that the port is valid. No task listens on port 0.

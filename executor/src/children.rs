@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use rustix::io::Errno;
 use rustix::process::{WaitIdOptions, WaitOptions, WaitStatus, set_child_subreaper, wait, waitid};
 use tokio::signal::unix::{self, SignalKind};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use crate::exit::Exit;
 
@@ -23,6 +23,8 @@ const CORE_DUMPED: i32 = 0x80;
 pub(crate) struct Children {
     /// Receivers of exit statuses by process ID.
     waiting: Arc<Mutex<BTreeMap<u32, oneshot::Sender<Exit>>>>,
+    /// Signals that children have ended.
+    reaped: watch::Sender<()>,
 }
 
 impl Children {
@@ -39,6 +41,7 @@ impl Children {
         tokio::spawn(async move {
             while signals.recv().await.is_some() {
                 reaping.reap();
+                reaping.reaped.send_replace(());
             }
         });
         Ok(children)
@@ -59,6 +62,12 @@ impl Children {
         let (sender, receiver) = oneshot::channel();
         waiting.insert(pid, sender);
         Ok((pid, receiver))
+    }
+
+    /// Waits until a condition holds. It is tested whenever children have ended.
+    pub(crate) async fn wait_until(&self, condition: impl Fn() -> bool) {
+        // This can't fail, since `self` has the sender.
+        let _ = self.reaped.subscribe().wait_for(|()| condition()).await;
     }
 
     fn reap(&self) {

@@ -1,14 +1,16 @@
 //! The command that is run for a task.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
 
-use messages::v1::{CommandInfo, Environment, TaskInfo, environment::variable::Type};
+use messages::v1::{CommandInfo, Environment, TaskInfo};
+use model::secrets::{self, UnresolvedSecret};
 use thiserror::Error;
 
 /// Shell for commands that need one. An absolute path, so that it doesn't depend on the command's
 /// `PATH`.
-const SHELL: &str = "/bin/sh";
+pub(crate) const SHELL: &str = "/bin/sh";
 
 /// Variable that tells a task the role of its resources.
 const ALLOCATION_ROLE: &str = "MESOS_ALLOCATION_ROLE";
@@ -28,17 +30,20 @@ pub struct Command {
 }
 
 /// The reason why a task has no valid command.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum CommandError {
     /// There is no command: the task needs another executor.
     #[error("The task has no command")]
     Missing,
     /// A shell command is empty.
-    #[error("Shell command of the task is not specified")]
+    #[error("Shell command of the task is not specified in 'command.value'")]
     NoShellCommand,
     /// The program is missing.
-    #[error("Executable of the task is not specified")]
+    #[error("Executable of the task is not specified in 'command.value'")]
     NoExecutable,
+    /// A variable refers to a secret.
+    #[error(transparent)]
+    Secret(#[from] UnresolvedSecret),
 }
 
 /// Settings from the agent.
@@ -68,7 +73,7 @@ impl Setting {
             .or(task.command.as_ref())
             .ok_or(CommandError::Missing)?;
         let mut variables = self.variables.clone();
-        variables.extend(self.task_environment.iter().flat_map(variables_of));
+        add(&mut variables, self.task_environment.as_ref())?;
         let mut command = Command::new(info, variables)?;
         let allocation = task
             .resources
@@ -105,7 +110,7 @@ impl Command {
             }
             (program, arguments)
         };
-        variables.extend(info.environment.iter().flat_map(variables_of));
+        add(&mut variables, info.environment.as_ref())?;
         Ok(Self {
             program,
             arguments,
@@ -114,18 +119,22 @@ impl Command {
     }
 }
 
-/// Returns the variables of an environment without secrets. The agent resolves these, and an unresolved one
-/// has no value.
-fn variables_of(environment: &Environment) -> impl Iterator<Item = (OsString, OsString)> + '_ {
-    let variables = environment.variables.iter();
-    let plain = variables.filter(|variable| variable.r#type() != Type::Secret);
-    plain.map(|variable| (variable.name.clone().into(), variable.value().into()))
+/// Sets the variables of an environment, including its secrets.
+fn add(
+    variables: &mut Variables,
+    environment: Option<&Environment>,
+) -> Result<(), UnresolvedSecret> {
+    for variable in environment.iter().flat_map(|it| &it.variables) {
+        let value = OsStr::from_bytes(secrets::value_of(variable)?);
+        variables.insert(variable.name.clone().into(), value.to_owned());
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
-    use messages::v1::environment::Variable;
-    use messages::v1::{Resource, resource::AllocationInfo};
+    use messages::v1::environment::{Variable, variable::Type};
+    use messages::v1::{Resource, Secret, resource::AllocationInfo, secret};
 
     use super::*;
 
@@ -209,19 +218,23 @@ mod tests {
     }
 
     #[test]
-    fn an_unresolved_secret_sets_no_variable() {
-        let mut secret = environment(&[("A", "hidden")]);
-        secret.variables[0].r#type = Some(Type::Secret.into());
-        let info = CommandInfo {
-            value: Some("true".to_owned()),
-            environment: Some(secret),
-            ..CommandInfo::default()
+    fn a_secret_needs_a_value() {
+        let command = |data: Option<&'static [u8]>| {
+            let mut secret = environment(&[("A", "")]);
+            secret.variables[0].r#type = Some(Type::Secret.into());
+            secret.variables[0].secret = Some(Secret {
+                value: data.map(|data| secret::Value { data: data.into() }),
+                ..Secret::default()
+            });
+            setting().command_of(&task(CommandInfo {
+                value: Some("true".to_owned()),
+                environment: Some(secret),
+                ..CommandInfo::default()
+            }))
         };
-        let command = setting().command_of(&task(info)).unwrap();
-        assert_eq!(
-            command.variables.get(&OsString::from("A")),
-            Some(&"executor".into())
-        );
+        let variables = command(Some(b"\xff")).unwrap().variables;
+        assert_eq!(variables[OsStr::new("A")].as_bytes(), b"\xff");
+        assert_eq!(command(None), Err(UnresolvedSecret("A".to_owned()).into()));
     }
 
     #[test]

@@ -521,7 +521,9 @@ impl Core {
             }
             Timer::Grace | Timer::CompletionTime => {}
             Timer::Probe(kind) => {
-                if let Some(schedule) = self.schedule(kind) {
+                // A command that starts during a kill would count as a process of the task.
+                let schedule = self.schedule(kind).filter(|_| self.stage == Stage::Running);
+                if let Some(schedule) = schedule {
                     turn.push(Effect::Probe(kind, Box::new(schedule.probe.clone())));
                 }
             }

@@ -114,27 +114,16 @@ fn item(uri: &messages::v1::command_info::Uri) -> Item {
     }
 }
 
-/// Refuses a task that asks for something that only whole containers can have.
-pub(crate) fn check_support(task: &TaskInfo, minds_user: bool) -> Result<(), String> {
-    let container = task.container.as_ref();
-    let has_image =
-        container.is_some_and(|it| it.mesos.as_ref().is_some_and(|it| it.image.is_some()));
-    let user = task
-        .command
-        .as_ref()
-        .and_then(|command| command.user.as_deref());
-    let refused = if minds_user && user.is_some_and(|user| !is_own_user(user)) {
-        "a user"
-    } else if has_image {
-        "an image"
-    } else if container.is_some_and(|it| it.linux_info.is_some() || it.rlimit_info.is_some()) {
-        "Linux settings"
-    } else {
-        return Ok(());
-    };
-    Err(format!(
-        "tasks of a group cannot have {refused} of their own; give them to the group's executor"
-    ))
+/// Refuses a task that names another user than the executor's. The agent refuses the other fields that only whole
+/// containers can have.
+pub(crate) fn check_user(task: &TaskInfo) -> Result<(), String> {
+    let user = task.command.as_ref().and_then(|it| it.user.as_deref());
+    match user.filter(|user| !is_own_user(user)) {
+        Some(user) => Err(format!(
+            "'command.user' is '{user}', but all tasks of an executor must have the same user"
+        )),
+        None => Ok(()),
+    }
 }
 
 fn is_own_user(name: &str) -> bool {

@@ -19,6 +19,8 @@ mod network_probe;
 pub mod process_tree;
 pub mod processes;
 mod program;
+mod program_search;
 mod shared_volume;
+mod signals;
 
 pub use program::{default_main, docker_main, main};

@@ -21,7 +21,7 @@ pub enum KillSignal {
 pub struct Running {
     /// Details for the framework.
     pub started: Started,
-    /// The end of the task. The error is a message for users.
+    /// The end of the task. After SIGTERM, that is the end of its last process. The error is a message for users.
     pub exit: Pending<Result<Exit, String>>,
 }
 

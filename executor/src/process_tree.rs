@@ -17,6 +17,13 @@ pub struct Process {
     pub started: u64,
 }
 
+impl Process {
+    /// Returns the ID and the start time, which never change.
+    pub(crate) fn identity(&self) -> (u32, u64) {
+        (self.pid, self.started)
+    }
+}
+
 /// Parses the text of `/proc/<pid>/stat`. Returns `None` if it is invalid.
 pub fn parse_stat(text: &str) -> Option<Process> {
     // The program's name is in parentheses and may contain any character.
@@ -42,8 +49,12 @@ pub fn descendants(root: u32, all: &[Process]) -> Vec<Process> {
 
 /// Returns the processes of a group with their descendants, parents first.
 pub fn of_group(leader: u32, all: &[Process]) -> Vec<Process> {
-    let members = all.iter().filter(|it| it.group == leader);
-    let mut found: Vec<Process> = members.copied().collect();
+    with_descendants(all, |it| it.group == leader)
+}
+
+/// Returns the selected processes with their descendants, parents first.
+pub(crate) fn with_descendants(all: &[Process], select: impl Fn(&Process) -> bool) -> Vec<Process> {
+    let mut found: Vec<Process> = all.iter().copied().filter(select).collect();
     let parents = found.iter().map(|it| it.pid).collect();
     found.extend(children_of(parents, all));
     found

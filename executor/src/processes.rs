@@ -1,17 +1,15 @@
 //! Runs a task as a command on this machine.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::Stdio;
 use std::sync::{Arc, OnceLock};
 
 use messages::v1::TaskInfo;
-use rustix::io::Errno;
-use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open, pidfd_send_signal};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 use tracing::{info, warn};
@@ -23,11 +21,8 @@ use crate::exit::Exit;
 use crate::folder::{self, Folder};
 use crate::group::CONTAINER_ID;
 use crate::machine::{KillSignal, Machine, Pending, Running, Started};
-use crate::network_probe;
 use crate::process_tree::{self, Process};
-
-/// Maximum number of times to list processes while new ones keep appearing.
-const MAX_ROUNDS: usize = 16;
+use crate::{network_probe, program_search, signals};
 
 /// Exit status that stands for a signal, as in shells: 128 and the signal's number.
 const SIGNAL_STATUS: i32 = 128;
@@ -41,18 +36,30 @@ pub struct Processes {
     variables: Variables,
     /// Set if the executor has other tasks, too.
     shared: Option<Arc<SharedSandbox>>,
-    /// The running task if the executor has other tasks, too.
-    member: Arc<OnceLock<Member>>,
-    /// Tells the fetcher of such a task to stop.
-    killed: Arc<Notify>,
+    task: Arc<TaskProcesses>,
 }
 
-/// A running task that shares its executor with others.
-#[derive(Debug)]
-struct Member {
-    /// The task's first process.
-    leader: u32,
-    folder: Folder,
+/// The part of a task's state that changes while it runs.
+#[derive(Debug, Default)]
+struct TaskProcesses {
+    /// The first process, which leads the task's process group.
+    leader: OnceLock<u32>,
+    /// Set if the executor has other tasks, too.
+    folder: OnceLock<Folder>,
+    /// Tells the fetcher of such a task to stop.
+    fetch_cancelled: Notify,
+    /// Identities of the processes that got SIGTERM.
+    terminated: OnceLock<BTreeSet<(u32, u64)>>,
+    /// Signals that the processes got SIGKILL.
+    killed: Notify,
+}
+
+/// The purpose of a command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Task,
+    /// All its output goes to `stderr`, so that `stdout` has only that of the task.
+    Check,
 }
 
 /// A sandbox with folders for several tasks.
@@ -78,8 +85,7 @@ impl Processes {
             children: Children::new()?,
             variables: Variables::new(),
             shared: shared.map(Arc::new),
-            member: Arc::default(),
-            killed: Arc::default(),
+            task: Arc::default(),
         })
     }
 
@@ -87,62 +93,137 @@ impl Processes {
     pub fn for_new_task(&self) -> Self {
         Self {
             variables: Variables::new(),
-            member: Arc::default(),
-            killed: Arc::default(),
+            task: Arc::default(),
             ..self.clone()
         }
     }
 
     /// Creates the task's folder if it needs one, and downloads its files. The agent does that for executors.
-    async fn prepare(&self, task: &TaskInfo) -> Result<Option<Folder>, String> {
+    async fn prepare(&self, task: &TaskInfo) -> Result<(), String> {
         let Some(shared) = &self.shared else {
-            return Ok(None);
+            return Ok(());
         };
-        folder::check_support(task, shared.minds_user)?;
-        let folder = Folder::create(&shared.path, task)?;
-        if let Some(command) = &task.command {
-            let fetching =
-                folder.fetch(command, &shared.launcher_dir, &self.children, &self.killed);
-            fetching.await?;
+        if shared.minds_user {
+            folder::check_user(task)?;
         }
-        Ok(Some(folder))
+        let folder = Folder::create(&shared.path, task)?;
+        let folder = self.task.folder.get_or_init(|| folder);
+        let Some(command) = &task.command else {
+            return Ok(());
+        };
+        let cancelled = &self.task.fetch_cancelled;
+        folder
+            .fetch(command, &shared.launcher_dir, &self.children, cancelled)
+            .await
     }
 
-    /// Returns the processes of a task that shares its executor with others. Those that have left its process group are
-    /// known by their variables.
-    fn of_task(&self, member: &Member, all: &[Process]) -> Vec<Process> {
-        let mut found = process_tree::of_group(member.leader, all);
-        let name = OsStr::new(CONTAINER_ID);
-        let Some(value) = self.variables.get(name) else {
-            return found;
-        };
-        let mark = [name.as_bytes(), b"=", value.as_bytes()].concat();
-        let mut others = process_tree::descendants(std::process::id(), all);
-        others.retain(|process| {
-            let variables = fs::read(format!("/proc/{}/environ", process.pid));
-            let mut variables = variables
-                .iter()
-                .flat_map(|text| text.split(|byte| *byte == 0));
-            variables.any(|variable| variable == mark)
+    /// Starts a command in a new process group, and in the folder of its task if that has one.
+    fn spawn(
+        &self,
+        command: &Command,
+        purpose: Purpose,
+    ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
+        let folder = self.task.folder.get();
+        let path = folder.map(|folder| folder.path.as_path());
+        let started = program_search::start(command, path, |program, arguments| {
+            // Use only options that the standard library can pass to the fast `posix_spawn`.
+            let mut starting = std::process::Command::new(program);
+            if let [name, arguments @ ..] = arguments {
+                starting.arg0(name).args(arguments);
+            }
+            starting
+                .env_clear()
+                .envs(&command.variables)
+                .process_group(0);
+            if let Some(folder) = folder {
+                let (stdout, stderr) = folder.output()?;
+                let stdout = match purpose {
+                    Purpose::Task => stdout,
+                    Purpose::Check => stderr.try_clone()?,
+                };
+                starting
+                    .env("MESOS_SANDBOX", &folder.path)
+                    .current_dir(&folder.path);
+                starting.stdout(stdout).stderr(stderr);
+            } else if purpose == Purpose::Check {
+                starting.stdout(io::stderr());
+            }
+            self.children.spawn(&mut starting)
         });
-        found.extend(others);
-        found
+        started.map_err(|error| format!("Failed to launch '{}': {error}", command.program))
+    }
+
+    /// Selects the task's processes among all of this machine.
+    fn select(&self, all: &[Process]) -> Vec<Process> {
+        let own = process_tree::descendants(std::process::id(), all);
+        if self.shared.is_none() {
+            return own;
+        }
+        let Some(leader) = self.task.leader.get() else {
+            return Vec::new();
+        };
+        let terminated = self.task.terminated.get();
+        process_tree::with_descendants(&own, |process| {
+            process.group == *leader
+                // It may have lost its parent since.
+                || terminated.is_some_and(|it| it.contains(&process.identity()))
+                || self.has_container_id(process)
+        })
+    }
+
+    /// Returns whether a process has the variable that marks those of this task in a group.
+    fn has_container_id(&self, process: &Process) -> bool {
+        let Some(value) = self.variables.get(OsStr::new(CONTAINER_ID)) else {
+            return false;
+        };
+        let mark = [CONTAINER_ID.as_bytes(), b"=", value.as_bytes()].concat();
+        let variables = fs::read(format!("/proc/{}/environ", process.pid)).unwrap_or_default();
+        variables.split(|byte| *byte == 0).any(|it| it == mark)
+    }
+
+    fn has_processes(&self) -> bool {
+        match self.shared {
+            None => Children::exist(),
+            Some(_) => process_tree::all().is_ok_and(|all| !self.select(&all).is_empty()),
+        }
+    }
+
+    /// Sends SIGTERM to the task's processes, unless they have got it. Returns their number.
+    fn terminate(&self, leader: u32) -> io::Result<usize> {
+        let processes = self.select(&process_tree::all()?);
+        let identities = processes.iter().map(Process::identity).collect();
+        if self.task.terminated.set(identities).is_ok() {
+            signals::terminate(&processes, leader);
+        }
+        Ok(processes.len())
+    }
+
+    /// Waits for the end of the task, and returns that of its first process.
+    ///
+    /// That is often a shell, which ends at once on SIGTERM. The other processes have the rest of the grace period.
+    async fn exit(self, leader: oneshot::Receiver<Exit>) -> Result<Exit, String> {
+        let exit = leader.await.map_err(|error| error.to_string())?;
+        if self.task.terminated.get().is_some() {
+            tokio::select! {
+                () = self.children.wait_until(|| !self.has_processes()) => {}
+                () = self.task.killed.notified() => {}
+            }
+        }
+        Ok(exit)
     }
 
     /// Runs a command beside the task. Kills it if it takes too long.
     fn run(&self, command: Command, probe: &Probe) -> Pending<ProbeResult> {
-        let (children, time) = (self.children.clone(), probe.timeout);
-        let member = Arc::clone(&self.member);
+        let (started, time) = (self.spawn(&command, Purpose::Check), probe.timeout);
         Box::pin(async move {
-            let folder = member.get().map(|member| &member.folder);
-            let (pid, exit) = start(&children, &command, folder)?;
+            let (pid, exit) = started?;
             match timeout(time, exit).await {
                 Ok(Ok(Exit::Status(status))) => Ok(Finding::Exited(status)),
                 Ok(Ok(Exit::Signal { number, .. })) => Ok(Finding::Exited(SIGNAL_STATUS + number)),
                 Ok(_) => Err("the exit status of the command is unknown".to_owned()),
                 Err(_) => {
                     let members = |all: &[Process]| process_tree::of_group(pid, all);
-                    signal_all(members, Signal::KILL, MAX_ROUNDS).map_err(|it| it.to_string())?;
+                    signals::kill_all(members).map_err(|it| it.to_string())?;
                     Err("the command took too long".to_owned())
                 }
             }
@@ -163,39 +244,33 @@ impl Machine for Processes {
             let command = command.map_err(|error| error.to_string())?;
             // Starting the command blocks this thread for a while, so send the TASK_STARTING update first.
             tokio::task::yield_now().await;
-            let folder = processes.prepare(&task).await?;
-            let (pid, exit) = start(&processes.children, &command, folder.as_ref())?;
-            if let Some(folder) = folder {
-                let leader = pid;
-                // Each machine starts one task.
-                let _ = processes.member.set(Member { leader, folder });
-            }
+            processes.prepare(&task).await?;
+            let (pid, exit) = processes.spawn(&command, Purpose::Task)?;
+            // Each machine starts one task.
+            let _ = processes.task.leader.set(pid);
             let name = format!("process {pid}");
             Ok(Running {
                 started: Started {
                     name,
                     ..Started::default()
                 },
-                exit: Box::pin(async { exit.await.map_err(|error| error.to_string()) }),
+                exit: Box::pin(processes.exit(exit)),
             })
         })
     }
 
     fn signal(&mut self, signal: KillSignal) {
-        let (number, rounds) = match signal {
-            // Signal only once, so that processes can start others to clean up.
-            KillSignal::Terminate => (Signal::TERM, 1),
-            KillSignal::Kill => (Signal::KILL, MAX_ROUNDS),
+        let Some(&leader) = self.task.leader.get() else {
+            return self.task.fetch_cancelled.notify_one();
         };
-        let find = |all: &[Process]| match (&self.shared, self.member.get()) {
-            (None, _) => process_tree::descendants(std::process::id(), all),
-            (Some(_), Some(member)) => self.of_task(member, all),
-            (Some(_), None) => Vec::new(),
+        let signalled = match signal {
+            KillSignal::Terminate => self.terminate(leader),
+            KillSignal::Kill => {
+                self.task.killed.notify_one();
+                signals::kill_all(|all| self.select(all))
+            }
         };
-        if self.shared.is_some() && self.member.get().is_none() {
-            self.killed.notify_one();
-        }
-        match signal_all(find, number, rounds) {
+        match signalled {
             Ok(count) => info!(?signal, count, "signalled the task's processes"),
             Err(error) => warn!(%error, "the task's processes cannot be found"),
         }
@@ -216,81 +291,5 @@ impl Machine for Processes {
             self.signal(KillSignal::Kill);
         }
         Box::pin(async {})
-    }
-}
-
-/// Starts a command, in the folder of its task if that has one.
-fn start(
-    children: &Children,
-    command: &Command,
-    folder: Option<&Folder>,
-) -> Result<(u32, oneshot::Receiver<Exit>), String> {
-    let mut arguments = command.arguments.iter();
-    let mut starting = std::process::Command::new(&command.program);
-    if let Some(name) = arguments.next() {
-        starting.arg0(name);
-    }
-    // Use only options that the standard library can pass to the fast `posix_spawn`.
-    starting
-        .args(arguments)
-        .env_clear()
-        .envs(&command.variables)
-        .stdin(Stdio::inherit())
-        .stdout(Stdio::inherit())
-        .stderr(Stdio::inherit())
-        .process_group(0);
-    if let Some(folder) = folder {
-        let (stdout, stderr) = folder.output().map_err(|error| error.to_string())?;
-        starting
-            .env("MESOS_SANDBOX", &folder.path)
-            .current_dir(&folder.path)
-            .stdout(stdout)
-            .stderr(stderr);
-    }
-    let started = children.spawn(&mut starting);
-    started.map_err(|error| format!("Failed to launch '{}': {error}", command.program))
-}
-
-/// Signals all processes that `find` selects, and those that appear meanwhile. Returns their number.
-fn signal_all(
-    find: impl Fn(&[Process]) -> Vec<Process>,
-    signal: Signal,
-    rounds: usize,
-) -> io::Result<usize> {
-    let mut signalled: Vec<Process> = Vec::new();
-    for _ in 0..rounds {
-        let before = signalled.len();
-        for target in find(&process_tree::all()?) {
-            let is_same = |it: &Process| it.pid == target.pid && it.started == target.started;
-            if !signalled.iter().any(is_same) {
-                signalled.push(target);
-                send(target, signal);
-            }
-        }
-        if signalled.len() == before {
-            break;
-        }
-    }
-    Ok(signalled.len())
-}
-
-/// Signals exactly this process. A file descriptor holds the process while its start time is
-/// checked, so that the signal can't reach another process with a reused ID.
-fn send(target: Process, signal: Signal) {
-    let Some(pid) = i32::try_from(target.pid).ok().and_then(Pid::from_raw) else {
-        return;
-    };
-    // A process that has ended in the meantime needs no signal.
-    match pidfd_open(pid, PidfdFlags::empty()) {
-        Ok(held) => {
-            let now = process_tree::process(target.pid);
-            if now.is_some_and(|now| now.started == target.started) {
-                let _ = pidfd_send_signal(held, signal);
-            }
-        }
-        Err(Errno::NOSYS) => {
-            let _ = kill_process(pid, signal);
-        }
-        Err(_) => {}
     }
 }

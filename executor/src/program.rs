@@ -27,6 +27,8 @@ use crate::processes::{Processes, SharedSandbox};
 /// Default time between SIGTERM and SIGKILL.
 const KILL_GRACE: Duration = Duration::from_secs(3);
 
+/// Variable that tells the tasks of a group their address.
+const CONTAINER_IP: &str = "MESOS_CONTAINER_IP";
 /// Variable with credentials for image registries.
 const DOCKER_CONFIG: &str = "MESOS_DOCKER_CONFIG";
 /// Variable with a framework's own executor, as JSON. The program runs it in the container, in place of a task.
@@ -134,7 +136,10 @@ pub fn main() -> u8 {
 
 /// Runs `mesos-default-executor` and returns its exit status.
 pub fn default_main() -> u8 {
-    start(&DEFAULT_PROGRAM, |flags, _, variables| {
+    start(&DEFAULT_PROGRAM, |flags, environment, mut variables| {
+        // The container shares the agent's network.
+        let ip = environment.agent_pid.address.ip().to_string();
+        variables.insert(CONTAINER_IP.into(), ip.into());
         let flag = |error| Failure::Flag(error, DEFAULT_PROGRAM.name);
         let shared = SharedSandbox {
             path: env::current_dir().map_err(Failure::Machine)?,

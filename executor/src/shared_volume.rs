@@ -1,58 +1,99 @@
-//! Volumes by which the tasks of a group share files.
+//! The volumes of a task in a group. The executor can't mount, so each is a link in the task's folder.
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::{Component, Path};
+use std::path::{Component, Path, PathBuf};
 
-use messages::v1::volume::source::{SandboxPath, Type, sandbox_path};
-use messages::v1::{Volume, volume};
+use messages::v1::volume::source::{Type, sandbox_path};
+use messages::v1::{Volume, mount_propagation, volume};
 
-/// Creates a folder in the executor's sandbox or the task's folder, and links it into the latter.
-pub(crate) fn link(volume: &Volume, sandbox: &Path, task: &Path) -> Result<(), String> {
-    let target = &volume.container_path;
-    let shared = sandbox_path(volume).ok_or_else(|| {
-        format!(
-            "the volume at '{target}' needs a 'sandbox_path': tasks of a group can have no others"
-        )
-    })?;
-    if volume.mode() == volume::Mode::Ro {
-        return Err(format!("the volume at '{target}' cannot be read-only"));
-    }
-    if !is_inside(target) || !is_inside(&shared.path) {
-        return Err(format!(
-            "the volume at '{target}' needs relative paths without '..'"
-        ));
-    }
-    let base = match shared.r#type() {
-        sandbox_path::Type::Parent => sandbox,
-        _ => task,
-    };
-    let (source, link) = (base.join(&shared.path), task.join(target));
-    let create = || {
-        fs::create_dir_all(&source)?;
-        if let Some(folder) = link.parent() {
-            fs::create_dir_all(folder)?;
-        }
-        symlink(&source, &link)
-    };
-    create().map_err(|error| format!("cannot create the volume at '{target}': {error}"))
+/// Advice for volumes that need a mount.
+const MOUNT: &str = "give the volume to the group's executor";
+
+/// The place that a volume shows.
+enum Origin {
+    /// A path of the host, which must exist.
+    Host(PathBuf),
+    /// A path in the executor's sandbox. A folder is created if nothing is there.
+    Sandbox(PathBuf),
 }
 
-fn sandbox_path(volume: &Volume) -> Option<&SandboxPath> {
-    let source = volume.source.as_ref()?;
-    let is_shared = source.r#type() == Type::SandboxPath;
-    source.sandbox_path.as_ref().filter(|_| is_shared)
+/// Links a volume into the folder `task`, which is in the executor's `sandbox`.
+pub(crate) fn link(volume: &Volume, sandbox: &Path, task: &Path) -> Result<(), String> {
+    let target = &volume.container_path;
+    let linked = origin(volume, sandbox, task).and_then(|origin| {
+        if volume.mode() == volume::Mode::Ro {
+            return Err(format!("in a group, 'mode' cannot be RO; {MOUNT}"));
+        }
+        if !is_inside(target) {
+            return Err(format!(
+                "in a group, 'container_path' must be relative, without '..'; {MOUNT}"
+            ));
+        }
+        // A link can't be created at a path that ends with a slash.
+        let link: PathBuf = task.join(target).components().collect();
+        create(&origin, &link).map_err(|error| error.to_string())
+    });
+    linked.map_err(|reason| format!("cannot create the volume at '{target}': {reason}"))
+}
+
+fn origin(volume: &Volume, sandbox: &Path, task: &Path) -> Result<Origin, String> {
+    let inside = |base: &Path, field: &str, path: &str| match is_inside(path) {
+        true => Ok(Origin::Sandbox(base.join(path))),
+        false => Err(format!("'{field}' must be relative, without '..'")),
+    };
+    let refuse = |field: &str| Err(format!("a task of a group cannot have '{field}'; {MOUNT}"));
+    let source = match (&volume.host_path, &volume.source) {
+        (Some(path), _) if path.starts_with('/') => return on_host(path),
+        (Some(path), _) => return inside(task, "host_path", path),
+        (None, Some(source)) => source,
+        (None, None) => return Err("'image': container images are not supported yet".to_owned()),
+    };
+    match (source.r#type(), &source.sandbox_path, &source.host_path) {
+        (Type::SandboxPath, Some(shared), _) => match shared.r#type() {
+            sandbox_path::Type::Parent => inside(sandbox, "sandbox_path", &shared.path),
+            _ => inside(task, "sandbox_path", &shared.path),
+        },
+        (Type::HostPath, _, Some(host)) => match host.mount_propagation.map(|it| it.mode()) {
+            Some(mount_propagation::Mode::Bidirectional) => refuse("mount_propagation"),
+            _ => on_host(&host.path),
+        },
+        (kind, ..) => refuse(&format!("source.{}", kind.as_str_name().to_lowercase())),
+    }
+}
+
+fn on_host(path: &str) -> Result<Origin, String> {
+    match Path::new(path).metadata() {
+        _ if !path.starts_with('/') => Err("'host_path' must be absolute".to_owned()),
+        Ok(_) => Ok(Origin::Host(path.into())),
+        Err(error) => Err(format!("cannot use the 'host_path' '{path}': {error}")),
+    }
+}
+
+fn create(origin: &Origin, link: &Path) -> std::io::Result<()> {
+    let (Origin::Host(source) | Origin::Sandbox(source)) = origin;
+    if matches!(origin, Origin::Sandbox(_)) && !source.exists() {
+        fs::create_dir_all(source)?;
+    }
+    // An earlier task with the same ID may have left the link.
+    if link == source || link.read_link().is_ok_and(|old| old == *source) {
+        return Ok(());
+    }
+    if let Some(folder) = link.parent() {
+        fs::create_dir_all(folder)?;
+    }
+    symlink(source, link)
 }
 
 /// Returns whether a path stays in the folder in which it starts.
 fn is_inside(path: &str) -> bool {
     let mut parts = Path::new(path).components();
-    !path.is_empty() && parts.all(|part| matches!(part, Component::Normal(_)))
+    !path.is_empty() && parts.all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
 #[cfg(test)]
 mod tests {
-    use messages::v1::volume::Source;
+    use messages::v1::volume::{Source, source::SandboxPath};
 
     use super::*;
 
@@ -84,6 +125,31 @@ mod tests {
         assert_eq!(read.unwrap(), "text");
     }
 
+    fn host(path: &str) -> Volume {
+        Volume {
+            source: None,
+            host_path: Some(path.to_owned()),
+            ..volume("./data/", "")
+        }
+    }
+
+    #[test]
+    fn folders_of_the_host_and_fetched_files_are_linked() {
+        let (sandbox, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let task = sandbox.path().join("task");
+        fs::write(sandbox.path().join("fetched"), "text").unwrap();
+        for volume in [
+            host(outside.path().to_str().unwrap()),
+            volume("file", "fetched"),
+        ] {
+            // The second call is that of another task with the same ID.
+            link(&volume, sandbox.path(), &task).unwrap();
+            link(&volume, sandbox.path(), &task).unwrap();
+        }
+        fs::copy(task.join("file"), task.join("data/copy")).unwrap();
+        assert_eq!(fs::read(outside.path().join("copy")).unwrap(), b"text");
+    }
+
     #[test]
     fn other_volumes_are_refused() {
         let sandbox = tempfile::tempdir().unwrap();
@@ -93,13 +159,12 @@ mod tests {
         };
         assert!(refused(&volume("data", "../up")).contains("'..'"));
         assert!(refused(&volume("/etc", "shared")).contains("relative"));
-        let host = Volume {
-            source: None,
-            ..volume("data", "")
-        };
-        assert!(refused(&host).contains("'sandbox_path'"));
+        assert!(refused(&host("/no/such/folder")).contains("'host_path'"));
+        let mut secret = volume("data", "");
+        secret.source.as_mut().unwrap().set_type(Type::Secret);
+        assert!(refused(&secret).contains("'source.secret'"));
         let mut read_only = volume("data", "shared");
         read_only.mode = volume::Mode::Ro.into();
-        assert!(refused(&read_only).contains("read-only"));
+        assert!(refused(&read_only).contains("'mode'"));
     }
 }

@@ -1,0 +1,65 @@
+//! Signals for the processes of a task.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use rustix::io::Errno;
+use rustix::process::{
+    Pid, PidfdFlags, Signal, kill_process, kill_process_group, pidfd_open, pidfd_send_signal,
+};
+
+use crate::process_tree::{self, Process};
+
+/// Maximum number of times to list processes while new ones keep appearing.
+const MAX_ROUNDS: usize = 16;
+
+/// Sends SIGTERM once to each process, so that it can start others to clean up. `group` is the task's process group.
+pub(crate) fn terminate(processes: &[Process], group: u32) {
+    // A stopped process can't handle the signal.
+    for signal in [Signal::TERM, Signal::CONT] {
+        // This also reaches members that were started after the list was made.
+        if processes.iter().any(|it| it.group == group)
+            && let Some(group) = pid(group)
+        {
+            let _ = kill_process_group(group, signal);
+        }
+        let others = processes.iter().filter(|it| it.group != group);
+        others.for_each(|process| send(*process, signal));
+    }
+}
+
+/// Sends SIGKILL to all processes that `find` selects, and to those that appear meanwhile. Returns their number.
+pub(crate) fn kill_all(find: impl Fn(&[Process]) -> Vec<Process>) -> io::Result<usize> {
+    let mut killed = BTreeSet::new();
+    for _ in 0..MAX_ROUNDS {
+        let before = killed.len();
+        for target in find(&process_tree::all()?) {
+            if killed.insert(target.identity()) {
+                send(target, Signal::KILL);
+            }
+        }
+        if killed.len() == before {
+            break;
+        }
+    }
+    Ok(killed.len())
+}
+
+/// Signals exactly this process. A file descriptor holds the process while its start time is checked, so that the
+/// signal can't reach another process with a reused ID. Before Linux 5.3, there is only the check.
+fn send(target: Process, signal: Signal) {
+    let Some(pid) = pid(target.pid) else { return };
+    let held = pidfd_open(pid, PidfdFlags::empty());
+    if process_tree::process(target.pid).is_none_or(|now| now.started != target.started) {
+        return;
+    }
+    match held.and_then(|held| pidfd_send_signal(held, signal)) {
+        // A process that has ended in the meantime needs no signal.
+        Ok(()) | Err(Errno::SRCH) => {}
+        Err(_) => drop(kill_process(pid, signal)),
+    }
+}
+
+fn pid(number: u32) -> Option<Pid> {
+    i32::try_from(number).ok().and_then(Pid::from_raw)
+}
