@@ -1,5 +1,10 @@
 //! Tests the life cycle of tasks with real daemons.
 
+mod commands;
+mod framework;
+mod pods;
+mod secrets;
+
 use serde_json::{Value, json};
 use tests::cluster::Cluster;
 use tests::http;
