@@ -1,7 +1,7 @@
-//! Test of a framework that uses libprocess and does not notice that the master has lost it. Runs
-//! in simulated time.
+//! Tests of a framework that uses libprocess and hears nothing from its master. They run in simulated
+//! time.
 
-#![allow(clippy::unwrap_used, clippy::panic)]
+#![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -9,17 +9,22 @@ use std::time::Duration;
 use actors::detector::FixedDetector;
 use actors::scheduler_driver::{SchedulerActor, SchedulerConfig, SchedulerDriver, Transport};
 use messages::v1::scheduler::call;
-use messages::v1::{FrameworkId, FrameworkInfo, Offer, TaskStatus};
+use messages::v1::{FrameworkId, FrameworkInfo, Offer, TaskState, TaskStatus};
 use messages::{internal, scheduler};
 use runtime::{Actor, Context, Declaration, Node, NodeConfig, Placement, World};
 
 const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 
-/// The time in seconds, framework id and `force` of each subscription.
-type Subscriptions = Arc<Mutex<Vec<(u64, Option<String>, bool)>>>;
+/// The time in seconds, framework id and `force` of a subscription.
+type Subscription = (u64, Option<String>, bool);
+type Subscriptions = Arc<Mutex<Vec<Subscription>>>;
 
-/// Accepts every framework, and sends nothing else.
-struct Master(Subscriptions);
+/// Accepts every framework, and sends nothing by itself.
+struct Master {
+    subscriptions: Subscriptions,
+    /// The second in which it loses the framework. From then on it only answers subscriptions.
+    forgets_at: u64,
+}
 
 impl Actor for Master {
     const KIND: &'static str = "fake-master";
@@ -27,12 +32,17 @@ impl Actor for Master {
     fn declare(declaration: &mut Declaration<Self>) {
         declaration.on("", |master, from, call: scheduler::Call, context| {
             let (call, force) = call.into_v1();
-            if call.r#type() != call::Type::Subscribe {
+            let second = turmoil::sim_elapsed().unwrap().as_secs();
+            if let Some(reconcile) = call.reconcile {
+                if second < master.forgets_at {
+                    context.send(from, lost(&reconcile.tasks[0]));
+                }
                 return;
             }
-            let second = turmoil::sim_elapsed().unwrap().as_secs();
+            assert_eq!(call.r#type(), call::Type::Subscribe);
             let id = call.framework_id.map(|id| id.value);
-            master.0.lock().unwrap().push((second, id, force));
+            let mut subscriptions = master.subscriptions.lock().unwrap();
+            subscriptions.push((second, id, force));
             let message = internal::FrameworkReregisteredMessage {
                 framework_id: FrameworkId {
                     value: "F".to_owned(),
@@ -42,6 +52,20 @@ impl Actor for Master {
             context.send(from, message);
         });
     }
+}
+
+/// Returns the response to the reconciliation of an unknown task.
+fn lost(task: &call::reconcile::Task) -> internal::StatusUpdateMessage {
+    let status = TaskStatus {
+        task_id: task.task_id.clone(),
+        state: TaskState::TaskLost.into(),
+        ..TaskStatus::default()
+    };
+    let update = internal::StatusUpdate {
+        status,
+        ..internal::StatusUpdate::default()
+    };
+    internal::StatusUpdateMessage { update, pid: None }
 }
 
 struct Framework(SchedulerDriver);
@@ -63,7 +87,9 @@ impl SchedulerActor for Framework {
 
     fn offers(&mut self, _: Vec<Offer>, _: &mut Context<'_, Self>) {}
 
-    fn update(&mut self, _: TaskStatus, _: &mut Context<'_, Self>) {}
+    fn update(&mut self, status: TaskStatus, _: &mut Context<'_, Self>) {
+        panic!("the framework has no tasks: {status:?}");
+    }
 }
 
 async fn node(host: &str, port: u16, seed: u64) -> Node {
@@ -73,8 +99,8 @@ async fn node(host: &str, port: u16, seed: u64) -> Node {
     Node::start(config).await.unwrap()
 }
 
-#[test]
-fn a_framework_resubscribes_to_a_silent_master() {
+/// Runs a framework for five minutes, and returns its subscriptions.
+fn subscriptions(forgets_at: u64) -> Vec<Subscription> {
     let subscriptions = Subscriptions::default();
     let mut sim = turmoil::Builder::new()
         .rng_seed(3)
@@ -83,7 +109,10 @@ fn a_framework_resubscribes_to_a_silent_master() {
         .build();
     let master = Arc::clone(&subscriptions);
     sim.host("master", move || {
-        let master = Master(Arc::clone(&master));
+        let master = Master {
+            subscriptions: Arc::clone(&master),
+            forgets_at,
+        };
         async move {
             let node = node("master", 5050, 1).await;
             node.spawn("master", master, Placement::Here)?;
@@ -103,9 +132,20 @@ fn a_framework_resubscribes_to_a_silent_master() {
         Ok(())
     });
     sim.run().unwrap();
+    subscriptions.lock().unwrap().clone()
+}
+
+#[test]
+fn an_idle_framework_keeps_its_subscription() {
+    assert_eq!(subscriptions(u64::MAX), [(0, None, false)]);
+}
+
+#[test]
+fn a_framework_resubscribes_to_a_silent_master() {
     let id = || Some("F".to_owned());
     assert_eq!(
-        *subscriptions.lock().unwrap(),
+        subscriptions(0),
         [(0, None, false), (120, id(), false), (240, id(), false)]
     );
+    assert_eq!(subscriptions(100), [(0, None, false), (180, id(), false)]);
 }

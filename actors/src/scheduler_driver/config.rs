@@ -55,8 +55,8 @@ pub enum Transport {
         authorization: Option<Authorization>,
     },
     /// libprocess messages, as Apache Mesos' native driver uses them. The master connects back, so
-    /// the node must have a port that the master can reach. There are no heartbeats: the driver
-    /// relies on the connection, and subscribes again after two minutes of silence.
+    /// the node must have a port that the master can reach. There are no heartbeats: after a
+    /// minute of silence the driver sends a request, and subscribes again if that stays unanswered.
     Libprocess {
         /// The framework's login, if it has one.
         login: Option<ClientLogin>,

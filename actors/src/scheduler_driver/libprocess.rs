@@ -8,11 +8,13 @@ use std::time::Duration;
 use messages::internal::AuthenticateMessage;
 use messages::protocol::{AuthenticatorToClient, FrameworkToMaster, MasterToFramework};
 use messages::v1::scheduler::{Call, Event, event};
-use messages::v1::{FrameworkId, MasterInfo, TaskStatus};
+use messages::v1::{FrameworkId, MasterInfo};
 use messages::{internal, scheduler};
 use runtime::{Actor, Context, Declaration, Handle, Instant, Pid};
 use runtime_core::libprocess::Peer;
 
+use super::events::{event_of, of_type};
+use super::probe;
 use crate::cram_md5::{ClientLogin, LoginRefusal, LoginStep};
 use crate::http_client::{Answer, SessionEnd, SessionEvent};
 
@@ -23,10 +25,12 @@ const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time after which a subscription without response is repeated.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Time without messages after which the driver subscribes again. There are no heartbeats, and
-/// master and framework each notice only the end of the connection that they opened themselves. So
-/// the master may have lost the framework without the framework's knowledge.
-const MAX_SILENCE: Duration = Duration::from_secs(2 * 60);
+/// Time without messages after which the driver sends a [`probe`].
+const PROBE_DELAY: Duration = Duration::from_secs(60);
+
+/// Maximum time for the response to a probe. Then the driver subscribes again, which costs the
+/// framework its offers.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The error that a master sends when its connection to the framework broke.
 const DISCONNECTED: &str = "Framework disconnected";
@@ -94,6 +98,8 @@ struct Subscription {
     is_pending: bool,
     /// Time of the master's last message.
     last_message: Instant,
+    /// Whether a probe was sent since that message.
+    is_probing: bool,
     /// The destination of calls. `None` while the host's name is being resolved.
     target: Option<Pid>,
     /// The master's own pid, once it has accepted the framework.
@@ -125,6 +131,7 @@ impl Client {
             force,
             is_pending: false,
             last_message: context.now(),
+            is_probing: false,
             target: None,
             master: None,
         });
@@ -231,7 +238,7 @@ impl Client {
         }
     }
 
-    /// Subscribes again when the master has been silent for too long.
+    /// Sends a probe when the master is silent, and subscribes again if it stays so.
     fn check_silence(&mut self, number: u64, context: &mut Context<'_, Self>) {
         let Some(session) = self.session_mut(number) else {
             return;
@@ -239,12 +246,19 @@ impl Client {
         let silence = context
             .now()
             .saturating_duration_since(session.last_message);
-        let next = match (MAX_SILENCE.checked_sub(silence), session.target.clone()) {
-            (None | Some(Duration::ZERO), Some(pid)) => {
-                self.subscribe(number, pid, false, context);
-                MAX_SILENCE
-            }
-            (left, _) => left.unwrap_or(MAX_SILENCE),
+        let Some(master) = session.target.clone() else {
+            return;
+        };
+        let next = if silence < PROBE_DELAY {
+            PROBE_DELAY - silence
+        } else if !session.is_probing {
+            session.is_probing = true;
+            let probe = probe::call(context.me(), session.subscribe.framework_id.clone());
+            send(&master, probe, false, context);
+            PROBE_TIMEOUT
+        } else {
+            self.subscribe(number, master, false, context);
+            PROBE_DELAY
         };
         context.after(next, move |client, context| {
             client.check_silence(number, context);
@@ -304,12 +318,14 @@ impl Client {
                 let is_from_master = session.master.as_ref() == Some(from);
                 if is_from_master {
                     session.last_message = context.now();
+                    session.is_probing = false;
                 }
                 let is_from_executor = matches!(message, MasterToFramework::ExecutorToFramework(_));
                 let is_registered = session.master.is_some();
                 let number = session.number;
                 if (is_from_master || (is_from_executor && is_registered))
                     && let Some(event) = event_of(message)
+                    && !probe::is_response(context.me(), &event)
                 {
                     self.event(number, event);
                 }
@@ -361,6 +377,7 @@ impl Client {
         let is_first = session.master.replace(from.clone()).is_none();
         session.is_pending = false;
         session.last_message = context.now();
+        session.is_probing = false;
         session.subscribe.framework_id = Some(framework_id.clone());
         if let Some(subscribe) = &mut session.subscribe.subscribe {
             subscribe.framework_info.id = Some(framework_id.clone());
@@ -384,85 +401,6 @@ impl Client {
 fn send(master: &Pid, call: Call, force: bool, context: &Context<'_, Client>) {
     let call = scheduler::Call::from_v1(call, force);
     context.send_any(master, FrameworkToMaster::Call(call));
-}
-
-fn of_type(kind: event::Type) -> Event {
-    Event {
-        r#type: Some(kind.into()),
-        ..Event::default()
-    }
-}
-
-/// Converts a message to an event. Returns `None` for registrations and errors, which need more.
-fn event_of(message: MasterToFramework) -> Option<Event> {
-    Some(match message {
-        MasterToFramework::Offers(message) => Event {
-            offers: Some(event::Offers {
-                offers: message.offers,
-            }),
-            ..of_type(event::Type::Offers)
-        },
-        MasterToFramework::Rescind(message) => Event {
-            rescind: Some(event::Rescind {
-                offer_id: message.offer_id,
-            }),
-            ..of_type(event::Type::Rescind)
-        },
-        MasterToFramework::StatusUpdate(message) => Event {
-            update: Some(event::Update {
-                status: status(message),
-            }),
-            ..of_type(event::Type::Update)
-        },
-        MasterToFramework::OperationStatus(message) => Event {
-            update_operation_status: Some(event::UpdateOperationStatus {
-                status: message.status,
-            }),
-            ..of_type(event::Type::UpdateOperationStatus)
-        },
-        MasterToFramework::LostAgent(message) => Event {
-            failure: Some(event::Failure {
-                agent_id: Some(message.slave_id),
-                ..event::Failure::default()
-            }),
-            ..of_type(event::Type::Failure)
-        },
-        MasterToFramework::ExitedExecutor(message) => Event {
-            failure: Some(event::Failure {
-                agent_id: Some(message.slave_id),
-                executor_id: Some(message.executor_id),
-                status: Some(message.status),
-            }),
-            ..of_type(event::Type::Failure)
-        },
-        MasterToFramework::ExecutorToFramework(message) => Event {
-            message: Some(event::Message {
-                agent_id: message.slave_id,
-                executor_id: message.executor_id,
-                data: message.data,
-            }),
-            ..of_type(event::Type::Message)
-        },
-        MasterToFramework::Registered(_)
-        | MasterToFramework::Reregistered(_)
-        | MasterToFramework::Error(_) => return None,
-    })
-}
-
-/// Converts an update to a v1 status. It has a uuid only if `pid` names a process that waits for
-/// the acknowledgement.
-fn status(message: internal::StatusUpdateMessage) -> TaskStatus {
-    let internal::StatusUpdateMessage { update, pid } = message;
-    let is_awaited = pid.is_some_and(|pid| !pid.is_empty());
-    let uuid = update.uuid.filter(|uuid| is_awaited && !uuid.is_empty());
-    let status = update.status;
-    TaskStatus {
-        uuid,
-        agent_id: status.agent_id.or(update.slave_id),
-        executor_id: status.executor_id.or(update.executor_id),
-        timestamp: status.timestamp.or(Some(update.timestamp)),
-        ..status
-    }
 }
 
 impl Actor for Client {
@@ -494,36 +432,5 @@ impl Actor for Client {
             };
             self.end(session.number, reason);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use bytes::Bytes;
-    use messages::v1::{AgentId, ExecutorId};
-
-    use super::*;
-
-    fn update(pid: &str, uuid: &'static [u8]) -> internal::StatusUpdateMessage {
-        internal::StatusUpdateMessage {
-            update: internal::StatusUpdate {
-                uuid: Some(Bytes::from_static(uuid)),
-                timestamp: 5.0,
-                slave_id: Some(AgentId { value: "S".into() }),
-                executor_id: Some(ExecutorId { value: "E".into() }),
-                ..internal::StatusUpdate::default()
-            },
-            pid: Some(pid.to_owned()),
-        }
-    }
-
-    #[test]
-    fn only_updates_to_acknowledge_have_a_uuid() {
-        let from_agent = status(update("slave(1)@127.0.0.1:5051", b"u"));
-        assert_eq!(from_agent.uuid.as_deref(), Some(&b"u"[..]));
-        assert_eq!(from_agent.agent_id.unwrap().value, "S");
-        assert_eq!(from_agent.timestamp, Some(5.0));
-        assert_eq!(status(update("", b"u")).uuid, None);
-        assert_eq!(status(update("slave(1)@127.0.0.1:5051", b"")).uuid, None);
     }
 }

@@ -177,7 +177,7 @@ impl SchedulerActor for Framework {
         if !self.driver.life.is_running() {
             return self.deactivate();
         }
-        // After a long silence, the kit subscribes again without a disconnection.
+        // If the master stops responding, the kit subscribes again without a disconnection.
         if std::mem::replace(&mut self.is_connected, true) {
             return;
         }
