@@ -61,7 +61,9 @@ async fn nodes_are_written_by_version() {
     assert_eq!(late, Err(ZkError::WrongVersion));
     assert_eq!(session.read("node").await, Ok((large, new)));
 
-    session.delete("node").await.unwrap();
+    let late = session.delete_version("node", old).await;
+    assert_eq!(late, Err(ZkError::WrongVersion));
+    session.delete_version("node", new).await.unwrap();
     assert_eq!(session.delete("node").await, Err(ZkError::NoNode));
     assert_eq!(session.read("node").await, Err(ZkError::NoNode));
 }
@@ -113,6 +115,8 @@ async fn credentials_protect_nodes() {
     // Agents have no credentials, and may be the first to connect.
     connect(&server.url("/mesos")).await;
     let owner = connect(&url("owner:secret")).await;
+    assert_eq!(owner.protect().await, Ok(true));
+    assert_eq!(owner.protect().await, Ok(false));
     let created = owner.create("node", b"old", NodeKind::Persistent).await;
     created.unwrap();
     for stranger in [server.url("/mesos"), url("owner:wrong")] {
@@ -126,6 +130,28 @@ async fn credentials_protect_nodes() {
     }
     let written = owner.write("node", b"new", Version(0)).await;
     assert_eq!(written, Ok(Version(1)));
+}
+
+#[tokio::test]
+async fn watches_that_nobody_awaits_do_no_harm_on_zookeeper_3_4() {
+    let start = tokio::task::spawn_blocking(ZooKeeperServer::version_3_4);
+    let Some(server) = start.await.unwrap() else {
+        return;
+    };
+    let session = connect(&server.url("/mesos")).await;
+    for name in ["a", "b", "c"] {
+        drop(session.children("").await.unwrap());
+        let abandoned = tokio::time::timeout(Duration::ZERO, session.children(""));
+        drop(abandoned.await);
+        let (_, change) = session.children("").await.unwrap();
+        session
+            .create(name, b"", NodeKind::Persistent)
+            .await
+            .unwrap();
+        wait_for(change).await;
+    }
+    assert_eq!(names(&session).await, ["a", "b", "c"]);
+    server.assert_knew_all_requests();
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use tempfile::TempDir;
 
 use crate::encryption::Certificates;
-use crate::process::Process;
+use crate::process::{EVENT_TIMEOUT, Process, program};
 use crate::skip;
 
 /// ZooKeeper in Debian and Ubuntu. Its manifest names the other libraries, but no logger, and not all that
@@ -20,6 +20,11 @@ const JARS: [&str; 3] = [
     "/usr/share/java/slf4j-simple.jar",
     "/usr/share/java/netty-codec.jar",
 ];
+
+/// ZooKeeper 3.4, which `./test` puts below `target`.
+const JAR_3_4: &str = "zookeeper-3.4.14.jar";
+/// The libraries of Debian that it needs.
+const LIBRARIES_3_4: &str = "/usr/share/java/slf4j-api.jar:/usr/share/java/slf4j-simple.jar";
 
 /// Short ticks, so that sessions may be as short as 200 ms.
 const CONFIG: &str = "tickTime=100
@@ -31,11 +36,12 @@ standaloneEnabled=false
 ";
 
 /// A small virtual machine that starts quickly. The server logs only its role.
-const JAVA_FLAGS: [&str; 6] = [
+const JAVA_FLAGS: [&str; 7] = [
     "-Xmx64m",
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",
     "-Dzookeeper.forceSync=no",
+    "-Dzookeeper.jmx.log4j.disable=true",
     "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
     "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.quorum.QuorumPeer=info",
 ];
@@ -45,6 +51,7 @@ pub struct ZooKeeperServer {
     process: Process,
     address: SocketAddr,
     wrapper: Vec<String>,
+    class_path: String,
     folder: TempDir,
 }
 
@@ -77,14 +84,22 @@ pub fn is_installed() -> bool {
     false
 }
 
+/// Writes the `zoo.cfg` of a server, with `more` lines.
+fn write_config(folder: &Path, address: SocketAddr, more: &str) {
+    let (data, ip, port) = (folder.display(), address.ip(), address.port());
+    let config =
+        format!("{CONFIG}{more}dataDir={data}\nclientPortAddress={ip}\nclientPort={port}\n");
+    fs::write(folder.join("zoo.cfg"), config).unwrap();
+}
+
 /// Starts the server whose files are in `folder`, through the command `wrapper` if it isn't empty.
-fn spawn(wrapper: &[String], folder: &Path) -> Process {
+fn spawn(wrapper: &[String], class_path: &str, folder: &Path) -> Process {
     let mut words = wrapper.iter().map(String::as_str).chain(["java"]);
     let mut command = Command::new(words.next().unwrap());
     command
         .args(words)
         .args(JAVA_FLAGS)
-        .args(["-cp", &JARS.join(":")])
+        .args(["-cp", class_path])
         .arg("org.apache.zookeeper.server.quorum.QuorumPeerMain")
         .arg(folder.join("zoo.cfg"));
     Process::start(&mut command)
@@ -94,7 +109,47 @@ impl ZooKeeperServer {
     /// Starts a single server and waits until it serves. Returns `None` and reports the test as
     /// skipped if ZooKeeper isn't installed.
     pub fn start() -> Option<Self> {
-        Ensemble::start(1)?.servers.pop()
+        Self::with_config("")
+    }
+
+    /// Starts a single server with more lines in its `zoo.cfg`, which override the usual ones.
+    pub fn with_config(more: &str) -> Option<Self> {
+        let host: (IpAddr, &[&str]) = (Ipv4Addr::LOCALHOST.into(), &[]);
+        Ensemble::configured(&[host], more)?.servers.pop()
+    }
+
+    /// Starts a server of ZooKeeper 3.4 and waits until it serves. Returns `None` and reports the test
+    /// as skipped if there is none.
+    pub fn version_3_4() -> Option<Self> {
+        let jar = program("mesos-master").ancestors().nth(2)?.join(JAR_3_4);
+        if !jar.exists() {
+            skip::because("ZooKeeper 3.4 is missing, which ./test installs");
+            return None;
+        }
+        if !is_installed() {
+            return None;
+        }
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()));
+        let folder = tempfile::tempdir().unwrap();
+        write_config(folder.path(), address, "");
+        let class_path = format!("{}:{LIBRARIES_3_4}", jar.display());
+        let process = spawn(&[], &class_path, folder.path());
+        // A single server of this version logs nothing when it is ready.
+        let url = format!("zk://{address}").parse().unwrap();
+        actors::runtime::run(actors::zookeeper::open(&url, EVENT_TIMEOUT).connect()).unwrap();
+        Some(Self {
+            process,
+            address,
+            wrapper: Vec::new(),
+            class_path,
+            folder,
+        })
+    }
+
+    /// Panics if a client has sent a request that ZooKeeper 3.4 doesn't know.
+    pub fn assert_knew_all_requests(&self) {
+        let printed = self.process.printed();
+        assert!(!printed.contains("unknown type"), "{printed}");
     }
 
     /// Starts a single server that also has a port for encrypted connections of clients with a certificate.
@@ -113,9 +168,7 @@ impl ZooKeeperServer {
             identity.display(),
             certificates.path("ca.pem").display(),
         );
-        let host: (IpAddr, &[&str]) = (address.ip(), &[]);
-        let server = Ensemble::configured(&[host], &more)?.servers.pop()?;
-        Some((server, address))
+        Some((Self::with_config(&more)?, address))
     }
 
     /// Returns the address for clients.
@@ -136,7 +189,7 @@ impl ZooKeeperServer {
 
     /// Starts the server again after [`kill`](Self::kill), with the same address and data.
     pub fn restart(&mut self) {
-        self.process = spawn(&self.wrapper, self.folder.path());
+        self.process = spawn(&self.wrapper, &self.class_path, self.folder.path());
     }
 
     /// Waits until a server that was started is part of a majority and serves clients.
@@ -193,18 +246,15 @@ impl Ensemble {
         let servers = (1..).zip(hosts).map(|(number, (ip, wrapper))| {
             let address = SocketAddr::new(*ip, free_port());
             let folder = tempfile::tempdir().unwrap();
-            let config = format!(
-                "{CONFIG}{more}{peers}dataDir={}\nclientPortAddress={ip}\nclientPort={}\n",
-                folder.path().display(),
-                address.port()
-            );
-            fs::write(folder.path().join("zoo.cfg"), config).unwrap();
+            write_config(folder.path(), address, &format!("{more}{peers}"));
             fs::write(folder.path().join("myid"), format!("{number}")).unwrap();
             let wrapper: Vec<_> = wrapper.iter().map(|&word| word.to_owned()).collect();
+            let class_path = JARS.join(":");
             ZooKeeperServer {
-                process: spawn(&wrapper, folder.path()),
+                process: spawn(&wrapper, &class_path, folder.path()),
                 address,
                 wrapper,
+                class_path,
                 folder,
             }
         });

@@ -75,6 +75,7 @@ impl Candidacy {
 
     async fn register(&self) -> Result<Arc<dyn Session>, NodeError> {
         let session = self.zookeeper.connect().await?;
+        self.protect(&*session).await?;
         apache::stopped(&*session).await?;
         self.remove_predecessors(&*session).await?;
         let (prefix, data) =
@@ -87,6 +88,25 @@ impl Candidacy {
             path,
         }));
         Ok(session)
+    }
+
+    /// Reserves the cluster's path for the masters' user. An agent without credentials may have created it.
+    async fn protect(&self, session: &dyn Session) -> Result<(), ZkError> {
+        let zookeeper = &self.zookeeper;
+        match session.protect().await {
+            Ok(false) => {}
+            Ok(true) => warn!(
+                ?zookeeper,
+                "everybody could change this path in ZooKeeper, and now only the user in the zk:// URL \
+                 can. Delete nodes below it that are not yours"
+            ),
+            Err(ZkError::NotAllowed) => warn!(
+                ?zookeeper,
+                "the user in the zk:// URL may not protect this path in ZooKeeper. Check its ACL"
+            ),
+            Err(error) => return Err(error),
+        }
+        Ok(())
     }
 
     /// Removes the nodes that earlier processes at this master's address have left. They would lead

@@ -5,6 +5,7 @@
 //! while the ensemble accepts connections but has no majority. This ends when the session expires.
 
 use std::fmt;
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,7 +32,8 @@ pub(super) struct Client {
     zookeeper: Arc<ZooKeeper>,
     acl: Vec<Acl>,
     state: watch::Receiver<State>,
-    request_timeout: Duration,
+    /// The timeout that the server has granted.
+    pub(super) session_timeout: Duration,
     /// The node that all paths are relative to. Empty for the root of the ensemble.
     pub(super) root: String,
     /// Dropped with the client, to close the session.
@@ -51,8 +53,8 @@ impl Client {
             let reason = "the crate zookeeper-async can't encrypt connections to ZooKeeper";
             return Err(ZkError::Other(reason.to_owned()));
         }
-        let limit = ensemble.session_timeout;
         let servers = ensemble.servers();
+        let limit = granted_timeout(&servers, ensemble.requested_timeout).await?;
         let connecting = ZooKeeper::connect_with_retry_time(&servers, limit, |_| {}, RETRY_DELAY);
         let zookeeper = Arc::new(connecting.await?);
         let (notify, changes) = mpsc::unbounded_channel();
@@ -85,30 +87,10 @@ impl Client {
             zookeeper,
             acl,
             state,
-            request_timeout: limit / 2,
+            session_timeout: limit,
             root: String::new(),
             _open: open,
         })
-    }
-
-    /// Lets only the owner of the session's credentials change a node that everybody could change.
-    /// Returns whether that was so.
-    pub(super) async fn protect(&self, path: &str) -> Result<bool, ZkError> {
-        let (acls, stat) = self.zookeeper.get_acl(path).await?;
-        let is_open = |acl: &Acl| acl.scheme == "world" && acl.perms != Permission::READ;
-        if !acls.iter().any(is_open) {
-            return Ok(false);
-        }
-        let version = Some(stat.aversion);
-        match self
-            .zookeeper
-            .set_acl(path, self.acl.clone(), version)
-            .await
-        {
-            // Another session has done it.
-            Err(Error::BadVersion) => Ok(false),
-            result => Ok(result.map(|_| true)?),
-        }
     }
 
     /// Sends a request as soon as the session is connected and authenticated.
@@ -118,7 +100,7 @@ impl Client {
     {
         let zookeeper = Arc::clone(&self.zookeeper);
         let mut state = self.state.clone();
-        let limit = self.request_timeout;
+        let limit = self.session_timeout / 2;
         Box::pin(async move {
             let response = async move {
                 let ready = settled(&mut state).await;
@@ -135,6 +117,19 @@ impl Client {
             let response = timeout(limit, response).await;
             response.unwrap_or(Err(ZkError::Disconnected))
         })
+    }
+}
+
+/// Returns the session timeout that the servers grant. `zookeeper-async` doesn't tell it, so this opens a
+/// short session of `zookeeper-client`.
+async fn granted_timeout(servers: &str, requested: Duration) -> Result<Duration, ZkError> {
+    let connector = zookeeper_client::Client::connector().with_session_timeout(requested);
+    match connector.connect(servers).await {
+        Ok(client) => Ok(client.session_timeout()),
+        Err(error @ zookeeper_client::Error::BadArguments(_)) => {
+            Err(ZkError::Other(error.to_string()))
+        }
+        Err(_) => Err(ZkError::Disconnected),
     }
 }
 
@@ -232,6 +227,33 @@ impl Session for Client {
     fn delete(&self, path: &str) -> Pending<()> {
         let node = absolute(&self.root, path);
         self.request(|zookeeper| async move { zookeeper.delete(&node, None).await })
+    }
+
+    fn delete_version(&self, path: &str, version: Version) -> Pending<()> {
+        let node = absolute(&self.root, path);
+        self.request(move |zookeeper| async move { zookeeper.delete(&node, Some(version.0)).await })
+    }
+
+    fn protect(&self) -> Pending<bool> {
+        if self.acl == *Acl::open_unsafe() || self.root.is_empty() {
+            return Box::pin(ready(Ok(false)));
+        }
+        let (root, protected) = (self.root.clone(), self.acl.clone());
+        self.request(|zookeeper| async move {
+            let (acls, stat) = zookeeper.get_acl(&root).await?;
+            let is_open = |acl: &Acl| acl.scheme == "world" && acl.perms != Permission::READ;
+            if !acls.iter().any(is_open) {
+                return Ok(false);
+            }
+            match zookeeper
+                .set_acl(&root, protected, Some(stat.aversion))
+                .await
+            {
+                // Another session has done it.
+                Err(Error::BadVersion) => Ok(false),
+                result => result.map(|_| true),
+            }
+        })
     }
 
     fn children(&self, path: &str) -> Pending<(Vec<String>, Change)> {

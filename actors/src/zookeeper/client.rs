@@ -1,11 +1,13 @@
 //! Sessions of the crate `zookeeper-client`.
 
+use std::future::ready;
 use std::time::Duration;
 
 use tokio::time::timeout;
 use zookeeper_client::{Acl, Acls, CreateMode, Error, Permission, SessionState, TlsOptions};
 
 use super::ensemble::{Ensemble, absolute, certificates};
+use super::watches::Watches;
 use super::{Change, NodeKind, Pending, Session, Version, ZkError};
 
 /// Everything for the creator, and read for the world.
@@ -18,8 +20,10 @@ static PROTECTED: [Acl; 2] = [
 #[derive(Debug)]
 pub(super) struct Client {
     client: zookeeper_client::Client,
-    acls: Acls<'static>,
-    request_timeout: Duration,
+    has_credentials: bool,
+    watches: Watches,
+    /// The timeout that the server has granted. It also limits each request.
+    pub(super) session_timeout: Duration,
     /// The node that all paths are relative to. Empty for the root of the ensemble.
     pub(super) root: String,
 }
@@ -27,12 +31,12 @@ pub(super) struct Client {
 impl Client {
     /// Opens a session.
     pub(super) async fn open(ensemble: &Ensemble) -> Result<Self, ZkError> {
-        let mut connector =
-            zookeeper_client::Client::connector().with_session_timeout(ensemble.session_timeout);
-        let mut acls = Acls::anyone_all();
+        // For newer servers the crate creates nodes by `create2`, which only adds to the response.
+        let mut connector = zookeeper_client::Client::connector()
+            .with_server_version(3, 4, 0)
+            .with_session_timeout(ensemble.requested_timeout);
         if let Some(credentials) = &ensemble.url.credentials {
             connector = connector.with_auth("digest", credentials.as_bytes());
-            acls = Acls::new(&PROTECTED);
         }
         let servers = ensemble.servers();
         let client = match certificates()? {
@@ -46,27 +50,12 @@ impl Client {
             }
         };
         Ok(Self {
+            session_timeout: client.session_timeout(),
             client,
-            acls,
-            request_timeout: ensemble.session_timeout,
+            has_credentials: ensemble.url.credentials.is_some(),
+            watches: Watches::new(),
             root: String::new(),
         })
-    }
-
-    /// Lets only the owner of the session's credentials change a node that everybody could change.
-    /// Returns whether that was so.
-    pub(super) async fn protect(&self, path: &str) -> Result<bool, ZkError> {
-        let (acls, stat) = self.client.get_acl(path).await?;
-        let is_open = |acl: &Acl| acl.scheme() == "world" && acl.permission() != Permission::READ;
-        if !acls.iter().any(is_open) {
-            return Ok(false);
-        }
-        let version = Some(stat.aversion);
-        match self.client.set_acl(path, &PROTECTED, version).await {
-            // Another session has done it.
-            Err(Error::BadVersion) => Ok(false),
-            result => Ok(result.map(|_| true)?),
-        }
     }
 
     /// Sends a request as soon as the session is connected.
@@ -78,7 +67,7 @@ impl Client {
         F: Future<Output = Result<T, Error>> + Send,
     {
         let client = self.client.clone();
-        let limit = self.request_timeout;
+        let limit = self.session_timeout;
         Box::pin(async move {
             let response = async {
                 let mut states = client.state_watcher();
@@ -96,7 +85,11 @@ impl Client {
 impl Session for Client {
     fn create(&self, path: &str, data: &[u8], kind: NodeKind) -> Pending<String> {
         let node = absolute(&self.root, path);
-        let (path, data, acls) = (path.to_owned(), data.to_owned(), self.acls);
+        let (path, data) = (path.to_owned(), data.to_owned());
+        let acls = match self.has_credentials {
+            true => Acls::new(&PROTECTED),
+            false => Acls::anyone_all(),
+        };
         self.request(move |client| async move {
             let mode = match kind {
                 NodeKind::Persistent => CreateMode::Persistent,
@@ -131,14 +124,39 @@ impl Session for Client {
         self.request(|client| async move { client.delete(&node, None).await })
     }
 
-    fn children(&self, path: &str) -> Pending<(Vec<String>, Change)> {
+    fn delete_version(&self, path: &str, version: Version) -> Pending<()> {
         let node = absolute(&self.root, path);
+        self.request(move |client| async move { client.delete(&node, Some(version.0)).await })
+    }
+
+    fn protect(&self) -> Pending<bool> {
+        if !self.has_credentials || self.root.is_empty() {
+            return Box::pin(ready(Ok(false)));
+        }
+        let root = self.root.clone();
+        self.request(|client| async move {
+            let (acls, stat) = client.get_acl(&root).await?;
+            let is_open =
+                |acl: &Acl| acl.scheme() == "world" && acl.permission() != Permission::READ;
+            if !acls.iter().any(is_open) {
+                return Ok(false);
+            }
+            match client.set_acl(&root, &PROTECTED, Some(stat.aversion)).await {
+                // Another session has done it.
+                Err(Error::BadVersion) => Ok(false),
+                result => result.map(|_| true),
+            }
+        })
+    }
+
+    fn children(&self, path: &str) -> Pending<(Vec<String>, Change)> {
+        let (node, watches) = (absolute(&self.root, path), self.watches.clone());
         self.request(|client| async move {
             let mut states = client.state_watcher();
-            let (names, watcher) = client.list_and_watch_children(&node).await?;
+            let (names, mut watch) = watches.children(client, node).await?;
             let change: Change = Box::pin(async move {
                 tokio::select! {
-                    _ = watcher.changed() => {}
+                    _ = watch.changed() => {}
                     _ = states.changed() => {}
                 }
             });

@@ -3,15 +3,16 @@
 use std::fmt;
 use std::io;
 use std::iter::successors;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
 use runtime::flags::ZkUrl;
 use runtime::tls::{PemTexts, Tls, TlsError};
+use runtime::units::DurationText;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-use tracing::warn;
+use tracing::{info, warn};
 
 #[cfg(feature = "zookeeper-async")]
 use super::async_client::Client;
@@ -23,7 +24,10 @@ use super::{NodeKind, Pending, Session, ZkError, ZooKeeper};
 #[derive(Clone)]
 pub(super) struct Ensemble {
     pub(super) url: ZkUrl,
-    pub(super) session_timeout: Duration,
+    /// The session timeout to ask for.
+    pub(super) requested_timeout: Duration,
+    /// The shortest session timeout that a server has granted. Clones share it.
+    granted_timeout: Arc<Mutex<Option<Duration>>>,
 }
 
 impl fmt::Debug for Ensemble {
@@ -45,11 +49,21 @@ impl ZooKeeper for Ensemble {
     }
 
     fn session_timeout(&self) -> Duration {
-        self.session_timeout
+        let granted = self.granted_timeout.lock();
+        let granted = granted.unwrap_or_else(PoisonError::into_inner);
+        granted.unwrap_or(self.requested_timeout)
     }
 }
 
 impl Ensemble {
+    pub(super) fn new(url: ZkUrl, requested_timeout: Duration) -> Self {
+        Self {
+            url,
+            requested_timeout,
+            granted_timeout: Arc::default(),
+        }
+    }
+
     /// Runs a session on a thread of its own. So a busy actor doesn't delay heartbeats, and a session
     /// is closed even if the actor that used it has ended.
     fn start_thread(
@@ -60,7 +74,7 @@ impl Ensemble {
             .enable_all()
             .build()?;
         let serve = async move {
-            let session = match timeout(self.session_timeout, self.open()).await {
+            let session = match timeout(self.requested_timeout, self.open()).await {
                 Err(_) | Ok(Err(ZkError::Disconnected)) => {
                     let encrypted = certificates().is_ok_and(|texts| texts.is_some());
                     let manner = if encrypted { " (encrypted)" } else { "" };
@@ -80,21 +94,36 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Opens a session and creates the path of the URL. With credentials, only their user may change it
-    /// from then on, although anybody may have created it.
+    /// Opens a session and creates the path of the URL.
     async fn open(&self) -> Result<Arc<dyn Session>, ZkError> {
         let mut client = Client::open(self).await?;
+        self.record_timeout(client.session_timeout);
         let root = self.url.path.trim_end_matches('/');
         create_path(&client, root).await?;
-        if self.url.credentials.is_some() && !root.is_empty() && client.protect(root).await? {
-            warn!(
-                path = root,
-                "everybody could change this path in ZooKeeper, and now only the user in the zk:// URL \
-                 can. Delete nodes below it that are not yours"
-            );
-        }
         client.root = root.to_owned();
         Ok(Arc::new(client))
+    }
+
+    /// Records the timeout of a new session. Logs a difference to the requested one, once.
+    fn record_timeout(&self, granted: Duration) {
+        let shortest = self.granted_timeout.lock();
+        let mut shortest = shortest.unwrap_or_else(PoisonError::into_inner);
+        if shortest.is_some_and(|shortest| shortest <= granted) {
+            return;
+        }
+        *shortest = Some(granted);
+        let difference = format!(
+            "ZooKeeper grants a session timeout of {} instead of {}",
+            DurationText(granted),
+            DurationText(self.requested_timeout),
+        );
+        // The protocol counts in milliseconds.
+        let (granted, requested) = (granted.as_millis(), self.requested_timeout.as_millis());
+        if granted < requested {
+            warn!("{difference}. For a longer one, raise maxSessionTimeout in zoo.cfg");
+        } else if granted > requested {
+            info!("{difference}. For a shorter one, lower minSessionTimeout in zoo.cfg");
+        }
     }
 
     /// Returns the servers with their ports, separated by commas.
@@ -152,17 +181,20 @@ mod tests {
 
     #[test]
     fn servers_have_the_usual_port_by_default() {
-        let servers = |text: &str| {
-            let url = text.parse().unwrap();
-            let session_timeout = Duration::from_secs(10);
-            let ensemble = Ensemble {
-                url,
-                session_timeout,
-            };
-            ensemble.servers()
-        };
+        let servers = |url: &str| Ensemble::new(url.parse().unwrap(), Duration::ZERO).servers();
         assert_eq!(servers("zk://a,b:1/mesos"), "a:2181,b:1");
         assert_eq!(servers("zk://[::1],[::1]:1"), "[::1]:2181,[::1]:1");
+    }
+
+    #[test]
+    fn the_shortest_granted_timeout_counts() {
+        let seconds = Duration::from_secs;
+        let ensemble = Ensemble::new("zk://a".parse().unwrap(), seconds(2));
+        assert_eq!(ensemble.session_timeout(), seconds(2));
+        for (granted, expected) in [(6, 6), (4, 4), (6, 4)] {
+            ensemble.clone().record_timeout(seconds(granted));
+            assert_eq!(ensemble.session_timeout(), seconds(expected));
+        }
     }
 
     #[test]

@@ -4,6 +4,8 @@
 //! ensemble's URL, so that several clusters can share an ensemble. They may begin with `/`. The empty
 //! path is the URL's own.
 //!
+//! Only requests that ZooKeeper 3.4 knows are sent.
+//!
 //! Sessions use the crate `zookeeper-client`. The cargo feature `zookeeper-async` replaces it by the crate
 //! of that name, which keeps a processor busy while an ensemble has no majority.
 
@@ -12,11 +14,14 @@ mod async_client;
 #[cfg(not(feature = "zookeeper-async"))]
 mod client;
 mod ensemble;
+#[cfg(not(feature = "zookeeper-async"))]
+mod watches;
 
 #[cfg(any(test, feature = "simulator"))]
 pub mod model;
 
 use std::fmt;
+use std::future::ready;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,19 +42,19 @@ pub type Change = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// With credentials in the URL, the world may read new nodes, but only the same user may change them.
 /// Otherwise everybody may.
 pub fn open(url: &ZkUrl, session_timeout: Duration) -> Arc<dyn ZooKeeper> {
-    Arc::new(Ensemble {
-        url: url.clone(),
-        session_timeout,
-    })
+    Arc::new(Ensemble::new(url.clone(), session_timeout))
 }
 
 /// An ensemble of ZooKeeper servers, and the path below which all nodes are.
 pub trait ZooKeeper: Send + Sync + fmt::Debug {
-    /// Opens a session. Creates the path of the URL if it doesn't exist. Fails if no server accepts
-    /// the session within the session timeout.
+    /// Opens a session. Creates the path of the URL if it doesn't exist, and leaves it as it is otherwise.
+    /// Fails if no server accepts the session within the session timeout.
     fn connect(&self) -> Pending<Arc<dyn Session>>;
 
     /// Returns the time after which the servers end a session that they don't hear from.
+    ///
+    /// Servers limit what a client asks for. So this is the shortest time that they have granted to a
+    /// session, and the requested one only until the first session is open.
     fn session_timeout(&self) -> Duration;
 }
 
@@ -70,6 +75,20 @@ pub trait Session: Send + Sync + fmt::Debug {
 
     /// Deletes a node without children.
     fn delete(&self, path: &str) -> Pending<()>;
+
+    /// Deletes a node without children that still has this version.
+    fn delete_version(&self, _path: &str, _version: Version) -> Pending<()> {
+        let reason = "this session can't delete nodes by version".to_owned();
+        Box::pin(ready(Err(ZkError::Other(reason))))
+    }
+
+    /// Lets only the user in the URL change the URL's path, if everybody could. Returns whether that was
+    /// so. Does nothing without credentials.
+    ///
+    /// Only masters should call it: with the user of an agent or a framework, it would lock them out.
+    fn protect(&self) -> Pending<bool> {
+        Box::pin(ready(Ok(false)))
+    }
 
     /// Returns the names of a node's children in no particular order, and a future that resolves
     /// when they have changed, or when the session has lost its connection or ended.
