@@ -18,6 +18,7 @@ mod entries;
 #[cfg(test)]
 mod fake;
 mod head;
+mod leased;
 mod nodes;
 mod restore;
 #[cfg(test)]
@@ -36,6 +37,7 @@ use tracing::{info, warn};
 pub use copier::RegistryCopier;
 pub(super) use copy::COPY_NAME;
 pub use copy::RegistryCopy;
+pub use leased::LeasedLog;
 pub use restore::restore;
 
 use super::log::{Log, LogError, Pending, Position};
@@ -94,11 +96,35 @@ pub(super) async fn read_registry(
     nodes.read_registry(known).await
 }
 
+/// Opens a session as soon as a server responds.
+async fn connect(zookeeper: &dyn ZooKeeper, url: &ZkUrl) -> Result<Nodes, LogError> {
+    loop {
+        match Nodes::connect(zookeeper, url).await {
+            Err(LogError::ZooKeeper {
+                error: error @ (ZkError::Unreachable(_) | ZkError::Disconnected),
+                ..
+            }) => warn!(%error, "the registry can't be read yet"),
+            result => return result,
+        }
+        sleep(RETRY_DELAY).await;
+    }
+}
+
+/// Returns two thirds of the session timeout that ZooKeeper has granted, since another master may lead
+/// after it.
+fn lease(zookeeper: &dyn ZooKeeper) -> Duration {
+    zookeeper.session_timeout() * 2 / 3
+}
+
+fn advice(url: &ZkUrl) -> String {
+    format!("Check that most servers of {url} run, and that this machine can reach them.")
+}
+
 impl Shared {
     async fn take_over(&self, leader: &MasterInfo) -> Result<Vec<Vec<u8>>, LogError> {
         let mut leadership = self.leadership.lock().await;
         *leadership = None;
-        let nodes = self.connect().await?;
+        let nodes = connect(&*self.zookeeper, &self.url).await?;
         self.adopt_apache_registry(&nodes).await?;
         let mut new = loop {
             match self.replace_leader(&nodes, leader).await? {
@@ -126,20 +152,6 @@ impl Shared {
         }
         *leadership = Some(new);
         Ok(entries)
-    }
-
-    /// Opens a session as soon as a server responds.
-    async fn connect(&self) -> Result<Nodes, LogError> {
-        loop {
-            match Nodes::connect(&*self.zookeeper, &self.url).await {
-                Err(LogError::ZooKeeper {
-                    error: error @ (ZkError::Unreachable(_) | ZkError::Disconnected),
-                    ..
-                }) => warn!(%error, "the registry can't be read yet"),
-                result => return result,
-            }
-            sleep(RETRY_DELAY).await;
-        }
     }
 
     /// Writes the head of the next epoch. Returns `None` if it must be tried again.
@@ -266,9 +278,8 @@ impl Log for ZooKeeperLog {
         Box::pin(async move { shared.compact(snapshot, up_to).await })
     }
 
-    /// Two thirds of the session timeout, since another master may lead after it.
     fn lease(&self) -> Option<Duration> {
-        Some(self.0.zookeeper.session_timeout() * 2 / 3)
+        Some(lease(&*self.0.zookeeper))
     }
 
     fn renew(&self) -> Pending<()> {
@@ -277,9 +288,6 @@ impl Log for ZooKeeperLog {
     }
 
     fn advice(&self) -> String {
-        format!(
-            "Check that most servers of {} run, and that this machine can reach them.",
-            self.0.url
-        )
+        advice(&self.0.url)
     }
 }

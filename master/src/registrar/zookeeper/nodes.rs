@@ -109,6 +109,15 @@ impl Nodes {
         Err(self.failed(HEAD, error))
     }
 
+    /// Waits for a response from the ensemble's majority, without changing a node. Any server answers
+    /// reads by itself, so this sends a write with a version that no node has.
+    pub(super) async fn reach_majority(&self) -> Result<(), LogError> {
+        match repeat(|| self.session.write("", b"", Version(i32::MIN))).await {
+            Ok(_) | Err(ZkError::WrongVersion | ZkError::NotAllowed) => Ok(()),
+            Err(error) => Err(self.failed("", error)),
+        }
+    }
+
     /// Writes compressed entries as parts.
     pub(super) async fn create_parts(
         &self,
