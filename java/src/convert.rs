@@ -12,13 +12,15 @@ use crate::library::class;
 /// Local references that an element of a collection needs while it is converted.
 const REFERENCES_PER_ELEMENT: usize = 4;
 
-/// An argument of a callback.
+/// An argument of a callback, or another value for Java.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Argument {
     Message(JavaMessage),
     /// A `java.util.List`.
     Messages(Vec<JavaMessage>),
     Text(String),
+    /// A `java.util.List`.
+    Texts(Vec<String>),
     Bytes(Bytes),
     Integer(i32),
 }
@@ -63,21 +65,31 @@ impl Argument {
     pub(crate) fn to_java<'l>(&self, env: &mut Env<'l>) -> Result<JValueOwned<'l>> {
         Ok(match self {
             Self::Message(message) => message.to_java(env)?.into(),
-            Self::Messages(messages) => {
-                let list = env.new_object(jni_str!("java/util/ArrayList"), jni_sig!("()V"), &[])?;
-                for message in messages {
-                    env.with_local_frame(REFERENCES_PER_ELEMENT, |env| {
-                        let message = message.to_java(env)?;
-                        env.as_cast::<JCollection<'_>>(&list)?.add(env, &message)
-                    })?;
-                }
-                list.into()
+            Self::Messages(messages) => list(env, messages, JavaMessage::to_java)?.into(),
+            Self::Texts(texts) => {
+                list(env, texts, |text, env| Ok(env.new_string(text)?.into()))?.into()
             }
             Self::Text(text) => JObject::from(env.new_string(text)?).into(),
             Self::Bytes(bytes) => JObject::from(env.byte_array_from_slice(bytes)?).into(),
             Self::Integer(number) => JValueOwned::Int(*number),
         })
     }
+}
+
+/// Returns a `java.util.List` of converted elements.
+fn list<'l, T>(
+    env: &mut Env<'l>,
+    elements: &[T],
+    convert: impl for<'e> Fn(&T, &mut Env<'e>) -> Result<JObject<'e>>,
+) -> Result<JObject<'l>> {
+    let list = env.new_object(jni_str!("java/util/ArrayList"), jni_sig!("()V"), &[])?;
+    for element in elements {
+        env.with_local_frame(REFERENCES_PER_ELEMENT, |env| {
+            let element = convert(element, env)?;
+            env.as_cast::<JCollection<'_>>(&list)?.add(env, &element)
+        })?;
+    }
+    Ok(list)
 }
 
 /// Reads a Java protobuf message.

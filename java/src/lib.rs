@@ -9,6 +9,8 @@
 //!   (`scheduler/framework.rs`).
 //! - A thread that calls the methods of the user's object, one at a time ([`callbacks`]).
 //!
+//! The library also has the storage that some frameworks use ([`state`]).
+//!
 //! Protobuf messages cross the boundary in their binary form, so that the library doesn't depend on the
 //! program's version of protobuf. A panic becomes a Java exception. This needs the build profile `java`.
 
@@ -22,4 +24,5 @@ mod object;
 mod scheduler;
 mod settings;
 mod start_error;
+mod state;
 mod v1;

@@ -147,7 +147,7 @@ impl<T: Send + Sync> NativeField<T> {
     }
 
     /// Returns the native part, or `None` if the object was not initialized.
-    fn get(&self, env: &mut Env<'_>, object: &JObject<'_>) -> Result<Option<Arc<T>>> {
+    pub(crate) fn get(&self, env: &mut Env<'_>, object: &JObject<'_>) -> Result<Option<Arc<T>>> {
         let pointer = self.pointer(env, object)?;
         // SAFETY: the pointer is from `Arc::into_raw`. The field owns a reference until the finalizer takes it.
         Ok(pointer.map(|pointer| unsafe {

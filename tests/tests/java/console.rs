@@ -25,7 +25,7 @@ fn class_path() -> Option<String> {
             .arg(&jar)
             .arg("-d")
             .arg(&classes)
-            .args(["Console.java", "Adapter.java"].map(|name| sources.join(name)))
+            .args(["Console.java", "Adapter.java", "Variables.java"].map(|name| sources.join(name)))
             .status();
         assert!(compiled.unwrap().success());
         Some(format!("{}:{}", jar.display(), classes.display()))

@@ -5,3 +5,4 @@ mod console;
 mod drivers;
 mod exports;
 mod spark;
+mod state;
