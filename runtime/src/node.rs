@@ -19,7 +19,9 @@ use crate::drops::Drops;
 use crate::filter::MessageFilter;
 use crate::handle::Handle;
 use crate::host::Host;
-use crate::http::{Access, Bodies, Request, Response, Site, SlowClients, Streams};
+use crate::http::{
+    Access, Answers, Bodies, Request, Response, Settings, Site, SlowClients, Streams,
+};
 use crate::limits::Limits;
 use crate::mailbox::{Event, Mailbox, Queued};
 use crate::metrics::{Counter, Metrics};
@@ -62,6 +64,7 @@ pub(crate) struct Inner {
     /// Numbers given out by [`Node::next_id`], by prefix.
     last_ids: Mutex<HashMap<String, u64>>,
     pub(crate) site: Site,
+    pub(crate) http_settings: RwLock<Settings>,
     pub(crate) tracer: Arc<Tracer>,
     pub(crate) filter: Option<Arc<dyn MessageFilter>>,
     pub(crate) drops: Drops,
@@ -69,6 +72,7 @@ pub(crate) struct Inner {
     pub(crate) peers: Peers,
     pub(crate) streams: Arc<Streams>,
     pub(crate) bodies: Arc<Bodies>,
+    pub(crate) answers: Arc<Answers>,
     pub(crate) slow_clients: SlowClients,
     /// One permit for each further connection that may be served.
     pub(crate) free_connections: Arc<Semaphore>,
@@ -158,6 +162,7 @@ impl Node {
                 actors: RwLock::default(),
                 last_ids: Mutex::default(),
                 site: Site::default(),
+                http_settings: RwLock::default(),
                 tracer: Tracer::new(&metrics),
                 filter: config.filter.or_else(|| config.world.filter()),
                 drops: Drops::new(&metrics),
@@ -165,6 +170,7 @@ impl Node {
                 peers: Peers::new(&metrics),
                 streams: Streams::new(&config.limits, &metrics),
                 bodies: Bodies::new(&config.limits, &metrics),
+                answers: Answers::new(&metrics),
                 slow_clients: SlowClients::new(&metrics),
                 free_connections: Arc::new(Semaphore::new(0)),
                 tls,
@@ -211,6 +217,11 @@ impl Node {
     /// Returns the world that the node lives in. For adapters, never for actors.
     pub fn world(&self) -> &World {
         &self.inner.world
+    }
+
+    /// Replaces the settings of the HTTP server.
+    pub fn configure_http(&self, settings: Settings) {
+        *write(&self.inner.http_settings) = settings;
     }
 
     /// Calls `interceptor` for each HTTP request except messages. If it returns a response, the

@@ -19,6 +19,7 @@ use tokio::sync::oneshot;
 use tokio_util::io::ReaderStream;
 use tracing::debug;
 
+use crate::http::answers::LARGE_BYTES;
 use crate::http::body;
 use crate::http::connection::{self, BAD_SENDER, LINGER_TIME};
 use crate::http::gate::{Exchange, Gate, UntilClosed};
@@ -29,6 +30,7 @@ use crate::http::site::{Serve, Target, route};
 use crate::http::upload::{self, Upload};
 use crate::mailbox::Event;
 use crate::node::Node;
+use crate::sync::read;
 use crate::trace::{self, Mark};
 
 /// Size from which responses are compressed.
@@ -70,7 +72,7 @@ impl App {
                     true => respond(&node, &request, payload).await,
                     false => Response::not_found(),
                 };
-                let response = write(&request, response, &exchange).await;
+                let response = write(&node, &request, response, &exchange).await;
                 exchange.respond();
                 response
             }
@@ -119,7 +121,12 @@ impl App {
 /// Reads a request and has its endpoint respond.
 async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Response {
     let mut request = Request::from_http(http);
-    if let Some(refusal) = origin::refusal(&request, node.inner.hostname.as_deref()) {
+    let refusal = origin::refusal(
+        &request,
+        node.inner.hostname.as_deref(),
+        &read(&node.inner.http_settings).allowed_hosts,
+    );
+    if let Some(refusal) = refusal {
         return refusal;
     }
     let is_gzip = request
@@ -234,6 +241,7 @@ async fn message(node: &Node, request: &Request) -> Option<Response> {
 
 /// Converts a response to actix-web's, compressed or wrapped as the client asked.
 async fn write(
+    node: &Node,
     http: &HttpRequest,
     mut response: Response,
     exchange: &Rc<Exchange>,
@@ -252,9 +260,19 @@ async fn write(
     for (name, value) in response.headers {
         builder.append_header((name, value));
     }
+    if matches!(response.body, Body::Stream(_)) {
+        // Otherwise nginx holds records back until its buffer is full.
+        builder.append_header(("X-Accel-Buffering", "no"));
+    }
     // Compression would delay records, and hide that a body is too short.
     let is_plain = matches!(response.body, Body::Stream(_) | Body::Sized { .. });
     let mut answer = match response.body {
+        Body::Full(bytes) if bytes.len() >= LARGE_BYTES => {
+            let length = bytes.len() as u64;
+            let max_bytes = read(&node.inner.http_settings).max_answer_bytes;
+            let parts = node.inner.answers.add(bytes, max_bytes);
+            builder.body(SizedStream::<_>::new(length, parts))
+        }
         Body::Full(bytes) => builder.body(bytes),
         Body::Chunks(chunks) => builder.body(BodyStream::new(chunks)),
         Body::Sized { chunks, length } => builder.body(SizedStream::<_>::new(length, chunks)),

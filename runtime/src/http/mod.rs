@@ -1,6 +1,8 @@
 //! The HTTP server of a node: messages from other nodes, endpoints, and event streams on one port.
 
 mod access;
+mod allowed_hosts;
+mod answers;
 mod app;
 mod body;
 mod chunks;
@@ -11,17 +13,20 @@ mod origin;
 mod request;
 mod response;
 mod server;
+mod settings;
 mod site;
 mod stream;
 mod upload;
 
 pub use access::Access;
+pub(crate) use answers::Answers;
 pub(crate) use body::Bodies;
 pub use chunks::{BodyWriter, Chunks};
 pub(crate) use gate::SlowClients;
 pub use request::{Method, Request};
 pub use response::{Body, Responder, Response};
 pub(crate) use server::serve;
+pub use settings::{FLAGS, Settings};
 pub(crate) use site::Site;
 pub use site::{Help, Published};
 pub(crate) use stream::Streams;

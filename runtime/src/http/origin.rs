@@ -6,55 +6,77 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use crate::http::allowed_hosts::{AllowedHosts, Authority};
 use crate::http::request::{Method, Request};
 use crate::http::response::Response;
 
+/// The refusal of a request that a page of another origin makes.
+const READ_ONLY: &str = "Requests from web pages of other origins may only read, without JSONP.";
+
 /// Returns the refusal if a request comes from a web page of another origin and would write or load
 /// a script, or if it reaches a loopback address by a foreign name.
-pub(super) fn refusal(request: &Request, hostname: Option<&str>) -> Option<Response> {
-    if is_forged(request) {
-        let text = "Requests from web pages of other origins may only read, without JSONP.";
-        return Some(Response::text(403, text));
-    }
-    let host = request.header("host").map(without_port)?;
-    if is_loopback(request.peer()) && is_foreign(host, hostname) {
-        let text =
-            format!("'{host}' is not a name of this machine. Use its address, or set --hostname.");
-        return Some(Response::text(403, text));
-    }
-    None
+pub(super) fn refusal(
+    request: &Request,
+    hostname: Option<&str>,
+    allowed: &AllowedHosts,
+) -> Option<Response> {
+    let text = forgery(request, allowed).or_else(|| {
+        let host = Authority::parse(request.header("host")?).host;
+        let is_refused = is_loopback(request.peer())
+            && !allowed.contains_host(&host)
+            && is_foreign(&host, hostname);
+        is_refused.then(|| {
+            format!(
+                "'{host}' is not a name of this machine. Use its address, or add the name to \
+                 --allowed_hosts."
+            )
+        })
+    })?;
+    Some(Response::text(403, text))
 }
 
-/// Returns whether a browser says that a page of another origin makes the request, and the request
-/// does more than read. Other clients say nothing about it.
-fn is_forged(request: &Request) -> bool {
+/// Returns the reason for a refusal if a browser says that a page of another origin makes the
+/// request, and the request does more than read. Other clients say nothing about it.
+fn forgery(request: &Request, allowed: &AllowedHosts) -> Option<String> {
     let writes = !matches!(request.method(), Method::Get | Method::Head);
     // Browsers send this header to loopback addresses and with TLS.
-    match request.header("sec-fetch-site") {
+    let is_forged = match request.header("sec-fetch-site") {
         Some("same-origin" | "none") => false,
         // Pages of Apache Mesos' master load scripts from agents on the same machine.
         Some("same-site") => writes,
         Some(_) => writes || request.query("jsonp").is_some(),
         // They send `Origin` with each request that writes.
         None => {
-            writes
-                && request
-                    .header("origin")
-                    .is_some_and(|it| !is_own(it, request))
+            let origin = request.header("origin").filter(|_| writes)?;
+            return (!is_own(origin, request, allowed)).then(|| {
+                format!(
+                    "{READ_ONLY} If '{origin}' is a reverse proxy for this daemon, add its host \
+                     name to --allowed_hosts."
+                )
+            });
         }
-    }
+    };
+    is_forged.then(|| READ_ONLY.to_owned())
 }
 
-fn is_own(origin: &str, request: &Request) -> bool {
-    let address = origin.split_once("://").map(|(_, address)| address);
-    address.is_some() && address == request.header("host")
-}
-
-fn without_port(host: &str) -> &str {
-    match host.rsplit_once(':') {
-        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
-        _ => host,
-    }
+/// Returns whether the page at `origin` came from this node, perhaps through a proxy.
+fn is_own(origin: &str, request: &Request, allowed: &AllowedHosts) -> bool {
+    let (default_port, address) = match origin.split_once("://") {
+        Some(("http", address)) => (80, address),
+        Some(("https", address)) => (443, address),
+        _ => return false,
+    };
+    let parse = |address: &str| {
+        let Authority { host, port } = Authority::parse(address);
+        (host, port.unwrap_or(default_port))
+    };
+    let origin = parse(address);
+    // A page can't send `X-Forwarded-Host` to another origin: the browser would ask first, and get
+    // no permission. The first of several proxies is the one that the browser addressed.
+    let addressed = ["host", "x-forwarded-host"]
+        .into_iter()
+        .filter_map(|name| request.header(name)?.split(',').next());
+    allowed.contains_origin(&origin.0, origin.1) || addressed.map(parse).any(|it| it == origin)
 }
 
 fn is_loopback(peer: Option<SocketAddr>) -> bool {
@@ -64,11 +86,10 @@ fn is_loopback(peer: Option<SocketAddr>) -> bool {
 /// Returns whether a name could belong to a web page's server. Nobody can register a name without a
 /// dot.
 fn is_foreign(host: &str, hostname: Option<&str>) -> bool {
-    let address = host.trim_start_matches('[').trim_end_matches(']');
-    let is_known = |known: &str| known.eq_ignore_ascii_case(host);
+    let is_known = |known: &str| known.trim_end_matches('.').eq_ignore_ascii_case(host);
     host.contains('.')
-        && address.parse::<IpAddr>().is_err()
-        && !host.to_ascii_lowercase().ends_with(".localhost")
+        && host.parse::<IpAddr>().is_err()
+        && !host.ends_with(".localhost")
         && !hostname.is_some_and(is_known)
         && !rustix::system::uname()
             .nodename()
@@ -95,7 +116,33 @@ mod tests {
     }
 
     fn is_refused(method: &str, target: &str, headers: &[(&'static str, &str)]) -> bool {
-        refusal(&request(method, target, headers), Some("node.example")).is_some()
+        let allowed = AllowedHosts::parse("proxy.example, gate.example:8080").unwrap();
+        let request = request(method, target, headers);
+        refusal(&request, Some("node.example"), &allowed).is_some()
+    }
+
+    #[test]
+    fn pages_behind_a_proxy_may_write() {
+        for (host, origin, refused) in [
+            ("127.0.0.1:5050", "http://proxy.example", false),
+            ("127.0.0.1:5050", "https://PROXY.example:8443", false),
+            ("gate.example", "http://gate.example:8080", false),
+            ("node.example:80", "http://node.example", false),
+            ("gate.example", "http://gate.example:31000", true),
+            ("node.example", "http://node.example:31000", true),
+            ("proxy.example", "http://proxy.example.evil.example", true),
+        ] {
+            let headers = [("host", host), ("origin", origin)];
+            assert_eq!(is_refused("POST", "/", &headers), refused, "{origin}");
+        }
+        let host = ("host", "127.0.0.1:5050");
+        let forwarded = ("x-forwarded-host", "outer.example:81, inner.example");
+        let origin = |origin| [host, forwarded, ("origin", origin)];
+        assert!(!is_refused("POST", "/", &origin("http://outer.example:81")));
+        assert!(is_refused("POST", "/", &origin("http://evil.example:81")));
+        let cross = ("sec-fetch-site", "cross-site");
+        let listed = ("origin", "http://proxy.example");
+        assert!(is_refused("POST", "/", &[host, cross, listed]));
     }
 
     #[test]
@@ -133,7 +180,11 @@ mod tests {
             ("mesos.localhost", false),
             ("master", false),
             ("node.example:5050", false),
+            ("Proxy.Example:8080", false),
+            ("gate.example", false),
+            ("sub.proxy.example", true),
             ("evil.example:5050", true),
+            ("evil.example.", true),
             ("evil.example", true),
         ] {
             assert_eq!(

@@ -1,0 +1,49 @@
+//! The settings of the HTTP server that daemons take from their flags.
+
+use runtime_core::units::Bytes;
+
+use crate::flags::{Flag, FlagError, Flags};
+use crate::http::allowed_hosts::AllowedHosts;
+
+/// The flags of [`Settings`].
+pub const FLAGS: &[Flag] = &[
+    Flag::text(
+        "allowed_hosts",
+        "Comma-separated further names by which clients reach this daemon, such as that of a \
+         reverse proxy.",
+    ),
+    Flag::bytes(
+        "max_answer_backlog",
+        "Maximum size of large responses that wait for their clients, besides the newest. Beyond, \
+         the largest are ended.",
+    )
+    .default("1GB"),
+];
+
+/// The settings of a node's HTTP server, for [`Node::configure_http`](crate::Node::configure_http).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Settings {
+    pub(super) allowed_hosts: AllowedHosts,
+    pub(super) max_answer_bytes: usize,
+}
+
+impl Settings {
+    /// Reads the settings from [`FLAGS`].
+    pub fn from_flags(flags: &Flags) -> Result<Self, FlagError> {
+        let allowed_hosts: Option<AllowedHosts> = flags.get("allowed_hosts")?;
+        let backlog: Bytes = flags.get("max_answer_backlog")?;
+        Ok(Self {
+            allowed_hosts: allowed_hosts.unwrap_or_default(),
+            max_answer_bytes: usize::try_from(backlog.get()).unwrap_or(usize::MAX),
+        })
+    }
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            allowed_hosts: AllowedHosts::default(),
+            max_answer_bytes: 1 << 30,
+        }
+    }
+}
