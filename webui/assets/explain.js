@@ -1,5 +1,6 @@
 // Shows which resources a framework is offered, and why not the others.
 (() => {
+  const root = new URL("..", document.currentScript.src);
   const section = document.getElementById("explain");
   const rows = section.querySelector("tbody");
   const every = 2000;
@@ -7,7 +8,7 @@
   async function renew() {
     if (!document.hidden) {
       const framework = encodeURIComponent(section.dataset.framework);
-      const address = `/master/explain?framework_id=${framework}`;
+      const address = `${root}master/explain?framework_id=${framework}`;
       const answer = await fetch(address, { cache: "no-store" }).catch(() => null);
       if (answer?.ok) show(await answer.json());
     }

@@ -1,5 +1,6 @@
 // Updates the page every two seconds while it is visible.
 (() => {
+  const root = new URL("..", document.currentScript.src);
   const page = document.getElementById("page");
   const live = document.getElementById("live");
   const every = 2000;
@@ -29,7 +30,7 @@
   page.addEventListener("click", async (event) => {
     const { question, call } = event.target.dataset;
     if (!call || !window.confirm(question)) return;
-    const answer = await fetch("/api/v1", {
+    const answer = await fetch(`${root}api/v1`, {
       method: "POST",
       headers: { "Content-Type": "application/json" },
       body: call,

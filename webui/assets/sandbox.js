@@ -1,5 +1,6 @@
 // Shows the output and the files of a task. The master reads them from the agent.
 (() => {
+  const root = new URL("..", document.currentScript.src);
   const sandbox = document.getElementById("sandbox");
   const output = document.getElementById("output");
   const files = document.querySelector("#files tbody");
@@ -11,7 +12,7 @@
   let position = null;
 
   const address = (kind, wanted, more = "") =>
-    `/master/files/${kind}?agent_id=${encodeURIComponent(agent)}&path=${encodeURIComponent(wanted)}${more}`;
+    `${root}master/files/${kind}?agent_id=${encodeURIComponent(agent)}&path=${encodeURIComponent(wanted)}${more}`;
 
   async function ask(url) {
     const answer = await fetch(url, { cache: "no-store" });

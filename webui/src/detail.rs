@@ -12,6 +12,8 @@ pub struct AgentPage {
     pub row: AgentRow,
     /// Version of the agent's software.
     pub version: String,
+    /// Region and zone of the agent, if it has a domain.
+    pub domain: Option<(String, String)>,
     /// The agent's attributes and their values.
     pub attributes: Vec<(String, String)>,
     /// Tasks that have not ended.
@@ -20,6 +22,8 @@ pub struct AgentPage {
     pub completed_tasks: Vec<TaskRow>,
     /// Time of the response.
     pub now: f64,
+    /// Address of the master's `/` as seen from this page, such as `../`. All links begin with it.
+    pub root: String,
 }
 
 /// The page of a framework.
@@ -37,6 +41,8 @@ pub struct FrameworkPage {
     pub completed_tasks: Vec<TaskRow>,
     /// Time of the response.
     pub now: f64,
+    /// Address of the master's `/` as seen from this page, such as `../`. All links begin with it.
+    pub root: String,
 }
 
 /// The page of a task.
@@ -52,6 +58,8 @@ pub struct TaskPage {
     pub sandbox: String,
     /// Time of the response.
     pub now: f64,
+    /// Address of the master's `/` as seen from this page, such as `../`. All links begin with it.
+    pub root: String,
 }
 
 /// A state of a task.
@@ -170,10 +178,11 @@ mod tests {
             history: Vec::new(),
             sandbox: "/s".to_owned(),
             now: 0.0,
+            root: "../../".to_owned(),
         };
         let text = page.render();
         assert!(!text.contains("<script>\""), "{text}");
-        assert!(text.contains("/framework/F%2F1"), "{text}");
+        assert!(text.contains("\"../../framework/F%2F1"), "{text}");
         assert!(text.contains("running, unhealthy"), "{text}");
     }
 }

@@ -1,5 +1,6 @@
 //! Server-rendered web pages. Each page is a pure function of its data. A small script keeps it up
-//! to date, and nothing is loaded from other hosts.
+//! to date, and nothing is loaded from other hosts. Links are relative, so that a proxy can serve
+//! the pages below any path.
 
 mod detail;
 pub mod format;

@@ -43,6 +43,8 @@ pub struct Overview {
     pub search: String,
     /// Time of the response.
     pub now: f64,
+    /// Address of the master's `/` as seen from this page, such as `../`. All links begin with it.
+    pub root: String,
 }
 
 /// Number of tasks by state.

@@ -4,6 +4,7 @@
 mod agent_files;
 mod body;
 pub(crate) mod explain;
+mod links;
 mod operator;
 mod pages;
 mod reads;

@@ -17,11 +17,12 @@ use webui::{
 };
 
 use super::About;
+use super::links;
 use crate::actor::{Master, Published};
 
-/// Renders the page of the agent, framework or task with this ID. The time is in seconds since 1970.
-/// Returns `None` if it does not exist.
-type RenderPage = fn(&Snapshot, &str, f64) -> Option<String>;
+/// Renders the page of the agent, framework or task with this ID. The other arguments are the
+/// page's `now` and `root`. Returns `None` if it does not exist.
+type RenderPage = fn(&Snapshot, &str, f64, String) -> Option<String>;
 
 /// Maximum number of rows in each list.
 const MAX_ROWS: usize = 200;
@@ -40,9 +41,8 @@ pub(crate) fn publish(published: &Published, about: &About, context: &Context<'_
         Endpoint::new(
             Help::new("The cluster at a glance.", "A web page that renews itself."),
             move |request| {
-                let search = request.query("q").unwrap_or_default().trim().to_lowercase();
-                let overview =
-                    overview(&super::visible(&published, request), &about, &node, &search);
+                let snapshot = super::visible(&published, request);
+                let overview = overview(&snapshot, &about, &node, request);
                 page(webui::render_overview(&overview))
             },
         ),
@@ -68,7 +68,8 @@ pub(crate) fn publish(published: &Published, about: &About, context: &Context<'_
             Endpoint::new(help, move |request| {
                 let id = request.path().split_once('/').map_or("", |(_, id)| id);
                 let now = node.world().wall_time().as_secs_f64();
-                let rendered = render(&super::visible(&published, request), id, now);
+                let snapshot = super::visible(&published, request);
+                let rendered = render(&snapshot, id, now, links::root(request));
                 rendered.map_or_else(Response::not_found, page)
             }),
         );
@@ -94,7 +95,9 @@ fn asset(request: &Request) -> Response {
     })
 }
 
-fn overview(snapshot: &Snapshot, about: &About, node: &Node, search: &str) -> Overview {
+fn overview(snapshot: &Snapshot, about: &About, node: &Node, request: &Request) -> Overview {
+    let search = request.query("q").unwrap_or_default().trim().to_lowercase();
+    let search = search.as_str();
     let agents = snapshot.agents.registered();
     let frameworks = snapshot.frameworks.registered();
     let (used, offered) = sums(snapshot);
@@ -144,6 +147,7 @@ fn overview(snapshot: &Snapshot, about: &About, node: &Node, search: &str) -> Ov
         },
         search: search.to_owned(),
         now: node.world().wall_time().as_secs_f64(),
+        root: links::root(request),
     }
 }
 
@@ -319,7 +323,7 @@ fn task_row(snapshot: &Snapshot, framework: &Framework, task: &Task) -> TaskRow 
     }
 }
 
-fn agent_page(snapshot: &Snapshot, id: &str, now: f64) -> Option<String> {
+fn agent_page(snapshot: &Snapshot, id: &str, now: f64, root: String) -> Option<String> {
     let agent = snapshot.agents.get(&AgentId::from(id))?;
     let active = agent.tasks().iter().filter_map(|(framework, task)| {
         let framework = snapshot.frameworks.get(framework)?;
@@ -331,15 +335,19 @@ fn agent_page(snapshot: &Snapshot, id: &str, now: f64) -> Option<String> {
     });
     let completed = completed.filter(|(_, task)| task.agent() == agent.id());
     let attributes = agent.info().attributes().iter();
+    let domain = agent.info().domain();
+    let domain = domain.and_then(|domain| domain.fault_domain.as_ref());
     let page = AgentPage {
         row: agent_row(agent),
         version: agent.version().to_owned(),
+        domain: domain.map(|it| (it.region.name.clone(), it.zone.name.clone())),
         attributes: attributes
             .map(|it| (it.name.clone(), attribute_text(it)))
             .collect(),
         active_tasks: task_rows(snapshot, active),
         completed_tasks: task_rows(snapshot, completed),
         now,
+        root,
     };
     Some(page.render())
 }
@@ -370,7 +378,7 @@ fn find_framework<'a>(snapshot: &'a Snapshot, id: &str) -> Option<&'a Framework>
         .map(|framework| &**framework)
 }
 
-fn framework_page(snapshot: &Snapshot, id: &str, now: f64) -> Option<String> {
+fn framework_page(snapshot: &Snapshot, id: &str, now: f64, root: String) -> Option<String> {
     let framework = find_framework(snapshot, id)?;
     let unreachable = framework.unreachable_tasks().values();
     let active = framework.tasks().values().chain(unreachable);
@@ -382,11 +390,12 @@ fn framework_page(snapshot: &Snapshot, id: &str, now: f64) -> Option<String> {
         active_tasks: task_rows(snapshot, active.map(|task| (framework, &**task))),
         completed_tasks: task_rows(snapshot, completed.map(|task| (framework, &**task))),
         now,
+        root,
     };
     Some(page.render())
 }
 
-fn task_page(snapshot: &Snapshot, ids: &str, now: f64) -> Option<String> {
+fn task_page(snapshot: &Snapshot, ids: &str, now: f64, root: String) -> Option<String> {
     let (framework, id) = ids.split_once('/')?;
     let framework = find_framework(snapshot, framework)?;
     let id = TaskId::from(id);
@@ -407,6 +416,7 @@ fn task_page(snapshot: &Snapshot, ids: &str, now: f64) -> Option<String> {
             .collect(),
         sandbox: sandbox::path(&task.to_proto()),
         now,
+        root,
     };
     Some(page.render())
 }
