@@ -27,6 +27,8 @@ pub(crate) fn publish(published: &Published, containerizer: &Arc<dyn Containeriz
                 "containerizer/fetcher/task_fetches_failed",
                 counters.fetches_failed,
             ),
+            // Executors are no longer copied from a template. Dashboards may still ask for this.
+            ("containerizer/mesos/template_failures", 0),
         ];
         views::metrics(&published.load(), clock.world().wall_time().into())
             .into_iter()

@@ -25,6 +25,7 @@ use crate::rate_limits::Throttle;
 use crate::registrar::{
     Log, LogError, MemoryLog, RedbLog, Registrar, RegistryCopier, RegistryCopy, ZooKeeperLog,
 };
+use crate::whitelist::Whitelist;
 
 /// The reason why a master can't start.
 #[derive(Debug, Error)]
@@ -139,6 +140,9 @@ pub async fn start(
     ports: Ports,
     surroundings: Surroundings,
 ) -> Result<Running, StartError> {
+    for warning in &options.warnings {
+        warn!("{warning}");
+    }
     let mut config = NodeConfig::new(options.address.listen);
     config.advertise = options.address.advertise;
     config.hostname = Some(options.address.hostname.clone());
@@ -147,7 +151,11 @@ pub async fn start(
     config.world = surroundings.world;
     config.limits = surroundings.limits;
     let node = Node::start(config).await?;
+    node.configure_http(options.http.clone());
     let is_open = options.address.check_access(options.is_open(), &node);
+    // The former name of `daemon/open_to_all`.
+    let open_to_all = node.metrics().gauge("master/open_to_all");
+    open_to_all.set(f64::from(u8::from(is_open)));
     options
         .authentication
         .clone()
@@ -176,11 +184,22 @@ pub async fn start(
         Registrar::new(ports.log, options.timeouts),
         Placement::Here,
     )?;
+    let allocator_id = node.next_id("hierarchical-allocator");
+    let whitelist = options
+        .whitelist
+        .map(|path| Whitelist::new(path, node.pid(allocator_id.clone()), node.metrics()));
+    let allocator_config = master_core::allocator::Config {
+        whitelist: whitelist.as_ref().and_then(Whitelist::hosts),
+        ..options.allocator
+    };
     let allocator = node.spawn(
-        node.next_id("hierarchical-allocator"),
-        Allocator::new(options.allocator, node.pid("master")),
+        allocator_id,
+        Allocator::new(allocator_config, node.pid("master")),
         Placement::OwnThread,
     )?;
+    if let Some(whitelist) = whitelist {
+        node.spawn(node.next_id("whitelist"), whitelist, Placement::OwnThread)?;
+    }
     if let Some(copier) = ports.copier {
         node.spawn("registry-copier", copier, Placement::OwnThread)?;
     }
@@ -258,7 +277,7 @@ fn master_info(options: &Options, node: &Node) -> v1::MasterInfo {
             ip: Some(address.ip().to_string()),
             port: i32::from(address.port()),
         }),
-        domain: None,
+        domain: options.domain.clone(),
         capabilities: capabilities(),
     }
 }

@@ -1,18 +1,23 @@
 //! The flags of `mesos-master`. They have the same names as those of Apache Mesos.
 
-use std::collections::BTreeSet;
+mod cores;
+
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use actors::daemon::{
     self, Address, AddressError, Authentication, AuthenticationError, Authorization,
     AuthorizationError,
 };
-use master_core::allocator::{self, SorterKind, parse_min_allocatable};
-use model::{ResourceError, Role};
+use master_core::allocator;
+use messages::json::{self, JsonError};
+use messages::table::Described;
+use messages::v1;
+use model::ResourceError;
 use runtime::flags::{Flag, FlagError, Flags, LocatorError, MasterLocator, Program, Secret, ZkUrl};
 use runtime::http::Access;
+use serde::Serialize;
+use serde_json::Value;
 use thiserror::Error;
 
 use crate::authenticator::RequiredLogins;
@@ -36,7 +41,7 @@ const FLAGS: &[Flag] = &[
     .deprecated(&["slave_reregister_timeout"]),
     Flag::duration("allocation_interval", "Time between allocations over all agents.")
         .default("1secs"),
-    Flag::text("allocator", "The allocator: hierarchical.").default("hierarchical"),
+    Flag::text("allocator", "Allocator to use. Only `hierarchical`, also called `HierarchicalDRF`, is supported.").default("hierarchical"),
     Flag::bool(
         "authenticate_agents",
         "Let only agents with credentials register.",
@@ -59,6 +64,12 @@ const FLAGS: &[Flag] = &[
         "credentials",
         "File with the principals and secrets of clients: JSON such as\n\
          {\"credentials\": [{\"principal\": \"p\", \"secret\": \"s\"}]}, or lines of both.",
+    ),
+    Flag::json(
+        "domain",
+        "Region and zone of this master: JSON such as\n\
+         {\"fault_domain\": {\"region\": {\"name\": \"r\"}, \"zone\": {\"name\": \"z\"}}}.\n\
+         Agents in other regions are offered only to REGION_AWARE frameworks.",
     ),
     Flag::text(
         "fair_sharing_excluded_resource_names",
@@ -134,13 +145,19 @@ const FLAGS: &[Flag] = &[
         "More than half of the masters that --zk should have: 2 of 3, 3 of 5. The master warns if \
          their number doesn't fit.",
     ),
+    Flag::bool("require_agent_domain", "Let only agents with --domain register.").default("false"),
     Flag::text("role_sorter", "How roles take turns: drf or random.")
         .default("drf")
         .deprecated(&["user_sorter"]),
     Flag::text("roles", "The only roles that frameworks may have, parted by commas; any if not given."),
     Flag::bool("root_submissions", "Whether frameworks may run as root.").default("true"),
     Flag::text("weights", "Weights of roles when the registry holds none: role=2.5,other=1."),
-    Flag::path("work_dir", "Directory where the registry is kept.").required(),
+    Flag::path(
+        "whitelist",
+        "File with the host names of the only agents to offer, one on each line. It is read again \
+         when it changes. `*` allows all agents.",
+    ),
+    Flag::path("work_dir", "Directory where the registry is kept. Required unless --registry=in_memory."),
     Flag::text(
         "zk",
         "ZooKeeper, which elects the leader of several masters and keeps their registry: \
@@ -166,6 +183,7 @@ pub const PROGRAM: Program = Program {
         daemon::COMMON,
         daemon::AUTHENTICATION,
         daemon::AUTHORIZATION,
+        runtime::http::FLAGS,
         runtime::limits::FLAGS,
         runtime::logging::FLAGS,
     ],
@@ -190,6 +208,17 @@ pub enum OptionError {
         /// A description of valid values.
         expected: &'static str,
     },
+    /// The JSON is not the message that the flag takes.
+    #[error("--{flag}: {error}")]
+    Json {
+        /// The flag's name.
+        flag: &'static str,
+        /// The parse error.
+        error: JsonError,
+    },
+    /// The registry has no directory.
+    #[error("Flag 'work_dir' is required unless --registry=in_memory, but it was not provided")]
+    NoWorkDir,
     /// Authentication can't be set up.
     #[error(transparent)]
     Authentication(#[from] AuthenticationError),
@@ -233,6 +262,12 @@ pub struct Options {
     pub logins: RequiredLogins,
     /// The cluster's name.
     pub cluster: Option<String>,
+    /// The master's region and zone.
+    pub domain: Option<v1::DomainInfo>,
+    /// The file with the hosts whose agents may be offered, if they are limited.
+    pub whitelist: Option<PathBuf>,
+    /// The settings of the HTTP server.
+    pub http: runtime::http::Settings,
     /// The core's configuration.
     pub core: master_core::Config,
     /// The allocator's configuration.
@@ -241,7 +276,7 @@ pub struct Options {
     pub registry: RegistryKind,
     /// Time limits for accessing the registry.
     pub timeouts: Timeouts,
-    /// The directory for the master's files.
+    /// The directory for the master's files. Unused, and perhaps empty, if the registry is in memory.
     pub work_dir: PathBuf,
     /// The ensemble that elects the leader, if there are several masters.
     pub zk: Option<ZkUrl>,
@@ -249,6 +284,8 @@ pub struct Options {
     pub zk_session_timeout: Duration,
     /// More than half of the expected masters.
     pub quorum: Option<usize>,
+    /// Values that don't take full effect. They are logged when the master starts.
+    pub warnings: Vec<String>,
 }
 
 impl Options {
@@ -257,30 +294,10 @@ impl Options {
         flags: &Flags,
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, OptionError> {
-        known(
-            "allocator",
-            flags,
-            &["hierarchical"],
-            "the only allocator is 'hierarchical'",
-        )?;
-        known(
-            "http_framework_authenticators",
-            flags,
-            &["basic"],
-            "the only way to log in is 'basic'",
-        )?;
-        let registry = flags.get::<String>("registry")?;
-        let registry = match registry.as_str() {
-            "replicated_log" => RegistryKind::Durable,
-            "in_memory" => RegistryKind::Memory,
-            _ => return unfit("registry", registry, "expected replicated_log or in_memory"),
-        };
-        known(
-            "authenticators",
-            flags,
-            &["crammd5"],
-            "the only way to log in is 'crammd5'",
-        )?;
+        let mut warnings = Vec::new();
+        let (registry, work_dir) = registry(flags)?;
+        check_authenticators(flags, &mut warnings)?;
+        let domain = domain(flags, &mut warnings)?;
         let authentication = Authentication::read(
             "mesos-master",
             "credentials",
@@ -291,24 +308,28 @@ impl Options {
             logins: required_logins(flags, &authentication)?,
             authentication,
             authorization: Authorization::read(flags)?,
-            rate_limits: rate_limits(flags)?,
+            rate_limits: rate_limits(flags, &mut warnings)?,
             address: Address::resolve(
                 flags,
                 flags.get::<Option<String>>("zk")?.as_deref(),
                 variable,
             )?,
             cluster: flags.get("cluster")?,
-            core: core(flags)?,
-            allocator: allocator(flags)?,
+            core: cores::master(flags, &mut warnings)?,
+            allocator: cores::allocator(flags, domain.as_ref(), &mut warnings)?,
+            domain,
+            whitelist: whitelist(flags)?,
+            http: runtime::http::Settings::from_flags(flags)?,
             registry,
             timeouts: Timeouts {
                 fetch: flags.get("registry_fetch_timeout")?,
                 store: flags.get("registry_store_timeout")?,
             },
-            work_dir: flags.get("work_dir")?,
+            work_dir,
             zk: zookeeper(flags)?,
             zk_session_timeout: flags.get("zk_session_timeout")?,
-            quorum: quorum(flags)?,
+            quorum: quorum(flags, &mut warnings)?,
+            warnings,
         })
     }
 }
@@ -339,24 +360,103 @@ fn required_logins(
     })
 }
 
-fn rate_limits(flags: &Flags) -> Result<RateLimits, OptionError> {
-    let limits: RateLimits = flags.read_json("rate_limits")?.unwrap_or_default();
-    if !limits.are_valid() {
-        let value: serde_json::Value = flags.get("rate_limits")?;
-        return unfit(
-            "rate_limits",
-            value.to_string(),
-            "expected a positive 'qps'",
-        );
-    }
-    Ok(limits)
+fn rate_limits(flags: &Flags, warnings: &mut Vec<String>) -> Result<RateLimits, OptionError> {
+    let Some(value) = flags.get::<Option<Value>>("rate_limits")? else {
+        return Ok(RateLimits::default());
+    };
+    let limits = message("rate_limits", &value, warnings)?;
+    RateLimits::new(limits, warnings)
+        .or_else(|expected| unfit("rate_limits", value.to_string(), expected))
 }
 
-fn quorum(flags: &Flags) -> Result<Option<usize>, OptionError> {
-    match flags.get("quorum")? {
-        Some(0) => unfit("quorum", "0".to_owned(), "expected 1 or more"),
-        quorum => Ok(quorum),
+fn domain(
+    flags: &Flags,
+    warnings: &mut Vec<String>,
+) -> Result<Option<v1::DomainInfo>, OptionError> {
+    let Some(value) = flags.get::<Option<Value>>("domain")? else {
+        if flags.get("require_agent_domain")? {
+            let text = "no agent can register: --require_agent_domain admits only agents with a \
+                        domain, and those need a master with --domain";
+            warnings.push(text.to_owned());
+        }
+        return Ok(None);
+    };
+    let domain: v1::DomainInfo = message("domain", &value, warnings)?;
+    if domain.fault_domain.is_none() {
+        let expected = "expected a 'fault_domain' with a 'region' and a 'zone'";
+        return unfit("domain", value.to_string(), expected);
     }
+    Ok(Some(domain))
+}
+
+/// Reads a flag's JSON as Apache Mesos does, which ignores unknown fields. Warns of the first.
+fn message<M: Described + Serialize>(
+    flag: &'static str,
+    value: &Value,
+    warnings: &mut Vec<String>,
+) -> Result<M, OptionError> {
+    let message = json::from_value(value).map_err(|error| OptionError::Json { flag, error })?;
+    if let Err(error) = json::from_value_strictly::<M>(value) {
+        warnings.push(format!("ignoring a part of --{flag}: {error}"));
+    }
+    Ok(message)
+}
+
+fn quorum(flags: &Flags, warnings: &mut Vec<String>) -> Result<Option<usize>, OptionError> {
+    let Some(given) = flags.get::<Option<i64>>("quorum")? else {
+        return Ok(None);
+    };
+    let quorum = usize::try_from(given).ok().filter(|&quorum| quorum > 0);
+    if quorum.is_none() {
+        warnings.push(format!("ignoring --quorum={given}: expected 1 or more"));
+    }
+    Ok(quorum)
+}
+
+/// Returns the file of the whitelist, or `None` if all agents are allowed.
+fn whitelist(flags: &Flags) -> Result<Option<PathBuf>, OptionError> {
+    let Some(path) = flags.get::<Option<PathBuf>>("whitelist")? else {
+        return Ok(None);
+    };
+    let path = path.to_string_lossy();
+    let path = path.strip_prefix("file://").unwrap_or(&path);
+    Ok((!["", "*"].contains(&path)).then(|| path.into()))
+}
+
+/// Returns the storage of the registry, and the work directory.
+fn registry(flags: &Flags) -> Result<(RegistryKind, PathBuf), OptionError> {
+    let registry: String = flags.get("registry")?;
+    let work_dir: Option<PathBuf> = flags.get("work_dir")?;
+    match (registry.as_str(), work_dir) {
+        ("in_memory", work_dir) => Ok((RegistryKind::Memory, work_dir.unwrap_or_default())),
+        // `log_storage` is its former name, which Apache Mesos still accepts.
+        ("replicated_log" | "log_storage", Some(work_dir)) => Ok((RegistryKind::Durable, work_dir)),
+        ("replicated_log" | "log_storage", None) => Err(OptionError::NoWorkDir),
+        _ => unfit("registry", registry, "expected replicated_log or in_memory"),
+    }
+}
+
+/// Checks the names of authenticators. Others than the built-in ones would be modules.
+fn check_authenticators(flags: &Flags, warnings: &mut Vec<String>) -> Result<(), OptionError> {
+    let name: String = flags.get("authenticators")?;
+    if name != "crammd5" {
+        return unfit(
+            "authenticators",
+            name,
+            "the only way to log in is 'crammd5'",
+        );
+    }
+    let flag = "http_framework_authenticators";
+    let name: String = flags.get(flag)?;
+    if name != "basic" {
+        if flags.get("authenticate_http_frameworks")? {
+            return unfit(flag, name, "the only way to log in is 'basic'");
+        }
+        warnings.push(format!(
+            "--{flag}={name} has no effect without --authenticate_http_frameworks"
+        ));
+    }
+    Ok(())
 }
 
 /// Parses the address of ZooKeeper. Its path may not be `/`, which other software uses too.
@@ -377,172 +477,6 @@ fn unfit<T>(flag: &'static str, value: String, expected: &'static str) -> Result
         value,
         expected,
     })
-}
-
-fn known(
-    flag: &'static str,
-    flags: &Flags,
-    values: &[&str],
-    expected: &'static str,
-) -> Result<(), OptionError> {
-    let value = flags.get::<String>(flag)?;
-    if values.contains(&value.as_str()) {
-        Ok(())
-    } else {
-        unfit(flag, value, expected)
-    }
-}
-
-fn core(flags: &Flags) -> Result<master_core::Config, OptionError> {
-    let agent_ping_timeout: Duration = flags.get("agent_ping_timeout")?;
-    if !(Duration::from_secs(1)..=Duration::from_secs(15 * 60)).contains(&agent_ping_timeout) {
-        let value = runtime::units::DurationText(agent_ping_timeout).to_string();
-        return unfit("agent_ping_timeout", value, "expected 1secs to 15mins");
-    }
-    let agent_reregister_timeout: Duration = flags.get("agent_reregister_timeout")?;
-    if agent_reregister_timeout < Duration::from_secs(10 * 60) {
-        let value = runtime::units::DurationText(agent_reregister_timeout).to_string();
-        return unfit("agent_reregister_timeout", value, "expected 10mins or more");
-    }
-    let max_agent_ping_timeouts: u32 = flags.get("max_agent_ping_timeouts")?;
-    if max_agent_ping_timeouts == 0 {
-        return unfit(
-            "max_agent_ping_timeouts",
-            "0".to_owned(),
-            "expected 1 or more",
-        );
-    }
-    Ok(master_core::Config {
-        acls: Arc::default(),
-        agent_ping_timeout,
-        max_agent_ping_timeouts,
-        agent_reregister_timeout,
-        recovery_agent_removal_limit: fraction(flags)?,
-        agent_removal_interval: removal_interval(flags)?,
-        offer_timeout: flags.get("offer_timeout")?,
-        registry_gc_interval: flags.get("registry_gc_interval")?,
-        registry_max_agent_age: flags.get("registry_max_agent_age")?,
-        registry_max_agent_count: flags.get("registry_max_agent_count")?,
-        max_completed_frameworks: flags.get("max_completed_frameworks")?,
-        max_completed_tasks_per_framework: flags.get("max_completed_tasks_per_framework")?,
-        max_unreachable_tasks_per_framework: flags.get("max_unreachable_tasks_per_framework")?,
-        max_operator_streams: flags.get("max_operator_event_stream_subscribers")?,
-        roles: roles(flags)?,
-        root_submissions: flags.get("root_submissions")?,
-        publish_per_framework_metrics: flags.get("publish_per_framework_metrics")?,
-        weights: weights(flags)?,
-    })
-}
-
-/// Parses a percentage: `100%` is 1.0.
-fn fraction(flags: &Flags) -> Result<f64, OptionError> {
-    let value: String = flags.get("recovery_agent_removal_limit")?;
-    let percent = value
-        .strip_suffix('%')
-        .and_then(|number| number.trim().parse::<f64>().ok());
-    match percent {
-        Some(percent) if (0.0..=100.0).contains(&percent) => Ok(percent / 100.0),
-        _ => unfit("recovery_agent_removal_limit", value, "expected 0% to 100%"),
-    }
-}
-
-/// Parses a rate such as `1/10mins`, and returns the time between two removals.
-fn removal_interval(flags: &Flags) -> Result<Option<Duration>, OptionError> {
-    let Some(value) = flags.get::<Option<String>>("agent_removal_rate_limit")? else {
-        return Ok(None);
-    };
-    let parts = value.split_once('/').and_then(|(count, time)| {
-        let count = count.trim().parse::<u32>().ok()?;
-        let time = runtime::units::parse_duration(time.trim()).ok()?;
-        time.checked_div(count)
-    });
-    match parts {
-        Some(interval) => Ok(Some(interval)),
-        None => unfit(
-            "agent_removal_rate_limit",
-            value,
-            "expected a number of agents for a time, such as 1/10mins",
-        ),
-    }
-}
-
-fn roles(flags: &Flags) -> Result<Option<BTreeSet<Role>>, OptionError> {
-    let Some(value) = flags.get::<Option<String>>("roles")? else {
-        return Ok(None);
-    };
-    let mut roles: BTreeSet<Role> = [Role::any()].into();
-    for name in value
-        .split(',')
-        .map(str::trim)
-        .filter(|name| !name.is_empty())
-    {
-        match Role::parse(name) {
-            Ok(role) => roles.insert(role),
-            Err(_) => return unfit("roles", value, "expected names of roles, parted by commas"),
-        };
-    }
-    Ok(Some(roles))
-}
-
-fn weights(flags: &Flags) -> Result<Vec<(Role, f64)>, OptionError> {
-    let Some(value) = flags.get::<Option<String>>("weights")? else {
-        return Ok(Vec::new());
-    };
-    let weight = |pair: &str| {
-        let (role, weight) = pair.split_once('=')?;
-        let weight = weight
-            .trim()
-            .parse::<f64>()
-            .ok()
-            .filter(|w| w.is_finite() && *w > 0.0)?;
-        Some((Role::parse(role.trim()).ok()?, weight))
-    };
-    let pairs: Option<Vec<_>> = value
-        .split(',')
-        .filter(|pair| !pair.trim().is_empty())
-        .map(weight)
-        .collect();
-    match pairs {
-        Some(pairs) => Ok(pairs),
-        None => unfit(
-            "weights",
-            value,
-            "expected role=weight,… with positive weights",
-        ),
-    }
-}
-
-fn allocator(flags: &Flags) -> Result<allocator::Config, OptionError> {
-    let minimum: String = flags.get("min_allocatable_resources")?;
-    let excluded: Option<String> = flags.get("fair_sharing_excluded_resource_names")?;
-    Ok(allocator::Config {
-        allocation_interval: flags.get("allocation_interval")?,
-        min_allocatable: parse_min_allocatable(&minimum).map_err(|error| {
-            OptionError::Resources {
-                flag: "min_allocatable_resources",
-                error,
-            }
-        })?,
-        role_sorter: sorter("role_sorter", flags)?,
-        framework_sorter: sorter("framework_sorter", flags)?,
-        fairness_excluded: excluded
-            .iter()
-            .flat_map(|names| names.split(','))
-            .map(|name| name.trim().to_owned())
-            .filter(|name| !name.is_empty())
-            .collect(),
-        filter_gpu: flags.get("filter_gpu_resources")?,
-        region: None,
-    })
-}
-
-fn sorter(flag: &'static str, flags: &Flags) -> Result<SorterKind, OptionError> {
-    let value: String = flags.get(flag)?;
-    match value.as_str() {
-        "drf" => Ok(SorterKind::Drf),
-        "random" => Ok(SorterKind::Random),
-        _ => unfit(flag, value, "expected drf or random"),
-    }
 }
 
 #[cfg(test)]
@@ -571,6 +505,60 @@ mod tests {
         assert_eq!(options.address.listen, ([127, 0, 0, 1], 5050).into());
         assert_eq!(options.address.hostname, "localhost");
         assert_eq!(options.allocator.min_allocatable.len(), 2);
+        assert_eq!(options.http, runtime::http::Settings::default());
+    }
+
+    #[test]
+    fn values_of_apache_mesos_are_accepted() {
+        for arg in [
+            "--allocator=HierarchicalDRF",
+            "--registry=log_storage",
+            "--weights=",
+            "--roles=",
+            "--min_allocatable_resources=",
+            "--min_allocatable_resources=disk:1|cpus:0.01;mem:32;ports:1",
+            "--slave_removal_rate_limit=100/1mins",
+            "--recovery_slave_removal_limit=12.5%",
+            r#"--rate_limits={"limits": [{"principal": "p", "qps": "5.5", "capacity": "10"}]}"#,
+        ] {
+            let options = read(&["--work_dir=/tmp/x", "--ip=127.0.0.1", arg]).unwrap();
+            assert_eq!(options.warnings, [""; 0], "{arg}");
+        }
+        let options = read(&["--ip=127.0.0.1", "--registry=in_memory"]).unwrap();
+        assert_eq!(options.registry, RegistryKind::Memory);
+    }
+
+    #[test]
+    fn values_without_effect_are_reported() {
+        for (args, words) in [
+            ("--allocator=org_example_Allocator", "hierarchical"),
+            ("--quorum=0", "--quorum=0"),
+            ("--require_agent_domain", "no agent can register"),
+            ("--http_framework_authenticators=jwt", "no effect"),
+            ("--min_allocatable_resources=cpu:1", "'cpu'"),
+            ("--roles=a --weights=b=2", "'b'"),
+            ("--weights=a=2,a=3", "twice"),
+            (r#"--rate_limits={"limit":[{"principal":"p"}]}"#, "'limit'"),
+            (r#"--rate_limits={"aggregate_default_capacity":1}"#, "qps"),
+        ] {
+            let mut all = vec!["--work_dir=/tmp/x", "--ip=127.0.0.1"];
+            all.extend(args.split(' '));
+            let warnings = read(&all).unwrap().warnings.join("\n");
+            assert!(warnings.contains(words), "{args}: {warnings}");
+        }
+    }
+
+    #[test]
+    fn the_whitelist_is_a_path_or_a_star() {
+        for (value, path) in [
+            ("/etc/hosts.txt", Some("/etc/hosts.txt")),
+            ("file:///etc/hosts.txt", Some("/etc/hosts.txt")),
+            ("*", None),
+        ] {
+            let flag = format!("--whitelist={value}");
+            let options = read(&["--work_dir=/tmp/x", "--ip=127.0.0.1", &flag]).unwrap();
+            assert_eq!(options.whitelist, path.map(PathBuf::from));
+        }
     }
 
     #[test]
@@ -584,6 +572,18 @@ mod tests {
             ("--role_sorter=fifo", "drf or random"),
             ("--weights=a", "role=weight"),
             ("--roles=a b", "roles"),
+            ("--offer_timeout=0secs", "more than 0"),
+            ("--domain={}", "fault_domain"),
+            (
+                r#"--domain={"fault_domain":{"zone":{"name":"z"}}}"#,
+                "region",
+            ),
+            (r#"--rate_limits={"aggregate_default_qps":1e-300}"#, "qps"),
+            (
+                r#"--rate_limits={"limits":[{"principal":"p"},{"principal":"p"}]}"#,
+                "only once",
+            ),
+            ("--allowed_hosts=https://example.com/", "without scheme"),
             ("--nonsense=1", "nonsense"),
             ("--port=70000", "port"),
         ] {

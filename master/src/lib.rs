@@ -15,6 +15,7 @@ mod metrics;
 mod rate_limits;
 pub mod registrar;
 mod streams;
+mod whitelist;
 
 pub use daemon::{Ports, Running, StartError, Surroundings, start};
 pub use flags::{OptionError, Options, PROGRAM, RegistryKind};

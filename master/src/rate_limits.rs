@@ -3,37 +3,62 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use messages::v1;
 use runtime::metrics::{Counter, Metrics};
 use runtime_core::percent;
-use serde::Deserialize;
 
-/// The value of `--rate_limits`. The names are those of Apache Mesos.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
+/// Lowest rate, in messages per second. The delays of lower ones could overflow.
+const MIN_QPS: f64 = 1e-6;
+
+/// The value of `--rate_limits`.
+#[derive(Debug, Clone, Default)]
 pub struct RateLimits {
-    #[serde(default)]
-    limits: Vec<Limit>,
-    /// Messages per second of all principals without a limit of their own.
-    aggregate_default_qps: Option<f64>,
-    aggregate_default_capacity: Option<usize>,
+    /// A principal without a limit is not limited.
+    by_principal: BTreeMap<String, Option<Limit>>,
+    /// The limit that all other principals share.
+    others: Option<Limit>,
 }
 
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[derive(Debug, Clone, Copy)]
 struct Limit {
-    principal: String,
-    /// Messages per second. Without it, the principal is not limited.
-    qps: Option<f64>,
+    /// Time between two messages.
+    interval: Duration,
     /// Number of messages that may wait.
-    capacity: Option<usize>,
+    capacity: usize,
 }
 
 impl RateLimits {
-    /// Returns whether all rates are positive.
-    pub(crate) fn are_valid(&self) -> bool {
-        let rates = self.limits.iter().map(|limit| limit.qps);
-        let mut rates = rates.chain([self.aggregate_default_qps]).flatten();
-        rates.all(|rate| rate.is_finite() && rate > 0.0)
+    /// Checks the flag's value. The error describes valid values.
+    pub(crate) fn new(
+        given: v1::RateLimits,
+        warnings: &mut Vec<String>,
+    ) -> Result<Self, &'static str> {
+        let mut limit = |qps: Option<f64>, capacity: Option<u64>| match qps {
+            Some(qps) if qps >= MIN_QPS => Ok(Some(Limit {
+                interval: Duration::from_secs_f64(1.0 / qps),
+                capacity: capacity.map_or(MAX_WAITING, |it| it.try_into().unwrap_or(usize::MAX)),
+            })),
+            Some(_) => Err("expected a positive 'qps' of at least 0.000001"),
+            None => {
+                let text = "--rate_limits: a capacity has no effect without its qps";
+                warnings.extend(capacity.map(|_| text.to_owned()));
+                Ok(None)
+            }
+        };
+        let mut by_principal = BTreeMap::new();
+        for one in given.limits {
+            let own = limit(one.qps, one.capacity)?;
+            if by_principal.insert(one.principal, own).is_some() {
+                return Err("expected each principal only once");
+            }
+        }
+        Ok(Self {
+            by_principal,
+            others: limit(
+                given.aggregate_default_qps,
+                given.aggregate_default_capacity,
+            )?,
+        })
     }
 }
 
@@ -72,31 +97,28 @@ struct Limited<M> {
 
 #[derive(Debug)]
 struct Queue<M> {
-    /// Time between two messages.
-    interval: Duration,
-    capacity: usize,
+    limit: Limit,
     /// Time at which the next message may be handled.
     next: Duration,
     waiting: VecDeque<M>,
 }
 
 impl<M> Queue<M> {
-    fn new(rate: Option<f64>, capacity: Option<usize>) -> Option<Self> {
-        rate.map(|rate| Self {
-            interval: Duration::from_secs_f64(1.0 / rate),
-            capacity: capacity.unwrap_or(MAX_WAITING),
+    fn new(limit: Limit) -> Self {
+        Self {
+            limit,
             next: Duration::ZERO,
             waiting: VecDeque::new(),
-        })
+        }
     }
 
     fn admit(&mut self, message: M, now: Duration) -> Admission<M> {
         let delay = self.next.saturating_sub(now);
-        if !delay.is_zero() && self.waiting.len() >= self.capacity {
-            let capacity = self.capacity;
+        let Limit { interval, capacity } = self.limit;
+        if !delay.is_zero() && self.waiting.len() >= capacity {
             return Admission::Refuse { capacity };
         }
-        self.next = self.next.max(now) + self.interval;
+        self.next = self.next.max(now) + interval;
         if delay.is_zero() && self.waiting.is_empty() {
             return Admission::Now(message);
         }
@@ -115,23 +137,19 @@ impl<M> Throttle<M> {
     }
 
     pub(crate) fn new(limits: RateLimits, metrics: &Metrics) -> Self {
-        let others = Queue::new(
-            limits.aggregate_default_qps,
-            limits.aggregate_default_capacity,
-        );
-        let limited = |limit: Limit| {
-            let name = percent::encode(&limit.principal);
+        let limited = |(principal, limit): (String, Option<Limit>)| {
+            let name = percent::encode(&principal);
             let counter = |what| metrics.counter(&format!("frameworks/{name}/messages_{what}"));
             let limited = Limited {
-                queue: Queue::new(limit.qps, limit.capacity),
+                queue: limit.map(Queue::new),
                 received: counter("received"),
                 processed: counter("processed"),
             };
-            (limit.principal, limited)
+            (principal, limited)
         };
         Self {
-            by_principal: limits.limits.into_iter().map(limited).collect(),
-            others,
+            by_principal: limits.by_principal.into_iter().map(limited).collect(),
+            others: limits.others.map(Queue::new),
         }
     }
 
@@ -176,7 +194,9 @@ mod tests {
     use super::*;
 
     fn throttle(json: &str) -> Throttle<u32> {
-        Throttle::new(serde_json::from_str(json).unwrap(), &Metrics::default())
+        let given = messages::json::from_value(&json.parse().unwrap()).unwrap();
+        let limits = RateLimits::new(given, &mut Vec::new()).unwrap();
+        Throttle::new(limits, &Metrics::default())
     }
 
     #[test]

@@ -45,6 +45,8 @@ pub struct Config {
     pub acls: Arc<Acls>,
     /// `--roles`: the roles that frameworks may have, if limited.
     pub roles: Option<BTreeSet<Role>>,
+    /// `--require_agent_domain`: whether only agents with a domain may register.
+    pub require_agent_domain: bool,
     /// `--root_submissions`: whether frameworks may run as `root`.
     pub root_submissions: bool,
     /// `--publish_per_framework_metrics`: whether to publish metrics of each framework.
@@ -71,6 +73,7 @@ impl Default for Config {
             max_operator_streams: limits::MAX_OPERATOR_STREAMS,
             acls: Arc::default(),
             roles: None,
+            require_agent_domain: false,
             root_submissions: true,
             publish_per_framework_metrics: true,
             weights: Vec::new(),

@@ -29,6 +29,8 @@ pub struct Config {
     pub filter_gpu: bool,
     /// The region of the master's own `--domain`. Agents in other regions are remote.
     pub region: Option<String>,
+    /// The host names in `--whitelist`. If there is a list, other agents are not offered.
+    pub whitelist: Option<BTreeSet<String>>,
 }
 
 impl Default for Config {
@@ -42,7 +44,16 @@ impl Default for Config {
             fairness_excluded: BTreeSet::new(),
             filter_gpu: true,
             region: None,
+            whitelist: None,
         }
+    }
+}
+
+impl Config {
+    /// Returns whether the whitelist allows offers of the agents on a host.
+    pub(super) fn allows_host(&self, hostname: &str) -> bool {
+        let whitelist = self.whitelist.as_ref();
+        whitelist.is_none_or(|hosts| hosts.contains(hostname))
     }
 }
 

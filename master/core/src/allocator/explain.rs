@@ -117,6 +117,8 @@ impl Allocator {
         let offered = match self.obstacle(agent, framework, key) {
             None => "yes, when its turn comes",
             Some(Obstacle::Inactive) => "no: it takes no tasks now",
+            Some(Obstacle::NotWhitelisted) => "no: its host is not in the master's --whitelist",
+            Some(Obstacle::Remote) => "no: in another region, and the framework lacks REGION_AWARE",
             Some(Obstacle::NothingFree) => "no: nothing is free",
             Some(Obstacle::Reserved) => "no: reserved for other roles",
             Some(Obstacle::Capability) => "no: the framework lacks a capability",
@@ -149,6 +151,9 @@ impl Allocator {
     fn obstacle(&self, agent: &Agent, framework: &Framework, key: ClientKey) -> Option<Obstacle> {
         if !agent.active {
             return Some(Obstacle::Inactive);
+        }
+        if !self.config.allows_host(agent.facts.hostname()) {
+            return Some(Obstacle::NotWhitelisted);
         }
         let left = Left::new(agent);
         if left.is_empty() {

@@ -162,6 +162,13 @@ pub struct UpdateWeights {
     pub weights: BTreeMap<Role, f64>,
 }
 
+/// The new content of `--whitelist`. Offers that were made already stay valid.
+#[derive(Debug, Clone, PartialEq)]
+pub struct UpdateWhitelist {
+    /// Host names of the only agents that may be offered.
+    pub hosts: BTreeSet<String>,
+}
+
 /// Resources of one agent, offered to one framework for one role.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Offered {
@@ -206,6 +213,7 @@ pub enum Input {
     SuppressOffers(SuppressOffers),
     ReviveOffers(ReviveOffers),
     UpdateWeights(UpdateWeights),
+    UpdateWhitelist(UpdateWhitelist),
 }
 
 macro_rules! inputs {
@@ -234,4 +242,5 @@ inputs!(
     SuppressOffers,
     ReviveOffers,
     UpdateWeights,
+    UpdateWhitelist,
 );

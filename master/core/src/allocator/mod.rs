@@ -138,6 +138,11 @@ impl Allocator {
             Input::SuppressOffers(message) => self.suppress_offers(message),
             Input::ReviveOffers(message) => self.revive_offers(message),
             Input::UpdateWeights(message) => self.update_weights(message),
+            Input::UpdateWhitelist(message) => {
+                self.config.whitelist = Some(message.hosts);
+                self.marks.everything();
+                Ok(())
+            }
         }
     }
 

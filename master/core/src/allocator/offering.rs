@@ -82,6 +82,10 @@ pub(super) struct Offering<'a> {
 pub(super) enum Obstacle {
     /// The agent is disconnected or deactivated.
     Inactive,
+    /// The agent's host is not in `--whitelist`.
+    NotWhitelisted,
+    /// The agent is in another region than the master, and the framework lacks REGION_AWARE.
+    Remote,
     /// All of the agent's resources are in use or offered.
     NothingFree,
     /// The agent's free resources are reserved for other roles.
@@ -141,6 +145,9 @@ impl<'a> Offering<'a> {
     ) -> Result<Portion, Obstacle> {
         let client = framework.clients.get(&key.role);
         let client = client.ok_or(Obstacle::Constraints)?;
+        if !framework.capabilities.region_aware && is_remote(config, agent) {
+            return Err(Obstacle::Remote);
+        }
         if !is_capable(config, agent, framework) {
             return Err(Obstacle::Capability);
         }
@@ -184,7 +191,6 @@ impl<'a> Offering<'a> {
 fn is_capable(config: &Config, agent: &Agent, framework: &Framework) -> bool {
     let able = framework.capabilities;
     (able.gpu_resources || !config.filter_gpu || !agent.has_gpus())
-        && (able.region_aware || !is_remote(config, agent))
         && (!able.multi_role || agent.facts.capabilities.multi_role)
 }
 

@@ -47,7 +47,8 @@ impl Allocator {
         let Some(agent) = self.agents.get(slot) else {
             return Grants::new();
         };
-        if !agent.active || agent.available().is_empty() {
+        let is_allowed = self.config.allows_host(agent.facts.hostname());
+        if !agent.active || !is_allowed || agent.available().is_empty() {
             return Grants::new();
         }
         match look {

@@ -78,6 +78,12 @@ impl Master {
             }
             self.config.weights.iter().cloned().collect()
         } else {
+            let given: BTreeMap<_, _> = self.config.weights.iter().cloned().collect();
+            if !given.is_empty() && given != stored {
+                tracing::warn!(
+                    "ignoring --weights: the registry holds other weights, which /weights shows"
+                );
+            }
             stored
         };
         if !weights.is_empty() {

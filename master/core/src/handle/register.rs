@@ -46,8 +46,8 @@ impl Master {
                 return;
             }
         };
-        if !self.admits_domain(&arrival.info) {
-            tracing::warn!(%from, "ignoring an agent with a domain: the master has none");
+        if let Err(reason) = self.check_domain(&arrival.info) {
+            tracing::warn!(%from, "ignoring an agent {reason}");
             return;
         }
         if let Some(agent) = self.agents.by_pid(from) {
@@ -135,10 +135,21 @@ impl Master {
         }
     }
 
-    /// Returns whether the agent's domain is acceptable. An agent with a domain requires a master
+    /// Checks whether the agent's domain is acceptable. An agent with a domain requires a master
     /// with a domain, because otherwise it is unclear whether the agent is remote.
-    pub(crate) fn admits_domain(&self, info: &messages::v1::AgentInfo) -> bool {
-        info.domain.is_none() || self.info.domain.is_some()
+    ///
+    /// As in Apache Mesos, a refused agent is not shut down, so that it keeps its tasks until the
+    /// flags are corrected.
+    pub(crate) fn check_domain(&self, info: &messages::v1::AgentInfo) -> Result<(), &'static str> {
+        match (&info.domain, &self.info.domain) {
+            (Some(_), None) => {
+                Err("with a domain: the master has none. Start the masters with --domain")
+            }
+            (None, _) if self.config.require_agent_domain => Err(
+                "without a domain, because of --require_agent_domain. Start the agent with --domain",
+            ),
+            _ => Ok(()),
+        }
     }
 
     fn welcome(&self, turn: &mut Turn<'_, '_>, to: &Pid, id: &AgentId) {

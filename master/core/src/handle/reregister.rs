@@ -59,8 +59,8 @@ impl Master {
             shut_down(turn, from, "Agent has been marked gone");
             return;
         }
-        if !self.admits_domain(&report.arrival.info) {
-            tracing::warn!(%from, "ignoring an agent with a domain: the master has none");
+        if let Err(reason) = self.check_domain(&report.arrival.info) {
+            tracing::warn!(%from, "ignoring an agent {reason}");
             return;
         }
         // Whether the agent has the same description as before. `None` if it was neither registered

@@ -263,3 +263,24 @@ fn reused_slot_has_no_filters_of_the_previous_agent() {
         [offered("framework1", "*", "agent2", "cpus:1")]
     );
 }
+
+#[test]
+fn only_agents_in_the_whitelist_are_offered() {
+    let mut cluster = Cluster::with(Config {
+        whitelist: Some(BTreeSet::new()),
+        ..Config::default()
+    });
+    cluster.add_framework("f", &["a"]);
+    cluster.add_agent("one", "cpus:1");
+    cluster.add_agent("two", "cpus:1");
+    cluster.no_offer();
+    let only = |host: &str| UpdateWhitelist {
+        hosts: [host.to_owned()].into(),
+    };
+    cluster.tell(only("one"));
+    let first = cluster.one_offer();
+    assert_eq!(first.agent_id.as_str(), "one");
+    cluster.tell(only("two"));
+    cluster.recover(&first, None);
+    assert_eq!(cluster.one_offer().agent_id.as_str(), "two");
+}
