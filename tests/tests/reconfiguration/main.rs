@@ -1,5 +1,7 @@
 //! Agents that restart with other settings: they refuse what would end their tasks, and explain the rest.
 
+mod masters;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;
