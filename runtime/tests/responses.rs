@@ -158,7 +158,7 @@ fn a_large_response_is_compressed_in_chunks() {
 #[test]
 fn old_clients_and_scripts_get_a_whole_response() {
     runtime::run(async {
-        let (head, body) = get("", "1.0", "").await;
+        let (head, body) = get("", "1.0", "Accept-Encoding: gzip\r\n").await;
         assert!(head.contains("content-length: 3600000"), "{head}");
         assert!(body == lines().collect::<String>().into_bytes());
         let (head, body) = get("?jsonp=f", "1.1", "").await;

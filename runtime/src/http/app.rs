@@ -249,7 +249,8 @@ async fn write(
     let request = Request::from_http(http);
     let jsonp = request.query("jsonp").filter(|_| response.is_json());
     // Old clients can't read chunks, and a script is wrapped as a whole.
-    if jsonp.is_some() || http.version() < Version::HTTP_11 {
+    let is_old = http.version() < Version::HTTP_11;
+    if jsonp.is_some() || is_old {
         response.collect().await;
     }
     if let Some(callback) = jsonp {
@@ -291,7 +292,8 @@ async fn write(
         answer.body().size(),
         BodySize::Sized(..GZIP_BYTES) | BodySize::None
     );
-    if is_plain || is_small || !request.accepts_gzip() {
+    // A compressed body is sent in chunks.
+    if is_plain || is_small || is_old || !request.accepts_gzip() {
         return answer;
     }
     answer.map_body(|head, body| Encoder::response(ContentEncoding::Gzip, head, body).boxed())
