@@ -499,7 +499,7 @@ mod tests {
         for (arg, words) in [
             ("--containerizers=lxc", "expected mesos, or docker,mesos"),
             ("--launcher=other", "--launcher=linux"),
-            ("--isolation=gpu/nvidia", "cgroups/cpu"),
+            ("--isolation=gpu/other", "cgroups/cpu"),
             ("--resources=cpus", "'resources'"),
             ("--attributes=rack", "'attributes'"),
             ("--gc_disk_headroom=2", "0 to 1"),
