@@ -23,7 +23,8 @@ use crate::election::{Election, Leader};
 use crate::flags::{Options, RegistryKind};
 use crate::rate_limits::Throttle;
 use crate::registrar::{
-    Log, LogError, MemoryLog, RedbLog, Registrar, RegistryCopier, RegistryCopy, ZooKeeperLog,
+    LeasedLog, Log, LogError, MemoryLog, RedbLog, Registrar, RegistryCopier, RegistryCopy,
+    ZooKeeperLog,
 };
 use crate::whitelist::Whitelist;
 
@@ -110,14 +111,20 @@ impl Ports {
                 let copy = RegistryCopy::open(&options.work_dir)?;
                 Ok(Self::shared(zookeeper, url, copy))
             }
-            url => Ok(Self {
+            Some(url) => {
+                let zookeeper = zookeeper::open(url, options.zk_session_timeout);
+                Ok(Self {
+                    log: Arc::new(LeasedLog::new(Arc::clone(&zookeeper), url.clone())),
+                    zookeeper: Some(zookeeper),
+                    copier: None,
+                })
+            }
+            None => Ok(Self {
                 log: match options.registry {
                     RegistryKind::Durable => Arc::new(RedbLog::open(&options.work_dir)?),
                     RegistryKind::Memory => Arc::new(MemoryLog::default()),
                 },
-                zookeeper: url
-                    .as_ref()
-                    .map(|url| zookeeper::open(url, options.zk_session_timeout)),
+                zookeeper: None,
                 copier: None,
             }),
         }

@@ -27,7 +27,7 @@ pub use export::Export;
 pub use log::{Log, LogError, Pending, Position};
 pub use memory_log::MemoryLog;
 pub use redb_log::RedbLog;
-pub use zookeeper::{RegistryCopier, RegistryCopy, ZooKeeperLog, restore};
+pub use zookeeper::{LeasedLog, RegistryCopier, RegistryCopy, ZooKeeperLog, restore};
 
 use messages::{Applied, Apply, Failed, Recover, Recovered};
 use writes::Writes;
