@@ -6,6 +6,7 @@ use std::sync::Arc;
 use messages::v1;
 use model::Resources;
 use model::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
+use model::secrets::Secrets as _;
 use model::task_state::TaskStateExt as _;
 use uuid::Uuid;
 
@@ -69,8 +70,8 @@ impl Task {
                 .find_map(|command| command.user.clone()),
             labels: info.labels.clone(),
             discovery: info.discovery.clone().map(Box::new),
-            container: info.container.clone().map(Box::new),
-            health_check: info.health_check.clone().map(Box::new),
+            container: info.container.without_secrets().map(Box::new),
+            health_check: info.health_check.without_secrets().map(Box::new),
             kill_policy: info.kill_policy,
             limits: info.limits.clone(),
         };
@@ -108,8 +109,8 @@ impl Task {
             user: task.user,
             labels: task.labels,
             discovery: task.discovery.map(Box::new),
-            container: task.container.map(Box::new),
-            health_check: task.health_check.map(Box::new),
+            container: task.container.without_secrets().map(Box::new),
+            health_check: task.health_check.without_secrets().map(Box::new),
             kill_policy: task.kill_policy,
             limits: task.limits,
         };

@@ -3,6 +3,7 @@
 use messages::v1;
 use messages::v1::master::response::{get_agents, get_executors, get_frameworks};
 use model::ids::FrameworkId;
+use model::secrets::Secrets as _;
 
 use crate::frameworks::Framework;
 use crate::handle::url_of;
@@ -33,7 +34,7 @@ pub(super) fn executors(snapshot: &Snapshot) -> Items<'_, get_executors::Executo
     let frameworks = snapshot.all_frameworks();
     let executors = frameworks.flat_map(|it| it.executors().values());
     Box::new(executors.map(|executor| get_executors::Executor {
-        executor_info: executor.info().clone(),
+        executor_info: executor.info().without_secrets(),
         agent_id: executor.agent().to_proto(),
     }))
 }
