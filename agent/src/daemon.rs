@@ -195,6 +195,7 @@ pub async fn start(
     config.world = surroundings.world;
     config.limits = surroundings.limits;
     let node = Node::start(config).await?;
+    node.configure_http(options.http.clone());
     let build = Build::current();
     // Even with credentials for HTTP, anybody can send messages as its master.
     options.address.check_access(true, &node);

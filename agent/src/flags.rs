@@ -190,6 +190,7 @@ pub const PROGRAM: Program = Program {
         daemon::COMMON,
         daemon::AUTHENTICATION,
         daemon::AUTHORIZATION,
+        runtime::http::FLAGS,
         runtime::limits::FLAGS,
         runtime::logging::FLAGS,
     ],

@@ -98,6 +98,8 @@ pub enum OptionError {
 pub struct Options {
     /// Address and hostname of the agent.
     pub address: Address,
+    /// Settings of the HTTP server.
+    pub http: runtime::http::Settings,
     /// Access over HTTP that needs credentials.
     pub authentication: Authentication,
     /// Creates and checks the tokens of executors, if there is a key for them.
@@ -158,6 +160,7 @@ impl Options {
         let credential: Option<PathBuf> = flags.get("credential")?;
         let credential = credential.as_deref().map(CredentialsFile::read_one);
         let mut options = Self {
+            http: runtime::http::Settings::from_flags(flags)?,
             credential: credential.transpose().map_err(AuthenticationError::from)?,
             authentication: Authentication::read("mesos-agent", "http_credentials", None, flags)?,
             authorization: Authorization::read(flags)?,

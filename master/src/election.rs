@@ -115,6 +115,16 @@ impl Master {
                 .map(|text| context.after(COUNT_WARNING_DELAY, move |_, _| warn!("{text}")));
         }
         let leader = masters.leader.clone();
+        let region = |info: &MasterInfo| Some(info.domain.clone()?.fault_domain?.region.name);
+        if let (Some(own), Some(other)) = (region(&self.info), leader.as_ref().and_then(region))
+            && own != other
+        {
+            let text = format!(
+                "the leading master is in the region '{other}', and this one in '{own}'. Give all \
+                 masters a --domain with the same region"
+            );
+            return self.exit(text, context);
+        }
         let name = leader.as_ref().map_or("none", MasterInfo::pid).to_owned();
         let is_elected = leader.as_ref().is_some_and(|it| it.id == self.info.id);
         if self.leader.load().as_deref() != leader.as_ref() {

@@ -59,6 +59,7 @@ struct FirewallRules {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct DisabledEndpoints {
+    #[serde(default)]
     paths: BTreeSet<String>,
 }
 
@@ -70,11 +71,13 @@ impl Authorization {
     /// Fails if they are invalid.
     pub fn read(flags: &Flags) -> Result<Self, AuthorizationError> {
         let rules: Option<FirewallRules> = flags.read_json("firewall_rules")?;
+        let paths = rules.unwrap_or_default().disabled_endpoints.paths;
+        let absolute = |path: &String| format!("/{}", path.trim_matches('/'));
         let acls = read_acls(flags)?;
         warn_of_ignored(&acls);
         Ok(Self {
             acls: Arc::new(ArcSwap::from_pointee(acls)),
-            disabled: Arc::new(rules.unwrap_or_default().disabled_endpoints.paths),
+            disabled: Arc::new(paths.iter().map(absolute).collect()),
         })
     }
 
@@ -178,7 +181,7 @@ mod tests {
         let acls = r#"--acls={"get_endpoints": [
             {"principals": {"type": "NONE"}, "paths": {"values": ["/metrics/snapshot"]}}
         ], "view_flags": [{"principals": {"type": "NONE"}, "flags": {"type": "ANY"}}]}"#;
-        let rules = r#"--firewall_rules={"disabled_endpoints": {"paths": ["/state"]}}"#;
+        let rules = r#"--firewall_rules={"disabled_endpoints": {"paths": ["state/"]}}"#;
         let authorization = authorization(&[acls, rules]).unwrap();
         let status = |endpoint| {
             let authorized = authorization.authorize_endpoint(Some("a"), endpoint);

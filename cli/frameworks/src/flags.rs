@@ -74,7 +74,8 @@ pub(crate) const COMMON: &[Flag] = &[
         "Time after which a task on an unreachable agent is replaced. It is\n\
          killed if it comes back.",
     )
-    .default("2mins"),
+    .default("2mins")
+    .deprecated(&["patience"]),
     Flag::text(
         "ip",
         "The address to listen on, for `/state` and libprocess.",
