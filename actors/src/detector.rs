@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::future::pending;
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,14 +35,7 @@ impl<D: Detector + ?Sized> Detector for Arc<D> {
 /// Returns the master that programs use by default: `MESOS_MASTER`, that of the cluster to which this machine
 /// belongs, or one on this machine.
 pub fn default_master() -> String {
-    let configured = || {
-        Some(
-            std::fs::read_to_string("/etc/mesos/zk")
-                .ok()?
-                .trim()
-                .to_owned(),
-        )
-    };
+    let configured = || runtime::flags::read_value(Path::new("/etc/mesos/zk")).ok();
     let master = std::env::var("MESOS_MASTER").ok().or_else(configured);
     master
         .filter(|master| !master.is_empty())

@@ -52,6 +52,9 @@ async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
 
 /// Logs warnings about likely problems.
 fn advise(options: &Options) {
+    for warning in options.containers.isolators.isolation.warnings() {
+        warn!("{warning}");
+    }
     for (old, new) in &options.deprecated {
         warn!("'{old}' in --isolation is a deprecated name of {new}");
     }

@@ -52,8 +52,8 @@ const FLAGS: &[Flag] = &[
         "authenticate_frameworks",
         "Let only frameworks with credentials register by libprocess messages.",
     )
-    .default("false"),
-    Flag::text("authenticators", "How agents and frameworks log in by messages: crammd5.").default("crammd5"),
+    .default("false")
+    .deprecated(&["authenticate"]),
     Flag::bool(
         "authenticate_http_frameworks",
         "Let only frameworks with credentials subscribe over HTTP.",
@@ -82,8 +82,6 @@ const FLAGS: &[Flag] = &[
     .default("true"),
     Flag::text("framework_sorter", "How frameworks of a role take turns: drf or random.")
         .default("drf"),
-    Flag::text("http_framework_authenticators", "How frameworks log in over HTTP: basic.")
-        .default("basic"),
     Flag::integer("max_agent_ping_timeouts", "Unanswered pings after which an agent is unreachable.")
         .default("5")
         .deprecated(&["max_slave_ping_timeouts"]),
@@ -180,6 +178,9 @@ pub const PROGRAM: Program = Program {
     arguments: "",
     flags: &[
         FLAGS,
+        crate::unimplemented::FLAGS,
+        daemon::unimplemented::COMMON,
+        daemon::MODULES,
         daemon::COMMON,
         daemon::AUTHENTICATION,
         daemon::AUTHORIZATION,
@@ -296,7 +297,6 @@ impl Options {
     ) -> Result<Self, OptionError> {
         let mut warnings = Vec::new();
         let (registry, work_dir) = registry(flags)?;
-        check_authenticators(flags, &mut warnings)?;
         let domain = domain(flags, &mut warnings)?;
         let authentication = Authentication::read(
             "mesos-master",
@@ -427,6 +427,7 @@ fn whitelist(flags: &Flags) -> Result<Option<PathBuf>, OptionError> {
 fn registry(flags: &Flags) -> Result<(RegistryKind, PathBuf), OptionError> {
     let registry: String = flags.get("registry")?;
     let work_dir: Option<PathBuf> = flags.get("work_dir")?;
+    let work_dir = work_dir.filter(|path| !path.as_os_str().is_empty());
     match (registry.as_str(), work_dir) {
         ("in_memory", work_dir) => Ok((RegistryKind::Memory, work_dir.unwrap_or_default())),
         // `log_storage` is its former name, which Apache Mesos still accepts.
@@ -434,29 +435,6 @@ fn registry(flags: &Flags) -> Result<(RegistryKind, PathBuf), OptionError> {
         ("replicated_log" | "log_storage", None) => Err(OptionError::NoWorkDir),
         _ => unfit("registry", registry, "expected replicated_log or in_memory"),
     }
-}
-
-/// Checks the names of authenticators. Others than the built-in ones would be modules.
-fn check_authenticators(flags: &Flags, warnings: &mut Vec<String>) -> Result<(), OptionError> {
-    let name: String = flags.get("authenticators")?;
-    if name != "crammd5" {
-        return unfit(
-            "authenticators",
-            name,
-            "the only way to log in is 'crammd5'",
-        );
-    }
-    let flag = "http_framework_authenticators";
-    let name: String = flags.get(flag)?;
-    if name != "basic" {
-        if flags.get("authenticate_http_frameworks")? {
-            return unfit(flag, name, "the only way to log in is 'basic'");
-        }
-        warnings.push(format!(
-            "--{flag}={name} has no effect without --authenticate_http_frameworks"
-        ));
-    }
-    Ok(())
 }
 
 /// Parses the address of ZooKeeper. Its path may not be `/`, which other software uses too.
@@ -534,7 +512,6 @@ mod tests {
             ("--allocator=org_example_Allocator", "hierarchical"),
             ("--quorum=0", "--quorum=0"),
             ("--require_agent_domain", "no agent can register"),
-            ("--http_framework_authenticators=jwt", "no effect"),
             ("--min_allocatable_resources=cpu:1", "'cpu'"),
             ("--roles=a --weights=b=2", "'b'"),
             ("--weights=a=2,a=3", "twice"),

@@ -15,6 +15,7 @@ mod metrics;
 mod rate_limits;
 pub mod registrar;
 mod streams;
+mod unimplemented;
 mod whitelist;
 
 pub use daemon::{Ports, Running, StartError, Surroundings, start};

@@ -145,11 +145,13 @@ fn texts(attributes: &[v1::Attribute]) -> BTreeMap<&str, String> {
             V0Value::Number(number) => number.to_string(),
             V0Value::Text(text) => text,
         };
-        let text = texts.entry(attribute.name.as_str()).or_default();
+        // Former versions kept white space around names and values.
+        let (name, value) = (attribute.name.trim(), value.trim());
+        let text = texts.entry(name).or_default();
         if !text.is_empty() {
             text.push(',');
         }
-        text.push_str(&value);
+        text.push_str(value);
     }
     texts
 }

@@ -86,7 +86,8 @@ pub(crate) const FLAGS: &[Flag] = &[
         "isolation",
         "Isolators of containers, separated by commas. cgroups/cpu,cgroups/mem enforce limits.",
     )
-        .default("posix/cpu,posix/mem"),
+        .default("posix/cpu,posix/mem")
+        .checked(|text| text.parse::<Isolation>().map(drop).map_err(|error| error.to_string())),
     Flag::text(
         "launcher",
         "linux gives each container a cgroup, which only root can leave. posix finds processes by their\n\

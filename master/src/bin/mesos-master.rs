@@ -22,6 +22,7 @@ fn main() -> ExitCode {
 async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
     logging::start(PROGRAM.name, &flags)?;
     daemon::log_ignored(&flags);
+    daemon::Modules::read(&flags)?.warn_of_others();
     let options = master::Options::read(&flags, |name| std::env::var(name).ok())?;
     let ports = Ports::real(&options)?;
     let surroundings = master::Surroundings {

@@ -1,0 +1,43 @@
+//! The flags of Apache Mesos' master that have no effect here.
+
+use actors::daemon::unimplemented::{
+    ONLY_BASIC, ONLY_CRAM_MD5, ONLY_ZOOKEEPER, missing_feature, missing_protection, needless,
+};
+use runtime::flags::Flag;
+use runtime::flags::Kind::{Bool, Bytes, Duration, Integer, Number, Text};
+
+const QUOTA: &str =
+    "It delays offers after a failover for the sake of quota, of which there is none.";
+const RE2: &str = "Regular expressions in offer constraints have fixed limits.";
+
+pub(crate) const FLAGS: &[Flag] = &[
+    missing_protection("authenticators", ONLY_CRAM_MD5).default("crammd5"),
+    missing_protection("http_framework_authenticators", ONLY_BASIC).default("basic"),
+    missing_protection("master_contender", ONLY_ZOOKEEPER),
+    needless("allocator_agent_recovery_factor", Number, QUOTA),
+    needless("allocator_recovery_timeout", Duration, QUOTA),
+    needless(
+        "authentication_v0_timeout",
+        Duration,
+        "The time for a login is fixed.",
+    ),
+    needless(
+        "log_auto_initialize",
+        Bool,
+        "The registry needs no initialization.",
+    ),
+    needless("offer_constraints_re2_max_mem", Bytes, RE2),
+    needless("offer_constraints_re2_max_program_size", Integer, RE2),
+    needless(
+        "registry_strict",
+        Bool,
+        "Apache Mesos has withdrawn it, too.",
+    ),
+    needless("webui_dir", Text, "The pages are built into the master."),
+    missing_feature(
+        "max_executors_per_agent",
+        Integer,
+        "Agents are offered whatever their number of executors.",
+    )
+    .deprecated(&["max_executors_per_slave"]),
+];
