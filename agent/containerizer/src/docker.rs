@@ -3,14 +3,14 @@
 //!
 //! The engine can hang. So nothing waits long for it, and whatever fails is repeated by the next sweep.
 
+mod limits;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::File;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use engine::models::{
-    ContainerStatsResponse, ContainerSummary, ContainerSummaryStateEnum, ContainerUpdateBody,
-};
+use engine::models::{ContainerStatsResponse, ContainerSummary, ContainerSummaryStateEnum};
 use engine::query_parameters::{
     KillContainerOptionsBuilder, ListContainersOptionsBuilder, RemoveContainerOptionsBuilder,
     StatsOptionsBuilder,
@@ -56,6 +56,8 @@ pub struct DockerOptions {
     pub remove_delay: Duration,
     /// `--docker_kill_orphans`: kill containers whose executor has ended.
     pub kills_orphans: bool,
+    /// `--cgroups_enable_cfs`: limit containers to the processors that they have requested.
+    pub limits_cpus: bool,
 }
 
 /// Runs containers of type `DOCKER` in Docker, and all others as processes.
@@ -65,6 +67,8 @@ pub struct DockerContainerizer {
     options: DockerOptions,
     /// Commands in Docker containers.
     sessions: Arc<Mutex<BTreeMap<ContainerId, DockerSession>>>,
+    /// The latest resources of containers, because updates can overtake each other.
+    resources: Arc<Mutex<BTreeMap<ContainerId, ContainerResources>>>,
 }
 
 impl DockerContainerizer {
@@ -74,7 +78,14 @@ impl DockerContainerizer {
             mesos,
             options,
             sessions: Arc::default(),
+            resources: Arc::default(),
         }
+    }
+
+    fn resources(&self) -> MutexGuard<'_, BTreeMap<ContainerId, ContainerResources>> {
+        self.resources
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn sessions(&self) -> MutexGuard<'_, BTreeMap<ContainerId, DockerSession>> {
@@ -110,6 +121,7 @@ impl DockerContainerizer {
 
     /// Kills the Docker container of a container whose executor has ended, and removes it if it isn't kept.
     async fn end(self, id: ContainerId) {
+        self.resources().remove(&id);
         let name = container_name(id.as_str());
         let ending = async {
             let client = self.connect().await?;
@@ -155,7 +167,7 @@ impl DockerContainerizer {
             if container_id(name).is_some_and(|id| self.mesos.lives(&ContainerId::from(id))) {
                 continue;
             }
-            if container.state == Some(ContainerSummaryStateEnum::RUNNING) {
+            if is_alive(container) {
                 if self.options.kills_orphans {
                     info!(name, "killing a Docker container without an executor");
                     kill(&client, name).await?;
@@ -172,8 +184,8 @@ impl DockerContainerizer {
         Ok(())
     }
 
-    /// Gives the container of a framework's own executor the memory of all its tasks. Other executors set the
-    /// limits of their containers themselves.
+    /// Gives the container of a framework's own executor the resources of all its tasks. Other executors set
+    /// the limits of their containers themselves.
     async fn update_executor(self, id: ContainerId) {
         let name = container_name(id.as_str());
         let updating = async {
@@ -182,14 +194,18 @@ impl DockerContainerizer {
             let found = found.map_err(|error| engine::explain(&error))?;
             let labels = found.config.and_then(|config| config.labels);
             let is_own = labels.is_some_and(|labels| labels.contains_key(EXECUTOR_LABEL));
-            // The latest resources, because updates can overtake each other.
-            match self.mesos.max_mem_bytes(&id).filter(|_| is_own) {
-                Some(bytes) => set_memory(&client, &id, bytes).await,
-                None => Ok(()),
-            }
+            let Some(mut resources) = self.resources().get(&id).copied().filter(|_| is_own) else {
+                return Ok(());
+            };
+            // An operator may have set another limit.
+            resources.mem_limit_bytes = self.mesos.max_mem_bytes(&id).or(resources.mem_limit_bytes);
+            let present = found.host_config.unwrap_or_default();
+            let update = limits::update(&present, &resources, self.options.limits_cpus);
+            let updated = client.update_container(&name, update).await;
+            updated.map_err(|error| engine::explain(&error))
         };
         if let Ok(Err(error)) = timeout(KILL_TIMEOUT, updating).await {
-            warn!(container = %id, error, "cannot change the memory of a Docker container");
+            warn!(container = %id, error, "cannot change the limits of a Docker container");
         }
     }
 
@@ -217,18 +233,17 @@ fn name(container: &ContainerSummary) -> Option<&str> {
     Some(name.trim_start_matches('/'))
 }
 
-async fn set_memory(client: &Docker, id: &ContainerId, bytes: u64) -> Result<(), String> {
-    let memory = i64::try_from(bytes).ok();
-    let update = ContainerUpdateBody {
-        memory,
-        // Docker's default: as much swap as memory.
-        memory_swap: memory.and_then(|memory| memory.checked_mul(2)),
-        ..ContainerUpdateBody::default()
-    };
-    let updated = client
-        .update_container(&container_name(id.as_str()), update)
-        .await;
-    updated.map_err(|error| engine::explain(&error))
+/// Returns whether a container has processes, or is about to get new ones by its restart policy.
+fn is_alive(container: &ContainerSummary) -> bool {
+    use ContainerSummaryStateEnum::{PAUSED, RESTARTING, RUNNING};
+    matches!(container.state, Some(RUNNING | RESTARTING | PAUSED))
+}
+
+async fn set_memory(client: &Docker, id: &ContainerId, bytes: u64) -> Result<(), engine::Error> {
+    let name = container_name(id.as_str());
+    let present = client.inspect_container(&name, None).await?.host_config;
+    let update = limits::set_memory(&present.unwrap_or_default(), bytes);
+    client.update_container(&name, update).await
 }
 
 /// Kills a container. Succeeds if it doesn't run.
@@ -267,6 +282,13 @@ fn add_stats(usage: &mut ResourceStatistics, stats: &ContainerStatsResponse) {
     {
         usage.cpus_user_time_secs = seconds(cpu.usage_in_usermode);
         usage.cpus_system_time_secs = seconds(cpu.usage_in_kernelmode);
+    }
+    let cpu = stats.cpu_stats.as_ref();
+    if let Some(throttling) = cpu.and_then(|cpu| cpu.throttling_data.as_ref()) {
+        let count = |count: Option<u64>| u32::try_from(count?).ok();
+        usage.cpus_nr_periods = count(throttling.periods);
+        usage.cpus_nr_throttled = count(throttling.throttled_periods);
+        usage.cpus_throttled_time_secs = seconds(throttling.throttled_time);
     }
     if let Some(memory) = &stats.memory_stats {
         usage.mem_total_bytes = memory.usage;
@@ -375,6 +397,7 @@ impl Containerizer for DockerContainerizer {
     ) -> Result<(), IsolatorError> {
         self.mesos.update(container, resources)?;
         if self.mesos.is_in_docker(container) {
+            self.resources().insert(container.clone(), resources);
             tokio::spawn(self.clone().update_executor(container.clone()));
         }
         Ok(())
@@ -398,7 +421,8 @@ impl Containerizer for DockerContainerizer {
         let (containerizer, container) = (self.clone(), container.clone());
         Box::pin(async move {
             let client = containerizer.connect().await?;
-            set_memory(&client, &container, bytes).await?;
+            let set = set_memory(&client, &container, bytes).await;
+            set.map_err(|error| engine::explain(&error))?;
             containerizer
                 .mesos
                 .record_memory_limit(&container, bytes)

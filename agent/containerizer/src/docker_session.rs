@@ -38,10 +38,15 @@ impl DockerSession {
         terminal: Option<WindowSize>,
     ) -> Result<(Self, Session), String> {
         let explained = |error: Error| explain(&error);
+        // The arguments of a session start with the program's own name, which Docker doesn't want.
+        let command = CommandInfo {
+            arguments: command.arguments.iter().skip(1).cloned().collect(),
+            ..command.clone()
+        };
         let config = ExecConfig {
             attach_stdin: Some(true),
             tty: Some(terminal.is_some()),
-            ..engine::exec_config(command)
+            ..engine::exec_config(&command).map_err(|error| error.to_string())?
         };
         let created = client.create_exec(container, config).await;
         let exec = created.map_err(explained)?.id;

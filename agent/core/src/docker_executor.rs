@@ -9,11 +9,14 @@ use model::ids::ContainerId;
 use runtime_core::units::DurationText;
 
 use crate::config::Config;
+use crate::environment::shutdown_grace_period;
 
 /// File name of the program.
 const PROGRAM: &str = "mesos-docker-executor";
 /// Variable with credentials for image registries.
 const REGISTRY_CONFIG: &str = "MESOS_DOCKER_CONFIG";
+/// Variable with the further settings of the agent.
+const SETTINGS: &str = "MESOS_DOCKER_SETTINGS";
 /// Variable with a framework's own executor, which runs in the container.
 const EXECUTOR: &str = "MESOS_EXECUTOR_INFO";
 
@@ -22,12 +25,14 @@ const EXECUTOR: &str = "MESOS_EXECUTOR_INFO";
 pub struct DockerConfig {
     /// `--docker_socket`.
     pub socket: PathBuf,
-    /// `--docker_stop_timeout`: the default time between SIGTERM and SIGKILL.
+    /// `--docker_stop_timeout`: the minimum of the default time between SIGTERM and SIGKILL.
     pub stop_timeout: Option<Duration>,
     /// `--docker_config`: credentials for image registries, as JSON.
     pub registry_config: Option<String>,
     /// `--cgroups_enable_cfs`.
     pub limits_cpus: bool,
+    /// Further settings that only the program reads, as JSON. They can contain secrets.
+    pub executor_settings: String,
 }
 
 /// Returns whether a container is one of Docker.
@@ -63,8 +68,11 @@ pub(crate) fn command(
         ),
     ];
     if let Some(timeout) = docker.stop_timeout {
+        // As Apache Mesos: the flag can only extend the grace period. Sites set it to its default, zero.
+        let timeout = timeout.max(shutdown_grace_period(config, executor));
         arguments.push(format!("--stop_timeout={}", DurationText(timeout)));
     }
+    variables.insert(SETTINGS.to_owned(), docker.executor_settings.clone());
     if let Some(text) = &docker.registry_config {
         variables.insert(REGISTRY_CONFIG.to_owned(), text.clone());
     }
@@ -97,6 +105,7 @@ mod tests {
                 stop_timeout: None,
                 registry_config: Some("{}".to_owned()),
                 limits_cpus: false,
+                executor_settings: "{}".to_owned(),
             }),
             ..config()
         }
@@ -134,6 +143,17 @@ mod tests {
         assert!(!variables.contains_key(EXECUTOR));
         command(&docker(), &id, &of_docker, false, &mut variables);
         assert!(variables[EXECUTOR].contains("\"run\""));
+    }
+
+    #[test]
+    fn the_stop_timeout_only_extends_the_grace_period() {
+        for (seconds, expected) in [(0, "--stop_timeout=5secs"), (20, "--stop_timeout=20secs")] {
+            let mut config = docker();
+            config.docker.as_mut().unwrap().stop_timeout = Some(Duration::from_secs(seconds));
+            let (id, executor) = ("c".into(), executor(v1::container_info::Type::Docker));
+            let found = command(&config, &id, &executor, true, &mut BTreeMap::new()).unwrap();
+            assert_eq!(found.arguments.last().unwrap(), expected);
+        }
     }
 
     #[test]

@@ -3,12 +3,17 @@
 //! The executor of a task creates the task's container and watches over it. The agent only looks for
 //! containers whose executor has ended, and removes them.
 
+pub mod limits;
+pub mod settings;
+
 use std::time::Duration;
 
+use bollard::BollardRequest;
 pub use bollard::auth::DockerCredentials;
 pub use bollard::errors::Error;
 pub use bollard::{Docker, container, exec, models, query_parameters};
 use messages::v1::CommandInfo;
+use messages::v1::environment::{Variable, variable};
 use tokio::time::timeout;
 
 /// Label of containers with the work directory of their agent.
@@ -33,8 +38,45 @@ pub fn container_id(name: &str) -> Option<&str> {
     name.trim_start_matches('/').strip_prefix(NAME_PREFIX)
 }
 
-/// Describes a command that runs in a container beside its task.
-pub fn exec_config(command: &CommandInfo) -> models::ExecConfig {
+/// The reason why a variable can't be set in a container. It never shows the value.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the environment variable '{name}' {problem}")]
+pub struct VariableError {
+    name: String,
+    problem: &'static str,
+}
+
+/// Returns the value of a variable, also if it is a secret.
+///
+/// # Errors
+///
+/// Fails if the secret is only a reference, or if the engine can't take the value.
+pub fn value_of(variable: &Variable) -> Result<&str, VariableError> {
+    let refuse = |problem| VariableError {
+        name: variable.name.clone(),
+        problem,
+    };
+    let value = match variable.r#type() {
+        variable::Type::Secret => {
+            let secret = variable.secret.as_ref().and_then(|it| it.value.as_ref());
+            let secret = secret.ok_or_else(|| refuse("is a secret without 'secret.value'"))?;
+            str::from_utf8(&secret.data).map_err(|_| refuse("is not UTF-8, which Docker needs"))?
+        }
+        _ => variable.value(),
+    };
+    match value.contains('\0') {
+        true => Err(refuse("contains a zero byte")),
+        false => Ok(value),
+    }
+}
+
+/// Describes a command that runs in a container beside its task. Without a shell, that is `value` followed by
+/// all `arguments`, as in `docker exec`.
+///
+/// # Errors
+///
+/// Fails if a variable can't be set.
+pub fn exec_config(command: &CommandInfo) -> Result<models::ExecConfig, VariableError> {
     let value = command.value.iter().cloned();
     let words: Vec<_> = match command.shell() {
         true => ["/bin/sh", "-c"]
@@ -42,20 +84,17 @@ pub fn exec_config(command: &CommandInfo) -> models::ExecConfig {
             .into_iter()
             .chain(value)
             .collect(),
-        // The arguments start with the program's own name, which Docker doesn't want.
-        false => value
-            .chain(command.arguments.iter().skip(1).cloned())
-            .collect(),
+        false => value.chain(command.arguments.iter().cloned()).collect(),
     };
     let variables = command.environment.iter().flat_map(|it| &it.variables);
-    let variables = variables.map(|it| format!("{}={}", it.name, it.value()));
-    models::ExecConfig {
+    let variables = variables.map(|it| Ok(format!("{}={}", it.name, value_of(it)?)));
+    Ok(models::ExecConfig {
         cmd: Some(words),
-        env: Some(variables.collect()),
+        env: Some(variables.collect::<Result<_, _>>()?),
         attach_stdout: Some(true),
         attach_stderr: Some(true),
         ..models::ExecConfig::default()
-    }
+    })
 }
 
 /// The engine can't be used.
@@ -72,12 +111,23 @@ pub struct EngineError {
 ///
 /// Fails if the engine does not run or does not respond in time.
 pub async fn connect(socket: &str) -> Result<Docker, EngineError> {
+    connect_within(socket, REQUEST_TIMEOUT).await
+}
+
+/// Does the same as [`connect`], but waits for the engine's first response for `time`.
+///
+/// # Errors
+///
+/// Fails if the engine does not run or does not respond in time.
+pub async fn connect_within(socket: &str, time: Duration) -> Result<Docker, EngineError> {
     let version = bollard::API_DEFAULT_VERSION;
     let connected = async {
-        let client = Docker::connect_with_unix(socket, REQUEST_TIMEOUT.as_secs(), version)?;
-        client.negotiate_version().await
+        let client = Docker::connect_with_unix(socket, time.as_secs(), version)?;
+        let client = client.negotiate_version().await?;
+        let client = client.with_request_modifier(fix_registry_auth);
+        Ok(client.with_timeout(REQUEST_TIMEOUT))
     };
-    let connected = timeout(REQUEST_TIMEOUT, connected).await;
+    let connected = timeout(time, connected).await;
     let failed = |reason: String| EngineError {
         socket: socket.to_owned(),
         reason,
@@ -86,6 +136,18 @@ pub async fn connect(socket: &str) -> Result<Docker, EngineError> {
         Ok(connected) => connected.map_err(|error| failed(explain(&error))),
         Err(_) => Err(failed("it does not respond".to_owned())),
     }
+}
+
+/// Converts credentials from the standard base64 alphabet, which bollard sends, to the URL-safe one. The engine
+/// treats credentials that it can't decode as none.
+fn fix_registry_auth(mut request: BollardRequest) -> BollardRequest {
+    if let Some(value) = request.headers_mut().get_mut("X-Registry-Auth")
+        && let Ok(text) = value.to_str()
+        && let Ok(fixed) = text.replace('+', "-").replace('/', "_").parse()
+    {
+        *value = fixed;
+    }
+    request
 }
 
 /// Describes an error of the engine for users.

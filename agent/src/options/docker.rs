@@ -1,11 +1,17 @@
 //! The flags for containers in Docker.
 
+mod dns;
+
+use std::{env, path};
+
 use agent_core::{Config, DockerConfig};
 use containerizer::DockerOptions;
+use engine::settings::{DefaultDns, ExecutorSettings};
 use runtime::flags::{Flag, Flags, Secret};
-use serde_json::Value;
+use serde_json::{Value, json};
+use tracing::warn;
 
-use super::{OptionError, unfit};
+use super::{OptionError, given_environment, unfit};
 
 pub(crate) const FLAGS: &[Flag] = &[
     Flag::text(
@@ -13,9 +19,15 @@ pub(crate) const FLAGS: &[Flag] = &[
         "What runs containers: mesos, or docker,mesos to run those of type DOCKER in Docker.",
     )
     .default("mesos"),
+    Flag::json(
+        "default_container_dns",
+        "JSON with name servers, search domains and options for Docker's networks, such as\n\
+         {\"docker\": [{\"network_mode\": \"BRIDGE\", \"dns\": {\"nameservers\": [\"10.0.0.2\"]}}]}.",
+    ),
     Flag::text(
         "docker",
-        "Accepted for compatibility: the agent uses the engine's socket, and no client program.",
+        "Docker's client: its path, or a name in PATH. Without it, tasks can use only the common\n\
+         parameters of docker run, and no credential helpers.",
     )
     .default("docker"),
     Flag::json(
@@ -37,7 +49,7 @@ pub(crate) const FLAGS: &[Flag] = &[
     Flag::duration(
         "docker_stop_timeout",
         "Time between SIGTERM and SIGKILL for Docker tasks without a kill policy;\n\
-         that of --executor_shutdown_grace_period if not given.",
+         at least --executor_shutdown_grace_period.",
     ),
 ];
 
@@ -56,6 +68,7 @@ fn uses_docker(flags: &Flags) -> Result<bool, OptionError> {
 
 /// Returns the settings of Docker executors, or `None` if Docker isn't used.
 pub(super) fn config(flags: &Flags) -> Result<Option<DockerConfig>, OptionError> {
+    let dns = dns::read(flags)?;
     if !uses_docker(flags)? {
         return Ok(None);
     }
@@ -65,7 +78,45 @@ pub(super) fn config(flags: &Flags) -> Result<Option<DockerConfig>, OptionError>
         stop_timeout: flags.get("docker_stop_timeout")?,
         registry_config: registry_config.map(|config| config.to_string()),
         limits_cpus: flags.get("cgroups_enable_cfs")?,
+        executor_settings: json!(executor_settings(flags, dns)?).to_string(),
     }))
+}
+
+/// Returns the settings that executors get as JSON.
+fn executor_settings(flags: &Flags, dns: DefaultDns) -> Result<ExecutorSettings, OptionError> {
+    let mut client: String = flags.get("docker")?;
+    if client.contains('/')
+        && let Ok(path) = path::absolute(&client)
+    {
+        // Executors have another working directory.
+        client = path.display().to_string();
+    }
+    let variables = env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+    let is_flag = |name: &str| name.starts_with("MESOS_") || name.starts_with("LIBPROCESS_");
+    Ok(ExecutorSettings {
+        client,
+        agent_variables: variables.filter(|(name, _)| !is_flag(name)).collect(),
+        executor_variables: given_environment(flags)?,
+        dns,
+        limits_swap: flags.is_given("cgroups_limit_swap") && flags.get("cgroups_limit_swap")?,
+        pids_limit: flags.get("cgroups_pids_limit")?,
+    })
+}
+
+/// Logs warnings about settings that can't take effect.
+pub(crate) fn advise(flags: &Flags) {
+    dns::advise(flags);
+    if let Ok(true) = uses_docker(flags)
+        && let Ok(settings) = executor_settings(flags, DefaultDns::default())
+        && settings.find_program(&settings.client).is_none()
+    {
+        warn!(
+            "Docker's client '{}' is missing, so tasks can use only the common Docker parameters, \
+             and no credential helpers; install it, or give its path as --docker",
+            settings.client
+        );
+    }
 }
 
 /// Returns the settings with which the agent watches Docker containers.
@@ -79,5 +130,6 @@ pub(super) fn options(
         work_dir: core.work_dir.display().to_string(),
         remove_delay: flags.get("docker_remove_delay")?,
         kills_orphans: flags.get("docker_kill_orphans")?,
+        limits_cpus: docker.limits_cpus,
     })
 }

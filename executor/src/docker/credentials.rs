@@ -1,13 +1,17 @@
 //! Credentials for image registries, from a configuration file of Docker's client.
 
-use std::fs;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::path::Path;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use engine::DockerCredentials;
+use engine::settings::ExecutorSettings;
+use rustix::fs::{Mode, OFlags};
 use serde::Deserialize;
 use serde_json::Value;
+use tracing::warn;
 
 /// The registry of images that name none.
 const DEFAULT_REGISTRY: &str = "docker.io";
@@ -16,9 +20,33 @@ const DEFAULT_ADDRESS: &str = "index.docker.io";
 
 /// Configuration files that a task can fetch into its sandbox.
 const SANDBOX_FILES: [&str; 2] = [".docker/config.json", ".dockercfg"];
+/// Maximum size of a configuration file.
+const MAX_FILE_BYTES: u64 = 1 << 20;
+
+/// The ways to log in to a registry. The helper takes precedence.
+#[derive(Default)]
+pub(super) struct Login {
+    pub(super) helper: Option<Helper>,
+    pub(super) credentials: Option<DockerCredentials>,
+}
+
+/// A program that has the credentials of a registry.
+pub(super) struct Helper {
+    /// Its name in the configuration, such as `ecr-login`.
+    pub(super) name: String,
+    /// The sandbox, if the configuration is the task's. The helper finds its own files there.
+    pub(super) home: Option<String>,
+}
+
+impl Helper {
+    /// Returns the file name of the program.
+    pub(super) fn program(&self) -> String {
+        format!("docker-credential-{}", self.name)
+    }
+}
 
 /// Credentials of a registry.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(default)]
 struct Entry {
     /// `user:password` in base64.
@@ -26,47 +54,103 @@ struct Entry {
     username: Option<String>,
     password: Option<String>,
     identitytoken: Option<String>,
+    registrytoken: Option<String>,
 }
 
-/// Finds the credentials for an image: in the sandbox, or else in the agent's configuration.
-pub(super) fn find(image: &str, sandbox: &str, config: Option<&str>) -> Option<DockerCredentials> {
-    let files = SANDBOX_FILES.map(|name| fs::read_to_string(Path::new(sandbox).join(name)).ok());
-    let mut texts = files.iter().flatten().map(String::as_str).chain(config);
-    texts.find_map(|text| select(text, registry(image)))
+/// Finds the login for an image: in the sandbox, in `--docker_config`, or in the agent's `DOCKER_CONFIG`.
+pub(super) fn find(
+    image: &str,
+    sandbox: &str,
+    flag: Option<&str>,
+    agent: &ExecutorSettings,
+) -> Login {
+    let own = SANDBOX_FILES.map(|name| (read(&Path::new(sandbox).join(name)), Some(sandbox)));
+    let flag = flag.and_then(|text| serde_json::from_str(text).ok());
+    let folder = agent.agent_variables.get("DOCKER_CONFIG");
+    let file = folder.and_then(|folder| read(&Path::new(folder).join("config.json")));
+    let mut configs = own.into_iter().chain([(flag, None), (file, None)]);
+    let found = configs.find_map(|(config, home)| select(&config?, registry(image), home));
+    found.unwrap_or_default()
+}
+
+/// Reads a configuration file, and warns if it exists but can't be used.
+fn read(path: &Path) -> Option<Value> {
+    let parse = || -> io::Result<Value> {
+        // The file can be a pipe from a task's archive.
+        let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+        let text = io::read_to_string(file.take(MAX_FILE_BYTES))?;
+        Ok(serde_json::from_str(text.trim_start_matches('\u{feff}'))?)
+    };
+    let report = |error: &io::Error| {
+        if error.kind() != io::ErrorKind::NotFound {
+            warn!("ignoring the credentials in '{}': {error}", path.display());
+        }
+    };
+    parse().inspect_err(report).ok()
 }
 
 /// Returns the registry of an image, such as `host:5000` for `host:5000/name:tag`.
 fn registry(image: &str) -> &str {
     match image.split_once('/') {
-        Some((first, _)) if first.contains(['.', ':']) || first == "localhost" => first,
+        Some((first, _)) if first.contains(['.', ':']) || first == "localhost" => host(first),
         _ => DEFAULT_REGISTRY,
     }
 }
 
-/// Finds the credentials for a registry in the text of a configuration file.
-fn select(text: &str, registry: &str) -> Option<DockerCredentials> {
-    let config: Value = serde_json::from_str(text).ok()?;
-    // The older format has no `auths`.
-    let entries = config.get("auths").unwrap_or(&config).as_object()?;
-    let (address, entry) = entries
-        .iter()
-        .find(|(address, _)| host(address) == registry)?;
-    let entry = Entry::deserialize(entry).ok()?;
-    let decoded = entry
-        .auth
-        .and_then(|auth| BASE64_STANDARD.decode(auth).ok());
-    let decoded = decoded.and_then(|auth| String::from_utf8(auth).ok());
-    let pair = decoded.as_deref().and_then(|auth| auth.split_once(':'));
-    let (username, password) = pair.map_or((entry.username, entry.password), |(user, password)| {
-        (Some(user.to_owned()), Some(password.to_owned()))
+/// Finds the login for a registry in a configuration.
+fn select(config: &Value, registry: &str, home: Option<&str>) -> Option<Login> {
+    let helper = config
+        .get("credHelpers")
+        .and_then(|it| look_up(it, registry));
+    let helper = helper.map(|(_, name)| name).or(config.get("credsStore"));
+    let helper = helper.and_then(Value::as_str).filter(|it| !it.is_empty());
+    let helper = helper.map(|name| Helper {
+        name: name.to_owned(),
+        home: home.map(str::to_owned),
     });
-    Some(DockerCredentials {
-        username,
-        password,
-        identitytoken: entry.identitytoken,
-        serveraddress: Some(address.clone()),
-        ..DockerCredentials::default()
+    // The older format has no `auths`.
+    let entry = look_up(config.get("auths").unwrap_or(config), registry);
+    let credentials = entry.and_then(|(address, entry)| credentials(address, entry));
+    (helper.is_some() || credentials.is_some()).then_some(Login {
+        helper,
+        credentials,
     })
+}
+
+/// Returns the address and value of a registry in an object whose keys are addresses.
+fn look_up<'a>(object: &'a Value, registry: &str) -> Option<(&'a String, &'a Value)> {
+    let entries = object.as_object()?;
+    let similar = || entries.iter().find(|(key, _)| host(key) == registry);
+    entries.get_key_value(registry).or_else(similar)
+}
+
+/// Returns `None` for an empty entry, which `docker login` leaves when a helper has the credentials.
+fn credentials(address: &str, entry: &Value) -> Option<DockerCredentials> {
+    let mut entry = Entry::deserialize(entry).ok()?;
+    if let Some(auth) = entry.auth.filter(|auth| !auth.is_empty()) {
+        // The program `base64` breaks long lines, and Docker accepts that.
+        let decoded = BASE64_STANDARD.decode(auth.replace(['\r', '\n'], ""));
+        let decoded = decoded.unwrap_or_default();
+        match String::from_utf8_lossy(&decoded).split_once(':') {
+            Some((user, password)) => {
+                (entry.username, entry.password) = (Some(user.into()), Some(password.into()));
+            }
+            None => warn!("'auth' of the registry {address} is not user:password in base64"),
+        }
+    }
+    let known = [&entry.username, &entry.identitytoken, &entry.registrytoken];
+    known
+        .iter()
+        .any(|it| it.is_some())
+        .then(|| DockerCredentials {
+            username: entry.username,
+            password: entry.password,
+            identitytoken: entry.identitytoken,
+            registrytoken: entry.registrytoken,
+            serveraddress: Some(address.to_owned()),
+            ..DockerCredentials::default()
+        })
 }
 
 /// Returns the host in an address such as `https://index.docker.io/v1/`.
@@ -80,34 +164,50 @@ fn host(address: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     const CONFIG: &str = r#"{"auths": {
-        "https://index.docker.io/v1/": {"auth": "YWxpY2U6YTpi"},
+        "https://index.docker.io/v1/": {"auth": "YWxpY2U6\nYTpi"},
         "registry.local:5000": {"username": "bob", "password": "secret"}
     }}"#;
+
+    fn login(image: &str, sandbox: &str, flag: &str) -> Login {
+        find(image, sandbox, Some(flag), &ExecutorSettings::default())
+    }
 
     #[test]
     fn credentials_are_chosen_by_registry() {
         let user = |image| {
-            let found = select(CONFIG, registry(image))?;
+            let found = login(image, "/nonexistent", CONFIG).credentials?;
             Some((found.username?, found.password?))
         };
         let pair = |user: &str, password: &str| Some((user.to_owned(), password.to_owned()));
         assert_eq!(user("busybox"), pair("alice", "a:b"));
         assert_eq!(user("library/busybox:1"), pair("alice", "a:b"));
+        assert_eq!(user("index.docker.io/team/app"), pair("alice", "a:b"));
         assert_eq!(user("registry.local:5000/app"), pair("bob", "secret"));
         assert_eq!(user("quay.io/app"), None);
+    }
+
+    #[test]
+    fn a_registrys_own_helper_comes_before_the_store() {
+        let config = r#"{"credsStore": "all", "credHelpers": {"a.io": "own", "b.io": ""}}"#;
+        let helper = |image| Some(login(image, "/nonexistent", config).helper?.name);
+        assert_eq!(helper("a.io/app").as_deref(), Some("own"));
+        assert_eq!(helper("b.io/app"), None);
+        assert_eq!(helper("c.io/app").as_deref(), Some("all"));
     }
 
     #[test]
     fn a_file_in_the_sandbox_takes_precedence() {
         let sandbox = tempfile::tempdir().unwrap();
         let path = sandbox.path().to_str().unwrap();
-        let user = || find("busybox", path, Some(CONFIG)).unwrap().username;
+        let user = || login("busybox", path, CONFIG).credentials.unwrap().username;
         assert_eq!(user().as_deref(), Some("alice"));
         let own = r#"{"https://index.docker.io/v1/": {"username": "carol"}}"#;
-        fs::write(sandbox.path().join(".dockercfg"), own).unwrap();
+        fs::write(sandbox.path().join(".dockercfg"), format!("\u{feff}{own}")).unwrap();
         assert_eq!(user().as_deref(), Some("carol"));
     }
 }

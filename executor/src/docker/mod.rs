@@ -1,45 +1,59 @@
 //! Runs a task as a Docker container.
+//!
+//! The task is translated to the options of `docker create`. Docker's client creates the container from them, or,
+//! on a machine without the client, a request to the engine. All else goes through the engine's API.
 
-mod create;
+mod check;
+mod client;
 mod credentials;
-mod parameters;
+mod description;
 mod pull;
+mod request;
+mod status;
 
+use std::fs;
 use std::io::{self, Write as _};
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use engine::container::{AttachContainerResults, LogOutput};
-use engine::exec::StartExecResults;
-use engine::models::ContainerInspectResponse;
+use engine::models::{ContainerConfig, ContainerInspectResponse};
 use engine::query_parameters::{
     AttachContainerOptionsBuilder, CreateContainerOptionsBuilder, InspectContainerOptions,
-    KillContainerOptionsBuilder, StartContainerOptions, WaitContainerOptions,
+    KillContainerOptionsBuilder, ResizeContainerTTYOptionsBuilder, StartContainerOptions,
+    WaitContainerOptionsBuilder,
 };
-use engine::{Docker, Error, explain, is_missing};
+use engine::{Docker, Error, REQUEST_TIMEOUT, explain, is_missing};
 use futures_util::StreamExt as _;
-use messages::v1::network_info::IpAddress;
-use messages::v1::{CommandInfo, Label, Labels, NetworkInfo, TaskInfo};
-use rustix::process::{Pid, Signal, kill_process};
+use messages::v1::TaskInfo;
+use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::check::{Finding, Probe, ProbeResult, Target};
+use self::client::Client;
+use self::description::Description;
+use crate::check::{Probe, ProbeResult, Target};
+use crate::command::Variables;
 use crate::exit::Exit;
-use crate::machine::{KillSignal, Machine, Pending, Running, Started};
+use crate::machine::{KillSignal, Machine, Pending, Running};
 use crate::network_probe;
 
-pub use create::{Setting, custom_executor_task};
+pub use description::{Setting, custom_executor_task};
 
+/// Time for a request that creates or starts a container, in effect unlimited. Volume drivers can take minutes,
+/// and the framework can kill the task meanwhile.
+const START_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
+/// Exit status of a container whose process got SIGKILL.
+const KILLED_STATUS: i64 = 137;
 /// Maximum outage of the engine before the task fails. Containers can outlive a restart of the engine.
 const MAX_OUTAGE: Duration = Duration::from_secs(60);
 /// Delay before a failed request is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Signal for tasks whose image names no other.
 const DEFAULT_STOP_SIGNAL: &str = "SIGTERM";
-/// Label that old frameworks read the container's address from.
-const ADDRESS_LABEL: &str = "Docker.NetworkSettings.IPAddress";
 
 /// Settings of an executor for a Docker container.
 #[derive(Debug, Clone, Default)]
@@ -52,6 +66,8 @@ pub struct Options {
     pub config: Option<String>,
     /// Time after which a pull without progress fails.
     pub pull_timeout: Duration,
+    /// The executor's environment, with further settings of the agent.
+    pub variables: Variables,
 }
 
 /// A task as a Docker container.
@@ -71,7 +87,7 @@ struct Shared {
 /// Details about a container that runs.
 #[derive(Debug)]
 struct Details {
-    client: Docker,
+    engine: Docker,
     /// Its first process.
     pid: i64,
     stop_signal: String,
@@ -122,8 +138,9 @@ impl Machine for Container {
         let Target::Command(command) = &probe.target else {
             return network_probe::run(probe, Some(details.pid));
         };
-        let (shared, command, time) = (Arc::clone(&self.shared), command.clone(), probe.timeout);
-        Box::pin(async move { shared.execute(&command, time).await })
+        let (engine, name) = (details.engine.clone(), self.shared.name().to_owned());
+        let (command, time) = (command.clone(), probe.timeout);
+        Box::pin(async move { check::run(&engine, &name, &command, time).await })
     }
 
     fn clean_up(&mut self) -> Pending<()> {
@@ -141,87 +158,94 @@ impl Shared {
     }
 
     async fn start(self: Arc<Self>, task: &TaskInfo) -> Result<Running, String> {
-        let options = &self.options;
-        let described = create::describe(task, &options.setting);
-        let described = described.map_err(|error| error.to_string())?;
-        let connected = engine::connect(&options.socket).await;
-        let client = connected.map_err(|error| error.to_string())?;
-        self.provide_image(&client, task).await?;
+        let (options, name) = (&self.options, self.name());
+        let agent = description::read_settings(&options.variables);
+        let agent = agent.map_err(|error| format!("cannot read the agent's settings: {error}"))?;
+        let described = Description::new(task, &options.setting, &agent, &options.variables);
+        let mut described = described.map_err(|error| error.to_string())?;
+        let time = options.pull_timeout.max(REQUEST_TIMEOUT);
+        let connected = engine::connect_within(&options.socket, time).await;
+        let engine = connected.map_err(|error| error.to_string())?;
+        let engine = engine.with_timeout(START_TIMEOUT);
 
+        let of_image = pull::provide(&engine, &described, options, &agent).await?;
+        described.variables.add_defaults(&agent, &of_image);
+        create_folders(&described)?;
         let explained = |error: Error| explain(&error);
-        let named = CreateContainerOptionsBuilder::new().name(self.name());
-        let created = client
-            .create_container(Some(named.build()), described)
-            .await;
-        created.map_err(explained)?;
-        let output = attach(&client, self.name()).await.map_err(explained)?;
-        let started = client.start_container(self.name(), None::<StartContainerOptions>);
+        match Client::find(&agent, &options.socket) {
+            Some(client) => client.create(name, &described, &options.variables).await?,
+            None => {
+                let body = request::body(&described).map_err(|error| error.to_string())?;
+                let named = CreateContainerOptionsBuilder::new().name(name).build();
+                let created = engine.create_container(Some(named), body).await;
+                let warnings = created.map_err(explained)?.warnings;
+                warnings.iter().for_each(|warning| warn!("{warning}"));
+            }
+        }
+
+        // The wait begins before the start. With the parameters `rm` and `restart`, the engine forgets the exit
+        // status at once.
+        let status = tokio::spawn(wait(engine.clone(), name.to_owned(), "next-exit"));
+        let created = inspect(&engine, name).await.map_err(explained)?;
+        let config = created.config.clone().unwrap_or_default();
+        let output = attach(&engine, name, &config).await.map_err(explained)?;
+        let started = engine.start_container(name, None::<StartContainerOptions>);
         started.await.map_err(explained)?;
-        let found = inspect(&client, self.name()).await.map_err(explained)?;
-        let config = found.config.as_ref();
-        let stop_signal = config.and_then(|config| config.stop_signal.clone());
+        resize(&engine, name, task).await;
+        let found = match inspect(&engine, name).await {
+            Err(error) if is_missing(&error) => created,
+            found => found.map_err(explained)?,
+        };
         // Only the first start sets it, and there is no other.
         let _ = self.started.set(Details {
-            client,
+            engine: engine.with_timeout(REQUEST_TIMEOUT),
             pid: found.state.as_ref().and_then(|it| it.pid).unwrap_or(0),
-            stop_signal: stop_signal.unwrap_or_else(|| DEFAULT_STOP_SIGNAL.to_owned()),
+            stop_signal: config
+                .stop_signal
+                .unwrap_or_else(|| DEFAULT_STOP_SIGNAL.to_owned()),
         });
         Ok(Running {
-            started: details(task, &found),
-            exit: Box::pin(self.exit(output)),
+            started: status::details(task, found, &described.variables.secrets),
+            exit: Box::pin(self.exit(output, status)),
         })
     }
 
-    /// Pulls the image if it is not there, or if the task wants the latest one.
-    async fn provide_image(&self, client: &Docker, task: &TaskInfo) -> Result<(), String> {
-        let container = task.container.as_ref();
-        let Some(docker) = container.and_then(|container| container.docker.as_ref()) else {
-            return Ok(());
-        };
-        let image = &docker.image;
-        if !docker.force_pull_image() {
-            match client.inspect_image(image).await {
-                Ok(_) => return Ok(()),
-                Err(error) if is_missing(&error) => {}
-                Err(error) => return Err(explain(&error)),
-            }
-        }
-        let Options {
-            setting,
-            config,
-            pull_timeout,
-            ..
-        } = &self.options;
-        let credentials = credentials::find(image, &setting.sandbox, config.as_deref());
-        pull::pull(client, image, credentials, *pull_timeout).await
-    }
-
     /// Copies the container's output until it ends.
-    async fn exit(self: Arc<Self>, output: AttachContainerResults) -> Result<Exit, String> {
-        let Some(Details { client, .. }) = self.started.get() else {
+    async fn exit(
+        self: Arc<Self>,
+        output: AttachContainerResults,
+        status: JoinHandle<Option<i64>>,
+    ) -> Result<Exit, String> {
+        let Some(Details { engine, .. }) = self.started.get() else {
             return Err("it has not started".to_owned());
         };
+        let name = self.name();
         copy(output).await;
+        let mut status = status.await.ok().flatten();
         let mut outage = None;
         loop {
-            // Fails for every exit status but zero.
-            let _ = client
-                .wait_container(self.name(), None::<WaitContainerOptions>)
-                .next()
-                .await;
-            match inspect(client, self.name()).await {
-                Ok(found) if is_running(&found) => {
+            match (inspect(engine, name).await, status) {
+                (found, Some(status)) => return Ok(exit(status, &found.unwrap_or_default())),
+                (Ok(found), None) if is_running(&found) => {
                     // The engine was restarted under the container.
                     outage = None;
-                    if let Ok(output) = attach(client, self.name()).await {
-                        copy(output).await;
-                    }
+                    let waiting = wait(engine.clone(), name.to_owned(), "not-running");
+                    let copying = async {
+                        let config = found.config.unwrap_or_default();
+                        if let Ok(output) = attach(engine, name, &config).await {
+                            copy(output).await;
+                        }
+                    };
+                    (status, ()) = tokio::join!(waiting, copying);
                 }
-                Ok(found) => return Ok(exit(&found)),
-                Err(error) if is_missing(&error) => {
+                (Ok(found), None) => {
+                    let status = found.state.as_ref().and_then(|state| state.exit_code);
+                    return Ok(exit(status.unwrap_or(0), &found));
+                }
+                (Err(error), None) if is_missing(&error) => {
                     return Err("somebody has removed the container".to_owned());
                 }
-                Err(error) => {
+                (Err(error), None) => {
                     let since = *outage.get_or_insert_with(Instant::now);
                     if since.elapsed() > MAX_OUTAGE {
                         return Err(explain(&error));
@@ -250,9 +274,9 @@ impl Shared {
     /// Sends a signal to the container. Succeeds if it doesn't run.
     async fn kill(&self, signal: &str) -> Result<(), String> {
         let connected = engine::connect(&self.options.socket).await;
-        let client = connected.map_err(|error| error.to_string())?;
+        let engine = connected.map_err(|error| error.to_string())?;
         let options = KillContainerOptionsBuilder::new().signal(signal).build();
-        match client.kill_container(self.name(), Some(options)).await {
+        match engine.kill_container(self.name(), Some(options)).await {
             Ok(()) => Ok(()),
             Err(Error::DockerResponseServerError {
                 status_code: 404 | 409,
@@ -261,52 +285,64 @@ impl Shared {
             Err(error) => Err(explain(&error)),
         }
     }
-
-    /// Runs a command in the container. Kills it if it takes too long.
-    async fn execute(&self, command: &CommandInfo, time: Duration) -> ProbeResult {
-        let Some(Details { client, .. }) = self.started.get() else {
-            return Err("the container does not run".to_owned());
-        };
-        let explained = |error: Error| explain(&error);
-        let created = client
-            .create_exec(self.name(), engine::exec_config(command))
-            .await;
-        let id = created.map_err(explained)?.id;
-        let ended = async {
-            if let StartExecResults::Attached { mut output, .. } =
-                client.start_exec(&id, None).await?
-            {
-                while let Some(Ok(part)) = output.next().await {
-                    // For people who look for the reason of a failure.
-                    let _ = io::stderr().write_all(part.as_ref());
-                }
-            }
-            Ok(())
-        };
-        let ended = timeout(time, ended).await;
-        let found = client.inspect_exec(&id).await.map_err(explained)?;
-        match ended {
-            Ok(ended) => {
-                ended.map_err(explained)?;
-                let code = found.exit_code.and_then(|code| i32::try_from(code).ok());
-                code.map(Finding::Exited)
-                    .ok_or_else(|| "its exit status is unknown".to_owned())
-            }
-            Err(_) => {
-                let pid = found.pid.and_then(|pid| i32::try_from(pid).ok());
-                if let Some(pid) = pid.and_then(Pid::from_raw) {
-                    let _ = kill_process(pid, Signal::KILL);
-                }
-                Err("the command took too long".to_owned())
-            }
-        }
-    }
 }
 
-async fn attach(client: &Docker, name: &str) -> Result<AttachContainerResults, Error> {
-    let options = AttachContainerOptionsBuilder::new();
-    let options = options.stream(true).stdout(true).stderr(true).build();
-    client.attach_container(name, Some(options)).await
+/// Creates the missing folders that are mounted by `--mount`. The engine does that only for `--volume`.
+fn create_folders(description: &Description) -> Result<(), String> {
+    for path in description.binds.iter().map(|bind| &bind.source) {
+        if !Path::new(path).exists() {
+            let created = fs::create_dir_all(path);
+            created
+                .map_err(|error| format!("cannot create the volume's folder '{path}': {error}"))?;
+        }
+    }
+    Ok(())
+}
+
+/// Attaches to the streams that the container's configuration names. Its input is empty, as that of other tasks.
+async fn attach(
+    engine: &Docker,
+    name: &str,
+    config: &ContainerConfig,
+) -> Result<AttachContainerResults, Error> {
+    let has_input = config.stdin_once == Some(true) && config.tty != Some(true);
+    let options = AttachContainerOptionsBuilder::new()
+        .stream(true)
+        .stdin(has_input)
+        .stdout(config.attach_stdout != Some(false))
+        .stderr(config.attach_stderr != Some(false));
+    let mut attached = engine.attach_container(name, Some(options.build())).await?;
+    if has_input {
+        attached.input.shutdown().await?;
+    }
+    Ok(attached)
+}
+
+/// Gives the container's terminal the size that the task asks for.
+async fn resize(engine: &Docker, name: &str, task: &TaskInfo) {
+    let terminal = task.container.as_ref().and_then(|it| it.tty_info.as_ref());
+    let Some(size) = terminal.and_then(|it| it.window_size.as_ref()) else {
+        return;
+    };
+    let [rows, columns] = [size.rows, size.columns].map(|it| i32::try_from(it).unwrap_or(i32::MAX));
+    let options = ResizeContainerTTYOptionsBuilder::new().h(rows).w(columns);
+    // The container may have ended.
+    let _ = engine.resize_container_tty(name, options.build()).await;
+}
+
+/// Waits for the container's exit status. Returns `None` if the connection to the engine is lost.
+async fn wait(engine: Docker, name: String, condition: &str) -> Option<i64> {
+    let options = WaitContainerOptionsBuilder::new().condition(condition);
+    match engine
+        .wait_container(&name, Some(options.build()))
+        .next()
+        .await?
+    {
+        Ok(ended) if ended.error.is_none() => Some(ended.status_code),
+        // bollard returns every status but zero as an error.
+        Err(Error::DockerContainerWaitError { code, .. }) => Some(code),
+        _ => None,
+    }
 }
 
 /// Copies output to that of this process, which goes to the sandbox.
@@ -325,8 +361,8 @@ async fn copy(attached: AttachContainerResults) {
     }
 }
 
-async fn inspect(client: &Docker, name: &str) -> Result<ContainerInspectResponse, Error> {
-    client
+async fn inspect(engine: &Docker, name: &str) -> Result<ContainerInspectResponse, Error> {
+    engine
         .inspect_container(name, None::<InspectContainerOptions>)
         .await
 }
@@ -335,51 +371,17 @@ fn is_running(found: &ContainerInspectResponse) -> bool {
     found.state.as_ref().and_then(|state| state.running) == Some(true)
 }
 
-fn exit(found: &ContainerInspectResponse) -> Exit {
-    let state = found.state.as_ref();
-    let memory = found.host_config.as_ref().and_then(|host| host.memory);
-    if state.and_then(|state| state.oom_killed) == Some(true) {
-        let limit_bytes = memory.and_then(|memory| u64::try_from(memory).ok());
-        return Exit::OutOfMemory {
-            limit_bytes: limit_bytes.unwrap_or(0),
-        };
+/// Returns the end of a container. The engine also reports a lack of memory if the container has outlived it.
+fn exit(status: i64, found: &ContainerInspectResponse) -> Exit {
+    if found.state.as_ref().and_then(|state| state.oom_killed) == Some(true) {
+        if status == KILLED_STATUS {
+            let memory = found.host_config.as_ref().and_then(|host| host.memory);
+            let limit_bytes = memory.and_then(|memory| u64::try_from(memory).ok());
+            return Exit::OutOfMemory {
+                limit_bytes: limit_bytes.unwrap_or(0),
+            };
+        }
+        warn!("a process of the container was killed because it exceeded the memory limit");
     }
-    let code = state.and_then(|state| state.exit_code).unwrap_or(0);
-    Exit::Status(i32::try_from(code).unwrap_or(i32::MAX))
-}
-
-/// Returns what frameworks expect in the first status update of a running container.
-fn details(task: &TaskInfo, found: &ContainerInspectResponse) -> Started {
-    let settings = found.network_settings.as_ref();
-    let networks = settings.and_then(|settings| settings.networks.as_ref());
-    let networks = networks.into_iter().flatten().map(|(_, network)| network);
-    let addresses = networks.flat_map(|it| [&it.ip_address, &it.global_ipv6_address]);
-    let addresses = addresses.flatten().filter(|address| !address.is_empty());
-    let addresses: Vec<_> = addresses.cloned().collect();
-    let infos = task
-        .container
-        .as_ref()
-        .map(|container| &container.network_infos);
-    let info = infos.and_then(|infos| infos.first()).cloned();
-    Started {
-        name: found.name.clone().unwrap_or_default(),
-        data: serde_json::to_vec(&[found]).ok().map(Into::into),
-        labels: addresses.first().cloned().map(|address| Labels {
-            labels: vec![Label {
-                key: ADDRESS_LABEL.to_owned(),
-                value: Some(address),
-            }],
-        }),
-        network: (!addresses.is_empty()).then(|| NetworkInfo {
-            ip_addresses: addresses.into_iter().map(ip_address).collect(),
-            ..info.unwrap_or_default()
-        }),
-    }
-}
-
-fn ip_address(address: String) -> IpAddress {
-    IpAddress {
-        ip_address: Some(address),
-        ..IpAddress::default()
-    }
+    Exit::Status(i32::try_from(status).unwrap_or(i32::MAX))
 }

@@ -5,45 +5,131 @@ use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
 use engine::query_parameters::CreateImageOptionsBuilder;
-use engine::{Docker, DockerCredentials, explain};
+use engine::settings::ExecutorSettings;
+use engine::{Docker, DockerCredentials, explain, is_missing};
 use futures_util::StreamExt as _;
 use tokio::time::timeout;
+use tracing::warn;
+
+use super::client::Client;
+use super::description::{Description, PullPolicy};
+use super::{Options, credentials};
 
 /// Time between two lines about the amount that has arrived.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Pulls an image. Fails if nothing arrives for `stall_timeout`.
-pub(super) async fn pull(
-    client: &Docker,
-    image: &str,
-    credentials: Option<DockerCredentials>,
-    stall_timeout: Duration,
-) -> Result<(), String> {
-    let failed = |reason: String| format!("cannot pull the image '{image}': {reason}");
-    let options = CreateImageOptionsBuilder::new().from_image(&with_tag(image));
-    let mut news = client.create_image(Some(options.build()), None, credentials);
-    let mut layers: BTreeMap<String, i64> = BTreeMap::new();
-    let mut reported = Instant::now();
-    loop {
-        let next = timeout(stall_timeout, news.next()).await;
-        let next =
-            next.map_err(|_| failed(format!("no data for {} s", stall_timeout.as_secs())))?;
-        let Some(info) = next else { return Ok(()) };
-        let info = info.map_err(|error| failed(explain(&error)))?;
-        let (layer, status) = (info.id.unwrap_or_default(), info.status.unwrap_or_default());
-        let arrived = info.progress_detail.and_then(|progress| progress.current);
-        match arrived {
-            None => print(&format!("{layer} {status}")),
-            Some(arrived) => {
-                layers.insert(layer, arrived);
-                if reported.elapsed() >= REPORT_INTERVAL {
-                    let sum: i64 = layers.values().sum();
-                    print(&format!("Pulling '{image}': {} MB have arrived", sum >> 20));
-                    reported = Instant::now();
+/// A pull of one image.
+pub(super) struct Pull<'a> {
+    pub(super) image: &'a str,
+    /// The task's parameter `platform`.
+    pub(super) platform: Option<&'a str>,
+    /// Time after which the pull fails if nothing arrives.
+    pub(super) stall_timeout: Duration,
+}
+
+/// Pulls a container's image if its policy asks for that. Returns the image's variables.
+pub(super) async fn provide(
+    engine: &Docker,
+    description: &Description,
+    options: &Options,
+    agent: &ExecutorSettings,
+) -> Result<Vec<String>, String> {
+    let image = &description.image;
+    let mut found = engine.inspect_image(image).await;
+    let is_needed = match description.pull {
+        PullPolicy::Always => true,
+        PullPolicy::Missing => found.as_ref().is_err_and(is_missing),
+        PullPolicy::Never => false,
+    };
+    if is_needed {
+        let pull = Pull {
+            image,
+            platform: description.get("platform"),
+            stall_timeout: options.pull_timeout,
+        };
+        let pulled = pull.run(engine, options, agent).await;
+        pulled.map_err(|reason| format!("cannot pull the image '{image}': {reason}"))?;
+        found = engine.inspect_image(image).await;
+    }
+    let config = found.map_err(|error| explain(&error))?.config;
+    Ok(config.and_then(|config| config.env).unwrap_or_default())
+}
+
+impl Pull<'_> {
+    /// Pulls by Docker's client if a helper has the credentials, and otherwise by the engine's API.
+    async fn run(
+        &self,
+        engine: &Docker,
+        options: &Options,
+        agent: &ExecutorSettings,
+    ) -> Result<(), String> {
+        let setting = &options.setting;
+        let login = credentials::find(
+            self.image,
+            &setting.sandbox,
+            options.config.as_deref(),
+            agent,
+        );
+        let Some(helper) = login.helper else {
+            return self.request(engine, login.credentials).await;
+        };
+        let program = helper.program();
+        // With a slash, a task's configuration could name any program.
+        let is_installed = !program.contains('/') && agent.find_program(&program).is_some();
+        let lack = match Client::find(agent, &options.socket) {
+            Some(client) if is_installed => {
+                print(&format!(
+                    "Pulling '{}' with the credentials of {program}",
+                    self.image
+                ));
+                return client.pull(self, &helper, &setting.name).await;
+            }
+            Some(_) => format!("the credential helper {program} is not in the agent's PATH"),
+            None => format!(
+                "the credential helper {program} needs Docker's client, which the agent lacks (--docker)"
+            ),
+        };
+        // The image may be public.
+        warn!("{lack}");
+        let pulled = self.request(engine, login.credentials).await;
+        pulled.map_err(|reason| format!("{reason}; {lack}"))
+    }
+
+    async fn request(
+        &self,
+        engine: &Docker,
+        credentials: Option<DockerCredentials>,
+    ) -> Result<(), String> {
+        let options = CreateImageOptionsBuilder::new().from_image(&with_tag(self.image));
+        let options = options.platform(self.platform.unwrap_or_default());
+        let mut news = engine.create_image(Some(options.build()), None, credentials);
+        let mut layers: BTreeMap<String, i64> = BTreeMap::new();
+        let mut reported = Instant::now();
+        loop {
+            let next = timeout(self.stall_timeout, news.next()).await;
+            let next = next.map_err(|_| stalled(self.stall_timeout))?;
+            let Some(info) = next else { return Ok(()) };
+            let info = info.map_err(|error| explain(&error))?;
+            let (layer, status) = (info.id.unwrap_or_default(), info.status.unwrap_or_default());
+            let arrived = info.progress_detail.and_then(|progress| progress.current);
+            match arrived {
+                None => print(&format!("{layer} {status}")),
+                Some(arrived) => {
+                    layers.insert(layer, arrived);
+                    if reported.elapsed() >= REPORT_INTERVAL {
+                        let (image, sum) = (self.image, layers.values().sum::<i64>());
+                        print(&format!("Pulling '{image}': {} MB have arrived", sum >> 20));
+                        reported = Instant::now();
+                    }
                 }
             }
         }
     }
+}
+
+/// Returns the message about a pull that has made no progress for `time`.
+pub(super) fn stalled(time: Duration) -> String {
+    format!("no data for {} s", time.as_secs())
 }
 
 /// Prints a line to the task's log.

@@ -1,0 +1,68 @@
+//! Limits on a container's processors, memory and processes.
+
+use engine::limits;
+use engine::settings::ExecutorSettings;
+use messages::v1::TaskInfo;
+use model::resources::Resources;
+use rustix::system::sysinfo;
+
+use super::{Description, Parameters, Setting, given};
+
+const MEGABYTE: f64 = (1_u64 << 20) as f64;
+/// The `oom_score_adj` of processes that the kernel kills first.
+const MAX_OOM_SCORE: u64 = 1000;
+
+impl Description {
+    pub(super) fn add_limits(
+        &mut self,
+        task: &TaskInfo,
+        setting: &Setting,
+        agent: &ExecutorSettings,
+        parameters: &Parameters<'_>,
+    ) {
+        let resources = Resources::from_proto_lossy(&task.resources);
+        let limit = |name: &str| task.limits.get(name).map(|limit| limit.value);
+        let cpus = resources.cpus().to_f64();
+        self.add("cpu-shares", limits::cpu_shares(cpus));
+        let max_cpus = limit("cpus").or(setting.limits_cpus.then_some(cpus));
+        // The engine refuses a quota beside the parameter `cpus`.
+        if let Some(max) = max_cpus.filter(|max| max.is_finite() && *max > 0.0)
+            && given(parameters, &["cpus"]).is_none()
+        {
+            self.add("cpu-quota", limits::cpu_quota(max));
+        }
+        self.add_memory(resources.mem().to_f64(), limit("mem"));
+        let memory = given(parameters, &["memory"]).or(self.get("memory"));
+        if let Some(memory) = memory.filter(|_| agent.limits_swap).map(str::to_owned) {
+            // The option is the sum of memory and swap.
+            self.add("memory-swap", memory);
+        }
+        if let Some(limit) = agent.pids_limit {
+            self.add("pids-limit", limit);
+        }
+    }
+
+    /// Adds a request and a limit, both in megabytes.
+    fn add_memory(&mut self, request: f64, limit: Option<f64>) {
+        let bytes = |megabytes: f64| (megabytes * MEGABYTE) as u64;
+        let max = limit.unwrap_or(request);
+        if max.is_finite() && max > 0.0 {
+            self.add("memory", limits::memory(bytes(max)));
+        }
+        if limit.is_some() && request > 0.0 {
+            self.add("memory-reservation", limits::memory(bytes(request)));
+            if request < max {
+                self.add("oom-score-adj", oom_score(bytes(request)));
+            }
+        }
+    }
+}
+
+/// Returns the `oom_score_adj` of a container that may exceed its request. When the machine runs out of memory,
+/// the kernel kills those with the smallest requests first.
+fn oom_score(request_bytes: u64) -> u64 {
+    let machine = sysinfo();
+    let total = u128::from(machine.totalram) * u128::from(machine.mem_unit);
+    let part = u128::from(MAX_OOM_SCORE) * u128::from(request_bytes) / total.max(1);
+    MAX_OOM_SCORE.saturating_sub(u64::try_from(part).unwrap_or(u64::MAX))
+}

@@ -1,0 +1,86 @@
+//! The environment of a container.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
+
+use engine::VariableError;
+use engine::settings::ExecutorSettings;
+use messages::v1::TaskInfo;
+use messages::v1::environment::variable::Type;
+
+use super::Setting;
+use crate::command::Variables;
+
+/// Variable of the executor with the agent's [`ExecutorSettings`].
+const SETTINGS: &str = "MESOS_DOCKER_SETTINGS";
+
+/// Returns whether a variable of the executor is only for itself.
+pub(crate) fn is_private(name: &str) -> bool {
+    [SETTINGS, "MESOS_DOCKER_CONFIG", "MESOS_EXECUTOR_INFO"].contains(&name)
+}
+
+/// Reads the agent's settings from the executor's environment.
+pub(crate) fn read_settings(own: &Variables) -> serde_json::Result<ExecutorSettings> {
+    match own.get(OsStr::new(SETTINGS)) {
+        Some(text) => serde_json::from_slice(text.as_encoded_bytes()),
+        None => Ok(ExecutorSettings::default()),
+    }
+}
+
+/// The variables that a container gets besides those of its image.
+#[derive(Default)]
+pub(crate) struct ContainerVariables {
+    /// Values by name. A name without one removes the image's variable.
+    pub(crate) values: BTreeMap<String, Option<String>>,
+    /// Names of the variables whose value is a secret.
+    pub(crate) secrets: BTreeSet<String>,
+}
+
+impl ContainerVariables {
+    pub(super) fn of_task(task: &TaskInfo, setting: &Setting) -> Result<Self, VariableError> {
+        let mut this = Self::default();
+        let environment = task.command.iter().flat_map(|it| &it.environment);
+        for variable in environment.flat_map(|it| &it.variables) {
+            this.set(&variable.name, engine::value_of(variable)?);
+            if variable.r#type() == Type::Secret {
+                this.secrets.insert(variable.name.clone());
+            }
+        }
+        if this.values.contains_key("MESOS_DIRECTORY") {
+            this.set("MESOS_DIRECTORY", &setting.mapped_sandbox);
+        }
+        let mut resources = task.resources.iter();
+        if let Some(allocation) = resources.find_map(|it| it.allocation_info.as_ref()) {
+            this.set("MESOS_ALLOCATION_ROLE", allocation.role());
+        }
+        this.set("MESOS_SANDBOX", &setting.mapped_sandbox);
+        this.set("MESOS_CONTAINER_NAME", &setting.name);
+        Ok(this)
+    }
+
+    fn set(&mut self, name: &str, value: &str) {
+        self.values.insert(name.to_owned(), Some(value.to_owned()));
+    }
+
+    /// Adds the parameter `env`. A name alone takes its value from the executor, as with Apache Mesos.
+    pub(super) fn add_parameter(&mut self, text: &str, own: &Variables) {
+        if let Some((name, value)) = text.split_once('=') {
+            return self.set(name, value);
+        }
+        let value = own.get(OsStr::new(text)).filter(|_| !is_private(text));
+        let value = value.and_then(|value| value.to_str()).map(str::to_owned);
+        self.values.entry(text.to_owned()).or_insert(value);
+    }
+
+    /// Adds those of `--executor_environment_variables` that neither the task nor its image sets. `PATH` is left
+    /// out, because it names folders of the host. `image` has entries such as `A=1`.
+    pub(crate) fn add_defaults(&mut self, agent: &ExecutorSettings, image: &[String]) {
+        let of_image = image.iter().filter_map(|it| Some(it.split_once('=')?.0));
+        let taken: BTreeSet<_> = of_image.chain(["PATH"]).collect();
+        for (name, value) in &agent.executor_variables {
+            if !taken.contains(name.as_str()) && !self.values.contains_key(name) {
+                self.set(name, value);
+            }
+        }
+    }
+}
