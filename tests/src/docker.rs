@@ -1,13 +1,15 @@
 //! A cluster with a Docker engine, on a host of its own.
 
-use std::fs;
+use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::os::fd::AsFd as _;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -22,7 +24,7 @@ const AGENT_PORT: u16 = 5051;
 /// Programs of busybox that tasks use.
 const COMMANDS: &[&str] = &[
     "cat", "echo", "env", "false", "head", "httpd", "mkdir", "nc", "sh", "sleep", "tail", "test",
-    "touch", "true", "wget",
+    "touch", "true", "wget", "dd", "grep", "stty",
 ];
 
 /// A Docker engine, a master and an agent. Dropping it removes them with all containers.
@@ -76,7 +78,8 @@ impl Engine {
             .arg(self.folder.path().join("image"))
             .arg("-cf");
         assert!(tar.arg(&archive).arg(".").status().unwrap().success());
-        self.docker(&["import", archive.to_str().unwrap(), "busybox"]);
+        let variable = "--change=ENV FROM_IMAGE=image";
+        self.docker(&["import", variable, archive.to_str().unwrap(), "busybox"]);
     }
 
     /// Returns the path of the engine's socket.
@@ -95,6 +98,18 @@ impl Engine {
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "docker {arguments:?}: {error}");
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
+    }
+
+    /// Returns all that the engine knows about a container.
+    pub fn inspect(&self, container: &str) -> Value {
+        let text = self.docker(&["container", "inspect", container]);
+        serde_json::from_str::<Value>(&text).unwrap()[0].take()
+    }
+
+    /// Returns the ID of the latest container of a task.
+    pub fn container_of(&self, task: &str) -> String {
+        let filter = format!("--filter=label=org.apache.mesos.task={task}");
+        self.docker(&["ps", "--quiet", "--latest", &filter])
     }
 
     /// Waits until `docker ps` with these arguments lists this number of containers.
@@ -183,6 +198,37 @@ impl DockerCluster {
     pub fn restart_agent(&mut self) {
         self.agent.restart(AGENT_PORT);
         self.agent.wait_for_line("Re-registered with master");
+    }
+
+    /// Returns the sandbox of a task's latest run.
+    pub fn sandbox(&self, task: &str) -> PathBuf {
+        let agents = self.engine.folder.path().join("agent/slaves");
+        let entries = |folder: PathBuf| folder.read_dir().into_iter().flatten().flatten();
+        let frameworks = entries(agents).flat_map(|it| entries(it.path().join("frameworks")));
+        let runs = frameworks.map(|it| it.path().join(format!("executors/{task}/runs/latest")));
+        runs.filter_map(|it| it.canonicalize().ok()).max().unwrap()
+    }
+
+    /// Returns the text of a file in the sandbox of a task.
+    pub fn read(&self, task: &str, name: &str) -> String {
+        fs::read_to_string(self.sandbox(task).join(name)).unwrap()
+    }
+
+    /// Runs a task, and waits for an output line of `mesos-execute` with these words and for the task's end.
+    pub fn run(&self, info: &Value, words: &str) {
+        let mut running = self.execute("task", info);
+        running.wait_for_line(words);
+        running.wait();
+    }
+
+    /// Runs a function on a thread in the network of the cluster's host.
+    pub fn on_host<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+        let network = File::open(format!("/proc/{}/ns/net", self.master.id())).unwrap();
+        let entering = || {
+            move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
+            work()
+        };
+        thread::scope(|scope| scope.spawn(entering).join().unwrap())
     }
 
     /// Starts a task or task group, given as JSON, by `mesos-execute`.

@@ -1,6 +1,13 @@
 //! Tasks in Docker, with a real engine.
 
-use std::fs;
+mod client;
+mod registries;
+mod settings;
+mod volumes;
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 
 use serde_json::{Value, json};
 use tests::docker::DockerCluster;
@@ -25,6 +32,29 @@ fn task(command: &str, docker: Value) -> Value {
     })
 }
 
+/// Flag of an agent that lacks Docker's client.
+const NO_CLIENT: &str = "--docker=/nonexistent/docker";
+
+/// Returns the field `parameters` for a task's `docker`.
+fn parameters(pairs: &[(&str, &str)]) -> Value {
+    let pairs = pairs
+        .iter()
+        .map(|(key, value)| json!({"key": key, "value": value}));
+    json!({"parameters": pairs.collect::<Vec<_>>()})
+}
+
+/// Gives a task another ID.
+fn named(id: &str, mut task: Value) -> Value {
+    task["task_id"]["value"] = json!(id);
+    task
+}
+
+/// Writes a shell script.
+fn write_script(path: &Path, commands: &str) {
+    fs::write(path, format!("#!/bin/sh\n{commands}\n")).unwrap();
+    fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
+}
+
 #[test]
 fn a_task_runs_in_a_container_and_is_removed() {
     let Some(cluster) = DockerCluster::start(&["--docker_remove_delay=0secs"]) else {
@@ -47,22 +77,15 @@ fn a_task_runs_in_a_container_and_is_removed() {
     assert_eq!(running.wait().code(), Some(2));
     cluster.engine.wait_for_containers(0, &["--all"]);
 
-    assert_eq!(read(&cluster, "stdout"), "from a volumeparameter\n");
-    assert_eq!(read(&cluster, "out"), "written\n");
-    assert!(read(&cluster, "stderr").contains("to stderr"));
-}
-
-/// Returns the text of a file in the sandbox of the only task, which has ended.
-fn read(cluster: &DockerCluster, name: &str) -> String {
-    let state = get(cluster.agent_address(), "/state").json();
-    let executor = &state["completed_frameworks"][0]["completed_executors"][0];
-    let sandbox = executor["directory"].as_str().unwrap();
-    fs::read_to_string(format!("{sandbox}/{name}")).unwrap()
+    assert_eq!(cluster.read("colon:", "stdout"), "from a volumeparameter\n");
+    assert_eq!(cluster.read("colon:", "out"), "written\n");
+    assert!(cluster.read("colon:", "stderr").contains("to stderr"));
 }
 
 #[test]
 fn a_frameworks_own_executor_runs_in_a_container() {
-    let Some(cluster) = DockerCluster::start(&[]) else {
+    let Some(cluster) = DockerCluster::start(&[r#"--executor_environment_variables={"SITE":"a"}"#])
+    else {
         return;
     };
     let executor = program("mesos-executor");
@@ -90,6 +113,12 @@ fn a_frameworks_own_executor_runs_in_a_container() {
     // Such an executor expects more, and says so.
     running.wait_for_line("The task has no command");
     assert_eq!(running.wait().code(), Some(2));
+    let found = cluster.engine.inspect(&cluster.engine.container_of("own"));
+    let variables = found["Config"]["Env"].to_string();
+    assert!(
+        variables.contains("SITE=a") && !variables.contains("MESOS_DOCKER"),
+        "{variables}"
+    );
 }
 
 #[test]
@@ -111,8 +140,8 @@ fn mistakes_are_explained() {
             "host port 80",
         ),
         (
-            json!({"parameters": [{"key": "restart", "value": "always"}]}),
-            "'restart' is not supported",
+            json!({"parameters": [{"key": "colour", "value": "red"}]}),
+            "unknown flag: --colour",
         ),
         (
             json!({"parameters": [{"key": "network", "value": "nowhere"}]}),
@@ -124,15 +153,50 @@ fn mistakes_are_explained() {
         running.wait_for_line("TASK_FAILED");
         assert_eq!(running.wait().code(), Some(2));
     }
-    let mut lost = task("true", json!({}));
-    lost["container"]["volumes"] =
-        json!([{"host_path": "/no/such", "container_path": "/data", "mode": "RO"}]);
-    let running = cluster.execute("task", &lost);
-    running.wait_for_line("source path does not exist: /no/such");
     let mut greedy = task("tail /dev/zero", json!({}));
     greedy["resources"][1]["scalar"]["value"] = json!(16);
     let running = cluster.execute("task", &greedy);
-    running.wait_for_line("Container exceeded its memory limit of 16 MB");
+    running.wait_for_line("Container exceeded its memory limit of 32 MB");
+}
+
+#[test]
+fn a_container_that_outlives_a_lack_of_memory_keeps_its_status() {
+    let Some(cluster) = DockerCluster::start(&[]) else {
+        return;
+    };
+    for (status, words) in [(0, "TASK_FINISHED"), (3, "exited with status 3")] {
+        let command = format!("tail /dev/zero; echo child=$?; exit {status}");
+        cluster.run(&task(&command, json!({})), words);
+        assert_eq!(cluster.read("task", "stdout"), "child=137\n");
+    }
+}
+
+#[test]
+fn a_check_gets_all_its_arguments_and_variables() {
+    let Some(cluster) = DockerCluster::start(&[]) else {
+        return;
+    };
+    let secret = json!({"type": "VALUE", "value": {"data": "aGlkZGVu"}});
+    let variables = json!([{"name": "KEY", "type": "SECRET", "secret": secret}]);
+    let script = "test $KEY-$MESOS_SANDBOX = hidden-/mnt/mesos/sandbox";
+    for (program, arguments, words) in [
+        ("test", ["-e", "/missing"], "healthy?: false"),
+        ("sh", ["-c", script], "healthy?: true"),
+    ] {
+        let mut info = task("sleep 1000", json!({}));
+        info["health_check"] = json!({
+            "type": "COMMAND", "delay_seconds": 0, "grace_period_seconds": 0,
+            "command": {
+                "shell": false, "value": program, "arguments": arguments,
+                "environment": {"variables": variables},
+            },
+        });
+        let mut running = cluster.execute("task", &info);
+        running.wait_for_line(words);
+        let container = cluster.engine.container_of("task");
+        cluster.engine.docker(&["kill", &container]);
+        running.wait();
+    }
 }
 
 #[test]
