@@ -1,89 +1,137 @@
 //! Extraction of archives into a sandbox.
+//!
+//! As in Apache Mesos, which uses libarchive, a file's name decides whether it is extracted, and its content how.
 
+mod compression;
 mod tar;
+mod writer;
 mod zip;
 
 use std::fs::File;
-use std::io::{self, BufReader, Read};
-use std::path::{Path, PathBuf};
+use std::io::{self, BufReader, Cursor, Read, Seek as _};
+use std::path::Path;
+use std::process::Command;
 
-use bzip2::read::MultiBzDecoder;
-use flate2::read::MultiGzDecoder;
-use lzma_rust2::XzReader;
-
+use self::compression::Compression;
+use self::writer::Writer;
 use crate::budget::Budget;
 use crate::sandbox::Sandbox;
+use crate::tool::{self, Input};
 
-/// Maximum memory for decoding an xz stream, in KiB. `xz -9` needs 65 MiB.
-const MAX_XZ_MEMORY_KIB: u32 = 256 * 1024;
+/// Number of bytes by which a format is recognized.
+const HEAD_BYTES: u64 = 512;
+/// Maximum number of times that an archive is compressed. Web servers often add a second time.
+const MAX_COMPRESSIONS: usize = 4;
+/// The first bytes of rare formats, which `bsdtar` converts to tar.
+const RARE_FORMATS: [(&[u8], &str); 5] = [
+    (b"7z\xbc\xaf\x27\x1c", "7z"),
+    (b"Rar!\x1a\x07", "rar"),
+    (b"\x04\x22\x4d\x18", "lz4"),
+    (b"LZIP", "lzip"),
+    (b"\x1f\x9d", "compress"),
+];
 
-/// The format of an archive, which is determined by its name.
+/// The packaging that a file's name announces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Format {
-    Tar,
-    TarGz,
-    TarBz2,
-    TarXz,
-    Zip,
-    /// A single compressed file.
-    Gz,
+pub(crate) enum Packaging<'a> {
+    /// An archive of any format.
+    Archive,
+    /// A single compressed file, which gets this name.
+    Compressed(&'a str),
 }
 
-impl Format {
-    const SUFFIXES: [(&str, Format); 9] = [
-        (".tar", Format::Tar),
-        (".tgz", Format::TarGz),
-        (".tar.gz", Format::TarGz),
-        (".tbz2", Format::TarBz2),
-        (".tar.bz2", Format::TarBz2),
-        (".txz", Format::TarXz),
-        (".tar.xz", Format::TarXz),
-        (".zip", Format::Zip),
-        (".gz", Format::Gz),
+impl<'a> Packaging<'a> {
+    const ARCHIVES: [&'static str; 8] = [
+        ".tar", ".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip",
     ];
 
-    /// Returns the format of a file with this name, if it is an archive.
-    pub(crate) fn of(name: &str) -> Option<Format> {
-        let known = Self::SUFFIXES
-            .into_iter()
-            .find(|(suffix, _)| name.ends_with(suffix));
-        known.map(|(_, format)| format)
-    }
-}
-
-/// Extracts an open archive into the sandbox, within the limits of `budget`. `name` is the
-/// archive's path.
-pub(crate) fn extract(
-    format: Format,
-    archive: File,
-    name: &Path,
-    sandbox: &Sandbox,
-    budget: &mut Budget,
-) -> Result<(), io::Error> {
-    let packed = BufReader::new(archive);
-    match format {
-        Format::Tar => tar::unpack(packed, sandbox, budget),
-        Format::TarGz => tar::unpack(MultiGzDecoder::new(packed), sandbox, budget),
-        Format::TarBz2 => tar::unpack(MultiBzDecoder::new(packed), sandbox, budget),
-        Format::TarXz => {
-            let decoder = XzReader::new_mem_limit(packed, true, MAX_XZ_MEMORY_KIB);
-            tar::unpack(decoder, sandbox, budget)
+    /// Returns the packaging of a file with this path, if it is to be extracted.
+    pub(crate) fn of(path: &'a str) -> Option<Self> {
+        if Self::ARCHIVES.iter().any(|suffix| path.ends_with(suffix)) {
+            return Some(Self::Archive);
         }
-        Format::Zip => zip::unpack(packed, sandbox, budget),
-        Format::Gz => gunzip(MultiGzDecoder::new(packed), name, sandbox, budget),
+        let name = path.rsplit('/').next()?.strip_suffix(".gz")?;
+        (!name.is_empty()).then_some(Self::Compressed(name))
     }
 }
 
-/// Extracts a single file. It gets the archive's name without the suffix.
-fn gunzip(
-    content: impl Read,
-    name: &Path,
+/// Extracts an open file into the sandbox, within the limits of `budget`.
+pub(crate) fn extract(
+    packaging: Packaging<'_>,
+    file: File,
     sandbox: &Sandbox,
     budget: &mut Budget,
-) -> Result<(), io::Error> {
+) -> io::Result<()> {
+    let Packaging::Compressed(name) = packaging else {
+        let mut writer = Writer::new(sandbox, budget);
+        return unpack(file, sandbox, &mut writer).map(|()| writer.finish());
+    };
     const MODE: u32 = 0o644;
-    let file = PathBuf::from(name.file_stem().unwrap_or_default());
-    sandbox.write(&file, MODE, None, budget.meter(content))
+    let (head, packed) = peek(Box::new(file))?;
+    let compression = Compression::of(&head).ok_or_else(|| unknown("is not compressed", &head))?;
+    let content = budget.meter(compression.decode(packed)?);
+    sandbox.write(Path::new(name), MODE, content)
+}
+
+/// Decompresses an archive as often as necessary, and extracts it.
+fn unpack(file: File, sandbox: &Sandbox, writer: &mut Writer<'_>) -> io::Result<()> {
+    let mut stream: Box<dyn Read> = Box::new(file.try_clone()?);
+    for compressions in 0..=MAX_COMPRESSIONS {
+        let (head, content) = peek(stream)?;
+        // First, because a tar archive starts with a file's name, which can look like anything.
+        if tar::is_start(&head) {
+            return tar::unpack(BufReader::new(content), writer);
+        }
+        if let Some(compression) = Compression::of(&head) {
+            stream = compression.decode(content)?;
+            continue;
+        }
+        if compressions == 0 {
+            return unpack_file(file, &head, writer);
+        }
+        let scratch = sandbox.scratch()?;
+        let mut decompressed = scratch.create()?;
+        io::copy(&mut writer.budget.meter(content), &mut decompressed)?;
+        return unpack_file(decompressed, &head, writer);
+    }
+    let reason = format!("it is compressed more than {MAX_COMPRESSIONS} times");
+    Err(io::Error::other(reason))
+}
+
+/// Extracts an archive of a format that can't be read as a stream.
+fn unpack_file(mut file: File, head: &[u8], writer: &mut Writer<'_>) -> io::Result<()> {
+    file.rewind()?;
+    if let Some((_, format)) = RARE_FORMATS.iter().find(|(it, _)| head.starts_with(it)) {
+        let mut command = Command::new("bsdtar");
+        command.args(["-c", "-f", "-", "--format=pax", "@-"]);
+        let advice = format!("the format {format} needs it: install it on the agent's machine");
+        let command = command.env("LC_ALL", "C.UTF-8");
+        return tool::run(command, Input::File(file), &advice, |converted| {
+            tar::unpack(BufReader::new(converted), writer)
+        });
+    }
+    // A zip archive is recognized by its end. It may start with a script or a program.
+    match ::zip::ZipArchive::new(BufReader::new(file)) {
+        Ok(archive) => zip::unpack(archive, writer),
+        Err(error) if head.starts_with(b"PK") => Err(error.into()),
+        Err(_) => Err(unknown("is neither a tar nor a zip archive", head)),
+    }
+}
+
+/// Returns the first bytes of a stream, and the whole stream.
+fn peek(mut stream: Box<dyn Read>) -> io::Result<(Vec<u8>, impl Read + 'static)> {
+    let mut head = Vec::new();
+    (&mut stream).take(HEAD_BYTES).read_to_end(&mut head)?;
+    Ok((head.clone(), Cursor::new(head).chain(stream)))
+}
+
+/// Returns the error for a file that is not what its name says.
+fn unknown(problem: &str, head: &[u8]) -> io::Error {
+    let hint = match head.trim_ascii_start().starts_with(b"<") {
+        true => ", but looks like a web page: check the URI",
+        false => ": set the URI's `extract` to false to keep it as it is",
+    };
+    io::Error::other(format!("it {problem}{hint}"))
 }
 
 #[cfg(test)]
@@ -126,40 +174,51 @@ mod tests {
             std::fs::write(&path, packed).unwrap();
             let archive = File::open(&path).unwrap();
             let mut budget = Budget::new(bytes, entries);
-            extract(format, archive, Path::new("text.gz"), &sandbox, &mut budget)
+            extract(format, archive, &sandbox, &mut budget)
         };
         for (format, packed) in [
-            (Format::Tar, tar()),
-            (Format::TarGz, gz(&tar())),
-            (Format::Zip, zip()),
-            (Format::Gz, gz(&TEXT)),
+            (Packaging::Archive, tar()),
+            (Packaging::Archive, gz(&tar())),
+            (Packaging::Archive, zip()),
+            (Packaging::Compressed("text"), gz(&TEXT)),
         ] {
             unpack(format, &packed, 1000, 1).unwrap();
             let error = unpack(format, &packed, 999, 1).unwrap_err().to_string();
             assert!(error.ends_with("it unpacks to more than the 999 bytes allowed for it"));
         }
-        for (format, packed) in [(Format::Tar, tar()), (Format::Zip, zip())] {
-            unpack(format, &packed, 1000, 0).unwrap_err();
+        for packed in [tar(), zip()] {
+            unpack(Packaging::Archive, &packed, 1000, 0).unwrap_err();
         }
+        let error = unpack(Packaging::Archive, &gz(&[b'x'; 2000]), 1000, 1).unwrap_err();
+        assert!(
+            error.to_string().ends_with("bytes allowed for it"),
+            "{error}"
+        );
+        let nested = (0..=MAX_COMPRESSIONS).fold(tar(), |packed, _| gz(&packed));
+        let error = unpack(Packaging::Archive, &nested, 1000, 1).unwrap_err();
+        assert_eq!(error.to_string(), "it is compressed more than 4 times");
     }
 
     #[test]
-    fn formats_are_recognized_by_name() {
-        for (name, format) in [
-            ("a.tar", Format::Tar),
-            ("a.b.tgz", Format::TarGz),
-            ("a.tar.gz", Format::TarGz),
-            ("a.tar.bz2", Format::TarBz2),
-            ("a.tbz2", Format::TarBz2),
-            ("a.txz", Format::TarXz),
-            ("a.tar.xz", Format::TarXz),
-            ("a.zip", Format::Zip),
-            ("a.gz", Format::Gz),
+    fn the_name_decides_whether_a_file_is_extracted() {
+        for name in [
+            "a.tar",
+            "a.b.tgz",
+            "a.tar.gz",
+            "a.tar.bz2",
+            "a.tbz2",
+            "a.txz",
+            "a.tar.xz",
+            "a.zip",
         ] {
-            assert_eq!(Format::of(name), Some(format), "{name}");
+            assert_eq!(Packaging::of(name), Some(Packaging::Archive), "{name}");
         }
+        assert_eq!(
+            Packaging::of("a/b.c.gz"),
+            Some(Packaging::Compressed("b.c"))
+        );
         for name in ["a", "a.xz", "a.tgz?x=1", "gz", "a.jar", "a.TGZ"] {
-            assert_eq!(Format::of(name), None, "{name}");
+            assert_eq!(Packaging::of(name), None, "{name}");
         }
     }
 }

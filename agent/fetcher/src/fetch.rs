@@ -1,6 +1,7 @@
 //! Fetching of the URIs in a `FetcherInfo`.
 
 use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,8 +12,9 @@ use messages::v1::command_info::Uri;
 use crate::budget::Budget;
 use crate::cache::Cache;
 use crate::download::{DownloadError, download};
-use crate::extract::{Format, extract};
-use crate::sandbox::{self, Sandbox};
+use crate::extract::{Packaging, extract};
+use crate::hadoop;
+use crate::sandbox::{self, Sandbox, Scratch};
 use crate::uri::{self, Source, UriError};
 use crate::user::{self, UserError};
 
@@ -55,6 +57,9 @@ pub enum ItemError {
     /// The download failed.
     #[error(transparent)]
     Download(#[from] DownloadError),
+    /// Hadoop's client is missing, or has failed.
+    #[error("HDFS copyToLocal failed: {0}")]
+    Hadoop(io::Error),
     /// The cache can't be used.
     #[error("Failed to use the cache: {0}")]
     Cache(#[from] io::Error),
@@ -133,17 +138,23 @@ impl Fetcher {
             Some(output_file) => uri::output_file(output_file)?,
             None => PathBuf::from(uri::basename(&uri.value)?),
         };
-        let cached = cache.map(|cache| cache.get(&uri.value, |file| self.load(uri, file)));
+        let source = uri::source(&uri.value, self.frameworks_home.as_deref())?;
+        let cached = cache.map(|cache| cache.get(&uri.value, |file| self.load(&source, file)));
         match cached.transpose()? {
             Some(Some(content)) => {
-                let written = self.sandbox.write(&path, FILE_MODE, None, content);
+                // The cache keeps no modes.
+                let mode = match &source {
+                    Source::Local(path) => path.metadata().map_or(FILE_MODE, |it| it.mode()),
+                    _ => FILE_MODE,
+                };
+                let written = self.sandbox.write(&path, mode, content);
                 written.map_err(failed("write", &path))?;
             }
             Some(None) => {
                 log("Fetching it again, directly: it is larger than --fetcher_cache_size");
-                self.bring(uri, &path)?;
+                self.bring(&source, &path)?;
             }
-            None => self.bring(uri, &path)?,
+            None => self.bring(&source, &path)?,
         }
         if uri.executable() {
             let made = self.sandbox.make_executable(&path);
@@ -156,36 +167,51 @@ impl Fetcher {
     }
 
     /// Copies or downloads the source to `path` in the sandbox.
-    fn bring(&self, uri: &Uri, path: &Path) -> Result<(), ItemError> {
-        match uri::source(&uri.value, self.frameworks_home.as_deref())? {
+    fn bring(&self, source: &Source, path: &Path) -> Result<(), ItemError> {
+        match source {
             Source::Local(source) => {
                 let (content, mode) =
-                    sandbox::open_local(&source).map_err(failed("copy", &source))?;
-                let written = self.sandbox.write(path, mode, None, content);
+                    sandbox::open_local(source).map_err(failed("copy", source))?;
+                let written = self.sandbox.write(path, mode, content);
                 written.map_err(failed("write", path))
             }
-            Source::Http(url) => {
+            Source::Url(url) => {
                 let created = self.sandbox.create(path, FILE_MODE);
                 let mut file = created.map_err(failed("write", path))?;
-                Ok(download(&url, &mut file, self.stall_timeout)?)
+                Ok(download(url, &mut file, self.stall_timeout)?)
+            }
+            Source::Hadoop(uri) => {
+                let copied = self.copy_by_hadoop(uri)?;
+                copied.move_to(path).map_err(failed("write", path))
             }
         }
     }
 
     /// Copies or downloads the source to a file of the cache.
-    fn load(&self, uri: &Uri, file: &mut dyn Write) -> Result<(), ItemError> {
-        match uri::source(&uri.value, self.frameworks_home.as_deref())? {
+    fn load(&self, source: &Source, file: &mut dyn Write) -> Result<(), ItemError> {
+        let mut copy = |(mut content, _)| io::copy(&mut content, file).map(drop);
+        match source {
             Source::Local(source) => {
-                let copied = sandbox::open_local(&source)
-                    .and_then(|(mut content, _)| io::copy(&mut content, file));
-                copied.map(drop).map_err(failed("copy", &source))
+                let copied = sandbox::open_local(source).and_then(copy);
+                copied.map_err(failed("copy", source))
             }
-            Source::Http(url) => Ok(download(&url, file, self.stall_timeout)?),
+            Source::Url(url) => Ok(download(url, file, self.stall_timeout)?),
+            Source::Hadoop(uri) => Ok(copy(self.copy_by_hadoop(uri)?.open()?)?),
         }
     }
 
+    fn copy_by_hadoop(&self, uri: &str) -> Result<Scratch<'_>, ItemError> {
+        let scratch = self.sandbox.scratch().map_err(ItemError::Hadoop)?;
+        hadoop::copy(uri, &scratch).map_err(ItemError::Hadoop)?;
+        Ok(scratch)
+    }
+
     fn extract(&self, uri: &Uri, path: &Path, log: &mut dyn FnMut(&str)) -> Result<(), ItemError> {
-        let Some(format) = Format::of(&path.to_string_lossy()) else {
+        let name = path.to_string_lossy();
+        // Apache Mesos extracts a cached file by the name in its URI, whatever the output file is.
+        let cached_name = uri::basename(&uri.value).ok().filter(|_| uri.cache());
+        let packaging = Packaging::of(&name).or_else(|| Packaging::of(cached_name?));
+        let Some(packaging) = packaging else {
             log(&format!(
                 "Copying instead of extracting resource from URI with 'extract' flag, because it \
                  does not seem to be an archive: {}",
@@ -195,7 +221,7 @@ impl Fetcher {
         };
         let extracted = self.sandbox.read(path).and_then(|archive| {
             let mut budget = Budget::of_archive(archive.metadata()?.len());
-            extract(format, archive, path, &self.sandbox, &mut budget)
+            extract(packaging, archive, &self.sandbox, &mut budget)
         });
         extracted.map_err(failed("extract", path))?;
         log(&format!(

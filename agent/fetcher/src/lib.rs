@@ -1,15 +1,17 @@
 //! The fetcher, which copies and downloads a task's files into its sandbox.
 //!
 //! The agent runs it as a separate program, `mesos-fetcher`. This keeps the decoders and their
-//! untrusted input out of the agent, and allows the fetcher to become the task's user. It can only
-//! write to the sandbox, which the kernel enforces.
+//! untrusted input out of the agent, and allows the fetcher to become the task's user. It follows
+//! no link that leads out of the sandbox.
 
 mod budget;
 mod cache;
 mod download;
 mod extract;
 mod fetch;
+mod hadoop;
 mod sandbox;
+mod tool;
 mod uri;
 mod user;
 

@@ -5,18 +5,27 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 const HELP: &str = "\
-Usage: mesos-fetcher
+Usage: mesos-fetcher [--wait]
 Fetches what a task needs into its sandbox; the agent runs it, people do not.
 It reads what to do from the environment variable MESOS_FETCHER_INFO.
+With --wait, it begins when its standard input ends.
 ";
 
 /// Environment variable with the `FetcherInfo` as JSON.
 const INFO_VARIABLE: &str = "MESOS_FETCHER_INFO";
 
 fn main() -> ExitCode {
-    if std::env::args().nth(1).as_deref() == Some("--help") {
-        let _ = io::stdout().write_all(HELP.as_bytes());
-        return ExitCode::SUCCESS;
+    match std::env::args().nth(1).as_deref() {
+        Some("--help") => {
+            let _ = io::stdout().write_all(HELP.as_bytes());
+            return ExitCode::SUCCESS;
+        }
+        Some("--wait") => {
+            // The agent finds the programs that this one starts by their session, or by their cgroups.
+            let _ = rustix::process::setsid();
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        }
+        _ => {}
     }
     let mut log = |line: &str| {
         // If logging fails, the exit status still tells the result.

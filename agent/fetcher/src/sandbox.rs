@@ -3,40 +3,43 @@
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{self, Read};
-use std::os::fd::OwnedFd;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 
+use cap_primitives::fs::{self as beneath, OpenOptions, OpenOptionsExt as _};
+use launch::open_folder_without_links;
 use rustix::fs::{
-    AtFlags, CWD, Mode, OFlags, ResolveFlags, Timespec, Timestamps, fchmod, futimens, linkat,
-    mkdirat, open, openat, openat2, symlinkat, unlinkat,
+    AtFlags, CWD, FileType, Mode, OFlags, Timespec, Timestamps, fchmod, linkat, mkdirat, mknodat,
+    openat, renameat, statat, symlinkat, unlinkat, utimensat,
 };
 use rustix::io::Errno;
 
-/// Flags for folders that are only opened to resolve paths below them.
-const FOLDER: OFlags = OFlags::PATH.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
 /// Mode bits that an archive can set. They exclude setuid and setgid.
 const PERMISSIONS: u32 = 0o777;
 /// Mode bits that a folder's owner needs to fill and to remove it.
 const OWNER: u32 = 0o700;
 
-/// An open sandbox. The kernel resolves all paths below it, and refuses links that lead out of it.
+/// An open sandbox. All paths are resolved below it, and links that lead out of it are refused.
 #[derive(Debug)]
 pub(crate) struct Sandbox {
-    root: OwnedFd,
+    root: File,
 }
 
 impl Sandbox {
     /// Opens the sandbox at `path`. Follows no links: it may be inside a sandbox whose task runs already.
     pub(crate) fn open(path: &Path) -> Result<Self, io::Error> {
         Ok(Sandbox {
-            root: openat2(CWD, path, FOLDER, Mode::empty(), ResolveFlags::NO_SYMLINKS)?,
+            root: open_folder_without_links(CWD, path)?.into(),
         })
     }
 
     /// Opens a file for reading.
     pub(crate) fn read(&self, path: &Path) -> Result<File, io::Error> {
-        let flags = OFlags::RDONLY | OFlags::CLOEXEC;
-        Ok(File::from(self.resolve(path, flags)?))
+        let mut options = OpenOptions::new();
+        // Without `NONBLOCK`, opening a pipe would block.
+        options.read(true).custom_flags(libc::O_NONBLOCK);
+        beneath::open(&self.root, path, &options)
     }
 
     /// Creates a file and its missing parent folders. Replaces an existing file.
@@ -53,25 +56,22 @@ impl Sandbox {
         &self,
         path: &Path,
         mode: u32,
-        modified: Option<u64>,
         mut content: impl Read,
     ) -> Result<(), io::Error> {
-        let mut file = self.create(path, mode)?;
-        io::copy(&mut content, &mut file)?;
-        if let Some(seconds) = modified.and_then(|seconds| i64::try_from(seconds).ok()) {
-            let time = Timespec {
-                tv_sec: seconds,
-                tv_nsec: 0,
-            };
-            futimens(
-                &file,
-                &Timestamps {
-                    last_access: time,
-                    last_modification: time,
-                },
-            )?;
+        io::copy(&mut content, &mut self.create(path, mode)?).map(drop)
+    }
+
+    /// Sets the time of a file, a folder or a link. The sandbox itself keeps its time, by which it is removed.
+    pub(crate) fn set_modified(&self, path: &Path, time: Timespec) -> Result<(), io::Error> {
+        if inside(path)?.is_none() {
+            return Ok(());
         }
-        Ok(())
+        let (folder, name) = self.make_way(path)?;
+        let times = Timestamps {
+            last_access: time,
+            last_modification: time,
+        };
+        Ok(utimensat(folder, name, &times, AtFlags::SYMLINK_NOFOLLOW)?)
     }
 
     /// Makes a file readable and executable for everyone, and writable for its owner.
@@ -79,17 +79,26 @@ impl Sandbox {
         Ok(fchmod(self.read(path)?, Mode::from_raw_mode(0o755))?)
     }
 
-    /// Creates a folder and its missing parents, or changes the mode of an existing folder.
+    /// Creates a folder and its missing parents. Keeps an existing folder as it is, and replaces a file.
     pub(crate) fn folder(&self, path: &Path, mode: u32) -> Result<(), io::Error> {
         let Some(path) = inside(path)? else {
             return Ok(());
         };
-        self.make_folder(&path)?;
-        let folder = self.resolve(&path, OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC)?;
-        Ok(fchmod(
-            folder,
-            Mode::from_raw_mode(mode & PERMISSIONS | OWNER),
-        )?)
+        let (folder, name) = self.make_way(&path)?;
+        if beneath::open_dir(&self.root, &path).is_ok() {
+            return Ok(());
+        }
+        clear(&folder, &name)?;
+        let mode = Mode::from_raw_mode(mode & PERMISSIONS | OWNER);
+        Ok(mkdirat(folder, name, mode)?)
+    }
+
+    /// Creates a named pipe.
+    pub(crate) fn pipe(&self, path: &Path, mode: u32) -> Result<(), io::Error> {
+        let (folder, name) = self.make_way(path)?;
+        clear(&folder, &name)?;
+        let mode = Mode::from_raw_mode(mode & PERMISSIONS);
+        Ok(mknodat(folder, name, FileType::Fifo, mode, 0)?)
     }
 
     /// Creates a symbolic link. Its target can be anywhere, because links out of the sandbox are
@@ -104,26 +113,44 @@ impl Sandbox {
     pub(crate) fn hard_link(&self, path: &Path, target: &Path) -> Result<(), io::Error> {
         let (from, old) = self.make_way(target)?;
         let (to, new) = self.make_way(path)?;
+        let identity = |folder, name| {
+            statat(folder, name, AtFlags::SYMLINK_NOFOLLOW).map(|it| (it.st_dev, it.st_ino))
+        };
+        // tar stores a file that it was given twice as a link to itself.
+        if Ok(identity(&from, &old)?) == identity(&to, &new) {
+            return Ok(());
+        }
         clear(&to, &new)?;
         Ok(linkat(&from, &old, &to, &new, AtFlags::empty())?)
     }
 
+    /// Creates a temporary folder. It is in the sandbox, so that the disk quota covers it.
+    pub(crate) fn scratch(&self) -> Result<Scratch<'_>, io::Error> {
+        let name = PathBuf::from(format!(".mesos-fetcher-{}", std::process::id()));
+        mkdirat(&self.root, &name, Mode::from_raw_mode(OWNER))?;
+        Ok(Scratch {
+            sandbox: self,
+            folder: open_folder_without_links(&self.root, &name)?.into(),
+            name,
+        })
+    }
+
     /// Opens the parent folder of `path`, and creates it if it is missing. Returns it with the name
     /// of `path` in it.
-    fn make_way(&self, path: &Path) -> Result<(OwnedFd, OsString), io::Error> {
+    fn make_way(&self, path: &Path) -> Result<(File, OsString), io::Error> {
         let path = inside(path)?.ok_or_else(|| io::Error::other("its name is that of a folder"))?;
         let name = path.file_name().unwrap_or_default().to_owned();
         let folder = path.parent().unwrap_or(Path::new(""));
         Ok((self.make_folder(folder)?, name))
     }
 
-    fn make_folder(&self, path: &Path) -> Result<OwnedFd, io::Error> {
+    fn make_folder(&self, path: &Path) -> Result<File, io::Error> {
         if path.as_os_str().is_empty() {
             return self.root.try_clone();
         }
-        match self.resolve(path, FOLDER) {
-            Err(Errno::NOENT) => {}
-            found => return Ok(found?),
+        match beneath::open_dir(&self.root, path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            found => return found,
         }
         let folder = self.make_folder(path.parent().unwrap_or(Path::new("")))?;
         match mkdirat(
@@ -131,14 +158,50 @@ impl Sandbox {
             path.file_name().unwrap_or_default(),
             Mode::from_raw_mode(0o755),
         ) {
-            Ok(()) | Err(Errno::EXIST) => Ok(self.resolve(path, FOLDER)?),
+            Ok(()) | Err(Errno::EXIST) => beneath::open_dir(&self.root, path),
             Err(error) => Err(error.into()),
         }
     }
+}
 
-    fn resolve(&self, path: &Path, flags: OFlags) -> Result<OwnedFd, Errno> {
-        let inside = ResolveFlags::BENEATH | ResolveFlags::NO_MAGICLINKS;
-        openat2(&self.root, path, flags, Mode::empty(), inside)
+/// A temporary folder for one file or folder. Dropping it removes both.
+pub(crate) struct Scratch<'a> {
+    sandbox: &'a Sandbox,
+    folder: File,
+    name: PathBuf,
+}
+
+impl Scratch<'_> {
+    /// Name of the file or folder in it.
+    pub(crate) const CONTENT: &'static str = "fetched";
+
+    /// Returns a path by which this process finds the folder, wherever it is moved.
+    pub(crate) fn path(&self) -> PathBuf {
+        format!("/proc/self/fd/{}", self.folder.as_raw_fd()).into()
+    }
+
+    /// Creates the content as a file, for writing and reading.
+    pub(crate) fn create(&self) -> Result<File, io::Error> {
+        let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+        Ok(openat(&self.folder, Self::CONTENT, flags, Mode::RUSR | Mode::WUSR)?.into())
+    }
+
+    /// Opens the content, which must be a file. Returns it with its mode.
+    pub(crate) fn open(&self) -> Result<(File, u32), io::Error> {
+        open_local(&self.path().join(Self::CONTENT))
+    }
+
+    /// Moves the content to a path in the sandbox.
+    pub(crate) fn move_to(self, path: &Path) -> Result<(), io::Error> {
+        let (folder, name) = self.sandbox.make_way(path)?;
+        Ok(renameat(&self.folder, Self::CONTENT, folder, name)?)
+    }
+}
+
+impl Drop for Scratch<'_> {
+    fn drop(&mut self) {
+        // If this fails, it is removed with the sandbox.
+        let _ = beneath::remove_dir_all(&self.sandbox.root, &self.name);
     }
 }
 
@@ -146,17 +209,18 @@ impl Sandbox {
 pub(crate) fn open_local(path: &Path) -> Result<(File, u32), io::Error> {
     // Without `NONBLOCK`, opening a pipe or some devices would block.
     let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NONBLOCK;
-    let file = File::from(open(path, flags, Mode::empty())?);
+    let file = File::from(openat(CWD, path, flags, Mode::empty())?);
     let metadata = file.metadata()?;
     if !metadata.is_file() {
         return Err(io::Error::other("it is not a file"));
     }
-    Ok((file, std::os::unix::fs::MetadataExt::mode(&metadata)))
+    Ok((file, metadata.mode()))
 }
 
-/// Removes an existing file or link. Fails if it is a folder.
-fn clear(folder: &OwnedFd, name: &OsStr) -> Result<(), io::Error> {
+/// Removes an existing file, link or empty folder.
+fn clear(folder: &File, name: &OsStr) -> Result<(), io::Error> {
     match unlinkat(folder, name, AtFlags::empty()) {
+        Err(Errno::ISDIR) => Ok(unlinkat(folder, name, AtFlags::REMOVEDIR)?),
         Ok(()) | Err(Errno::NOENT) => Ok(()),
         Err(error) => Err(error.into()),
     }
@@ -184,7 +248,7 @@ fn inside(path: &Path) -> Result<Option<PathBuf>, io::Error> {
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::os::unix::fs::{MetadataExt as _, symlink};
+    use std::os::unix::fs::symlink;
 
     use super::*;
 
@@ -207,8 +271,7 @@ mod tests {
         }
 
         fn write(&self, name: &str) -> Result<(), io::Error> {
-            self.sandbox
-                .write(Path::new(name), 0o640, Some(1000), &b"text"[..])
+            self.sandbox.write(Path::new(name), 0o640, &b"text"[..])
         }
 
         fn is_untouched(&self) -> bool {
@@ -232,7 +295,7 @@ mod tests {
             assert_eq!(fs::read(fixture.path(name)).unwrap(), b"text", "{name}");
         }
         let found = fs::metadata(fixture.path("box/a")).unwrap();
-        assert_eq!((found.mode() & 0o777, found.mtime()), (0o640, 1000));
+        assert_eq!(found.mode() & 0o777, 0o640);
     }
 
     #[test]
@@ -300,6 +363,8 @@ mod tests {
             .sandbox
             .hard_link(Path::new("b/c"), Path::new("a"))
             .unwrap();
+        let same = Path::new("a");
+        fixture.sandbox.hard_link(same, same).unwrap();
         let inode = |name| fs::metadata(fixture.path(name)).unwrap().ino();
         assert_eq!(inode("box/a"), inode("box/b/c"));
     }
@@ -309,7 +374,7 @@ mod tests {
         let fixture = fixture();
         fixture
             .sandbox
-            .write(Path::new("a"), 0o4755, None, &b""[..])
+            .write(Path::new("a"), 0o4755, &b""[..])
             .unwrap();
         fixture.sandbox.folder(Path::new("b"), 0o2000).unwrap();
         let mode = |name| fs::metadata(fixture.path(name)).unwrap().mode() & 0o7777;

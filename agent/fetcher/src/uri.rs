@@ -24,8 +24,8 @@ pub enum UriError {
          specified. Please either provide this config option or avoid using a relative path"
     )]
     NoHome,
-    /// The scheme is not supported.
-    #[error("URI scheme '{0}' is not supported; supported are http, https, file and paths")]
+    /// The text before `://` is not a scheme.
+    #[error("'{0}' is not a URI scheme, such as https or hdfs")]
     Scheme(String),
     /// The name of the output file is empty.
     #[error("URI output file path is empty")]
@@ -40,8 +40,10 @@ pub enum UriError {
 pub(crate) enum Source {
     /// A local file.
     Local(PathBuf),
-    /// An HTTP or HTTPS URL.
-    Http(String),
+    /// A URL of HTTP or FTP, with or without TLS.
+    Url(String),
+    /// A URI of any other scheme.
+    Hadoop(String),
 }
 
 /// Returns the source that `uri` refers to.
@@ -57,7 +59,9 @@ pub(crate) fn source(uri: &str, frameworks_home: Option<&str>) -> Result<Source,
     }
     if let Some((scheme, _)) = uri.split_once("://") {
         return match scheme.to_ascii_lowercase().as_str() {
-            "http" | "https" => Ok(Source::Http(uri.to_owned())),
+            "http" | "https" | "ftp" | "ftps" => Ok(Source::Url(uri.to_owned())),
+            // Hadoop would take others for options, or for paths.
+            other if is_scheme(other) => Ok(Source::Hadoop(uri.to_owned())),
             _ => Err(UriError::Scheme(scheme.to_owned())),
         };
     }
@@ -68,6 +72,13 @@ pub(crate) fn source(uri: &str, frameworks_home: Option<&str>) -> Result<Source,
         Some(home) => Ok(Source::Local(Path::new(home).join(uri))),
         None => Err(UriError::NoHome),
     }
+}
+
+fn is_scheme(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphabetic())
+        && text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c))
 }
 
 /// Returns the name of the file that `uri` is fetched to.
@@ -137,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn sources_are_local_or_http() {
+    fn the_scheme_decides_the_source() {
         let local = |path: &str| Ok(Source::Local(path.into()));
         assert_eq!(source("/a/b", None), local("/a/b"));
         assert_eq!(source("file:///a/b", None), local("/a/b"));
@@ -146,11 +157,24 @@ mod tests {
         assert_eq!(source("a/b", Some("/home")), local("/home/a/b"));
         assert_eq!(source("a/b", None), Err(UriError::NoHome));
         assert_eq!(source("a/b", Some("")), Err(UriError::NoHome));
-        let http = |uri: &str| Ok(Source::Http(uri.into()));
-        assert_eq!(source(" HTTPS://h/a", None), http("HTTPS://h/a"));
+        for uri in ["HTTPS://h/a", "http://h/a", "ftp://h/a", "ftps://h/a"] {
+            assert_eq!(
+                source(&format!(" {uri}"), None),
+                Ok(Source::Url(uri.into()))
+            );
+        }
+        for uri in [
+            "hdfs:///a",
+            "hftp://h/a",
+            "s3a://b/a",
+            "s3n://b/a",
+            "gs://b/a",
+        ] {
+            assert_eq!(source(uri, None), Ok(Source::Hadoop(uri.into())));
+        }
         assert_eq!(
-            source("hdfs://h/a", None),
-            Err(UriError::Scheme("hdfs".into()))
+            source("-Dx://h/a", None),
+            Err(UriError::Scheme("-Dx".into()))
         );
     }
 

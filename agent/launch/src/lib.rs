@@ -17,11 +17,14 @@ mod privileges;
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
+use std::path::{Component, Path};
 use std::process::ExitCode;
 
 use nix::unistd::Pid;
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat2};
+use rustix::fs::{CWD, Mode, OFlags, openat};
+use rustix::io::Errno;
 use thiserror::Error;
 
 pub use info::{
@@ -102,14 +105,18 @@ fn take_socket() -> io::Result<UnixStream> {
 
 /// Marks all files but the three standard ones to be closed when the command is executed.
 fn close_on_exec() -> io::Result<()> {
-    const FIRST: libc::c_uint = 3;
-    let flags = libc::CLOSE_RANGE_CLOEXEC.cast_signed();
-    #[expect(unsafe_code, reason = "no crate wraps this call")]
-    // SAFETY: the call takes no pointers, and closes nothing yet.
-    match unsafe { libc::close_range(FIRST, libc::c_uint::MAX, flags) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
+    for entry in fs::read_dir("/proc/self/fd")? {
+        let number = entry?.file_name().to_string_lossy().parse();
+        let number: libc::c_int = number.map_err(io::Error::other)?;
+        #[expect(unsafe_code, reason = "safe wrappers need the owner of the file")]
+        // SAFETY: the call takes no pointers, and closes nothing yet.
+        if number > libc::STDERR_FILENO
+            && unsafe { libc::fcntl(number, libc::F_SETFD, libc::FD_CLOEXEC) } != 0
+        {
+            return Err(io::Error::last_os_error());
+        }
     }
+    Ok(())
 }
 
 /// Separates this process from the agent's cgroups, session and namespaces. If a child has to go on
@@ -138,13 +145,30 @@ fn open_input(input: Input) -> io::Result<()> {
 
 /// Changes to the sandbox. That of a nested container is in its parent's, whose user can put links on the way.
 fn enter_sandbox(info: &LaunchInfo) -> io::Result<()> {
-    let resolve = match info.joins {
-        Some(_) => ResolveFlags::NO_SYMLINKS,
-        None => ResolveFlags::empty(),
-    };
-    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-    let sandbox = openat2(CWD, &info.directory, flags, Mode::empty(), resolve)?;
+    if info.joins.is_none() {
+        return std::env::set_current_dir(&info.directory);
+    }
+    let sandbox = open_folder_without_links(CWD, &info.directory)?;
     Ok(rustix::process::fchdir(sandbox)?)
+}
+
+/// Opens a folder one component at a time, so that others can't redirect the path meanwhile. A relative path
+/// begins at `start`. The result only serves to resolve paths (`O_PATH`).
+///
+/// # Errors
+///
+/// Fails if the path contains a symbolic link or `..`, or if there is no such folder.
+pub fn open_folder_without_links(start: impl AsFd, path: &Path) -> io::Result<OwnedFd> {
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let mut folder: Option<OwnedFd> = None;
+    for component in path.components() {
+        if component == Component::ParentDir {
+            return Err(Errno::XDEV.into());
+        }
+        let above = folder.as_ref().map_or(start.as_fd(), AsFd::as_fd);
+        folder = Some(openat(above, component.as_os_str(), flags, Mode::empty())?);
+    }
+    folder.map_or_else(|| Ok(openat(start, ".", flags, Mode::empty())?), Ok)
 }
 
 /// Prepares this process and executes the command. Returns the reason if a step fails.

@@ -1,85 +1,123 @@
 //! Tar archives.
+//!
+//! The crate `tar` can't serve here: it knows neither the sparse files of pax archives, which `bsdtar` writes by
+//! default, nor records that contain a line break.
 
-use std::cell::Cell;
-use std::io::{self, Read};
-use std::path::Path;
-use std::rc::Rc;
+mod header;
+mod sparse;
 
-use tar::{Archive, Entry, EntryType};
+use std::ffi::OsString;
+use std::io::{self, BufRead, Read, Write};
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::PathBuf;
 
-use crate::budget::Budget;
-use crate::sandbox::Sandbox;
+use self::header::{BLOCK_BYTES, Header, Records, text};
+use self::sparse::Map;
+use super::writer::{Entry, Kind, Writer};
 
 /// Mode of entries that don't specify one.
 const MODE: u32 = 0o644;
 /// Maximum size of an entry's headers. They contain its name, and are read into memory.
 const MAX_HEADERS_BYTES: u64 = 1 << 20;
 
+/// Returns whether a stream that starts with these bytes is a tar archive. It may be empty.
+pub(super) fn is_start(mut head: &[u8]) -> bool {
+    Header::read(&mut head).is_ok()
+}
+
 /// Extracts an archive that is not compressed.
-pub(crate) fn unpack(
-    archive: impl Read,
-    sandbox: &Sandbox,
-    budget: &mut Budget,
-) -> Result<(), io::Error> {
-    let headers = Rc::new(Cell::new(MAX_HEADERS_BYTES));
-    let mut archive = Archive::new(Guarded {
-        reader: archive,
-        left: Rc::clone(&headers),
-    });
-    for entry in archive.entries()? {
-        let entry = entry?;
-        budget.take_entry()?;
-        headers.set(u64::MAX);
-        let path = entry.path()?.into_owned();
-        unpack_entry(entry, &path, sandbox, budget).map_err(|error| at(&path, &error))?;
-        headers.set(MAX_HEADERS_BYTES);
+pub(super) fn unpack(mut archive: impl BufRead, writer: &mut Writer<'_>) -> io::Result<()> {
+    while let Some((header, records)) = read_headers(&mut archive)? {
+        let entry = entry(&header, &records)?;
+        // Links and folders have no content, whatever their size says. GNU's `D` is a folder with a listing.
+        let size = match matches!(entry.kind, Kind::File) || header.kind() == b'D' {
+            true => records.size("size")?.map_or_else(|| header.size(), Ok)?,
+            false => 0,
+        };
+        let gnu_map = (header.kind() == b'S').then(|| Map::read_gnu(&header, &mut archive));
+        let gnu_map = gnu_map.transpose()?;
+        let mut content = (&mut archive).take(size);
+        writer.add(&entry, |file, budget| {
+            match gnu_map.or(Map::read_pax(&records, &mut content)?) {
+                Some(map) => map.write(budget.meter(&mut content), file),
+                None => copy(budget.meter(&mut content), size, file),
+            }
+        })?;
+        let rest = content.limit();
+        copy(writer.budget.meter(content), rest, &mut io::sink())?;
+        skip_padding(&mut archive, size)?;
     }
     Ok(())
 }
 
-/// A reader that fails after `left` bytes.
-struct Guarded<R> {
-    reader: R,
-    left: Rc<Cell<u64>>,
-}
-
-impl<R: Read> Read for Guarded<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> Result<usize, io::Error> {
-        let read = self.reader.read(buffer)?;
-        let left = self.left.get().checked_sub(read as u64);
-        self.left
-            .set(left.ok_or_else(|| io::Error::other("the headers of an entry are too long"))?);
-        Ok(read)
-    }
-}
-
-fn unpack_entry(
-    entry: Entry<'_, impl Read>,
-    path: &Path,
-    sandbox: &Sandbox,
-    budget: &mut Budget,
-) -> Result<(), io::Error> {
-    let mode = entry.header().mode().unwrap_or(MODE);
-    let modified = entry.header().mtime().ok();
-    let target = |entry: &Entry<'_, _>| match entry.link_name()? {
-        Some(target) => Ok(target.into_owned()),
-        None => Err(io::Error::other("it is a link to nowhere")),
-    };
-    match entry.header().entry_type() {
-        EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-            sandbox.write(path, mode, modified, budget.meter(entry))
+/// Reads the header of the next entry, with the records and long names that come before it.
+fn read_headers(archive: &mut impl Read) -> io::Result<Option<(Header, Records)>> {
+    let (mut records, mut bytes) = (Records::default(), 0_u64);
+    while let Some(header) = Header::read(archive)? {
+        if !b"xXLKgVA".contains(&header.kind()) {
+            return Ok(Some((header, records)));
         }
-        EntryType::Directory => sandbox.folder(path, mode),
-        EntryType::Symlink => sandbox.symlink(path, &target(&entry)?),
-        EntryType::Link => sandbox.hard_link(path, &target(&entry)?),
-        // A comment on all following entries, which `git archive` writes.
-        EntryType::XGlobalHeader => Ok(()),
-        other => Err(io::Error::other(format!(
-            "entries of type {other:?} are not unpacked"
-        ))),
+        let size = header.size()?;
+        bytes = bytes.saturating_add(size + BLOCK_BYTES as u64);
+        if bytes > MAX_HEADERS_BYTES {
+            return Err(io::Error::other("the headers of an entry are too long"));
+        }
+        let mut content = Vec::new();
+        copy(&mut *archive, size, &mut content)?;
+        skip_padding(archive, size)?;
+        match header.kind() {
+            b'x' | b'X' => {
+                let parsed = records.parse(&content);
+                parsed.ok_or_else(|| damaged("a pax header is invalid"))?;
+            }
+            b'L' => records.add(b"path", text(&content)),
+            b'K' => records.add(b"linkpath", text(&content)),
+            // The comment of `git archive`, the label of a tape, or an ACL of Solaris.
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
+fn entry(header: &Header, records: &Records) -> io::Result<Entry> {
+    let to_path = |bytes| PathBuf::from(OsString::from_vec(bytes));
+    let path = records.get("GNU.sparse.name").or(records.get("path"));
+    let path = path.map_or_else(|| header.path(), <[u8]>::to_vec);
+    let target = records.get("linkpath");
+    let target = || to_path(target.map_or_else(|| header.target(), <[u8]>::to_vec));
+    let kind = match header.kind() {
+        b'1' => Kind::HardLink(target()),
+        b'2' => Kind::Symlink(target()),
+        b'3' | b'4' => Kind::Device,
+        b'5' | b'D' => Kind::Folder,
+        b'6' => Kind::Pipe,
+        b'M' => return Err(damaged("it is one of several volumes")),
+        // The oldest format has no type for folders.
+        _ if path.ends_with(b"/") => Kind::Folder,
+        // POSIX asks for this with unknown types, too.
+        _ => Kind::File,
+    };
+    Ok(Entry {
+        path: to_path(path),
+        kind,
+        mode: header.mode().unwrap_or(MODE),
+        modified: records.modified().or(header.modified()),
+    })
+}
+
+fn skip_padding(archive: &mut impl Read, size: u64) -> io::Result<()> {
+    let padding = size.wrapping_neg() % BLOCK_BYTES as u64;
+    copy(archive, padding, &mut io::sink())
+}
+
+/// Copies exactly this number of bytes.
+fn copy(from: impl Read, bytes: u64, to: &mut impl Write) -> io::Result<()> {
+    match io::copy(&mut from.take(bytes), to)? == bytes {
+        true => Ok(()),
+        false => Err(damaged("it is cut off")),
     }
 }
 
-fn at(path: &Path, error: &io::Error) -> io::Error {
-    io::Error::other(format!("'{}': {error}", path.display()))
+fn damaged(reason: &str) -> io::Error {
+    io::Error::other(format!("the tar archive is damaged: {reason}"))
 }

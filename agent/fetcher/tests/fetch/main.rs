@@ -6,6 +6,10 @@
     reason = "a test fails by panicking"
 )]
 
+mod makers;
+mod sources;
+
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -22,6 +26,8 @@ use tempfile::TempDir;
 struct Fixture {
     work: TempDir,
     info: FetcherInfo,
+    /// The environment of the fetcher, besides `PATH`.
+    variables: Vec<(&'static str, OsString)>,
 }
 
 struct Outcome {
@@ -47,7 +53,17 @@ impl Fixture {
                 sandbox_directory,
                 ..Default::default()
             },
+            variables: Vec::new(),
         }
+    }
+
+    fn with_cache() -> Self {
+        let mut fixture = Self::new();
+        let folder = fixture.path("cache");
+        fs::create_dir(&folder).unwrap();
+        fixture.info.cache_directory = Some(folder.display().to_string());
+        fixture.info.cache_size = Some(100 << 20);
+        fixture
     }
 
     /// Returns a path outside of the sandbox.
@@ -74,6 +90,9 @@ impl Fixture {
         }];
         let info = messages::json::to_json(&self.info).unwrap();
         let output = Command::new(env!("CARGO_BIN_EXE_mesos-fetcher"))
+            .env_clear()
+            .env("PATH", "/usr/bin:/bin")
+            .envs(self.variables.clone())
             .env("MESOS_FETCHER_INFO", String::from_utf8(info).unwrap())
             .output()
             .unwrap();
@@ -92,6 +111,14 @@ impl Fixture {
     fn read(&self, name: &str) -> String {
         fs::read_to_string(self.inside(name)).unwrap()
     }
+}
+
+fn succeed(command: &mut Command) {
+    let output = command.output();
+    assert!(
+        output.as_ref().is_ok_and(|it| it.status.success()),
+        "{command:?}: {output:?}"
+    );
 }
 
 fn uri(value: impl Into<String>) -> Uri {
@@ -114,12 +141,13 @@ fn serve(answer: Vec<u8>) -> SocketAddr {
     address
 }
 
-fn read_head(stream: &mut TcpStream) {
+fn read_head(stream: &mut TcpStream) -> String {
     let mut head = Vec::new();
     let mut byte = [0];
     while !head.ends_with(b"\r\n\r\n") && stream.read(&mut byte).unwrap_or(0) == 1 {
         head.push(byte[0]);
     }
+    String::from_utf8_lossy(&head).into_owned()
 }
 
 fn ok(body: &[u8]) -> Vec<u8> {
@@ -200,12 +228,6 @@ fn missing_files_are_reported() {
         outcome.reason(),
         "Failed to fetch '/no/such/file': Failed to copy '/no/such/file': \
          No such file or directory (os error 2)"
-    );
-    assert!(
-        fixture
-            .fetch(uri("hdfs://host/a"))
-            .reason()
-            .contains("'hdfs' is not supported")
     );
     let directory = fixture.work.path().display().to_string();
     assert!(
@@ -329,11 +351,7 @@ fn a_stalled_download_fails() {
 
 #[test]
 fn a_cached_file_is_copied_from_the_cache() {
-    let mut fixture = Fixture::new();
-    let folder = fixture.path("cache");
-    fs::create_dir(&folder).unwrap();
-    fixture.info.cache_directory = Some(folder.display().to_string());
-    fixture.info.cache_size = Some(1000);
+    let mut fixture = Fixture::with_cache();
     let path = fixture.source("a", b"first");
     for cache in [true, true, false] {
         fixture.fetch_well(Uri {
@@ -348,10 +366,7 @@ fn a_cached_file_is_copied_from_the_cache() {
 
 #[test]
 fn a_file_that_is_larger_than_the_cache_bypasses_it() {
-    let mut fixture = Fixture::new();
-    let folder = fixture.path("cache");
-    fs::create_dir(&folder).unwrap();
-    fixture.info.cache_directory = Some(folder.display().to_string());
+    let mut fixture = Fixture::with_cache();
     fixture.info.cache_size = Some(3);
     let path = fixture.source("a", b"large");
     fixture.fetch_well(Uri {
