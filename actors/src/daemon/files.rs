@@ -12,9 +12,7 @@ use messages::v1;
 use model::acls::{Action, Unauthorized};
 use runtime::http::{Body, Help, Published, Request, Response};
 use runtime::{Actor, Context, Declaration};
-use rustix::fs::{
-    AtFlags, CWD, Dir, Mode, OFlags, ResolveFlags, Stat, fstat, openat, openat2, statat,
-};
+use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, Stat, fstat, openat, statat};
 use rustix::io::Errno;
 use serde_json::{Value, json};
 use thiserror::Error;
@@ -265,20 +263,20 @@ const READ: OFlags = OFlags::RDONLY
     .union(OFlags::CLOEXEC);
 
 /// Opens `path` below `root`. A task may replace its directories and links at any time, so the path
-/// that `canonicalize` returns may be outdated. The kernel therefore resolves it again, without
-/// following links or leaving `root`.
+/// that `canonicalize` returns may be outdated. It is therefore opened one component at a time,
+/// without following links.
 fn open_beneath(root: &Path, path: &Path) -> io::Result<OwnedFd> {
     let root = root.canonicalize()?;
     let real = root.join(path).canonicalize()?;
     let inside = real.strip_prefix(&root).map_err(|_| Errno::XDEV)?;
-    let inside = if inside.as_os_str().is_empty() {
-        Path::new(".")
-    } else {
-        inside
-    };
     let folder = openat(CWD, &root, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
-    let resolve = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
-    let opened = openat2(&folder, inside, READ, Mode::empty(), resolve)?;
+    let mut parent = folder.try_clone()?;
+    for name in inside.parent().unwrap_or(inside) {
+        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        parent = openat(&parent, name, flags, Mode::empty())?;
+    }
+    let name = inside.file_name().unwrap_or(".".as_ref());
+    let opened = openat(&parent, name, READ | OFlags::NOFOLLOW, Mode::empty())?;
     check_owner(&fstat(&folder)?, &fstat(&opened)?)?;
     Ok(opened)
 }

@@ -5,7 +5,6 @@ use std::fs::{self, DirBuilder, File};
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, lchown};
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
@@ -13,7 +12,7 @@ use std::time::Duration;
 use launch::Credentials;
 use messages::fetcher::{FetcherInfo, fetcher_info::Item, fetcher_info::item::Action};
 use messages::v1::DurationInfo;
-use rustix::process::{Gid, Pid, Uid, getegid, geteuid};
+use rustix::process::{Gid, Uid, getegid, geteuid};
 
 use crate::containerizer::ContainerConfig;
 use crate::process::Process;
@@ -23,6 +22,8 @@ use crate::sandbox::Output;
 pub(crate) const FETCHER: &str = "mesos-fetcher";
 /// Variable with the fetcher's task, as JSON.
 const INFO_VARIABLE: &str = "MESOS_FETCHER_INFO";
+/// Variable with the folder in which Hadoop is installed.
+pub(crate) const HADOOP_HOME: &str = "HADOOP_HOME";
 /// Mode of a user's cache.
 const CACHE_MODE: u32 = 0o700;
 /// Part of the fetcher's log that is searched for an error, in bytes from the end.
@@ -59,6 +60,8 @@ pub(crate) struct Fetcher {
     pub(crate) launcher_dir: PathBuf,
     /// The folder with which relative paths start.
     pub(crate) frameworks_home: Option<String>,
+    /// The folder in which Hadoop is installed, if the variable must not decide.
+    pub(crate) hadoop_home: Option<PathBuf>,
     /// The time after which a download without progress fails.
     pub(crate) stall_timeout: Duration,
     /// The folder with a cache for each user.
@@ -70,6 +73,9 @@ pub(crate) struct Fetcher {
 impl Fetcher {
     /// Starts the fetcher for the files of a container. The path of its `sandbox` must contain no links. Blocks for
     /// as long as posix_spawn(3) does.
+    ///
+    /// The fetcher begins when somebody waits for its end. By then it is in the container's cgroups, so that
+    /// the programs that it starts are killed with it.
     pub(crate) fn start(
         &self,
         config: &ContainerConfig,
@@ -84,15 +90,16 @@ impl Fetcher {
         let program = self.launcher_dir.join(FETCHER);
         let spawn = || {
             let child = Command::new(&program)
+                .arg("--wait")
                 .env_clear()
                 .envs(inherited(std::env::vars_os()))
                 .env(INFO_VARIABLE, info)
-                .stdin(Stdio::null())
+                .envs(self.hadoop_home.iter().map(|home| (HADOOP_HOME, home)))
+                .stdin(Stdio::piped())
                 .stdout(output.stdout.try_clone()?)
                 .stderr(output.stderr.try_clone()?)
-                .process_group(0)
                 .spawn()?;
-            Process::adopt(Pid::from_child(&child))
+            Process::adopt_with_input(child)
         };
         spawn().map_err(|reason| FetchError::Execute { program, reason })
     }

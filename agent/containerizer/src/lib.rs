@@ -20,6 +20,7 @@ mod isolator;
 mod isolators;
 mod launcher;
 mod logs;
+mod machine;
 mod mesos;
 pub mod mount;
 mod process;

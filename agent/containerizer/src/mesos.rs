@@ -8,7 +8,6 @@ mod watch;
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +15,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use messages::v1;
 use model::ids::ContainerId;
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat2};
 use rustix::process::{Pid, Rlimit, Signal, kill_process};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
@@ -29,7 +27,7 @@ use crate::fetch::Fetcher;
 use crate::group_task::{self, GroupTask};
 use crate::isolator::{Container, Isolator, IsolatorError};
 use crate::isolators::{IsolatorOptions, Isolators, IsolatorsError};
-use crate::launcher;
+use crate::machine;
 use crate::process::Process;
 use crate::process_table::{self, ProcessTable};
 use crate::records::{RecordError, Records};
@@ -51,6 +49,8 @@ pub struct Options {
     pub runtime_dir: PathBuf,
     /// `--frameworks_home`, with which relative URIs start.
     pub frameworks_home: Option<String>,
+    /// `--hadoop_home`: the folder with `bin/hadoop`, in place of the variable `HADOOP_HOME`.
+    pub hadoop_home: Option<PathBuf>,
     /// `--fetcher_stall_timeout`: the time after which a download without progress fails.
     pub fetcher_stall_timeout: Duration,
     /// `--fetcher_cache_dir`: the folder with a cache of fetched files for each user.
@@ -74,8 +74,8 @@ pub enum CreateError {
          --launcher_dir must name the directory of Mesos' helper programs", .0.display()
     )]
     Helper(PathBuf),
-    /// The kernel can't open files safely in folders that others change.
-    #[error("the agent needs the system call openat2, which Linux has since version 5.6: {0}")]
+    /// The kernel doesn't describe processes and their files in `/proc`.
+    #[error("the agent cannot read /proc/self/fdinfo; mount /proc: {0}")]
     Kernel(rustix::io::Errno),
     /// The isolators can't be used.
     #[error(transparent)]
@@ -116,22 +116,15 @@ impl MesosContainerizer {
     ///
     /// # Errors
     ///
-    /// Fails if the kernel is too old, the launch helper is missing, or an isolator can't be used.
+    /// Fails if `/proc` or the launch helper is missing, or an isolator can't be used.
     pub fn new(options: Options) -> Result<Self, CreateError> {
-        let flags = OFlags::PATH | OFlags::CLOEXEC;
-        openat2(CWD, "/", flags, Mode::empty(), ResolveFlags::empty())
-            .map_err(CreateError::Kernel)?;
-        let helper = options.launcher_dir.join(launcher::HELPER);
-        let is_executable = std::fs::metadata(&helper)
-            .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
-        if !is_executable {
-            return Err(CreateError::Helper(helper));
-        }
+        machine::check(&options)?;
         let (soft, hard) = options.open_files;
         let shared = Shared {
             fetcher: Fetcher {
                 launcher_dir: options.launcher_dir,
                 frameworks_home: options.frameworks_home,
+                hadoop_home: options.hadoop_home,
                 stall_timeout: options.fetcher_stall_timeout,
                 cache_dir: options.fetcher_cache_dir,
                 cache_bytes: options.fetcher_cache_bytes,

@@ -1,21 +1,27 @@
 //! Processes of containers: waiting for their end without a thread, and killing them.
+//!
+//! Linux has file descriptors for processes (pidfds) since version 5.3. Without them, `SIGCHLD` tells the end
+//! of a child, and other processes are polled in `/proc`.
 
 use std::io;
-use std::os::fd::{AsFd as _, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::process::ExitStatusExt as _;
-use std::process::ExitStatus;
-use std::sync::Arc;
+use std::process::{Child, ChildStdin, ExitStatus};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::process::{
-    Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, WaitIdStatus, WaitOptions, kill_process,
-    pidfd_open, pidfd_send_signal, waitid, waitpid,
+    Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, WaitOptions, getpid, kill_process, pidfd_open,
+    pidfd_send_signal, waitid, waitpid,
 };
 use serde::{Deserialize, Serialize};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::timeout;
 
 use crate::process_table::Entry;
 
@@ -24,6 +30,10 @@ use crate::process_table::Entry;
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time until killed processes are listed again.
 const KILL_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Time until killed processes are listed again, on a kernel without pidfds.
+const KILL_DELAY_WITHOUT_PIDFD: Duration = Duration::from_millis(5);
+/// Polling interval for the end of a process, on a kernel without pidfds.
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Some processes can't be killed.
 #[derive(Debug, thiserror::Error)]
@@ -48,7 +58,13 @@ pub(crate) struct ProcessId {
 #[derive(Debug)]
 pub(crate) struct Process {
     id: ProcessId,
-    pidfd: Arc<OwnedFd>,
+    pid: Pid,
+    /// `None` if the kernel has no pidfds.
+    pidfd: Option<Arc<OwnedFd>>,
+    /// Whether it is a child of this process that has not been reaped.
+    is_child: AtomicBool,
+    /// The pipe to its standard input, until somebody waits for its end.
+    input: Mutex<Option<ChildStdin>>,
 }
 
 impl Process {
@@ -56,16 +72,18 @@ impl Process {
     ///
     /// # Errors
     ///
-    /// Fails if the kernel has no file descriptor for it. The child is killed then.
+    /// Fails if the kernel has no file descriptor left for it. The child is killed then.
     pub(crate) fn adopt(child: Pid) -> io::Result<Self> {
-        let pid = child.as_raw_nonzero().get();
         let adopted = || {
-            let pidfd = pidfd_open(child, PidfdFlags::empty())?;
-            let entry = Entry::read(pid)?;
+            let pidfd = open_pidfd(child)?;
+            let entry = Entry::read(child.as_raw_nonzero().get())?;
             let entry = entry.ok_or_else(|| io::Error::other("it is not in /proc"))?;
             Ok(Self {
                 id: entry.id(),
-                pidfd: Arc::new(pidfd),
+                pid: child,
+                pidfd,
+                is_child: AtomicBool::new(true),
+                input: Mutex::default(),
             })
         };
         adopted().inspect_err(|_: &io::Error| {
@@ -74,14 +92,35 @@ impl Process {
         })
     }
 
-    /// Finds a process that an earlier agent has started. Returns `None` if it has ended.
+    /// Like [`adopt`](Self::adopt), but also keeps the pipe to the child's standard input. As with
+    /// [`Child::wait`], waiting for the child closes the pipe.
+    pub(crate) fn adopt_with_input(mut child: Child) -> io::Result<Self> {
+        Ok(Self {
+            input: Mutex::new(child.stdin.take()),
+            ..Self::adopt(Pid::from_child(&child))?
+        })
+    }
+
+    /// Finds exactly this process, and not a later one with its number. Returns `None` if it has ended.
     ///
     /// # Errors
     ///
     /// Fails if it may still run, but can't be watched.
     pub(crate) fn find(id: ProcessId) -> io::Result<Option<Self>> {
-        let pidfd = open(id)?.map(Arc::new);
-        Ok(pidfd.map(|pidfd| Self { id, pidfd }))
+        let Some(pid) = Pid::from_raw(id.pid) else {
+            return Ok(None);
+        };
+        let pidfd = match open_pidfd(pid) {
+            Err(Errno::SRCH) => return Ok(None),
+            pidfd => pidfd?,
+        };
+        Ok(is_running(id)?.then(|| Self {
+            id,
+            pid,
+            pidfd,
+            is_child: AtomicBool::new(false),
+            input: Mutex::default(),
+        }))
     }
 
     pub(crate) const fn id(&self) -> ProcessId {
@@ -90,14 +129,30 @@ impl Process {
 
     /// Kills the process, but not those that it has started.
     pub(crate) fn kill(&self) {
-        // It may have ended.
-        let _ = pidfd_send_signal(&self.pidfd, Signal::KILL);
+        // It may have ended. A child keeps its number until it is reaped.
+        let _ = match &self.pidfd {
+            Some(pidfd) => pidfd_send_signal(pidfd, Signal::KILL),
+            None if self.is_child.load(Ordering::SeqCst)
+                || is_running(self.id).unwrap_or(false) =>
+            {
+                kill_process(self.pid, Signal::KILL)
+            }
+            None => Ok(()),
+        };
     }
 
     /// Returns whether the process has ended.
     pub(crate) fn has_exited(&self) -> bool {
-        let mut files = [PollFd::new(&self.pidfd, PollFlags::IN)];
-        poll(&mut files, Some(&Timespec::default())) == Ok(1)
+        match &self.pidfd {
+            Some(pidfd) => is_readable_within(pidfd, Duration::ZERO),
+            None => self.can_be_reaped() || is_running(self.id).is_ok_and(|runs| !runs),
+        }
+    }
+
+    fn can_be_reaped(&self) -> bool {
+        let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        self.is_child.load(Ordering::SeqCst)
+            && waitid(WaitId::Pid(self.pid), peek).is_ok_and(|status| status.is_some())
     }
 
     /// Waits until the process has ended. A child stays a zombie until [`reap`](Self::reap).
@@ -106,15 +161,29 @@ impl Process {
     ///
     /// Fails if the process can't be watched by this tokio runtime.
     pub(crate) async fn exited(&self) -> io::Result<()> {
-        readable(Arc::clone(&self.pidfd)).await
+        *self.input.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        if let Some(pidfd) = &self.pidfd {
+            return readable(Arc::clone(pidfd)).await;
+        }
+        let mut signals = signal(SignalKind::child())?;
+        // Children are polled, too: a debugger gets their signal in place of the parent.
+        while !self.has_exited() {
+            let signalled =
+                async { while signals.recv().await.is_some() && !self.can_be_reaped() {} };
+            let _ = timeout(EXIT_POLL_INTERVAL, signalled).await;
+        }
+        Ok(())
     }
 
     /// Returns the exit status of a child, and blocks until it has ended. Returns `None` for a process
     /// that an earlier agent has started.
     pub(crate) fn reap(&self) -> Option<ExitStatus> {
+        if !self.is_child.swap(false, Ordering::SeqCst) {
+            return None;
+        }
         loop {
-            match waitid(WaitId::PidFd(self.pidfd.as_fd()), WaitIdOptions::EXITED) {
-                Ok(Some(status)) => return Some(exit_status(&status)),
+            match waitpid(Some(self.pid), WaitOptions::empty()) {
+                Ok(Some((_, status))) => return Some(ExitStatus::from_raw(status.as_raw())),
                 Ok(None) | Err(Errno::INTR) => {}
                 Err(_) => return None,
             }
@@ -135,17 +204,29 @@ pub(crate) async fn readable(file: Arc<OwnedFd>) -> io::Result<()> {
     Ok(())
 }
 
-/// Opens exactly this process, and not a later one with its number. Returns `None` if it has ended.
-fn open(id: ProcessId) -> io::Result<Option<OwnedFd>> {
-    let Some(pid) = Pid::from_raw(id.pid) else {
-        return Ok(None);
-    };
-    let pidfd = match pidfd_open(pid, PidfdFlags::empty()) {
-        Err(Errno::SRCH) => return Ok(None),
-        pidfd => pidfd?,
-    };
+fn is_readable_within(file: &OwnedFd, time: Duration) -> bool {
+    let time = Timespec::try_from(time).unwrap_or_default();
+    poll(&mut [PollFd::new(file, PollFlags::IN)], Some(&time)) == Ok(1)
+}
+
+/// Opens a process. Returns `None` if the kernel has no pidfds.
+fn open_pidfd(pid: Pid) -> Result<Option<Arc<OwnedFd>>, Errno> {
+    match pidfd_open(pid, PidfdFlags::empty()) {
+        Ok(pidfd) => Ok(Some(Arc::new(pidfd))),
+        // Older seccomp profiles of Docker answer `PERM` to calls that they don't know.
+        Err(Errno::NOSYS | Errno::PERM) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns whether the kernel has pidfds.
+pub(crate) fn has_pidfds() -> bool {
+    !matches!(open_pidfd(getpid()), Ok(None))
+}
+
+fn is_running(id: ProcessId) -> io::Result<bool> {
     let is_it = |entry: Entry| entry.start == id.start && !entry.is_zombie;
-    Ok(Entry::read(id.pid)?.is_some_and(is_it).then_some(pidfd))
+    Ok(Entry::read(id.pid)?.is_some_and(is_it))
 }
 
 /// Kills processes until none is left. Blocks.
@@ -177,29 +258,17 @@ pub(crate) fn kill_all(
         if Instant::now() > deadline {
             return Err(KillError::Stuck(left.iter().map(|id| id.pid).collect()));
         }
-        if let Some(last) = last {
-            let timeout = Timespec::try_from(KILL_POLL_INTERVAL).ok();
-            let _ = poll(&mut [PollFd::new(&last, PollFlags::IN)], timeout.as_ref());
+        match last.map(|last| last.pidfd) {
+            Some(Some(pidfd)) => _ = is_readable_within(&pidfd, KILL_POLL_INTERVAL),
+            Some(None) => std::thread::sleep(KILL_DELAY_WITHOUT_PIDFD),
+            None => {}
         }
     }
 }
 
-fn kill(id: ProcessId) -> io::Result<Option<OwnedFd>> {
-    let pidfd = open(id)?;
-    if let Some(pidfd) = &pidfd {
-        // It may have ended meanwhile. The next round tells.
-        let _ = pidfd_send_signal(pidfd, Signal::KILL);
-    }
-    Ok(pidfd)
-}
-
-fn exit_status(status: &WaitIdStatus) -> ExitStatus {
-    let raw = match (status.exit_status(), status.terminating_signal()) {
-        (Some(code), _) => (code & 0xff) << 8,
-        (None, Some(signal)) => signal | if status.dumped() { 0x80 } else { 0 },
-        (None, None) => 0,
-    };
-    ExitStatus::from_raw(raw)
+fn kill(id: ProcessId) -> io::Result<Option<Process>> {
+    // It may end meanwhile. The next round tells.
+    Ok(Process::find(id)?.inspect(Process::kill))
 }
 
 #[cfg(test)]
@@ -241,5 +310,22 @@ mod tests {
         kill_all(|| Ok(std::mem::take(&mut left)), || {}).unwrap();
         found.exited().await.unwrap();
         assert_eq!(process.reap().unwrap().signal(), Some(9));
+    }
+
+    #[tokio::test]
+    async fn processes_are_watched_and_killed_without_pidfds() {
+        let without = |process| Process {
+            pidfd: None,
+            ..process
+        };
+        let child = without(sh("exec sleep 1000"));
+        let found = without(Process::find(child.id()).unwrap().unwrap());
+        assert!(!child.has_exited() && !found.has_exited());
+        let (first, second, ()) =
+            tokio::join!(child.exited(), found.exited(), async { found.kill() });
+        first.and(second).unwrap();
+        assert_eq!(found.reap(), None);
+        assert_eq!(child.reap().unwrap().signal(), Some(9));
+        assert!(child.has_exited());
     }
 }

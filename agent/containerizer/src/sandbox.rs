@@ -12,8 +12,8 @@ use std::os::unix::fs::{
 };
 use std::path::{Path, PathBuf};
 
-use launch::Credentials;
-use rustix::fs::{Mode, OFlags, ResolveFlags, fstat, mkdirat, open, openat, openat2};
+use launch::{Credentials, open_folder_without_links};
+use rustix::fs::{Mode, OFlags, fstat, mkdirat, open, openat};
 use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
 
@@ -154,8 +154,8 @@ pub(crate) fn open_folder(outermost: &Path, sandbox: &Path) -> io::Result<OwnedF
     if inner.as_os_str().is_empty() {
         return Ok(folder);
     }
-    let resolve = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
-    Ok(openat2(folder, inner, flags, Mode::empty(), resolve)?)
+    let found = open_folder_without_links(folder, inner)?;
+    Ok(openat(found, ".", flags, Mode::empty())?)
 }
 
 /// Returns the path of a sandbox for programs that open it without following links. Resolves only the links above
@@ -277,6 +277,7 @@ mod tests {
             folder.is_ok_and(|folder| open_file(&folder, name).is_some())
         };
         assert!(opens("task", "stdout"));
+        assert!(!opens("task/../task", "stdout") && !opens("link/.", "stdout"));
         assert!(!opens("link", "stdout") && !opens("", "task") && !opens("", "link"));
     }
 

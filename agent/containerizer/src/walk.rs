@@ -1,11 +1,11 @@
 //! Walks through folders that others have filled, and can change meanwhile.
 
 use std::ffi::{CStr, CString, OsStr};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, Dir, Mode, OFlags, ResolveFlags, fstat, openat, openat2};
+use rustix::fs::{CWD, Dir, Mode, OFlags, fstat, open, openat};
 use rustix::io::Errno;
 
 const FOLDER: OFlags = OFlags::DIRECTORY
@@ -17,6 +17,8 @@ const FOLDER: OFlags = OFlags::DIRECTORY
 pub(crate) struct Walk {
     /// Path of the folder that contains the first entry.
     base: PathBuf,
+    /// ID of the mount that contains `base`.
+    mount: u64,
     /// The current folder, open.
     folder: OwnedFd,
     level: Level,
@@ -64,6 +66,7 @@ impl Walk {
         };
         Ok(Self {
             base: base.to_owned(),
+            mount: mount_id(&folder)?,
             folder,
             level,
             above: Vec::new(),
@@ -92,8 +95,10 @@ impl Walk {
     /// Fails if it is no folder. The error is `XDEV` if a file system is mounted there.
     pub(crate) fn enter(&mut self, name: &CStr) -> Result<(), Errno> {
         let flags = FOLDER | OFlags::NOFOLLOW;
-        let stay = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
-        let folder = openat2(&self.folder, name, flags, Mode::empty(), stay)?;
+        let folder = openat(&self.folder, name, flags, Mode::empty())?;
+        if mount_id(&folder)? != self.mount {
+            return Err(Errno::XDEV);
+        }
         let level = Level {
             identity: identity(&folder)?,
             name: name.to_owned(),
@@ -135,6 +140,24 @@ impl Walk {
         self.level.entries = Some(Vec::new());
         Some(Step::Failed(left, reason))
     }
+}
+
+/// Returns the ID of the mount that contains an open folder. Unlike the device, it also tells bind mounts apart.
+pub(crate) fn mount_id(folder: &OwnedFd) -> Result<u64, Errno> {
+    let path = format!("/proc/self/fdinfo/{}", folder.as_raw_fd());
+    let info = open(path, OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty());
+    // Callers would take `NOENT` for a folder that is gone.
+    let info = info.map_err(|error| match error {
+        Errno::NOENT => Errno::NOTSUP,
+        other => other,
+    })?;
+    // The ID is in the third line, see proc_pid_fdinfo(5).
+    let mut text = [0; 256];
+    rustix::io::read(info, &mut text)?;
+    let text = String::from_utf8_lossy(&text);
+    let id = text.lines().find_map(|line| line.strip_prefix("mnt_id:"));
+    id.and_then(|id| id.trim().parse().ok())
+        .ok_or(Errno::NOTSUP)
 }
 
 fn identity(folder: &OwnedFd) -> Result<(u64, u64), Errno> {

@@ -30,6 +30,11 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Directory that relative URIs of commands start from.",
     )
     .default(""),
+    Flag::text(
+        "hadoop_home",
+        "Directory with bin/hadoop, which fetches URIs such as hdfs:// and s3a://. Without it, HADOOP_HOME and then PATH are used.",
+    )
+    .default(""),
     Flag::bytes(
         "max_container_log_size",
         "Size at which the output of a container moves to stdout.1 or stderr.1, which it replaces.",
@@ -49,9 +54,11 @@ pub(super) fn read(
     isolators: IsolatorOptions,
 ) -> Result<containerizer::Options, OptionError> {
     let home: String = flags.get("frameworks_home")?;
+    let hadoop_home: String = flags.get("hadoop_home")?;
     Ok(containerizer::Options {
         launcher_dir: core.launcher_dir.clone(),
         frameworks_home: Some(home).filter(|home| !home.is_empty()),
+        hadoop_home: (!hadoop_home.is_empty()).then(|| hadoop_home.into()),
         fetcher_stall_timeout: flags.get("fetcher_stall_timeout")?,
         runtime_dir: core.work_dir.join(flags.get::<PathBuf>("runtime_dir")?),
         fetcher_cache_dir: core
