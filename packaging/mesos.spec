@@ -1,4 +1,4 @@
-# `packaging/build` defines `version` and `root`, the folder with the installed files.
+# `packaging/build` defines `version`, `glibc` and `root`, the folder with the installed files.
 # The files are stripped and compressed already.
 %global __os_install_post %{nil}
 %global _binary_payload w1.xzdio
@@ -8,8 +8,9 @@ Version: %{version}
 Release: 1
 Summary: Cluster manager that speaks the protocols of Apache Mesos
 License: Apache-2.0
-Requires: bash, systemd
-Recommends: zookeeper
+Requires: bash, glibc >= %{glibc}, systemd
+Recommends: zookeeper, /usr/bin/curl, (docker-ce-cli or docker-cli)
+Suggests: bsdtar
 
 %description
 The master offers the resources of many machines to frameworks, and the agents on the machines run

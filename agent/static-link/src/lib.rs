@@ -59,7 +59,8 @@ fn is_native_gnu() -> bool {
     is("CARGO_CFG_TARGET_OS", "linux")
         && is("CARGO_CFG_TARGET_ENV", "gnu")
         && env::var("HOST") == env::var("TARGET")
-        && env::var_os("RUSTC_LINKER").is_none()
+        // Ours gives static programs to `cc`.
+        && env::var("RUSTC_LINKER").ok().is_none_or(|it| it.ends_with("packaging/linker"))
 }
 
 /// Returns whether the C compiler, which is the linker, finds the static libraries.

@@ -1,5 +1,8 @@
 //! Installs the packages on clean systems, and follows the guide there.
 
+mod old_glibc;
+mod old_kernel;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -57,8 +60,10 @@ fn repository() -> PathBuf {
 
 /// Runs a shell script in the repository, with the path of a folder in `$folder`. Returns what it prints.
 fn run(script: &str, folder: &Path) -> String {
+    // The programs of the tests are built for this machine's C library.
+    let script = format!("export GLIBC=$(getconf GNU_LIBC_VERSION | cut -d ' ' -f 2)\n{script}");
     let output = Command::new("bash")
-        .args(["-euo", "pipefail", "-c", script])
+        .args(["-euo", "pipefail", "-c", &script])
         .current_dir(repository())
         .env("folder", folder)
         .env("PROGRAMS", program("mesos-master").parent().unwrap())
@@ -119,6 +124,25 @@ fn the_guide_works_on_a_clean_machine() {
     let results = folder.path().join("results");
     assert!(results.join("done").exists(), "{console}");
     page.check_output(&results).unwrap();
+}
+
+#[test]
+fn the_packages_name_what_they_need() {
+    if !is_prepared() {
+        return;
+    }
+    packages();
+    run(
+        r#"deb=$(dpkg-deb --field target/packages/mesos_*.deb)
+        grep "^Depends: .*libc6 (>= $GLIBC)" <<< "$deb"
+        grep '^Recommends: .*curl' <<< "$deb"
+        rpm=$(rpm --query --package --requires --recommends target/packages/mesos-*.rpm)
+        grep "^glibc >= $GLIBC" <<< "$rpm"
+        grep /usr/bin/curl <<< "$rpm"
+        # Debian 10 can't unpack zstd, which is the default of Ubuntu.
+        [[ $(ar t target/packages/mesos_*.deb) = *data.tar.xz ]]"#,
+        Path::new("/"),
+    );
 }
 
 #[test]
