@@ -64,6 +64,7 @@ fn advise(options: &Options) {
     options
         .address
         .warn_if_unreachable(&options.master.to_string());
+    options::docker::advise(flags);
     let work_dir = &options.core.work_dir;
     if mount::is_noexec(work_dir).unwrap_or(false) {
         warn!(

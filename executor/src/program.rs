@@ -183,6 +183,7 @@ pub fn docker_main() -> u8 {
             },
             config: config.map(|config| config.to_string_lossy().into_owned()),
             pull_timeout: flags.get("pull_timeout").map_err(flag)?,
+            variables,
         };
         let stop_timeout: Option<Duration> = flags.get("stop_timeout").map_err(flag)?;
         // As Apache Mesos: Docker tasks have as much time as the executor itself.

@@ -155,6 +155,7 @@ async fn a_nested_container_cannot_pose_as_one_of_docker() {
         socket: "/nonexistent".to_owned(),
         work_dir: String::new(),
         remove_delay: Duration::ZERO,
+        limits_cpus: false,
         kills_orphans: false,
     };
     let docker = containerizer::DockerContainerizer::new(fixture.containerizer.clone(), options);
