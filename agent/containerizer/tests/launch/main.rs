@@ -106,6 +106,7 @@ impl Fixture {
             launcher_dir,
             runtime_dir: work.path().join("run"),
             frameworks_home: Some("/frameworks".into()),
+            hadoop_home: None,
             fetcher_stall_timeout: Duration::from_secs(60),
             fetcher_cache_dir: work.path().join("fetch"),
             fetcher_cache_bytes: MEGABYTE,
