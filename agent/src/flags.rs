@@ -3,7 +3,7 @@
 use actors::daemon;
 use runtime::flags::{Flag, Program, Secret};
 
-use crate::options::{containers, docker, isolation};
+use crate::options::{containers, docker, isolation, modules};
 use crate::{resources, unimplemented};
 
 const FLAGS: &[Flag] = &[
@@ -184,6 +184,7 @@ pub const PROGRAM: Program = Program {
         containers::FLAGS,
         docker::FLAGS,
         isolation::FLAGS,
+        modules::FLAGS,
         unimplemented::FLAGS,
         daemon::unimplemented::COMMON,
         daemon::MODULES,

@@ -3,6 +3,7 @@
 pub(crate) mod containers;
 pub(crate) mod docker;
 pub(crate) mod isolation;
+pub(crate) mod modules;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -65,6 +66,9 @@ pub enum OptionError {
     /// `--launcher` is unknown.
     #[error(transparent)]
     Launcher(#[from] LauncherError),
+    /// A parameter of a module is invalid.
+    #[error("--modules: {0}")]
+    Module(#[from] containerizer::ParameterError),
     /// `--resources` can't be parsed.
     #[error("--resources: {0}")]
     Resources(#[from] ResourceError),

@@ -45,6 +45,7 @@ pub use fetch::FetchError;
 pub use isolator::IsolatorError;
 pub use isolators::{Isolation, IsolationError, IsolatorOptions, IsolatorsError};
 pub use launcher::{Launcher, LauncherError};
+pub use logs::{Logrotate, ParameterError};
 pub use mesos::{CreateError, MesosContainerizer, Options};
 pub use process::KillError;
 pub use records::{RecordError, boot_id};

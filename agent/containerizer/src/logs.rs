@@ -1,17 +1,20 @@
 //! Rotation of `stdout` and `stderr` in sandboxes.
 
+mod logrotate;
+
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::os::fd::OwnedFd;
 
 use rustix::fs::{
-    AtFlags, Dir, FileType, Mode, OFlags, fchmod, fchown, fstat, ftruncate, openat, unlinkat,
+    AtFlags, Dir, FileType, Mode, OFlags, fchmod, fchown, fstat, ftruncate, openat, renameat,
+    unlinkat,
 };
 use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
+use serde::{Deserialize, Serialize};
 
-/// The files, with the names of their previous parts.
-const LOGS: [(&str, &str); 2] = [("stdout", "stdout.1"), ("stderr", "stderr.1")];
+pub use logrotate::{Logrotate, ParameterError};
 
 /// Subfolder of a sandbox with one folder for each task of a group.
 const TASKS: &str = "tasks";
@@ -19,16 +22,41 @@ const TASKS: &str = "tasks";
 /// Size of a block in the metadata of files.
 const BLOCK_BYTES: u64 = 512;
 
-/// Moves the content of logs that have more than `max_bytes` to their previous part, which is replaced.
+/// The limits of a container's logs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Rotation {
+    stdout: LogLimit,
+    stderr: LogLimit,
+}
+
+/// The limit of one log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LogLimit {
+    /// The size at which the log is rotated.
+    pub(crate) max_bytes: u64,
+    /// The number of previous parts to keep. `stdout.1` is the newest.
+    pub(crate) parts: u32,
+}
+
+impl Rotation {
+    pub(crate) const fn both(limit: LogLimit) -> Self {
+        Self {
+            stdout: limit,
+            stderr: limit,
+        }
+    }
+}
+
+/// Moves the content of logs that are too large to their previous parts, the oldest of which are dropped.
 /// Containers keep their logs open for appending, so these are copied and emptied instead of renamed.
 ///
 /// # Errors
 ///
 /// Returns the first error, after trying all logs.
-pub(crate) fn rotate(sandbox: &OwnedFd, max_bytes: u64) -> io::Result<()> {
+pub(crate) fn rotate(sandbox: &OwnedFd, rotation: Rotation) -> io::Result<()> {
     let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let owner = fstat(sandbox)?.st_uid;
-    let mut result = rotate_folder(sandbox, owner, max_bytes);
+    let mut result = rotate_folder(sandbox, owner, rotation);
     let Ok(tasks) = openat(sandbox, TASKS, flags, Mode::empty()) else {
         return result;
     };
@@ -37,16 +65,17 @@ pub(crate) fn rotate(sandbox: &OwnedFd, max_bytes: u64) -> io::Result<()> {
         if !matches!(name.to_bytes(), b"." | b"..")
             && let Ok(task) = openat(&tasks, name, flags, Mode::empty())
         {
-            result = result.and(rotate_folder(&task, owner, max_bytes));
+            result = result.and(rotate_folder(&task, owner, rotation));
         }
     }
     result
 }
 
-fn rotate_folder(folder: &OwnedFd, owner: u32, max_bytes: u64) -> io::Result<()> {
-    let results = LOGS.map(
-        |(name, previous)| match open_log(folder, name, owner, max_bytes)? {
-            Some(log) => rotate_log(folder, &log, previous, max_bytes),
+fn rotate_folder(folder: &OwnedFd, owner: u32, rotation: Rotation) -> io::Result<()> {
+    let logs = [("stdout", rotation.stdout), ("stderr", rotation.stderr)];
+    let results = logs.map(
+        |(name, limit)| match open_log(folder, name, owner, limit.max_bytes)? {
+            Some(log) => rotate_log(folder, &log, name, limit),
             None => Ok(()),
         },
     );
@@ -73,33 +102,49 @@ fn open_log(sandbox: &OwnedFd, name: &str, owner: u32, max_bytes: u64) -> io::Re
 }
 
 /// Empties a log, even if its end can't be kept: it may be the log that has filled the disk.
-fn rotate_log(sandbox: &OwnedFd, log: &File, previous: &str, max_bytes: u64) -> io::Result<()> {
-    let copied = copy_end(sandbox, log, previous, max_bytes);
+fn rotate_log(sandbox: &OwnedFd, log: &File, name: &str, limit: LogLimit) -> io::Result<()> {
+    let copied = copy_end(sandbox, log, name, limit);
     // Lines that were written since the copy are lost.
     ftruncate(log, 0)?;
     copied
 }
 
-/// Copies the end of a log, up to twice `max_bytes`.
-fn copy_end(sandbox: &OwnedFd, mut log: &File, previous: &str, max_bytes: u64) -> io::Result<()> {
-    match unlinkat(sandbox, previous, AtFlags::empty()) {
-        Ok(()) | Err(Errno::NOENT) => {}
-        Err(error) => return Err(error.into()),
-    }
-    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
-    let mut copy = File::from(openat(sandbox, previous, flags, Mode::RUSR | Mode::WUSR)?);
+/// Copies the end of a log to as many parts as it fills. The newest also takes the remainder.
+fn copy_end(sandbox: &OwnedFd, mut log: &File, name: &str, limit: LogLimit) -> io::Result<()> {
+    let (max_bytes, parts) = (limit.max_bytes.max(1), u64::from(limit.parts));
     let stat = fstat(log)?;
-    fchown(
-        &copy,
-        Some(Uid::from_raw(stat.st_uid)),
-        Some(Gid::from_raw(stat.st_gid)),
-    )?;
-    fchmod(&copy, Mode::from_raw_mode(stat.st_mode))?;
     let size = u64::try_from(stat.st_size).unwrap_or(0);
-    let kept = size.min(max_bytes.saturating_mul(2));
-    log.seek(SeekFrom::Start(size - kept))?;
-    // Also takes what is written meanwhile, but a task may write faster than this copies.
-    io::copy(&mut log.take(kept.saturating_add(max_bytes)), &mut copy).map(drop)
+    let new_parts = (size / max_bytes).min(parts);
+    let part = |number: u64| format!("{name}.{number}");
+    for number in (1..=parts).rev() {
+        let moved = match number + new_parts {
+            later if later <= parts => renameat(sandbox, part(number), sandbox, part(later)),
+            _ => unlinkat(sandbox, part(number), AtFlags::empty()),
+        };
+        match moved {
+            Ok(()) | Err(Errno::NOENT) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    log.seek(SeekFrom::Start(
+        size.saturating_sub(max_bytes.saturating_mul(new_parts + 1)),
+    ))?;
+    for number in (1..=new_parts).rev() {
+        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+        let mut copy = File::from(openat(
+            sandbox,
+            part(number),
+            flags,
+            Mode::RUSR | Mode::WUSR,
+        )?);
+        let (user, group) = (Uid::from_raw(stat.st_uid), Gid::from_raw(stat.st_gid));
+        fchown(&copy, Some(user), Some(group))?;
+        fchmod(&copy, Mode::from_raw_mode(stat.st_mode))?;
+        // The newest also takes what is written meanwhile, but a task may write faster than this copies.
+        let bytes = max_bytes.saturating_mul(if number == 1 { 3 } else { 1 });
+        io::copy(&mut log.take(bytes), &mut copy)?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -108,6 +153,31 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
+
+    const ONE_PART: Rotation = Rotation::both(LogLimit {
+        max_bytes: 3,
+        parts: 1,
+    });
+
+    #[test]
+    fn older_parts_move_back_until_they_are_dropped() {
+        let sandbox = tempfile::tempdir().unwrap();
+        let folder = OwnedFd::from(File::open(sandbox.path()).unwrap());
+        let rotation = Rotation::both(LogLimit {
+            max_bytes: 3,
+            parts: 3,
+        });
+        for text in ["aaaa", "bbbb", "cccdddd"] {
+            fs::write(sandbox.path().join("stderr"), text).unwrap();
+            rotate(&folder, rotation).unwrap();
+        }
+        let read = |number| fs::read_to_string(sandbox.path().join(format!("stderr.{number}")));
+        assert_eq!(
+            [3, 2, 1].map(|it| read(it).unwrap()),
+            ["bbbb", "ccc", "dddd"]
+        );
+        assert!(read(4).is_err());
+    }
 
     #[test]
     fn a_large_log_becomes_the_previous_part_and_is_continued() {
@@ -121,11 +191,11 @@ mod tests {
             .unwrap();
         for text in ["first", "second"] {
             log.write_all(text.as_bytes()).unwrap();
-            rotate(&folder, 3).unwrap();
+            rotate(&folder, ONE_PART).unwrap();
             assert_eq!(fs::read_to_string(path("stdout.1")).unwrap(), text);
         }
         log.write_all(b"end").unwrap();
-        rotate(&folder, 3).unwrap();
+        rotate(&folder, ONE_PART).unwrap();
         assert_eq!(fs::read_to_string(path("stdout")).unwrap(), "end");
     }
 
@@ -135,7 +205,7 @@ mod tests {
         let log = sandbox.path().join("stdout");
         fs::write(&log, "too long").unwrap();
         fs::create_dir(sandbox.path().join("stdout.1")).unwrap();
-        rotate(&File::open(sandbox.path()).unwrap().into(), 3).unwrap_err();
+        rotate(&File::open(sandbox.path()).unwrap().into(), ONE_PART).unwrap_err();
         assert_eq!(fs::read(log).unwrap(), b"");
     }
 
@@ -147,7 +217,7 @@ mod tests {
         std::os::unix::fs::symlink(other.path(), sandbox.path().join("stdout")).unwrap();
         fs::hard_link(other.path(), sandbox.path().join("stderr")).unwrap();
         let folder = OwnedFd::from(File::open(sandbox.path()).unwrap());
-        rotate(&folder, 3).unwrap();
+        rotate(&folder, ONE_PART).unwrap();
         assert_eq!(
             fs::read_to_string(other.path()).unwrap(),
             "of somebody else"
@@ -162,7 +232,7 @@ mod tests {
         let mut log = File::create(task.join("stdout")).unwrap();
         log.seek(SeekFrom::Start(1 << 30)).unwrap();
         log.write_all(b"the ending").unwrap();
-        rotate(&File::open(sandbox.path()).unwrap().into(), 3).unwrap();
+        rotate(&File::open(sandbox.path()).unwrap().into(), ONE_PART).unwrap();
         assert_eq!(fs::metadata(task.join("stdout.1")).unwrap().len(), 6);
         assert_eq!(fs::read(task.join("stdout.1")).unwrap(), b"ending");
     }

@@ -59,6 +59,8 @@ pub struct Options {
     pub fetcher_cache_bytes: u64,
     /// `--max_container_log_size`: the size in bytes at which `stdout` and `stderr` are rotated.
     pub max_log_bytes: u64,
+    /// The module that `--container_logger` selects. Its limits replace `max_log_bytes`.
+    pub logrotate: Option<Logrotate>,
     /// Settings of the isolators.
     pub isolators: IsolatorOptions,
     /// The soft and the hard limit on open files of containers that request none.
@@ -101,6 +103,7 @@ struct Shared {
     records: Records,
     open_files: Rlimit,
     max_log_bytes: u64,
+    logrotate: Option<Logrotate>,
     table: Mutex<Table>,
     /// Permits to start containers.
     starts: Semaphore,
@@ -136,6 +139,7 @@ impl MesosContainerizer {
                 maximum: Some(hard),
             },
             max_log_bytes: options.max_log_bytes,
+            logrotate: options.logrotate,
             table: Mutex::default(),
             starts: Semaphore::new(MAX_STARTS_AT_ONCE),
             measurements: Semaphore::new(1),

@@ -8,6 +8,7 @@ use model::ids::ContainerId;
 use serde::{Deserialize, Serialize};
 
 use crate::confinement::Confinement;
+use crate::logs::Rotation;
 use crate::process::ProcessId;
 
 const SUFFIX: &str = "json";
@@ -32,6 +33,9 @@ pub(crate) struct ContainerRecord {
     /// The restrictions that nested containers inherit.
     #[serde(default = "Confinement::unknown")]
     pub(crate) confinement: Confinement,
+    /// The limits of its logs, if it has asked for its own.
+    #[serde(default)]
+    pub(crate) log_rotation: Option<Rotation>,
 }
 
 /// A folder with a file for each container. The files need not survive a power failure, since no
@@ -100,6 +104,7 @@ impl Records {
             in_docker,
             memory_limit: None,
             confinement,
+            log_rotation: None,
         };
         self.write(id, &record)
     }
@@ -116,6 +121,17 @@ impl Records {
     pub(crate) fn set_memory_limit(&self, id: &ContainerId, bytes: u64) -> Result<(), RecordError> {
         let mut record = self.get(id)?;
         record.memory_limit = Some(bytes);
+        self.write(id, &record)
+    }
+
+    /// Records the limits that a container has asked for its logs.
+    pub(crate) fn set_log_rotation(
+        &self,
+        id: &ContainerId,
+        own: Rotation,
+    ) -> Result<(), RecordError> {
+        let mut record = self.get(id)?;
+        record.log_rotation = Some(own);
         self.write(id, &record)
     }
 

@@ -66,6 +66,7 @@ pub(super) fn read(
             .join(flags.get::<PathBuf>("fetcher_cache_dir")?),
         fetcher_cache_bytes: bytes(flags, "fetcher_cache_size")?,
         max_log_bytes: bytes(flags, "max_container_log_size")?,
+        logrotate: super::modules::logrotate(flags)?,
         isolators,
         open_files: runtime::open_files::inherited_limit(),
     })

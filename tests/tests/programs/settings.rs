@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use tests::cluster::{Cluster, address};
+use tests::cluster::{Cluster, address, start_agent};
 use tests::http;
 use tests::process::{Process, program};
 
@@ -186,4 +186,31 @@ fn run_keeps_the_arguments_after_two_dashes() {
     mesos(&["run", "--name=shell", "printf", "[%s]", "a b"]);
     assert!(mesos(&["logs", "shell-1"]).contains("[a][b]"));
     assert!(mesos(&["run", "--commands=/dev/null"]).contains("the file has no command"));
+}
+
+#[test]
+fn the_module_for_log_rotation_is_built_in() {
+    let name = "org_apache_mesos_LogrotateContainerLogger";
+    let parameters = [json!({"key": "logrotate_stdout_options", "value": "rotate 2"})];
+    let module = json!({"name": name, "parameters": parameters});
+    let modules = json!({"libraries": [{"file": "/nowhere.so", "modules": [module]}]});
+    let flags = [
+        format!("--container_logger={name}"),
+        format!("--modules={modules}"),
+    ];
+    let cluster = Cluster::master(&[]);
+    let work_dir = cluster.folder.path().join("agent");
+    let _agent = start_agent(
+        cluster.address,
+        &work_dir,
+        &flags.each_ref().map(String::as_str),
+    );
+    let script =
+        "yes | head -c 20000; until [ -e stdout.2 ]; do sleep 0.1; done; [ ! -e stdout.3 ]";
+    let mut execute = Command::new(program("mesos-execute"));
+    execute
+        .arg(format!("--master={}", cluster.address))
+        .args(["--name=loud", &format!("--command={script}")])
+        .arg(r#"--env={"CONTAINER_LOGGER_MAX_STDOUT_SIZE": "4KB"}"#);
+    assert!(Process::start(&mut execute).wait().success());
 }

@@ -281,6 +281,12 @@ impl Shared {
             let confinement = Confinement::of(config, &prepared.info);
             self.records
                 .add(id, own, goes_on, directory, config.in_docker, confinement)?;
+            if let Some(module) = self.logrotate.as_ref().filter(|_| is_launched) {
+                let own = module.overridden_by(&config.command);
+                if let Some(own) = own.map_err(|error| LaunchError::Start(error.to_string()))? {
+                    self.records.set_log_rotation(id, own)?;
+                }
+            }
             self.isolators.processes.create(id)?;
             if !is_launched {
                 // Unlike the launch helper, the fetcher doesn't enter the cgroups by itself.

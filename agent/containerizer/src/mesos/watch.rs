@@ -11,11 +11,14 @@ use tokio::time::sleep;
 use super::Shared;
 use crate::containerizer::Limitation;
 use crate::isolator::Container;
+use crate::logs::{LogLimit, Rotation};
 use crate::process::Process;
 use crate::{logs, sandbox};
 
 /// Time between checks of the size of a container's logs.
 const LOG_ROTATION_INTERVAL: Duration = Duration::from_secs(10);
+/// The same with the module for log rotation, whose limits are much lower.
+const LOGROTATE_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Shared {
     /// Watches over a running container until its end. Kills it if it exceeds a limit.
@@ -84,19 +87,33 @@ impl Shared {
 
     /// Keeps the logs of a container small. Never returns.
     async fn rotate_logs(&self, container: &Container) {
+        let (interval, rotation) = self.log_rotation(&container.id);
         loop {
-            sleep(LOG_ROTATION_INTERVAL).await;
-            let (sandbox, max_bytes) = (container.directory.clone(), self.max_log_bytes);
+            sleep(interval).await;
+            let sandbox = container.directory.clone();
             let outermost = self.table().running(&container.id.root());
             let outermost = outermost.map_or_else(|| sandbox.clone(), |(it, _)| it.directory);
             let rotating = spawn_blocking(move || {
                 let folder = sandbox::open_folder(&outermost, &sandbox)?;
-                logs::rotate(&folder, max_bytes)
+                logs::rotate(&folder, rotation)
             });
             if let Ok(Err(error)) = rotating.await {
                 tracing::warn!(container = %container.id, %error, "cannot rotate the logs");
             }
         }
+    }
+
+    /// Returns the time between checks of a container's logs, and their limits.
+    fn log_rotation(&self, id: &ContainerId) -> (Duration, Rotation) {
+        let Some(module) = &self.logrotate else {
+            let (max_bytes, parts) = (self.max_log_bytes, 1);
+            return (
+                LOG_ROTATION_INTERVAL,
+                Rotation::both(LogLimit { max_bytes, parts }),
+            );
+        };
+        let own = self.records.get(id).ok().and_then(|it| it.log_rotation);
+        (LOGROTATE_INTERVAL, own.unwrap_or(module.rotation))
     }
 
     pub(super) fn limitation(&self, id: &ContainerId) -> Option<Limitation> {

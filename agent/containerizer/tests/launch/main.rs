@@ -111,6 +111,7 @@ impl Fixture {
             fetcher_cache_dir: work.path().join("fetch"),
             fetcher_cache_bytes: MEGABYTE,
             max_log_bytes: MEGABYTE,
+            logrotate: None,
             open_files: (1024, 1024),
             isolators,
         };

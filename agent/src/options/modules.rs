@@ -1,0 +1,32 @@
+//! The modules of Apache Mesos that are built into the agent.
+
+use actors::daemon::Modules;
+use containerizer::Logrotate;
+use runtime::flags::{Flag, Flags};
+use tracing::warn;
+
+use super::OptionError;
+
+pub(crate) const FLAGS: &[Flag] = &[Flag::text(
+    "container_logger",
+    "Module that handles the output of containers. org_apache_mesos_LogrotateContainerLogger\n\
+     is built in, and takes its parameters from --modules.",
+)];
+
+/// Returns the settings of log rotation, if the flags select that module. Warns of all other modules.
+pub(super) fn logrotate(flags: &Flags) -> Result<Option<Logrotate>, OptionError> {
+    let mut modules = Modules::read(flags)?;
+    let parameters = modules.take(Logrotate::NAME).unwrap_or_default();
+    modules.warn_of_others();
+    match flags.get::<Option<String>>("container_logger")?.as_deref() {
+        None | Some("") => Ok(None),
+        Some(Logrotate::NAME) => Ok(Some(Logrotate::new(parameters.parameters())?)),
+        Some(other) => {
+            warn!(
+                "ignoring --container_logger={other}, which is not built in: the output of containers \
+                 only goes to stdout and stderr in their sandboxes"
+            );
+            Ok(None)
+        }
+    }
+}
