@@ -34,7 +34,7 @@ impl Flags {
         }
     }
 
-    /// Reads the JSON of a flag as a type. Errors tell the file and the line.
+    /// Reads the JSON of a flag as a type. Errors tell the file, the keys and the line.
     pub fn read_json<T: DeserializeOwned>(
         &self,
         name: &'static str,
@@ -43,11 +43,15 @@ impl Flags {
         let Some((text, file)) = entry.and_then(|entry| entry.json.as_ref()) else {
             return Ok(None);
         };
-        let parsed = serde_json::from_str(text);
+        let parsed =
+            serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_str(text));
         parsed.map(Some).map_err(|error| FlagError::Json {
             name,
             file: file.clone(),
-            error,
+            error: match error.path().iter().len() {
+                0 => error.into_inner(),
+                _ => serde::de::Error::custom(error),
+            },
         })
     }
 
