@@ -33,7 +33,7 @@ async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
     create_work_dir(&work_dir)?;
     let machine = Machine::probe(&work_dir);
     let options = Options::read(&flags, |name| std::env::var(name).ok(), &machine)?;
-    advise(&options);
+    advise(&flags, &options);
     if options.cleans_up {
         clean_up(&options).await?;
         return Ok(ExitReason::Asked);
@@ -51,7 +51,7 @@ async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
 }
 
 /// Logs warnings about likely problems.
-fn advise(options: &Options) {
+fn advise(flags: &Flags, options: &Options) {
     for warning in options.containers.isolators.isolation.warnings() {
         warn!("{warning}");
     }

@@ -27,6 +27,7 @@ use crate::fetch::Fetcher;
 use crate::group_task::{self, GroupTask};
 use crate::isolator::{Container, Isolator, IsolatorError};
 use crate::isolators::{IsolatorOptions, Isolators, IsolatorsError};
+use crate::logs::Logrotate;
 use crate::machine;
 use crate::process::Process;
 use crate::process_table::{self, ProcessTable};

@@ -13,7 +13,7 @@ pub use bollard::auth::DockerCredentials;
 pub use bollard::errors::Error;
 pub use bollard::{Docker, container, exec, models, query_parameters};
 use messages::v1::CommandInfo;
-use messages::v1::environment::{Variable, variable};
+use messages::v1::environment::Variable;
 use tokio::time::timeout;
 
 /// Label of containers with the work directory of their agent.
@@ -56,14 +56,9 @@ pub fn value_of(variable: &Variable) -> Result<&str, VariableError> {
         name: variable.name.clone(),
         problem,
     };
-    let value = match variable.r#type() {
-        variable::Type::Secret => {
-            let secret = variable.secret.as_ref().and_then(|it| it.value.as_ref());
-            let secret = secret.ok_or_else(|| refuse("is a secret without 'secret.value'"))?;
-            str::from_utf8(&secret.data).map_err(|_| refuse("is not UTF-8, which Docker needs"))?
-        }
-        _ => variable.value(),
-    };
+    let value = model::secrets::value_of(variable);
+    let value = value.map_err(|_| refuse("is a secret without 'secret.value'"))?;
+    let value = str::from_utf8(value).map_err(|_| refuse("is not UTF-8, which Docker needs"))?;
     match value.contains('\0') {
         true => Err(refuse("contains a zero byte")),
         false => Ok(value),

@@ -17,7 +17,8 @@ pub(super) fn is_requested(info: &ContainerInfo) -> bool {
 
 impl Isolator for Rlimits {
     fn isolate(&self, config: &ContainerConfig, process: Pid) -> Result<(), IsolatorError> {
-        let info = config.container_info.as_ref();
+        // Docker sets them in its container. They are not meant for the executor beside it.
+        let info = config.container_info.as_ref().filter(|_| !config.in_docker);
         set_all(process, info.and_then(|info| info.rlimit_info.as_ref()))
     }
 }

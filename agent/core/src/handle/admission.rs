@@ -5,6 +5,7 @@ use model::ids::{ExecutorId, FrameworkId, TaskId};
 use model::resources::Resources;
 
 use crate::agent::Agent;
+use crate::docker_executor::is_docker;
 use crate::handle::run_task::Request;
 use crate::handle::status::NewStatus;
 use crate::state::Work;
@@ -117,11 +118,8 @@ impl Agent {
 
     /// Checks that an isolator enforces the limits that the task sets.
     fn check_limits(&self, task: &v1::TaskInfo) -> Result<(), Refusal> {
-        let docker = task
-            .container
-            .as_ref()
-            .is_some_and(|container| container.r#type() == v1::container_info::Type::Docker);
-        let message = if docker {
+        let of_executor = task.executor.as_ref().and_then(|it| it.container.as_ref());
+        let message = if is_docker(of_executor.or(task.container.as_ref())) {
             return Ok(());
         } else if task.limits.contains_key("cpus") && !self.config.cpu_limits {
             "CPU limits can only be set on tasks launched in Mesos containers when the agent \
