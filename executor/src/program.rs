@@ -10,6 +10,7 @@ use actors::executor_driver::{EnvironmentError, ExecutorEnvironment};
 use messages::json::{self, JsonError};
 use messages::table::Described;
 use messages::v1::ExecutorInfo;
+use model::docker_variables;
 use runtime::flags::{Flag, FlagError, Flags, Loaded, Program};
 use runtime::{Node, Placement, SpawnError, World, logging, tls};
 use rustix::process::{DumpableBehavior, set_dumpable_behavior};
@@ -29,10 +30,6 @@ const KILL_GRACE: Duration = Duration::from_secs(3);
 
 /// Variable that tells the tasks of a group their address.
 const CONTAINER_IP: &str = "MESOS_CONTAINER_IP";
-/// Variable with credentials for image registries.
-const DOCKER_CONFIG: &str = "MESOS_DOCKER_CONFIG";
-/// Variable with a framework's own executor, as JSON. The program runs it in the container, in place of a task.
-const EXECUTOR_INFO: &str = "MESOS_EXECUTOR_INFO";
 
 const PROGRAM: Program = Program {
     name: "mesos-executor",
@@ -161,7 +158,7 @@ pub fn default_main() -> u8 {
 
 /// Runs `mesos-docker-executor` and returns its exit status.
 pub fn docker_main() -> u8 {
-    let executor = env::var_os(EXECUTOR_INFO);
+    let executor = env::var_os(docker_variables::EXECUTOR);
     let read: Read<Container> = |flags, environment, variables| {
         let flag = |error| Failure::Flag(error, DOCKER_PROGRAM.name);
         let path = |name| {
@@ -169,7 +166,7 @@ pub fn docker_main() -> u8 {
                 .get::<PathBuf>(name)
                 .map(|path| path.display().to_string())
         };
-        let config = variables.get(OsStr::new(DOCKER_CONFIG));
+        let config = variables.get(OsStr::new(docker_variables::REGISTRY_CONFIG));
         let sandbox = variables.get(OsStr::new("MESOS_SANDBOX"));
         let options = docker::Options {
             socket: path("docker_socket").map_err(flag)?,
@@ -205,7 +202,7 @@ fn host(text: &str, read: Read<Container>) -> u8 {
     let hosted = || {
         let info: ExecutorInfo =
             json::from_json(text.as_bytes()).map_err(|error| Failure::BadMessage {
-                name: EXECUTOR_INFO,
+                name: docker_variables::EXECUTOR,
                 error,
             })?;
         let (flags, variables) = (load(&DOCKER_PROGRAM)?, variables());

@@ -6,6 +6,7 @@
 pub mod acls;
 pub mod attributes;
 pub mod capabilities;
+pub mod docker_variables;
 pub mod endpoint;
 pub mod executor_words;
 pub mod ids;

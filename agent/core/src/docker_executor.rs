@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use messages::{json, v1};
+use model::docker_variables::{EXECUTOR, REGISTRY_CONFIG, SETTINGS};
 use model::ids::ContainerId;
 use runtime_core::units::DurationText;
 
@@ -13,12 +14,6 @@ use crate::environment::shutdown_grace_period;
 
 /// File name of the program.
 const PROGRAM: &str = "mesos-docker-executor";
-/// Variable with credentials for image registries.
-const REGISTRY_CONFIG: &str = "MESOS_DOCKER_CONFIG";
-/// Variable with the further settings of the agent.
-const SETTINGS: &str = "MESOS_DOCKER_SETTINGS";
-/// Variable with a framework's own executor, which runs in the container.
-const EXECUTOR: &str = "MESOS_EXECUTOR_INFO";
 
 /// Settings for Docker containers.
 #[derive(Debug, Clone, PartialEq, Eq)]

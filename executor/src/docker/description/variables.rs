@@ -7,17 +7,11 @@ use engine::VariableError;
 use engine::settings::ExecutorSettings;
 use messages::v1::TaskInfo;
 use messages::v1::environment::variable::Type;
+use model::docker_variables::SETTINGS;
+pub(crate) use model::docker_variables::is_private;
 
 use super::Setting;
 use crate::command::Variables;
-
-/// Variable of the executor with the agent's [`ExecutorSettings`].
-const SETTINGS: &str = "MESOS_DOCKER_SETTINGS";
-
-/// Returns whether a variable of the executor is only for itself.
-pub(crate) fn is_private(name: &str) -> bool {
-    [SETTINGS, "MESOS_DOCKER_CONFIG", "MESOS_EXECUTOR_INFO"].contains(&name)
-}
 
 /// Reads the agent's settings from the executor's environment.
 pub(crate) fn read_settings(own: &Variables) -> serde_json::Result<ExecutorSettings> {
