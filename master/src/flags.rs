@@ -182,7 +182,7 @@ pub const PROGRAM: Program = Program {
         daemon::unimplemented::COMMON,
         daemon::MODULES,
         daemon::COMMON,
-        daemon::AUTHENTICATION,
+        daemon::MASTER_AUTHENTICATION,
         daemon::AUTHORIZATION,
         runtime::http::FLAGS,
         runtime::limits::FLAGS,

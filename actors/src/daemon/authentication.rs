@@ -13,21 +13,27 @@ use tracing::warn;
 use super::unimplemented::{ONLY_BASIC, missing_protection};
 use super::{Authorization, CredentialsError, CredentialsFile};
 
-/// The flags of both daemons.
-pub const AUTHENTICATION: &[Flag] = &[
-    Flag::bool(
-        "authenticate_http_readonly",
-        "Let only clients with credentials look at this daemon over HTTP.",
-    )
-    .default("false"),
-    Flag::bool(
-        "authenticate_http_readwrite",
-        "Let only clients with credentials change anything over HTTP.",
-    )
-    .default("false")
-    .deprecated(&["authenticate_http"]),
-    missing_protection("http_authenticators", ONLY_BASIC).default("basic"),
+/// The flags of an agent.
+pub const AUTHENTICATION: &[Flag] = &[READONLY, READWRITE, AUTHENTICATORS];
+
+/// The flags of a master. Only it has the old name, whose variable is often set for both daemons.
+pub const MASTER_AUTHENTICATION: &[Flag] = &[
+    READONLY,
+    READWRITE.deprecated(&["authenticate_http"]),
+    AUTHENTICATORS,
 ];
+
+const READONLY: Flag = Flag::bool(
+    "authenticate_http_readonly",
+    "Let only clients with credentials look at this daemon over HTTP.",
+)
+.default("false");
+const READWRITE: Flag = Flag::bool(
+    "authenticate_http_readwrite",
+    "Let only clients with credentials change anything over HTTP.",
+)
+.default("false");
+const AUTHENTICATORS: Flag = missing_protection("http_authenticators", ONLY_BASIC).default("basic");
 
 /// The reason why authentication can't be set up.
 #[derive(Debug, Error)]

@@ -13,7 +13,9 @@ mod reload;
 pub mod unimplemented;
 
 pub use address::{Address, AddressError};
-pub use authentication::{AUTHENTICATION, Authentication, AuthenticationError};
+pub use authentication::{
+    AUTHENTICATION, Authentication, AuthenticationError, MASTER_AUTHENTICATION,
+};
 pub use authorization::{AUTHORIZATION, Authorization, AuthorizationError, refusal};
 pub use build::{Build, VERSION};
 pub use credentials::{Credentials, CredentialsError, CredentialsFile, read_secret};
