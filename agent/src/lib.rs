@@ -32,5 +32,5 @@ pub use domain_socket::DomainSocketError;
 pub use flags::PROGRAM;
 pub use machine::Machine;
 pub use options::{OptionError, Options};
-pub use program::main;
+pub use program::{advise, main};
 pub use work_dir::{WorkDirError, create_work_dir};

@@ -30,7 +30,7 @@ use thiserror::Error;
 use crate::container_settings::container_settings;
 use crate::executor_tokens::ExecutorTokens;
 use crate::machine::Machine;
-use crate::resources::resources;
+use crate::resources::{resources, warn_of_attributes};
 
 /// Maximum for `--executor_reregistration_timeout`, as in Apache Mesos.
 const MAX_REREGISTRATION_TIMEOUT: Duration = Duration::from_secs(15);
@@ -243,6 +243,7 @@ fn core(
     let role = default_role(flags)?;
     let given: Option<String> = flags.get("resources")?;
     let attributes = flags.get::<Option<String>>("attributes")?;
+    warn_of_attributes(attributes.as_deref().unwrap_or_default());
     Ok(Config {
         pid: runtime::Pid::new("slave(1)", address.advertise.unwrap_or(address.listen)),
         hostname: address.hostname.clone(),

@@ -51,7 +51,7 @@ async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
 }
 
 /// Logs warnings about likely problems.
-fn advise(flags: &Flags, options: &Options) {
+pub fn advise(flags: &Flags, options: &Options) {
     for warning in options.containers.isolators.isolation.warnings() {
         warn!("{warning}");
     }

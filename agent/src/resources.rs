@@ -100,7 +100,7 @@ fn check_name(name: &str) -> Result<(), String> {
     }
 }
 
-/// Returns warnings about names that look like misspelled standard ones.
+/// Returns warnings about names that are repeated, or look like misspelled standard ones.
 fn doubts(given: &str) -> Vec<String> {
     let doubt = |name: &String| {
         let lower = name.to_lowercase();
@@ -110,7 +110,32 @@ fn doubts(given: &str) -> Vec<String> {
         };
         Some(format!("{advice} It is offered as a custom resource"))
     };
-    names(given).iter().filter_map(doubt).collect()
+    let mut doubts: Vec<_> = names(given).iter().filter_map(doubt).collect();
+    if !given.starts_with('[') {
+        doubts.extend(
+            repeated(given).map(|name| format!("'{name}' is there twice, so both are offered")),
+        );
+    }
+    doubts
+}
+
+/// Logs warnings about attributes that Apache Mesos accepts, but that are probably mistakes.
+pub(crate) fn warn_of_attributes(given: &str) {
+    for name in repeated(given) {
+        warn!("--attributes: '{name}' is there twice; offers have both, and /state shows the last");
+    }
+    if given.contains('"') {
+        warn!("--attributes: quotes within a value are part of it, so constraints need them, too");
+    }
+}
+
+/// Returns the names that occur again in `name:value;…`.
+fn repeated(given: &str) -> impl Iterator<Item = &str> {
+    let mut seen = BTreeSet::new();
+    let names = given
+        .split(';')
+        .filter_map(|pair| Some(pair.split_once(':')?.0.trim()));
+    names.filter(move |name| !seen.insert(*name))
 }
 
 fn found(name: &str, value: Option<u64>, default: u64) -> u64 {
@@ -225,7 +250,10 @@ mod tests {
             assert!(error.contains(words), "{error}");
         }
         assert!(check_attributes("'rack:r1'").is_err());
-        assert_eq!(doubts("CPUS:1;memory:512;disk:1;gold:1").len(), 2);
+        assert_eq!(
+            doubts("CPUS:1;memory:512;disk:1;gold:1;disk(a):1;gold:2").len(),
+            3
+        );
     }
 
     #[test]

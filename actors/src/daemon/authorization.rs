@@ -205,7 +205,7 @@ mod tests {
             ("--acls={\"run_task\": [{}]}", "--acls: there is no action"),
             (
                 "--firewall_rules={\"paths\": []}",
-                "--firewall_rules: unknown field",
+                "--firewall_rules: paths: unknown field",
             ),
         ] {
             let error = authorization(&[flag]).unwrap_err().to_string();

@@ -20,7 +20,11 @@ pub const COMMON: &[Flag] = &[
     Flag::text(
         "hostname",
         "Host name to advertise; looked up from the address if not given.",
-    ),
+    )
+    .checked(|name| match name.contains(char::is_whitespace) {
+        true => Err("a host name has no spaces".to_owned()),
+        false => Ok(()),
+    }),
     Flag::bool(
         "hostname_lookup",
         "Whether to look the host name up; if not, the address is the name.",

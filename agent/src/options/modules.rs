@@ -16,11 +16,21 @@ pub(crate) const FLAGS: &[Flag] = &[Flag::text(
 /// Returns the settings of log rotation, if the flags select that module. Warns of all other modules.
 pub(super) fn logrotate(flags: &Flags) -> Result<Option<Logrotate>, OptionError> {
     let mut modules = Modules::read(flags)?;
-    let parameters = modules.take(Logrotate::NAME).unwrap_or_default();
+    let module = modules.take(Logrotate::NAME);
     modules.warn_of_others();
     match flags.get::<Option<String>>("container_logger")?.as_deref() {
-        None | Some("") => Ok(None),
-        Some(Logrotate::NAME) => Ok(Some(Logrotate::new(parameters.parameters())?)),
+        None | Some("") => {
+            if module.is_some() {
+                warn!(
+                    "the module {} does nothing without --container_logger",
+                    Logrotate::NAME
+                );
+            }
+            Ok(None)
+        }
+        Some(Logrotate::NAME) => Ok(Some(Logrotate::new(
+            module.unwrap_or_default().parameters(),
+        )?)),
         Some(other) => {
             warn!(
                 "ignoring --container_logger={other}, which is not built in: the output of containers \

@@ -197,11 +197,12 @@ impl<'a> Line<'a> {
     }
 }
 
-/// Returns a text without the comment at its end: `#` after white space, but not a number such as `#1`.
+/// Returns a text without the comment at its end: `#` after white space, unless only a number follows,
+/// as in `Cluster #1`.
 fn before_comment(text: &str) -> &str {
     let mut parts = text.match_indices('#').filter_map(|(at, _)| {
         let (before, after) = text.split_at_checked(at)?;
-        let is_number = after.chars().nth(1).is_some_and(|it| it.is_ascii_digit());
+        let is_number = after.strip_prefix('#')?.parse::<u32>().is_ok();
         (before.ends_with(char::is_whitespace) && !is_number).then_some(before)
     });
     parts.next().unwrap_or(text).trim_end()
@@ -252,6 +253,7 @@ mod tests {
         for text in ["zk://u:p#w@a/m", "Cluster #1", "Ann's", "\"a b\" | c"] {
             assert_eq!(values(text).unwrap(), [text]);
         }
+        assert_eq!(values("/a #2nd disk").unwrap(), ["/a"]);
         assert_eq!(values("'a # b'").unwrap(), ["a # b"]);
     }
 

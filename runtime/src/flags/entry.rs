@@ -103,6 +103,14 @@ impl Entry {
             Value::Path(path) if path.to_string_lossy().starts_with(['"', '\'']) => {
                 ("a path", "remove the quotes".to_owned())
             }
+            Value::Path(path)
+                if path.starts_with("~") || path.to_string_lossy().starts_with('$') =>
+            {
+                (
+                    "a path",
+                    "only a shell expands it; write it in full".to_owned(),
+                )
+            }
             Value::Path(path) if flag.required && path.as_os_str().is_empty() => {
                 ("a path", "it is empty".to_owned())
             }

@@ -13,6 +13,9 @@ pub(super) fn read(flag: &Flag, path: &Path) -> io::Result<String> {
     Ok(match flag.kind {
         Kind::Text if flag.secret == Secret::All => file.verbatim()?.to_owned(),
         Kind::Json if file.is_json() => file.json()?,
+        Kind::Json if file.lines()?.is_empty() => {
+            return Err(io::Error::other("it is empty; expected JSON"));
+        }
         _ if flag.folder && file.is_json() => file.json()?,
         _ if flag.folder => pairs(flag, &file)?,
         _ => only_value(&file)?,
@@ -29,7 +32,7 @@ pub fn read_value(path: &Path) -> io::Result<String> {
 }
 
 fn only_value(file: &TextFile) -> Result<String, LineError> {
-    let mut values = values(file)?.into_iter();
+    let mut values = values(file, true)?.into_iter();
     let first = values.next().map(|(_, value)| value);
     match values.next() {
         None => Ok(first.unwrap_or_default()),
@@ -41,7 +44,12 @@ fn only_value(file: &TextFile) -> Result<String, LineError> {
 
 /// Joins lines of `name:value;…`.
 fn pairs(flag: &Flag, file: &TextFile) -> Result<String, LineError> {
-    let values = values(file)?;
+    let values = values(file, false)?;
+    if let [(_, value)] = values.as_slice()
+        && value.starts_with("file://")
+    {
+        return Ok(value.clone());
+    }
     let mut first_lines = BTreeMap::new();
     for (line, value) in &values {
         if let Some(check) = flag.check {
@@ -61,9 +69,9 @@ fn pairs(flag: &Flag, file: &TextFile) -> Result<String, LineError> {
     Ok(values.collect::<Vec<_>>().join(";"))
 }
 
-/// Returns the values with their first lines. A value goes on after a backslash, after a comma, and
-/// within brackets.
-fn values(file: &TextFile) -> Result<Vec<(Line<'_>, String)>, LineError> {
+/// Returns the values with their first lines. A value goes on after a backslash, within brackets, and
+/// after a comma if it `is_list`.
+fn values(file: &TextFile, is_list: bool) -> Result<Vec<(Line<'_>, String)>, LineError> {
     let mut values: Vec<(Line<'_>, String)> = Vec::new();
     let (mut open_brackets, mut goes_on) = (0usize, false);
     for line in file.values()? {
@@ -74,9 +82,16 @@ fn values(file: &TextFile) -> Result<Vec<(Line<'_>, String)>, LineError> {
         }
         open_brackets += line.text.matches(['[', '{']).count();
         open_brackets = open_brackets.saturating_sub(line.text.matches([']', '}']).count());
-        goes_on = text.is_some() || line.text.ends_with(',') || open_brackets > 0;
+        let has_comma = line.text.ends_with(',') && open_brackets == 0;
+        if has_comma && !is_list {
+            return Err(line.error("remove the comma at its end; pairs are separated by ';'"));
+        }
+        goes_on = text.is_some() || has_comma || open_brackets > 0;
     }
-    Ok(values)
+    match values.last() {
+        Some((line, _)) if open_brackets > 0 => Err(line.error("a bracket is not closed")),
+        _ => Ok(values),
+    }
 }
 
 #[cfg(test)]
@@ -84,10 +99,12 @@ mod tests {
     use super::*;
 
     const TEXT: Flag = Flag::text("text", "");
-    const PAIRS: Flag = TEXT.folder().checked(|text| match text.contains(':') {
-        true => Ok(()),
-        false => Err("no pair".to_owned()),
-    });
+    const PAIRS: Flag =
+        TEXT.folder()
+            .checked(|text| match text.contains(':') && !text.contains('/') {
+                true => Ok(()),
+                false => Err("no pair".to_owned()),
+            });
 
     fn value(flag: Flag, content: &str) -> Result<String, String> {
         let file = tempfile::NamedTempFile::new().unwrap();
@@ -109,6 +126,7 @@ mod tests {
                 "a:1;b:[1-2,4-5];c:3",
             ),
             (PAIRS, "a:1;a:2", "a:1;a:2"),
+            (PAIRS, "file:///a\n", "file:///a"),
             (PAIRS, "#\n[1]", " \n[1]"),
             (Flag::json("json", ""), "# Rules\nfile:///a\n", "file:///a"),
         ] {
@@ -121,6 +139,9 @@ mod tests {
         for (flag, content, error) in [
             (TEXT, "/a\n\n/b", "line 3: expected one value"),
             (PAIRS, "a:1\nb:2;a:3", "line 2: 'a' is also in line 1"),
+            (PAIRS, "a:1,\nb:2", "line 1: remove the comma"),
+            (PAIRS, "a:[1-2\nb:2", "line 1: a bracket is not closed"),
+            (Flag::json("json", ""), "# a\n", "it is empty"),
             (PAIRS, "a:1\nb", "line 2: no pair"),
             (PAIRS, "[1,\n]", "line 2: trailing comma"),
         ] {

@@ -107,6 +107,7 @@ fn an_agent_reads_untidy_files_and_reports_what_has_no_effect() {
     let master = format!("\u{feff}# Ours\r\n{} # the only one\r\n", cluster.address);
     let site = Site::new(&[
         ("etc/mesos/zk", &master),
+        ("etc/default/mesos", "MESOS_AUTHENTICATE_HTTP=true"),
         (
             "etc/default/mesos-slave",
             "MASTER=`cat ROOT/etc/mesos/zk`\nMESOS_IMAGE_PROVIDERS=docker\n",

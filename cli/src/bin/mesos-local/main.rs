@@ -163,6 +163,7 @@ async fn start_agent(
     let flags = load(&agent::PROGRAM, rest, set)?;
     let machine = agent::Machine::probe(&work_dir);
     let options = agent::Options::read(&flags, |_| None, &machine)?;
+    agent::advise(&flags, &options);
     let resources = options.resources();
     let ports = agent::Ports::real(&options)?;
     let surroundings = agent::Surroundings {
