@@ -86,6 +86,8 @@ pub(super) struct Client {
     login: Option<ClientLogin>,
     report: ReportSink,
     session: Option<Subscription>,
+    /// Whether a session was opened before.
+    has_opened: bool,
 }
 
 /// The state of a session.
@@ -100,6 +102,9 @@ struct Subscription {
     last_message: Instant,
     /// Whether a probe was sent since that message.
     is_probing: bool,
+    /// Whether offers may have been lost between the former session and this one. No probe would show
+    /// that, so the first silence leads to a new subscription, after which the master offers them again.
+    may_lack_offers: bool,
     /// The destination of calls. `None` while the host's name is being resolved.
     target: Option<Pid>,
     /// The master's own pid, once it has accepted the framework.
@@ -114,6 +119,7 @@ impl Client {
             login,
             report,
             session: None,
+            has_opened: false,
         }
     }
 
@@ -132,6 +138,7 @@ impl Client {
             is_pending: false,
             last_message: context.now(),
             is_probing: false,
+            may_lack_offers: std::mem::replace(&mut self.has_opened, true),
             target: None,
             master: None,
         });
@@ -251,12 +258,13 @@ impl Client {
         };
         let next = if silence < PROBE_DELAY {
             PROBE_DELAY - silence
-        } else if !session.is_probing {
+        } else if !session.is_probing && !session.may_lack_offers {
             session.is_probing = true;
             let probe = probe::call(context.me(), session.subscribe.framework_id.clone());
             send(&master, probe, false, context);
             PROBE_TIMEOUT
         } else {
+            session.may_lack_offers = false;
             self.subscribe(number, master, false, context);
             PROBE_DELAY
         };
