@@ -1,0 +1,1 @@
+//! Pulls Docker and OCI images, and keeps their layers.
