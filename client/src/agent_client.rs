@@ -76,6 +76,15 @@ impl AgentClient {
         })
     }
 
+    /// Creates a client for an endpoint that takes the same calls, with the settings for encryption of `node`.
+    pub const fn at(node: Node, endpoint: Endpoint, authorization: Option<Authorization>) -> Self {
+        Self {
+            node,
+            endpoint,
+            authorization,
+        }
+    }
+
     /// Makes a call, and waits at most `limit` for its response.
     ///
     /// # Errors
