@@ -1,5 +1,6 @@
 //! The interface of isolators.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -8,7 +9,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use launch::{LaunchInfo, Namespaces, Volume};
-use messages::v1::{DeviceAccess, LinuxInfo, ResourceStatistics};
+use messages::v1::{ContainerStatus, DeviceAccess, LinuxInfo, ResourceStatistics};
+use model::ids::ContainerId;
 use rustix::process::Pid;
 
 use crate::container::Container;
@@ -88,8 +90,17 @@ pub(crate) trait Isolator: Send + Sync + fmt::Debug {
     ) {
     }
 
+    /// Adds to the status of a running container. Must not block.
+    fn status(&self, _container: &Container, _status: &mut ContainerStatus) {}
+
     /// Takes over a container of an earlier agent, which may have used another launcher or other isolators.
     fn recover<'a>(&'a self, _container: &'a Container) -> IsolatorFuture<'a> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Undoes what earlier agents have done for containers that no longer run, even if their records are lost. Called
+    /// once, after `recover` and before `cleanup`.
+    fn cleanup_orphans<'a>(&'a self, _running: &'a BTreeSet<ContainerId>) -> IsolatorFuture<'a> {
         Box::pin(async { Ok(()) })
     }
 
@@ -119,6 +130,10 @@ pub(crate) struct Additions {
     /// Variables. Those of the command take precedence.
     pub(crate) environment: Vec<(String, String)>,
     pub(crate) namespaces: Namespaces,
+    /// The file of a network namespace that the container enters.
+    pub(crate) network_namespace: Option<PathBuf>,
+    /// The host name, if the container gets one of its own.
+    pub(crate) hostname: Option<String>,
     pub(crate) confinement: Confinement,
 }
 

@@ -332,12 +332,17 @@ impl Containerizer for MesosContainerizer {
     }
 
     fn status(&self, id: &ContainerId) -> Option<v1::ContainerStatus> {
-        let first = first_process(&*self.running(id)?)?;
-        Some(v1::ContainerStatus {
+        let container = self.running(id)?;
+        let first = first_process(&container)?;
+        let mut status = v1::ContainerStatus {
             container_id: Some(id.to_proto()),
             executor_pid: u32::try_from(first.pid).ok(),
             ..v1::ContainerStatus::default()
-        })
+        };
+        for isolator in self.shared.isolators.all() {
+            isolator.status(&container, &mut status);
+        }
+        Some(status)
     }
 
     fn counters(&self) -> Counters {

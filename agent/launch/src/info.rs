@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 pub struct LaunchInfo {
     /// The sandbox, which becomes the working directory.
     pub directory: PathBuf,
-    /// Folder in the sandbox in which the command starts. Entered as the task's user, who can replace it by a link.
+    /// Folder in which the command starts, absolute or in the sandbox. Entered as the task's user, who can replace it
+    /// by a link.
     pub folder: PathBuf,
     /// The user to switch to. `None` keeps the agent's.
     pub user: Option<Credentials>,
@@ -46,6 +47,15 @@ pub struct LaunchInfo {
     /// starts this helper.
     #[serde(default)]
     pub pauses: bool,
+    /// The container's image. `None` if it sees the files of the agent, or those of the container that it joins.
+    #[serde(default)]
+    pub root: Option<Root>,
+    /// The file of a network namespace that the command enters.
+    #[serde(default)]
+    pub network_namespace: Option<PathBuf>,
+    /// The host name, if the container has one of its own.
+    #[serde(default)]
+    pub hostname: Option<String>,
 }
 
 impl LaunchInfo {
@@ -100,11 +110,42 @@ pub struct Namespaces {
     pub shm_bytes: Option<u64>,
 }
 
+/// The root file system of a container with an image.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Root {
+    /// The image.
+    pub files: ImageFiles,
+    /// An empty folder of the host, at which the root is put together.
+    pub mount_point: PathBuf,
+    /// Path of the sandbox in the container.
+    pub sandbox: PathBuf,
+    /// Whether the container that is joined has an image, too. The helper then stays among the agent's mounts, since
+    /// the other container doesn't see the layers.
+    pub is_in_other_image: bool,
+}
+
+/// The files of an image, which one container can change. No path may contain a symbolic link.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ImageFiles {
+    /// Layers that are shared with other containers.
+    Overlay {
+        /// The layers, lowest first.
+        layers: Vec<PathBuf>,
+        /// An empty folder for the container's changes.
+        upper: PathBuf,
+        /// An empty folder for the kernel, on the file system of `upper`.
+        work: PathBuf,
+    },
+    /// A folder with a copy of all files.
+    Copy(PathBuf),
+}
+
 /// A folder or file that is mounted in the container.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
     pub(crate) source: Source,
-    /// Path in the container. A relative one starts in the sandbox.
+    /// Path in the container. A relative one starts in the sandbox. In an image, an absolute one is created if it is
+    /// missing.
     pub target: PathBuf,
     /// Whether the container can't write to it.
     pub read_only: bool,
@@ -134,6 +175,18 @@ impl Volume {
         Self::new(Source::Secret(SecretData(data)), target)
     }
 
+    /// Shows the files of an image.
+    pub const fn of_image(files: ImageFiles, target: PathBuf) -> Self {
+        Self::new(Source::Image(files), target)
+    }
+
+    /// Returns the same volume, but read-only.
+    #[must_use]
+    pub const fn read_only(mut self) -> Self {
+        self.read_only = true;
+        self
+    }
+
     const fn new(source: Source, target: PathBuf) -> Self {
         Self {
             source,
@@ -152,6 +205,7 @@ pub(crate) enum Source {
         like_target: bool,
     },
     Secret(SecretData),
+    Image(ImageFiles),
     /// Has no tag, as in the messages of older agents.
     #[serde(untagged)]
     Host(PathBuf),
@@ -162,6 +216,7 @@ impl fmt::Display for Source {
         match self {
             Self::Sandbox { path, .. } | Self::Host(path) => write!(f, "'{}'", path.display()),
             Self::Secret(_) => f.write_str("a secret"),
+            Self::Image(_) => f.write_str("an image"),
         }
     }
 }

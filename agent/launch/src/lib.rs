@@ -29,8 +29,8 @@ use nix::unistd::Pid;
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 pub use info::{
-    Capabilities, Credentials, INPUT_FILE, Input, Instruction, LaunchInfo, Namespaces, PROCEED,
-    Volume,
+    Capabilities, Credentials, INPUT_FILE, ImageFiles, Input, Instruction, LaunchInfo, Namespaces,
+    PROCEED, Root, Volume,
 };
 pub use path_walk::open_folder_without_links;
 use system::Linux;

@@ -1,16 +1,20 @@
-//! Opens paths one name at a time, and follows no symbolic link. A task's user can put links into its sandbox at
-//! any time, to redirect what root does there.
+//! Opens paths one name at a time, so that the kernel follows no symbolic link. A task's user can put links into its
+//! sandbox at any time, or into its image, to redirect what root does there.
 
 use std::ffi::OsStr;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path};
 
-use rustix::fs::{FileType, Mode, OFlags, fstat, mkdirat, mknodat, openat};
+use rustix::fs::{FileType, Mode, OFlags, fstat, mkdirat, mknodat, openat, readlinkat};
 use rustix::io::Errno;
 
 const FOLDER_MODE: Mode = Mode::from_raw_mode(0o755);
 const FILE_MODE: Mode = Mode::from_raw_mode(0o644);
+
+/// Maximum number of symbolic links in one path, as in the kernel.
+const MAX_LINKS: usize = 40;
 
 /// The way to handle a path that doesn't exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,7 +55,56 @@ pub(crate) fn open(start: BorrowedFd<'_>, path: &Path, missing: Missing) -> io::
     found.map_or_else(|| open_entry(start, ".".as_ref(), Missing::Fail), Ok)
 }
 
+/// Opens a path as if `root` were the root folder, and can create what is missing. Follows symbolic links, but
+/// neither they nor `..` lead out of `root`. Linux has this as `RESOLVE_IN_ROOT` only since 5.6.
+pub(crate) fn open_in_root(
+    root: BorrowedFd<'_>,
+    path: &Path,
+    missing: Missing,
+) -> io::Result<OwnedFd> {
+    let reversed = |path: &Path| -> Vec<_> { path.iter().rev().map(OsStr::to_owned).collect() };
+    let (mut names, mut links) = (reversed(path), 0);
+    // All that is open between `root` and the next name.
+    let mut opened: Vec<OwnedFd> = Vec::new();
+    while let Some(name) = names.pop() {
+        match name.as_bytes() {
+            b"/" => opened.clear(),
+            b"." => {}
+            b".." => drop(opened.pop()),
+            _ => {
+                let missing = match missing {
+                    Missing::CreateFile if !names.is_empty() => Missing::CreateFolder,
+                    missing => missing,
+                };
+                let folder = opened.last().map_or(root, AsFd::as_fd);
+                let entry = create_and_open(folder, &name, missing)?;
+                if file_type(&entry)? != FileType::Symlink {
+                    opened.push(entry);
+                    continue;
+                }
+                links += 1;
+                if links > MAX_LINKS {
+                    return Err(Errno::LOOP.into());
+                }
+                let content = readlinkat(&entry, c"", Vec::new())?;
+                names.extend(reversed(Path::new(OsStr::from_bytes(content.as_bytes()))));
+            }
+        }
+    }
+    opened.pop().map_or_else(|| root.try_clone_to_owned(), Ok)
+}
+
 fn open_entry(folder: BorrowedFd<'_>, name: &OsStr, missing: Missing) -> io::Result<OwnedFd> {
+    let entry = create_and_open(folder, name, missing)?;
+    if file_type(&entry)? == FileType::Symlink {
+        let text = format!("'{}' is a symbolic link", name.display());
+        return Err(io::Error::other(text));
+    }
+    Ok(entry)
+}
+
+/// Opens an entry of a folder. Of a symbolic link, opens the link itself.
+fn create_and_open(folder: BorrowedFd<'_>, name: &OsStr, missing: Missing) -> io::Result<OwnedFd> {
     let created = match missing {
         Missing::Fail => Ok(()),
         Missing::CreateFolder => mkdirat(folder, name, FOLDER_MODE),
@@ -61,12 +114,7 @@ fn open_entry(folder: BorrowedFd<'_>, name: &OsStr, missing: Missing) -> io::Res
         created?;
     }
     let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let entry = openat(folder, name, flags, Mode::empty())?;
-    if file_type(&entry)? == FileType::Symlink {
-        let text = format!("'{}' is a symbolic link", name.display());
-        return Err(io::Error::other(text));
-    }
-    Ok(entry)
+    Ok(openat(folder, name, flags, Mode::empty())?)
 }
 
 fn file_type(file: &OwnedFd) -> io::Result<FileType> {
@@ -95,5 +143,35 @@ mod tests {
             walk(path, Missing::CreateFolder).unwrap_err();
         }
         assert!(!folder.path().join("a/c").exists());
+    }
+
+    #[test]
+    fn no_link_leads_out_of_a_root() {
+        let folder = tempfile::tempdir().unwrap();
+        let (root, outside) = (folder.path().join("root"), folder.path().join("outside"));
+        for path in [&root, &outside] {
+            std::fs::create_dir(path).unwrap();
+        }
+        let links = [
+            ("absolute", outside.as_path()),
+            ("upwards", Path::new("../outside")),
+            ("dangling", Path::new("upwards/../../run/resolv.conf")),
+            ("loop", Path::new("/loop")),
+        ];
+        for (name, content) in links {
+            std::os::unix::fs::symlink(content, root.join(name)).unwrap();
+        }
+        let start = File::open(&root).unwrap();
+        let walk = |path: &str| open_in_root(start.as_fd(), Path::new(path), Missing::CreateFile);
+        for path in ["/absolute/a", "upwards/b", "/../outside/c", "/dangling"] {
+            walk(path).unwrap();
+        }
+        assert_eq!(outside.read_dir().unwrap().count(), 0);
+        let inside = outside.strip_prefix("/").unwrap().join("a");
+        assert!(root.join(inside).is_file());
+        for path in ["outside/b", "outside/c", "run/resolv.conf"] {
+            assert!(root.join(path).is_file(), "{path}");
+        }
+        assert_eq!(walk("/loop").unwrap_err().raw_os_error(), Some(libc::ELOOP));
     }
 }

@@ -1,13 +1,15 @@
 //! The steps from the helper's start to the execution of the command, in their order.
 
+mod mounts;
+mod root;
+
 use std::io;
 use std::path::Path;
 
 use nix::sched::CloneFlags;
 use nix::unistd::Pid;
 
-use crate::info::{Input, LaunchInfo, Source, Volume};
-use crate::path_walk::Missing;
+use crate::info::{Input, LaunchInfo};
 use crate::system::System;
 
 const SHELL: &str = "/bin/sh";
@@ -46,7 +48,21 @@ pub(crate) fn separate(
         system.enter_cgroup(file).map_err(failed(step))?;
     }
     system.setsid().map_err(failed("create a session"))?;
-    if !enter_namespaces(system, info)? {
+    // The container that is joined may not see this file.
+    let network = info.network_namespace.as_ref();
+    let network = network.map(|path| system.open_namespace(path)).transpose();
+    let network = network.map_err(failed("open the network namespace"))?;
+    let needs_fork = enter_namespaces(system, info)?;
+    if let Some(network) = network {
+        let joined = system.join_network(&network);
+        joined.map_err(failed("enter the network namespace"))?;
+    }
+    if let Some(name) = &info.hostname {
+        let created = system.unshare(CloneFlags::CLONE_NEWUTS);
+        let named = created.and_then(|()| system.set_hostname(name));
+        named.map_err(failed(format!("set the host name '{name}'")))?;
+    }
+    if !needs_fork {
         return Ok(None);
     }
     let child = system.fork();
@@ -61,7 +77,10 @@ pub(crate) fn separate(
 /// Enters the namespaces of another container, or new ones. Returns whether one is for processes.
 fn enter_namespaces(system: &mut impl System, info: &LaunchInfo) -> Result<bool, StepError> {
     if let Some(pid) = info.joins {
-        let joined = system.join_namespaces(pid, info.joined_start);
+        let mut skipped = CloneFlags::empty();
+        let skips_mounts = info.root.as_ref().is_some_and(|it| it.is_in_other_image);
+        skipped.set(CloneFlags::CLONE_NEWNS, skips_mounts);
+        let joined = system.join_namespaces(pid, info.joined_start, skipped);
         return joined.map_err(failed("enter the container"));
     }
     let mut flags = CloneFlags::empty();
@@ -86,12 +105,13 @@ fn confine(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError>
         let taken = system.take_terminal();
         taken.map_err(failed("take the terminal"))?;
     }
-    mount_all(system, info)?;
+    mounts::mount_all(system, info)?;
     // The folder above the sandbox may be closed to the task's user, so enter the sandbox first.
-    let entered = match info.joins {
-        None => system.chdir(&info.directory),
+    let entered = match (&info.root, info.joins) {
+        (Some(root), _) => system.chdir(&root.sandbox),
+        (None, None) => system.chdir(&info.directory),
         // It is in the parent's sandbox, whose user can put links on the way.
-        Some(_) => system.chdir_without_links(&info.directory),
+        (None, Some(_)) => system.chdir_without_links(&info.directory),
     };
     let directory = info.directory.display();
     entered.map_err(failed(format!("enter the sandbox '{directory}'")))?;
@@ -99,103 +119,6 @@ fn confine(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError>
     if !info.folder.as_os_str().is_empty() {
         let step = format!("enter '{}'", info.folder.display());
         system.chdir(&info.folder).map_err(failed(step))?;
-    }
-    Ok(())
-}
-
-/// Mounts volumes, and what the container's namespaces need. Only the container sees these mounts. Changes the
-/// working directory.
-fn mount_all(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError> {
-    let namespaces = info.namespaces;
-    if info.volumes.is_empty() && !namespaces.pid && !namespaces.ipc {
-        return Ok(());
-    }
-    let created = system.unshare(CloneFlags::CLONE_NEWNS);
-    created.map_err(failed("create a mount namespace"))?;
-    let separated = system.stop_mount_propagation();
-    separated.map_err(failed("separate the mounts"))?;
-    if namespaces.pid {
-        system.mount_proc().map_err(failed("mount /proc"))?;
-    }
-    if namespaces.ipc {
-        let mounted = system.mount_shm(namespaces.shm_bytes);
-        mounted.map_err(failed("mount /dev/shm"))?;
-    }
-    if info.volumes.is_empty() {
-        return Ok(());
-    }
-    system.enter_proc().map_err(failed("enter /proc/self"))?;
-    let step = |Volume { source, target, .. }: &Volume| {
-        failed(format!("mount {source} at '{}'", target.display()))
-    };
-    // Before the first volume is mounted, or else one inside it would create files on the host.
-    for volume in &info.volumes {
-        create_places(system, &info.directory, volume).map_err(step(volume))?;
-    }
-    for volume in &info.volumes {
-        mount_volume(system, &info.directory, volume).map_err(step(volume))?;
-    }
-    Ok(())
-}
-
-/// Creates the source and the target of a volume, as far as they are in a sandbox. The target is a folder or an
-/// empty file, as the source is.
-fn create_places(system: &mut impl System, own_sandbox: &Path, volume: &Volume) -> io::Result<()> {
-    let is_folder = match &volume.source {
-        Source::Host(path) => {
-            let source = system.open(path)?;
-            system.is_folder(&source)?
-        }
-        Source::Secret(_) => false,
-        Source::Sandbox {
-            sandbox,
-            path,
-            like_target,
-        } => {
-            let source = system.open_in_sandbox(sandbox, path, Missing::CreateFolder)?;
-            let is_folder = system.is_folder(&source)?;
-            // The sandbox itself keeps its owner.
-            if *like_target && path.file_name().is_some() {
-                let hidden = system.open(&volume.target)?;
-                // A file of the task's making must never become a setuid program.
-                if is_folder && system.is_folder(&hidden)? {
-                    system.copy_owner_and_mode(&hidden, &source)?;
-                }
-            }
-            is_folder
-        }
-    };
-    if volume.target.is_relative() {
-        let missing = match is_folder {
-            true => Missing::CreateFolder,
-            false => Missing::CreateFile,
-        };
-        system.open_in_sandbox(own_sandbox, &volume.target, missing)?;
-    }
-    Ok(())
-}
-
-fn mount_volume<S: System>(system: &mut S, own_sandbox: &Path, volume: &Volume) -> io::Result<()> {
-    let open_target = |system: &mut S| match volume.target.is_absolute() {
-        true => system.open(&volume.target),
-        false => system.open_in_sandbox(own_sandbox, &volume.target, Missing::Fail),
-    };
-    let target = open_target(system)?;
-    match &volume.source {
-        Source::Host(path) => {
-            let source = system.open(path)?;
-            system.bind(&source, &target)?;
-        }
-        Source::Sandbox { sandbox, path, .. } => {
-            let source = system.open_in_sandbox(sandbox, path, Missing::Fail)?;
-            system.bind(&source, &target)?;
-        }
-        Source::Secret(data) => system.mount_secret(&data.0, &target)?,
-    }
-    if volume.read_only {
-        // Opened again, to get the folder of the new mount instead of the one below it.
-        let mounted = open_target(system)?;
-        system.make_read_only(&mounted)?;
     }
     Ok(())
 }

@@ -4,6 +4,7 @@
 pub(crate) mod fake;
 mod join;
 mod read_only;
+mod root;
 
 use std::ffi::CString;
 use std::fs::{self, File, Permissions};
@@ -21,7 +22,7 @@ use nix::unistd::{
 use rustix::fs::{CWD, Mode, OFlags, PROC_SUPER_MAGIC, fstat, statfs};
 use rustix::mount::{
     MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_bind_recursive, mount_change,
-    unmount,
+    mount_remount, unmount,
 };
 use rustix::thread::{self, CapabilitySet, CapabilitySets};
 use seccompiler::sock_filter;
@@ -47,8 +48,17 @@ pub(crate) trait System {
     /// Makes the standard input the terminal of the session.
     fn take_terminal(&mut self) -> io::Result<()>;
     fn unshare(&mut self, namespaces: CloneFlags) -> io::Result<()>;
-    /// Enters the namespaces of a process with this start time. Returns whether one is for processes.
-    fn join_namespaces(&mut self, pid: i32, start: Option<u64>) -> io::Result<bool>;
+    /// Enters the namespaces of a process with this start time, except `skipped`. Returns whether one is for
+    /// processes.
+    fn join_namespaces(
+        &mut self,
+        pid: i32,
+        start: Option<u64>,
+        skipped: CloneFlags,
+    ) -> io::Result<bool>;
+    fn open_namespace(&mut self, path: &Path) -> io::Result<Self::Place>;
+    fn join_network(&mut self, namespace: &Self::Place) -> io::Result<()>;
+    fn set_hostname(&mut self, name: &str) -> io::Result<()>;
     /// Returns the child's ID in the parent, and `None` in the child.
     fn fork(&mut self) -> io::Result<Option<Pid>>;
 
@@ -67,6 +77,16 @@ pub(crate) trait System {
         path: &Path,
         missing: Missing,
     ) -> io::Result<Self::Place>;
+    /// Opens a folder. Follows no links.
+    fn open_folder(&mut self, path: &Path) -> io::Result<Self::Place>;
+    /// Opens a path in an image. Its links never lead out of `root`.
+    fn open_in_root(
+        &mut self,
+        root: &Self::Place,
+        path: &Path,
+        missing: Missing,
+    ) -> io::Result<Self::Place>;
+    fn symlink(&mut self, folder: &Self::Place, name: &str, content: &str) -> io::Result<()>;
     fn is_folder(&mut self, place: &Self::Place) -> io::Result<bool>;
     fn copy_owner_and_mode(&mut self, from: &Self::Place, to: &Self::Place) -> io::Result<()>;
     /// Shows `source`, with the mounts below it, at `target`.
@@ -75,6 +95,25 @@ pub(crate) trait System {
     fn mount_secret(&mut self, data: &[u8], target: &Self::Place) -> io::Result<()>;
     /// Makes a mount and those below it read-only. Other restrictions stay.
     fn make_read_only(&mut self, mount: &Self::Place) -> io::Result<()>;
+    fn forbid_devices(&mut self, mount: &Self::Place) -> io::Result<()>;
+    /// Mounts a file system that has no device.
+    fn mount(
+        &mut self,
+        kind: &str,
+        target: &Self::Place,
+        flags: MountFlags,
+        options: &str,
+    ) -> io::Result<()>;
+    /// Mounts an overlay of `layers`, the highest first. Its device files can't be opened.
+    fn mount_overlay(
+        &mut self,
+        layers: &[Self::Place],
+        upper: &Self::Place,
+        work: &Self::Place,
+        target: &Self::Place,
+    ) -> io::Result<()>;
+    /// Makes a mount the root folder and the working directory, and leaves all mounts outside of it.
+    fn change_root(&mut self, root: &Self::Place) -> io::Result<()>;
 
     fn chdir(&mut self, path: &Path) -> io::Result<()>;
     fn chdir_without_links(&mut self, path: &Path) -> io::Result<()>;
@@ -137,8 +176,25 @@ impl System for Linux {
         Ok(nix::sched::unshare(namespaces)?)
     }
 
-    fn join_namespaces(&mut self, pid: i32, start: Option<u64>) -> io::Result<bool> {
-        join::join(pid, start)
+    fn join_namespaces(
+        &mut self,
+        pid: i32,
+        start: Option<u64>,
+        skipped: CloneFlags,
+    ) -> io::Result<bool> {
+        join::join(pid, start, skipped)
+    }
+
+    fn open_namespace(&mut self, path: &Path) -> io::Result<Place> {
+        Ok(Place(File::open(path)?.into()))
+    }
+
+    fn join_network(&mut self, namespace: &Place) -> io::Result<()> {
+        Ok(nix::sched::setns(&namespace.0, CloneFlags::CLONE_NEWNET)?)
+    }
+
+    fn set_hostname(&mut self, name: &str) -> io::Result<()> {
+        Ok(rustix::system::sethostname(name.as_bytes())?)
     }
 
     fn fork(&mut self) -> io::Result<Option<Pid>> {
@@ -201,6 +257,18 @@ impl System for Linux {
         opened.map(Place)
     }
 
+    fn open_folder(&mut self, path: &Path) -> io::Result<Place> {
+        open_folder_without_links(CWD, path).map(Place)
+    }
+
+    fn open_in_root(&mut self, root: &Place, path: &Path, missing: Missing) -> io::Result<Place> {
+        path_walk::open_in_root(root.0.as_fd(), path, missing).map(Place)
+    }
+
+    fn symlink(&mut self, folder: &Place, name: &str, content: &str) -> io::Result<()> {
+        Ok(rustix::fs::symlinkat(content, &folder.0, name)?)
+    }
+
     fn is_folder(&mut self, place: &Place) -> io::Result<bool> {
         Ok(place.path().metadata()?.is_dir())
     }
@@ -228,6 +296,36 @@ impl System for Linux {
 
     fn make_read_only(&mut self, mount: &Place) -> io::Result<()> {
         read_only::make_read_only(mount)
+    }
+
+    fn forbid_devices(&mut self, mount: &Place) -> io::Result<()> {
+        let flags = MountFlags::BIND | MountFlags::NODEV;
+        Ok(mount_remount(mount.path(), flags, c"")?)
+    }
+
+    fn mount(
+        &mut self,
+        kind: &str,
+        target: &Place,
+        flags: MountFlags,
+        options: &str,
+    ) -> io::Result<()> {
+        let options = CString::new(options)?;
+        Ok(mount(kind, target.path(), kind, flags, options.as_c_str())?)
+    }
+
+    fn mount_overlay(
+        &mut self,
+        layers: &[Place],
+        upper: &Place,
+        work: &Place,
+        target: &Place,
+    ) -> io::Result<()> {
+        root::mount_overlay(layers, upper, work, target)
+    }
+
+    fn change_root(&mut self, root: &Place) -> io::Result<()> {
+        root::change_root(root)
     }
 
     fn chdir(&mut self, path: &Path) -> io::Result<()> {

@@ -283,6 +283,10 @@ impl Pipeline {
         info.namespaces.pid |= namespaces.pid;
         info.namespaces.ipc |= namespaces.ipc;
         info.namespaces.shm_bytes = namespaces.shm_bytes.or(info.namespaces.shm_bytes);
+        info.network_namespace = additions
+            .network_namespace
+            .or(info.network_namespace.take());
+        info.hostname = additions.hostname.or(info.hostname.take());
         self.devices.extend(additions.devices);
         self.confine(additions.confinement);
         if additions.environment.is_empty() {

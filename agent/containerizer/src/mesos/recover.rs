@@ -33,6 +33,11 @@ impl Shared {
                 leftovers.push(container);
             }
         }
+        for isolator in self.isolators.all() {
+            if let Err(error) = isolator.cleanup_orphans(&running).await {
+                tracing::warn!(%error, "cannot clean up after the containers of an earlier agent");
+            }
+        }
         // Nested containers first, since they are in their parent's cgroups.
         for container in leftovers.iter().rev() {
             self.destroy_leftovers(container).await;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::info::{Capabilities, Credentials};
+use crate::info::{Capabilities, Credentials, ImageFiles, Root, Volume};
 use crate::system::fake::FakeSystem;
 
 const EXEC: &str = r#"exec /bin/tool ["tool", "-v"]"#;
@@ -133,6 +133,58 @@ fn all_places_are_created_before_the_first_volume_is_mounted() {
     assert_eq!(run(&info, &[]).0[4..14], expected);
     let (_, error) = run(&info, &[("read-only", libc::EPERM)]);
     assert!(error.contains("mount '/data' at 'data'"), "{error}");
+}
+
+#[test]
+fn a_network_is_opened_before_the_parent_is_joined_and_entered_after_it() {
+    let mut info = plain();
+    info.joins = Some(5);
+    (info.network_namespace, info.hostname) = (Some("/net".into()), Some("web".into()));
+    let expected = [
+        "open /net",
+        "join 5",
+        "network /net",
+        "unshare CLONE_NEWUTS",
+        "hostname web",
+    ];
+    assert_eq!(run(&info, &[]).0[1..6], expected);
+}
+
+#[test]
+fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
+    let mut info = confined();
+    info.folder = "/app".into();
+    info.volumes = vec![Volume::of_host("/data".into(), "/var/data".into())];
+    info.root = Some(Root {
+        files: ImageFiles::Overlay {
+            layers: vec!["/low".into(), "/high".into()],
+            upper: "/upper".into(),
+            work: "/work".into(),
+        },
+        mount_point: "/r".into(),
+        sandbox: "/sandbox".into(),
+        is_in_other_image: false,
+    });
+    let calls = run(&info, &[]).0;
+    let mut rest = calls.iter();
+    for step in [
+        "stop propagation",
+        r#"overlay ["/high", "/low"] /r"#,
+        "mount proc /r/proc",
+        "bind /dev/null /r/dev/null",
+        "read-only /r/proc/sys",
+        "CreateFolder /r/app",
+        "CreateFolder /r/var/data",
+        "bind /data /r/var/data",
+        "bind /box /r/sandbox",
+        "root /r",
+        "chdir /sandbox",
+        "user 7",
+        "chdir /app",
+    ] {
+        assert!(rest.any(|call| call == step), "{step}: {calls:#?}");
+        assert_eq!(run(&info, &[(step, libc::EPERM)]).0.last().unwrap(), step);
+    }
 }
 
 #[test]

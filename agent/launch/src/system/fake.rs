@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use nix::sched::CloneFlags;
 use nix::unistd::Pid;
+use rustix::mount::MountFlags;
 
 use super::System;
 use crate::info::{Credentials, Input, Instruction};
@@ -53,8 +54,21 @@ impl System for FakeSystem {
         self.call(format!("unshare {}", names.join(" ")))
     }
 
-    fn join_namespaces(&mut self, pid: i32, _: Option<u64>) -> io::Result<bool> {
+    fn join_namespaces(&mut self, pid: i32, _: Option<u64>, _: CloneFlags) -> io::Result<bool> {
         self.call(format!("join {pid}")).map(|()| false)
+    }
+
+    fn open_namespace(&mut self, path: &Path) -> io::Result<PathBuf> {
+        self.call(format!("open {}", path.display()))?;
+        Ok(path.to_owned())
+    }
+
+    fn join_network(&mut self, namespace: &PathBuf) -> io::Result<()> {
+        self.call(format!("network {}", namespace.display()))
+    }
+
+    fn set_hostname(&mut self, name: &str) -> io::Result<()> {
+        self.call(format!("hostname {name}"))
     }
 
     fn fork(&mut self) -> io::Result<Option<Pid>> {
@@ -94,6 +108,23 @@ impl System for FakeSystem {
         Ok(path)
     }
 
+    fn open_folder(&mut self, path: &Path) -> io::Result<PathBuf> {
+        Ok(path.to_owned())
+    }
+
+    fn open_in_root(
+        &mut self,
+        root: &PathBuf,
+        path: &Path,
+        missing: Missing,
+    ) -> io::Result<PathBuf> {
+        self.open_in_sandbox(root, path.strip_prefix("/").unwrap_or(path), missing)
+    }
+
+    fn symlink(&mut self, folder: &PathBuf, name: &str, _: &str) -> io::Result<()> {
+        self.call(format!("link {}", folder.join(name).display()))
+    }
+
     fn is_folder(&mut self, place: &PathBuf) -> io::Result<bool> {
         Ok(place.extension().is_none())
     }
@@ -112,6 +143,28 @@ impl System for FakeSystem {
 
     fn make_read_only(&mut self, mount: &PathBuf) -> io::Result<()> {
         self.call(format!("read-only {}", mount.display()))
+    }
+
+    fn forbid_devices(&mut self, mount: &PathBuf) -> io::Result<()> {
+        self.call(format!("no devices {}", mount.display()))
+    }
+
+    fn mount(&mut self, kind: &str, target: &PathBuf, _: MountFlags, _: &str) -> io::Result<()> {
+        self.call(format!("mount {kind} {}", target.display()))
+    }
+
+    fn mount_overlay(
+        &mut self,
+        layers: &[PathBuf],
+        _: &PathBuf,
+        _: &PathBuf,
+        target: &PathBuf,
+    ) -> io::Result<()> {
+        self.call(format!("overlay {layers:?} {}", target.display()))
+    }
+
+    fn change_root(&mut self, root: &PathBuf) -> io::Result<()> {
+        self.call(format!("root {}", root.display()))
     }
 
     fn chdir(&mut self, path: &Path) -> io::Result<()> {

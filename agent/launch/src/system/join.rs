@@ -4,10 +4,12 @@ use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsFd as _;
 
+use nix::sched::CloneFlags;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-/// Enters the namespaces of a process that this one doesn't share. Returns whether one is for processes.
-pub(super) fn join(pid: i32, start: Option<u64>) -> io::Result<bool> {
+/// Enters the namespaces of a process that this one doesn't share, except `skipped`. Returns whether one is for
+/// processes.
+pub(super) fn join(pid: i32, start: Option<u64>, skipped: CloneFlags) -> io::Result<bool> {
     // The mount namespace last, since it can hide `/proc`.
     const KINDS: [(&str, LinkNameSpaceType); 5] = [
         ("ipc", LinkNameSpaceType::InterProcessCommunication),
@@ -20,7 +22,8 @@ pub(super) fn join(pid: i32, start: Option<u64>) -> io::Result<bool> {
     let target = pid.to_string();
     let mut others = Vec::new();
     for (name, kind) in KINDS {
-        if link(&target, name)? != link("self", name)? {
+        let is_skipped = skipped.contains(CloneFlags::from_bits_truncate(kind as i32));
+        if !is_skipped && link(&target, name)? != link("self", name)? {
             others.push((File::open(format!("/proc/{target}/ns/{name}"))?, kind));
         }
     }
@@ -61,7 +64,7 @@ mod tests {
     fn a_process_with_another_start_time_is_not_joined() {
         let own = nix::unistd::Pid::this().as_raw();
         let start = start_time(own).unwrap().unwrap();
-        assert!(!join(own, Some(start)).unwrap());
-        join(own, Some(start - 1)).unwrap_err();
+        assert!(!join(own, Some(start), CloneFlags::empty()).unwrap());
+        join(own, Some(start - 1), CloneFlags::empty()).unwrap_err();
     }
 }

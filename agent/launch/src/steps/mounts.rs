@@ -1,0 +1,154 @@
+//! The mounts of a container.
+
+use std::io;
+use std::path::Path;
+
+use nix::sched::CloneFlags;
+
+use super::{StepError, failed, root};
+use crate::info::{LaunchInfo, Source, Volume};
+use crate::path_walk::Missing;
+use crate::system::System;
+
+/// Mounts the image, the volumes, and what the container's namespaces need. Only the container sees these mounts.
+/// Changes the working directory.
+pub(super) fn mount_all(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError> {
+    let namespaces = info.namespaces;
+    if info.root.is_none() && info.volumes.is_empty() && !namespaces.pid && !namespaces.ipc {
+        return Ok(());
+    }
+    let created = system.unshare(CloneFlags::CLONE_NEWNS);
+    created.map_err(failed("create a mount namespace"))?;
+    let separated = system.stop_mount_propagation();
+    separated.map_err(failed("separate the mounts"))?;
+    if namespaces.pid {
+        system.mount_proc().map_err(failed("mount /proc"))?;
+    }
+    if let Some(root) = &info.root {
+        system.enter_proc().map_err(failed("enter /proc/self"))?;
+        let top = root::create(system, info, root)?;
+        mount_volumes(system, info, Some(&top))?;
+        return root::enter(system, info, root, &top);
+    }
+    if namespaces.ipc {
+        let mounted = system.mount_shm(namespaces.shm_bytes);
+        mounted.map_err(failed("mount /dev/shm"))?;
+    }
+    if info.volumes.is_empty() {
+        return Ok(());
+    }
+    system.enter_proc().map_err(failed("enter /proc/self"))?;
+    mount_volumes(system, info, None)
+}
+
+/// The folders in which the targets of volumes begin.
+struct Targets<'a, Place> {
+    sandbox: &'a Path,
+    /// The root folder of the container's image.
+    image: Option<&'a Place>,
+}
+
+impl<Place> Targets<'_, Place> {
+    /// Opens the target of a volume. Creates nothing outside of the sandbox and the image.
+    fn open(
+        &self,
+        system: &mut impl System<Place = Place>,
+        volume: &Volume,
+        missing: Missing,
+    ) -> io::Result<Place> {
+        let target = &volume.target;
+        match self.image {
+            _ if target.is_relative() => system.open_in_sandbox(self.sandbox, target, missing),
+            Some(image) => system.open_in_root(image, target, missing),
+            None => system.open(target),
+        }
+    }
+}
+
+fn mount_volumes<S: System>(
+    system: &mut S,
+    info: &LaunchInfo,
+    image: Option<&S::Place>,
+) -> Result<(), StepError> {
+    let sandbox = &info.directory;
+    let targets = Targets { sandbox, image };
+    let step = |Volume { source, target, .. }: &Volume| {
+        failed(format!("mount {source} at '{}'", target.display()))
+    };
+    // Before the first volume is mounted, or else one inside it would create files on the host.
+    for volume in &info.volumes {
+        create_places(system, &targets, volume).map_err(step(volume))?;
+    }
+    for volume in &info.volumes {
+        mount_volume(system, &targets, volume).map_err(step(volume))?;
+    }
+    Ok(())
+}
+
+/// Creates the source and the target of a volume, as far as they are in a sandbox or in the image. The target is a
+/// folder or an empty file, as the source is.
+fn create_places<S: System>(
+    system: &mut S,
+    targets: &Targets<'_, S::Place>,
+    volume: &Volume,
+) -> io::Result<()> {
+    let is_folder = match &volume.source {
+        Source::Host(path) => {
+            let source = system.open(path)?;
+            system.is_folder(&source)?
+        }
+        Source::Secret(_) => false,
+        Source::Image(_) => true,
+        Source::Sandbox {
+            sandbox,
+            path,
+            like_target,
+        } => {
+            let source = system.open_in_sandbox(sandbox, path, Missing::CreateFolder)?;
+            let is_folder = system.is_folder(&source)?;
+            // The sandbox itself keeps its owner.
+            if *like_target && path.file_name().is_some() {
+                let hidden = targets.open(system, volume, Missing::Fail)?;
+                // A file of the task's making must never become a setuid program.
+                if is_folder && system.is_folder(&hidden)? {
+                    system.copy_owner_and_mode(&hidden, &source)?;
+                }
+            }
+            is_folder
+        }
+    };
+    if volume.target.is_relative() || targets.image.is_some() {
+        let missing = match is_folder {
+            true => Missing::CreateFolder,
+            false => Missing::CreateFile,
+        };
+        targets.open(system, volume, missing)?;
+    }
+    Ok(())
+}
+
+fn mount_volume<S: System>(
+    system: &mut S,
+    targets: &Targets<'_, S::Place>,
+    volume: &Volume,
+) -> io::Result<()> {
+    let target = targets.open(system, volume, Missing::Fail)?;
+    match &volume.source {
+        Source::Host(path) => {
+            let source = system.open(path)?;
+            system.bind(&source, &target)?;
+        }
+        Source::Sandbox { sandbox, path, .. } => {
+            let source = system.open_in_sandbox(sandbox, path, Missing::Fail)?;
+            system.bind(&source, &target)?;
+        }
+        Source::Secret(data) => system.mount_secret(&data.0, &target)?,
+        Source::Image(files) => root::mount_image(system, files, &target)?,
+    }
+    if volume.read_only {
+        // Opened again, to get the folder of the new mount instead of the one below it.
+        let mounted = targets.open(system, volume, Missing::Fail)?;
+        system.make_read_only(&mounted)?;
+    }
+    Ok(())
+}

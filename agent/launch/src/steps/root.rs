@@ -1,0 +1,182 @@
+//! The root file system of a container with an image. All its mounts are in the container's own mount namespace, so
+//! they end with the container's last process.
+
+use std::io;
+use std::path::Path;
+
+use rustix::mount::MountFlags;
+
+use super::{StepError, failed};
+use crate::info::{ImageFiles, LaunchInfo, Root};
+use crate::path_walk::Missing;
+use crate::system::System;
+
+const NO_PROGRAMS: MountFlags = MountFlags::NOSUID.union(MountFlags::NOEXEC);
+const ONLY_DATA: MountFlags = NO_PROGRAMS.union(MountFlags::NODEV);
+
+/// The file systems of the kernel, each with its path, type, flags and options.
+const FILE_SYSTEMS: [(&str, &str, MountFlags, &str); 6] = [
+    ("/proc", "proc", ONLY_DATA, ""),
+    ("/sys", "sysfs", ONLY_DATA.union(MountFlags::RDONLY), ""),
+    ("/sys/fs/cgroup", "tmpfs", ONLY_DATA, "mode=755,size=64k"),
+    ("/dev", "tmpfs", MountFlags::NOSUID, "mode=755,size=64m"),
+    (
+        "/dev/pts",
+        "devpts",
+        NO_PROGRAMS,
+        "newinstance,ptmxmode=0666,mode=0620,gid=5",
+    ),
+    ("/dev/mqueue", "mqueue", ONLY_DATA, ""),
+];
+
+/// The devices that the container shares with the host.
+const DEVICES: [&str; 6] = [
+    "/dev/null",
+    "/dev/zero",
+    "/dev/full",
+    "/dev/random",
+    "/dev/urandom",
+    "/dev/tty",
+];
+
+/// The symbolic links in `/dev`, each with its content.
+const DEVICE_LINKS: [(&str, &str); 5] = [
+    ("fd", "/proc/self/fd"),
+    ("stdin", "/proc/self/fd/0"),
+    ("stdout", "/proc/self/fd/1"),
+    ("stderr", "/proc/self/fd/2"),
+    ("ptmx", "pts/ptmx"),
+];
+
+/// The settings of the host's kernel, which the container can only read. Not every kernel has all of them.
+const READ_ONLY: [&str; 5] = [
+    "/proc/bus",
+    "/proc/fs",
+    "/proc/irq",
+    "/proc/sys",
+    "/proc/sysrq-trigger",
+];
+
+/// Files with data of the host's kernel, which appear empty. Not every kernel has all of them.
+const HIDDEN: [&str; 4] = [
+    "/proc/kcore",
+    "/proc/keys",
+    "/proc/sched_debug",
+    "/proc/timer_list",
+];
+
+/// Mounts the image and the kernel's file systems. Returns the root folder.
+pub(super) fn create<S: System>(
+    system: &mut S,
+    info: &LaunchInfo,
+    root: &Root,
+) -> Result<S::Place, StepError> {
+    let mut mount_root = || {
+        let target = system.open_folder(&root.mount_point)?;
+        mount_image(system, &root.files, &target)?;
+        system.open_folder(&root.mount_point)
+    };
+    let top = mount_root().map_err(failed("mount the image"))?;
+    let size = info.namespaces.shm_bytes;
+    let size = size.map_or(String::new(), |bytes| format!("size={bytes}"));
+    let shm = (
+        "/dev/shm",
+        "tmpfs",
+        MountFlags::NOSUID | MountFlags::NODEV,
+        size.as_str(),
+    );
+    for (path, kind, flags, options) in FILE_SYSTEMS.into_iter().chain([shm]) {
+        // Without an IPC namespace, these would be the message queues of the host.
+        if kind == "mqueue" && !info.namespaces.ipc {
+            continue;
+        }
+        let target = system.open_in_root(&top, Path::new(path), Missing::CreateFolder);
+        let mounted = target.and_then(|target| system.mount(kind, &target, flags, options));
+        mounted.map_err(failed(format!("mount {path} in the image")))?;
+    }
+    add_devices(system, &top).map_err(failed("fill /dev in the image"))?;
+    protect_kernel(system, &top).map_err(failed("protect /proc in the image"))?;
+    for folder in [&root.sandbox, &info.folder] {
+        let created = system.open_in_root(&top, folder, Missing::CreateFolder);
+        created.map_err(failed(format!(
+            "create '{}' in the image",
+            folder.display()
+        )))?;
+    }
+    Ok(top)
+}
+
+/// Shows the files of an image at `target`. Its device files can't be opened.
+pub(super) fn mount_image<S: System>(
+    system: &mut S,
+    files: &ImageFiles,
+    target: &S::Place,
+) -> io::Result<()> {
+    match files {
+        ImageFiles::Overlay {
+            layers,
+            upper,
+            work,
+        } => {
+            let layers = layers.iter().rev().map(|layer| system.open_folder(layer));
+            let layers = layers.collect::<io::Result<Vec<_>>>()?;
+            let (upper, work) = (system.open_folder(upper)?, system.open_folder(work)?);
+            system.mount_overlay(&layers, &upper, &work, target)
+        }
+        ImageFiles::Copy(folder) => {
+            let copy = system.open_folder(folder)?;
+            system.bind(&copy, &copy)?;
+            let copy = system.open_folder(folder)?;
+            system.forbid_devices(&copy)?;
+            system.bind(&copy, target)
+        }
+    }
+}
+
+fn add_devices<S: System>(system: &mut S, top: &S::Place) -> io::Result<()> {
+    for path in DEVICES.map(Path::new) {
+        let source = system.open(path)?;
+        let target = system.open_in_root(top, path, Missing::CreateFile)?;
+        system.bind(&source, &target)?;
+    }
+    let folder = system.open_in_root(top, Path::new("/dev"), Missing::Fail)?;
+    let mut links = DEVICE_LINKS.iter();
+    links.try_for_each(|(name, content)| system.symlink(&folder, name, content))
+}
+
+fn protect_kernel<S: System>(system: &mut S, top: &S::Place) -> io::Result<()> {
+    let open =
+        |system: &mut S, path: &str| system.open_in_root(top, Path::new(path), Missing::Fail);
+    for path in READ_ONLY {
+        if let Ok(place) = open(system, path) {
+            system.bind(&place, &place)?;
+            let mounted = open(system, path)?;
+            system.make_read_only(&mounted)?;
+        }
+    }
+    let empty = system.open(Path::new("/dev/null"))?;
+    for path in HIDDEN {
+        if let Ok(place) = open(system, path) {
+            system.bind(&empty, &place)?;
+        }
+    }
+    Ok(())
+}
+
+/// Mounts the sandbox with the volumes in it, and leaves the file systems of the host.
+pub(super) fn enter<S: System>(
+    system: &mut S,
+    info: &LaunchInfo,
+    root: &Root,
+    top: &S::Place,
+) -> Result<(), StepError> {
+    let mut mount_sandbox = || {
+        let source = system.open_folder(&info.directory)?;
+        let target = system.open_in_root(top, &root.sandbox, Missing::Fail)?;
+        system.bind(&source, &target)
+    };
+    let step = format!("mount the sandbox at '{}'", root.sandbox.display());
+    mount_sandbox().map_err(failed(step))?;
+    let changed = system.change_root(top);
+    changed.map_err(failed("make the image the root folder"))
+}
