@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use runtime_core::Pid;
 
-use crate::mailbox::Waiting;
+use crate::flows::{Flows, Place};
+use crate::waiting::{Kind, Waiting};
 
 /// An actor's work. Times are real ones, also in a simulation, so no actor may see them.
 #[derive(Debug, Default)]
@@ -15,7 +16,9 @@ pub(crate) struct Activity {
     pub(crate) current: Option<(Waiting, Instant)>,
     /// Handled events by kind and name. All names were declared by the actor's type, so there
     /// are few.
-    pub(crate) handled: BTreeMap<(&'static str, Cow<'static, str>), Handled>,
+    pub(crate) handled: BTreeMap<(Kind, Cow<'static, str>), Handled>,
+    /// Received messages by sender.
+    pub(crate) senders: Flows,
     pub(crate) slowest: Option<Slowest>,
     /// Timers and calls that the actor waits for, by their keys in its context.
     pub(crate) pending: BTreeMap<u64, Pending>,
@@ -29,7 +32,10 @@ pub(crate) struct Activity {
 #[derive(Debug, Default, Clone, Copy)]
 pub(crate) struct Handled {
     pub(crate) count: u64,
+    /// Time in the handler.
     pub(crate) total: Duration,
+    /// Time in the mailbox.
+    pub(crate) waited: Duration,
     pub(crate) slowest: Duration,
 }
 
@@ -49,54 +55,59 @@ pub(crate) struct Pending {
     pub(crate) since: Instant,
     /// Time until a timer fires. `None` for a call.
     pub(crate) delay: Option<Duration>,
+    /// Whether it is a call that should end soon, unlike one that watches for a change.
+    pub(crate) is_work: bool,
 }
 
 impl Activity {
-    pub(crate) fn begin(&mut self, event: &Waiting) {
-        self.current = Some((event.clone(), Instant::now()));
+    /// Notes that the actor begins to handle an event.
+    pub(crate) fn begin(&mut self, event: &Waiting, own: &Pid, now: Instant) {
+        match (event.kind, &event.from, event.party) {
+            (Kind::Message, Some(from), _) => {
+                let place = match from.address == own.address {
+                    true => Place::Here,
+                    false => Place::Node(from.address),
+                };
+                self.senders.count("", from.id.as_str(), place);
+            }
+            (_, _, Some(party)) => self.senders.count("", party, Place::Outside),
+            _ => {}
+        }
+        self.current = Some((event.clone(), now));
     }
 
-    pub(crate) fn end(&mut self, took: Duration) {
-        let Some((event, _)) = self.current.take() else {
+    /// Notes that the actor begins to flush.
+    pub(crate) fn begin_flush(&mut self, now: Instant) {
+        let flush = Waiting {
+            kind: Kind::Flush,
+            name: Cow::Borrowed("flush"),
+            from: None,
+            party: None,
+            bytes: 0,
+            since: now,
+            mark: None,
+        };
+        self.current = Some((flush, now));
+    }
+
+    /// Notes that the event or the flush has ended.
+    pub(crate) fn end(&mut self, now: Instant) {
+        let Some((event, started)) = self.current.take() else {
             return;
         };
+        let took = now - started;
         if self.slowest.as_ref().is_none_or(|it| took > it.took) {
             self.slowest = Some(Slowest {
                 name: event.name.clone(),
                 from: event.from,
                 took,
-                ended: Instant::now(),
+                ended: now,
             });
         }
-        let key = (event.kind.as_str(), event.name);
-        let handled = self.handled.entry(key).or_default();
+        let handled = self.handled.entry((event.kind, event.name)).or_default();
         handled.count += 1;
         handled.total += took;
+        handled.waited += started - event.since;
         handled.slowest = handled.slowest.max(took);
-    }
-}
-
-/// Shortens the name of a type by the paths of its modules: `store::{{closure}}` for
-/// `master::registrar::Registrar::store::{{closure}}`.
-pub(crate) fn short(name: &'static str) -> &'static str {
-    let plain = name.split('<').next().unwrap_or(name);
-    let parts = plain.rmatch_indices("::").map(|(at, _)| at + 2);
-    let mut named = parts.filter(|&at| !plain.get(at..).is_some_and(|it| it.starts_with("{{")));
-    name.get(named.next().unwrap_or(0)..).unwrap_or(name)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::short;
-
-    #[test]
-    fn names_of_types_are_short() {
-        let name = "master::registrar::Registrar::store::{{closure}}";
-        assert_eq!(short(name), "store::{{closure}}");
-        assert_eq!(
-            short("a::b::{{closure}}::{{closure}}"),
-            "b::{{closure}}::{{closure}}"
-        );
-        assert_eq!(short("plain"), "plain");
     }
 }

@@ -11,14 +11,16 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::activity::{self, Pending};
+use crate::activity::Pending;
 use crate::actor::Actor;
 use crate::handle::Handle;
 use crate::http::{Published, Responder, StreamHead, StreamWriter};
 use crate::mailbox::{Event, Mailbox};
+use crate::mark;
 use crate::metrics::Metrics;
 use crate::node::{Node, Placement, SpawnError};
-use crate::trace;
+use crate::trace::{Notes, Trace};
+use crate::waiting::name_of;
 
 /// A closure over an actor.
 pub(crate) type Call<A> = Box<dyn FnOnce(&mut A, &mut Context<'_, A>) + Send>;
@@ -34,6 +36,8 @@ pub(crate) struct Core<A: Actor> {
     pub(crate) is_stopping: bool,
     /// The place that the latest message came from, if it crossed a connection.
     pub(crate) peer: Option<IpAddr>,
+    /// Additions to the record of the present event, while it is traced.
+    pub(crate) notes: Option<Box<Notes>>,
     created: Instant,
     /// Tasks that wait for a timer or run a call. A timer has a closure to call.
     tasks: HashMap<u64, (AbortHandle, Option<Call<A>>)>,
@@ -48,6 +52,7 @@ impl<A: Actor> Core<A> {
             node,
             is_stopping: false,
             peer: None,
+            notes: None,
             created: Instant::now(),
             tasks: HashMap::new(),
             next_task: 0,
@@ -58,24 +63,19 @@ impl<A: Actor> Core<A> {
     /// Starts a task whose result comes back as an event. Returns its key.
     fn start(
         &mut self,
-        name: &'static str,
-        delay: Option<Duration>,
+        pending: Pending,
         then: Option<Call<A>>,
         task: impl Future<Output = Event> + 'static,
     ) -> u64 {
         let key = self.next_task;
         self.next_task += 1;
-        let pending = Pending {
-            name: activity::short(name),
-            since: std::time::Instant::now(),
-            delay,
-        };
         self.mailbox
             .activity(|activity| activity.pending.insert(key, pending));
-        let (mailbox, mark) = (Arc::clone(&self.mailbox), trace::current());
+        let (mailbox, cause) = (Arc::clone(&self.mailbox), mark::current());
+        let name = pending.name;
         let task = tokio::task::spawn_local(async move {
             let event = task.await;
-            trace::within(mark, || mailbox.push(activity::short(name), event));
+            mark::within(cause, || mailbox.push(name, event));
         });
         self.tasks.insert(key, (task.abort_handle(), then));
         key
@@ -201,16 +201,29 @@ impl<'a, A: Actor> Context<'a, A> {
         delay: Duration,
         then: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) -> Timer {
+        self.after_as(name_of(&then), delay, then)
+    }
+
+    /// Like [`after`](Self::after), with a name for introspection and logs.
+    pub fn after_as(
+        &mut self,
+        name: &'static str,
+        delay: Duration,
+        then: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
+    ) -> Timer {
         let key = self.core.next_task;
         let due = Instant::now() + delay;
         let timer = async move {
             tokio::time::sleep_until(due).await;
             Event::Timer(key)
         };
-        Timer(
-            self.core
-                .start("timer", Some(delay), Some(Box::new(then)), timer),
-        )
+        let pending = Pending {
+            name,
+            since: std::time::Instant::now(),
+            delay: Some(delay),
+            is_work: false,
+        };
+        Timer(self.core.start(pending, Some(Box::new(then)), timer))
     }
 
     /// Cancels a timer. Does nothing if it has fired.
@@ -228,6 +241,33 @@ impl<'a, A: Actor> Context<'a, A> {
         F: Future + 'static,
         F::Output: Send,
     {
+        self.start_call(name_of(&then), false, call, then);
+    }
+
+    /// Like [`run`](Self::run), for work that should end soon, such as a write. Introspection shows it by this name,
+    /// and points it out when it lasts.
+    pub fn run_as<F>(
+        &mut self,
+        name: &'static str,
+        call: F,
+        then: impl FnOnce(&mut A, F::Output, &mut Context<'_, A>) + Send + 'static,
+    ) where
+        F: Future + 'static,
+        F::Output: Send,
+    {
+        self.start_call(name, true, call, then);
+    }
+
+    fn start_call<F>(
+        &mut self,
+        name: &'static str,
+        is_work: bool,
+        call: F,
+        then: impl FnOnce(&mut A, F::Output, &mut Context<'_, A>) + Send + 'static,
+    ) where
+        F: Future + 'static,
+        F::Output: Send,
+    {
         let key = self.core.next_task;
         // Each `async` block that captures and awaits a future has room for it twice.
         let call = Box::pin(call);
@@ -237,10 +277,27 @@ impl<'a, A: Actor> Context<'a, A> {
                 context.core.finish(key);
                 then(actor, result, context);
             });
-            Event::Call(Box::new(then))
+            Event::Result(Box::new(then))
         };
-        self.core
-            .start(std::any::type_name::<F>(), None, None, call);
+        let pending = Pending {
+            name,
+            since: std::time::Instant::now(),
+            delay: None,
+            is_work,
+        };
+        self.core.start(pending, None, call);
+    }
+
+    /// Returns the means to guide traces. They never change what the actor does.
+    pub fn trace(&mut self) -> Trace<'_> {
+        let core = &mut *self.core;
+        Trace::new(&core.node, &core.mailbox.pid, &mut core.notes)
+    }
+
+    /// Counts a message to a party that is no actor, such as a record on a stream to `schedulers`. Introspection
+    /// shows the party as a receiver.
+    pub fn count_sent(&self, party: &'static str) {
+        self.core.node.inner.peers.count_outside(self.me(), party);
     }
 
     /// Returns a handle by which ports and streams call this actor.
@@ -289,7 +346,8 @@ impl<'a, A: Actor> Context<'a, A> {
         closed: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) -> StreamWriter {
         let handle = self.handle();
-        responder.stream(head, Box::new(move || handle.call(closed)))
+        let closed = move || handle.call_as("stream closed", closed);
+        responder.stream(head, Box::new(closed))
     }
 }
 

@@ -5,8 +5,8 @@ use std::fmt;
 use std::sync::Mutex;
 
 use runtime_core::Pid;
-use serde::Serialize;
 
+use crate::inspect::Dropped;
 use crate::metrics::{Counter, Metrics};
 use crate::sync::lock;
 
@@ -38,18 +38,6 @@ impl fmt::Display for Reason {
             }
         }
     }
-}
-
-/// Equal messages that were dropped.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(crate) struct Dropped {
-    to: String,
-    name: String,
-    from: Pid,
-    reason: String,
-    count: u64,
-    /// The time of the last one, in milliseconds since 1970.
-    last_ms: u128,
 }
 
 /// The dropped messages of a node.
@@ -101,7 +89,7 @@ impl Drops {
             from: from.clone(),
             reason,
             count,
-            last_ms: now.as_millis(),
+            last_ms: u64::try_from(now.as_millis()).unwrap_or(u64::MAX),
         });
     }
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use runtime_core::Pid;
 
-use crate::activity;
 use crate::actor::Actor;
 use crate::context::{Call, Context};
 use crate::mailbox::{Event, Mailbox};
+use crate::waiting::name_of;
 
 /// A reference to an actor of a known type.
 pub struct Handle<A: Actor> {
@@ -33,12 +33,13 @@ impl<A: Actor> Handle<A> {
         self.mailbox.depth()
     }
 
-    /// Has the actor run `call` as an event. It is dropped if the actor has ended.
+    /// Has the actor run `call` as an event. It is dropped if the actor has ended. Introspection names the
+    /// event after the function in which `call` is written.
     pub fn call<F>(&self, call: F)
     where
         F: FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     {
-        self.call_as(activity::short(std::any::type_name::<F>()), call);
+        self.call_as(name_of(&call), call);
     }
 
     /// Like [`call`](Self::call), with a name for introspection and logs.
@@ -47,8 +48,23 @@ impl<A: Actor> Handle<A> {
         name: &'static str,
         call: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) {
-        let call: Call<A> = Box::new(call);
-        self.mailbox.push(name, Event::Call(Box::new(call)));
+        self.push(None, name, Box::new(call));
+    }
+
+    /// Like [`call_as`](Self::call_as), on behalf of a party outside of this process, such as `operators`.
+    /// Introspection shows the party as the sender.
+    pub fn call_from(
+        &self,
+        party: &'static str,
+        name: &'static str,
+        call: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
+    ) {
+        self.push(Some(party), name, Box::new(call));
+    }
+
+    fn push(&self, party: Option<&'static str>, name: &'static str, call: Call<A>) {
+        let call = Box::new(call);
+        self.mailbox.push(name, Event::Call { call, party });
     }
 
     /// Asks the actor and waits for its answer. Returns `None` if the actor has ended.
@@ -57,7 +73,7 @@ impl<A: Actor> Handle<A> {
         question: impl FnOnce(&mut A, &mut Context<'_, A>) -> T + Send + 'static,
     ) -> Option<T> {
         let (answer, answered) = tokio::sync::oneshot::channel();
-        self.call(move |actor, context| {
+        self.call_as(name_of(&question), move |actor, context| {
             // Whoever asked may have stopped waiting.
             let _ = answer.send(question(actor, context));
         });

@@ -9,14 +9,20 @@ use tracing::{debug, warn};
 use crate::actor::{Actor, Declaration, Unhandled};
 use crate::context::{Call, Context, Core};
 use crate::drops::Reason;
-use crate::mailbox::{Event, Mailbox, Waiting};
+use crate::mailbox::{Event, Mailbox};
+use crate::mark::{self, Mark};
 use crate::node::Node;
-use crate::trace::{self, Mark};
+use crate::trace;
+use crate::waiting::{Kind, Waiting};
 
 /// Number of events after which the actor is flushed even if more wait.
 const FLUSH_EVENTS: usize = 256;
-/// Time from which a handler is reported as slow.
+/// Time from which a handler counts as slow.
 const SLOW_HANDLER_TIME: Duration = Duration::from_millis(100);
+/// Time from which a slow handler is worth a warning. Shorter delays are usual on a busy machine.
+const WARNING_TIME: Duration = Duration::from_secs(1);
+/// Minimum time between two such warnings about an actor.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Hosts actor `A` on actix.
 pub(crate) struct Host<A: Actor> {
@@ -29,6 +35,8 @@ pub(crate) struct Host<A: Actor> {
     unflushed: usize,
     /// The last traced event since then. Effects of the flush belong to it.
     mark: Option<Mark>,
+    /// Time of the last warning about a slow handler.
+    warned: Option<Instant>,
 }
 
 impl<A: Actor> Host<A> {
@@ -46,6 +54,7 @@ impl<A: Actor> Host<A> {
             declaration,
             unflushed: 0,
             mark: None,
+            warned: None,
         }
     }
 
@@ -85,7 +94,7 @@ impl<A: Actor> Host<A> {
                     then(actor, &mut Context::new(core));
                 }
             }
-            Event::Call(call) => {
+            Event::Result(call) | Event::Call { call, .. } => {
                 if let Ok(call) = call.downcast::<Call<A>>() {
                     call(actor, context);
                 }
@@ -114,10 +123,26 @@ impl<A: Actor> Host<A> {
 
     fn flush(&mut self) {
         self.unflushed = 0;
-        let mark = self.mark.take();
-        trace::within(mark, || {
+        mark::within(self.mark.take(), || {
             self.actor.flush(&mut Context::new(&mut self.core));
         });
+        self.core.notes = None;
+    }
+
+    /// Counts and logs a handler that was slow.
+    fn check_time(&mut self, kind: Kind, event: &str, started: Instant, ended: Instant) {
+        let took = ended - started;
+        if took < SLOW_HANDLER_TIME {
+            return;
+        }
+        self.core.node.inner.slow_handlers.increment();
+        let (actor, kind) = (&self.core.mailbox.pid.id, kind.word());
+        if took >= WARNING_TIME && self.warned.is_none_or(|at| ended - at >= WARNING_INTERVAL) {
+            self.warned = Some(ended);
+            warn!(%actor, kind, event, ?took, "a handler was slow");
+        } else {
+            debug!(%actor, kind, event, ?took, "a handler was slow");
+        }
     }
 
     fn finalize(&mut self, actix: &mut actix::Context<Self>) {
@@ -154,32 +179,38 @@ impl<A: Actor> actix::Handler<Event> for Host<A> {
     type Result = ();
 
     fn handle(&mut self, event: Event, actix: &mut Self::Context) {
-        let Some(waiting) = self.core.mailbox.begin() else {
+        let started = Instant::now();
+        let Some(waiting) = self.core.mailbox.begin(started) else {
             return self.finalize(actix);
         };
-        let node = self.core.node.clone();
-        let tracer = &node.inner.tracer;
-        let here = waiting.mark.map(|mark| tracer.below(mark));
-        let started = Instant::now();
-        let refused = trace::within(here, || self.dispatch(event, &waiting));
-        let took = started.elapsed();
+        let tracer = &self.core.node.inner.tracer;
+        let here = waiting.mark.map(|cause| tracer.below(cause));
+        // The handler may move the event into a trace.
+        let (refused, here) =
+            mark::within(here, || (self.dispatch(event, &waiting), mark::current()));
+        let ended = Instant::now();
+        let notes = self.core.notes.take();
         if let Some(here) = here {
-            let actor = self.core.mailbox.pid.id.as_str();
-            tracer.handled(&node, here, &waiting, actor, took, refused.as_ref());
+            let handling = trace::Handling {
+                actor: &self.core.mailbox.pid,
+                event: &waiting,
+                time: started..ended,
+                refused: refused.as_ref(),
+                notes: notes.map(|notes| *notes).unwrap_or_default(),
+            };
+            trace::handled(&self.core.node, here, handling);
             self.mark = Some(here);
         }
         if let Some(reason) = refused {
             self.refuse(&waiting, reason);
         }
-        if took >= SLOW_HANDLER_TIME {
-            node.inner.slow_handlers.increment();
-            let (actor, name) = (&self.core.mailbox.pid, &*waiting.name);
-            warn!(%actor, name, ?took, "a handler was slow");
-        }
+        self.check_time(waiting.kind, &waiting.name, started, ended);
         self.unflushed += 1;
-        let is_idle = self.core.mailbox.end(took);
-        if is_idle || self.unflushed == FLUSH_EVENTS {
+        if self.core.mailbox.end(ended, self.unflushed == FLUSH_EVENTS) {
             self.flush();
+            let flushed = Instant::now();
+            self.core.mailbox.activity(|activity| activity.end(flushed));
+            self.check_time(Kind::Flush, "flush", ended, flushed);
         }
         if self.core.is_stopping {
             self.finalize(actix);

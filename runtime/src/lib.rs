@@ -45,23 +45,28 @@ mod actor;
 mod context;
 mod drops;
 mod filter;
+mod flows;
 mod former_paths;
 mod handle;
 mod host;
 pub mod http;
+pub mod inspect;
 mod introspection;
 pub mod limits;
 mod links;
 mod mailbox;
+mod mark;
 pub mod metrics;
 mod node;
 pub mod open_files;
+mod page;
 mod peer;
 mod run;
 mod sync;
 pub mod system;
 pub mod tls;
 mod trace;
+mod waiting;
 mod world;
 
 pub use actor::{Actor, Declaration};
@@ -73,6 +78,7 @@ pub use handle::Handle;
 pub use introspection::publish_version;
 pub use limits::Limits;
 pub use mailbox::Queued;
+pub use mark::Causes;
 pub use node::{Node, NodeConfig, NodeError, Placement, SpawnError};
 pub use run::run;
 pub use runtime_core::{
@@ -80,5 +86,6 @@ pub use runtime_core::{
     ParsePidError, Pid, Time, local_message, message, message_set, recordio, units,
 };
 pub use tokio::time::Instant;
+pub use trace::Trace;
 pub use uuid::Uuid;
 pub use world::{Socket, World};

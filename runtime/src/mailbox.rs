@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, RwLock};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use actix::Recipient;
 use bytes::Bytes;
@@ -19,7 +19,8 @@ use crate::actor::Declared;
 use crate::http::{Published, Request, Responder};
 use crate::links::Links;
 use crate::sync::lock;
-use crate::trace::{Mark, Tracer};
+use crate::trace::tracer::Tracer;
+use crate::waiting::{Kind, Waiting};
 
 /// An event for an actor.
 pub(crate) enum Event {
@@ -39,8 +40,13 @@ pub(crate) enum Event {
     Exited(Pid),
     /// A timer is due.
     Timer(u64),
-    /// A closure for the actor: a boxed [`Call`](crate::context::Call) of the actor's type.
-    Call(Box<dyn Any + Send>),
+    /// A call that the actor has made has ended: a boxed [`Call`](crate::context::Call) of the actor's type.
+    Result(Box<dyn Any + Send>),
+    /// A call through a handle, boxed in the same way. `party` is the caller, if it is outside of this process.
+    Call {
+        call: Box<dyn Any + Send>,
+        party: Option<&'static str>,
+    },
     /// The actor shall end.
     Terminate,
 }
@@ -55,42 +61,6 @@ pub(crate) enum Body {
     Local(Box<dyn Any + Send>),
     /// An encoded message from another node.
     Encoded { codec: Codec, bytes: Bytes },
-}
-
-/// Describes a waiting event.
-#[derive(Debug, Clone)]
-pub(crate) struct Waiting {
-    pub(crate) kind: Kind,
-    pub(crate) name: Cow<'static, str>,
-    pub(crate) from: Option<Pid>,
-    /// Size of an encoded message.
-    bytes: usize,
-    pub(crate) since: Instant,
-    /// Set while the event belongs to a trace.
-    pub(crate) mark: Option<Mark>,
-}
-
-/// The kind of an event, named as Apache Mesos names them in `/__processes__`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
-    Message,
-    Http,
-    Exited,
-    /// A timer or a call.
-    Dispatch,
-    Terminate,
-}
-
-impl Kind {
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Message => "MESSAGE",
-            Self::Http => "HTTP",
-            Self::Exited => "EXITED",
-            Self::Dispatch => "DISPATCH",
-            Self::Terminate => "TERMINATE",
-        }
-    }
 }
 
 /// The number of events that wait for an actor.
@@ -174,11 +144,20 @@ impl Mailbox {
             }
             Event::Request { .. } => (Kind::Http, None, 0),
             Event::Exited(peer) => (Kind::Exited, Some(peer.clone()), 0),
-            Event::Timer(_) | Event::Call(_) => (Kind::Dispatch, None, 0),
+            Event::Timer(_) => (Kind::Timer, None, 0),
+            Event::Result(_) => (Kind::Result, None, 0),
+            Event::Call { .. } => (Kind::Call, None, 0),
             Event::Terminate => (Kind::Terminate, None, 0),
         };
+        let party = match &event {
+            Event::Request { .. } => Some("HTTP clients"),
+            Event::Call { party, .. } => *party,
+            _ => None,
+        };
+        let may_begin = kind == Kind::Message || party.is_some();
         let waiting = Waiting {
-            mark: self.tracer.mark(kind, &name, from.as_ref(), &self.pid),
+            mark: self.tracer.mark(may_begin, &name, from.as_ref(), &self.pid),
+            party,
             kind,
             name,
             from,
@@ -208,22 +187,27 @@ impl Mailbox {
     }
 
     /// Notes that the actor handles the next event. Returns `None` if it shall end instead.
-    pub(crate) fn begin(&self) -> Option<Waiting> {
+    pub(crate) fn begin(&self, now: Instant) -> Option<Waiting> {
         let mut state = lock(&self.state);
         if state.is_terminating {
             return None;
         }
         let event = state.waiting.pop_front()?;
         state.bytes -= event.bytes;
-        state.activity.begin(&event);
+        state.activity.begin(&event, &self.pid, now);
         Some(event)
     }
 
-    /// Notes that the actor has handled the event. Returns whether no more events wait.
-    pub(crate) fn end(&self, took: Duration) -> bool {
+    /// Notes that the actor has handled the event. Returns whether it flushes now, because that is due or no
+    /// more events wait.
+    pub(crate) fn end(&self, now: Instant, is_flush_due: bool) -> bool {
         let mut state = lock(&self.state);
-        state.activity.end(took);
-        state.waiting.is_empty()
+        state.activity.end(now);
+        let flushes = is_flush_due || state.waiting.is_empty();
+        if flushes {
+            state.activity.begin_flush(now);
+        }
+        flushes
     }
 
     /// Closes the mailbox of an ended actor. Returns the actors that are to be told.
@@ -262,7 +246,7 @@ impl Mailbox {
             match event.kind {
                 Kind::Message => queued.messages += 1,
                 Kind::Http => queued.requests += 1,
-                Kind::Exited | Kind::Dispatch | Kind::Terminate => queued.dispatches += 1,
+                _ => queued.dispatches += 1,
             }
         }
         queued

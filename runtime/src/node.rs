@@ -28,7 +28,7 @@ use crate::metrics::{Counter, Metrics};
 use crate::peer::Peers;
 use crate::sync::{lock, read, write};
 use crate::tls::{Tls, TlsError};
-use crate::trace::Tracer;
+use crate::trace::tracer::Tracer;
 use crate::world::World;
 
 /// Events that actix's own mailbox takes before `try_send` fails. We never use that.
@@ -124,6 +124,7 @@ impl Node {
             tls.check_server()?;
         }
         crate::introspection::install(&node);
+        crate::page::install(&node);
         crate::http::serve(&node, listener, http_threads).map_err(listen_error)?;
         Ok(node)
     }

@@ -12,10 +12,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use runtime_core::{Codec, Pid, libprocess};
-use serde::Serialize;
 use tracing::{info, warn};
 
 use self::connection::{Peer, State};
+use crate::flows::{Flows, Place};
+use crate::inspect::PeerView;
 use crate::mailbox::Mailbox;
 use crate::metrics::{Counter, Metrics};
 use crate::node::Node;
@@ -27,6 +28,8 @@ type ByAddress = HashMap<SocketAddr, Arc<Peer>>;
 pub(crate) struct Peers {
     by_address: Arc<Mutex<ByAddress>>,
     totals: Arc<Totals>,
+    /// Messages that have left this node, by sender and receiver.
+    flows: Mutex<Flows>,
 }
 
 /// Counters of all connections of a node together.
@@ -41,25 +44,6 @@ struct Totals {
     lost: Counter,
     writes: Counter,
     broken: Counter,
-}
-
-/// The state of a connection, for introspection.
-#[derive(Debug, Clone, PartialEq, Serialize)]
-pub(crate) struct PeerView {
-    address: SocketAddr,
-    is_connected: bool,
-    is_persistent: bool,
-    /// `linker -> linked`, for living linkers.
-    links: Vec<String>,
-    age_ms: f64,
-    messages_sent: u64,
-    messages_dropped: u64,
-    waiting_messages: u64,
-    waiting_bytes: usize,
-    /// Too much waits, so messages are dropped.
-    is_full: bool,
-    /// Time for which the peer has not responded to a message.
-    unanswered_ms: Option<f64>,
 }
 
 impl Peers {
@@ -79,7 +63,11 @@ impl Peers {
         let by_address = Arc::<Mutex<ByAddress>>::default();
         let read = Arc::clone(&by_address);
         metrics.pull_gauge("runtime/peer_connections", move || lock(&read).len() as f64);
-        Self { by_address, totals }
+        Self {
+            by_address,
+            totals,
+            flows: Mutex::default(),
+        }
     }
 
     /// Queues a message. It is dropped if too much waits for the peer.
@@ -92,7 +80,8 @@ impl Peers {
         codec: Codec,
         body: &[u8],
     ) {
-        let mark = node.inner.tracer.sent(node, from, to, name);
+        let mark = crate::trace::sent(node, from, to, name);
+        lock(&self.flows).count(from.id.as_str(), to.id.as_str(), Place::Node(to.address));
         let traceparent = mark.map(|mark| mark.to_string());
         let limits = node.limits();
         self.change(node, to.address, |State { queue, .. }| {
@@ -115,6 +104,16 @@ impl Peers {
             self.totals.waiting.fetch_add(added, Ordering::Relaxed);
             self.totals.sent.increment();
         });
+    }
+
+    /// Counts a message to a party that is no actor.
+    pub(crate) fn count_outside(&self, from: &Pid, party: &str) {
+        lock(&self.flows).count(from.id.as_str(), party, Place::Outside);
+    }
+
+    /// Returns the counts of the messages that have left this node.
+    pub(crate) fn flows(&self) -> Flows {
+        lock(&self.flows).clone()
     }
 
     /// Has `linker` told when the connection to `peer`'s node breaks.
@@ -162,6 +161,14 @@ impl Peers {
         let mut peers: Vec<_> = lock(&self.by_address).values().cloned().collect();
         peers.sort_by_key(|peer| peer.address);
         peers.iter().map(|peer| peer.view()).collect()
+    }
+
+    /// Describes the `limit` connections that are in the worst state. Also returns the number of all.
+    pub(crate) fn worst(&self, limit: usize) -> (Vec<PeerView>, usize) {
+        let mut peers: Vec<_> = lock(&self.by_address).values().cloned().collect();
+        peers.sort_by_cached_key(|peer| (std::cmp::Reverse(peer.trouble()), peer.address));
+        let views = peers.iter().take(limit).map(|peer| peer.view());
+        (views.collect(), peers.len())
     }
 
     /// Removes a connection that is idle. Returns false if it is used again.

@@ -18,8 +18,8 @@ use tracing::debug;
 use crate::http::app::App;
 use crate::http::gate::Gate;
 use crate::mailbox::{Body, Event, Mailbox};
+use crate::mark::{self, Mark};
 use crate::node::Node;
-use crate::trace::{self, Mark};
 use crate::world::Socket;
 
 /// Number of bytes to read at once.
@@ -281,10 +281,10 @@ pub(super) fn deliver(
         node.dropped(to.as_str(), &name, &from, crate::drops::Reason::NoSuchActor);
         return None;
     };
-    let mark = traceparent.as_deref().and_then(Mark::parse);
+    let cause = traceparent.as_deref().and_then(Mark::parse);
     let body = Body::Encoded { codec, bytes };
     let peer = Some(peer);
-    let is_taken = trace::within(mark, || {
+    let is_taken = mark::within(cause, || {
         mailbox.push(name, Event::Message { from, body, peer })
     });
     is_taken.then_some(mailbox)

@@ -6,8 +6,9 @@ use serde_json::{Value, json};
 
 use crate::activity::Activity;
 use crate::http::{Request, Response};
-use crate::mailbox::{Mailbox, Waiting};
+use crate::mailbox::Mailbox;
 use crate::node::Node;
+use crate::waiting::Waiting;
 
 /// Maximum number of waiting events to list for one actor.
 const MAX_EVENTS: usize = 1000;
@@ -98,7 +99,7 @@ fn handled(activity: &Activity) -> Vec<Value> {
         .map(|((kind, name), it)| {
             let mean = it.total.div_f64(it.count.max(1) as f64);
             json!({
-                "type": kind,
+                "type": kind.as_str(),
                 "name": name,
                 "count": it.count,
                 "mean_us": micros(mean),

@@ -1,17 +1,11 @@
 //! `/__trace__`: starts and stops traces, and shows their events.
 
-use std::time::Duration;
-
-use runtime_core::units::parse_duration;
 use serde_json::json;
 
 use crate::filter::Pattern;
 use crate::http::{Method, Request, Response};
 use crate::node::Node;
-use crate::trace::{MAX_DURATION, MAX_EVENTS};
-
-/// Default duration of a trace.
-const DEFAULT_DURATION: Duration = Duration::from_secs(60);
+use crate::trace::tracer::{Beginning, MAX_EVENTS};
 
 pub(super) fn trace(node: &Node, request: &Request) -> Response {
     let tracer = &node.inner.tracer;
@@ -31,11 +25,9 @@ pub(super) fn trace(node: &Node, request: &Request) -> Response {
             "events": tracer.events(request.query("trace")),
         })),
         "start" => {
-            let duration = match request.query("duration").map(parse_duration) {
-                None => DEFAULT_DURATION,
-                Some(Ok(duration)) if duration <= MAX_DURATION => duration,
-                Some(Ok(_)) => return Response::text(400, "'duration' is an hour at most.\n"),
-                Some(Err(error)) => return Response::text(400, format!("{error}\n")),
+            let duration = match crate::trace::duration(request) {
+                Ok(duration) => duration,
+                Err(refusal) => return refusal,
             };
             let mut pattern = Pattern::any();
             if let Some(name) = request.query("message") {
@@ -47,11 +39,12 @@ pub(super) fn trace(node: &Node, request: &Request) -> Response {
             if let Some(to) = request.query("to") {
                 pattern = pattern.to(to);
             }
-            tracer.start(node, pattern, duration);
+            tracer.clear();
+            crate::trace::start(node, Beginning::Messages(pattern), duration);
             Response::json(&json!({"on": true, "seconds": duration.as_secs_f64()}))
         }
         "stop" => {
-            tracer.stop(None);
+            tracer.stop();
             Response::json(&json!({"on": false}))
         }
         _ => Response::not_found(),

@@ -10,8 +10,9 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::debug;
 
+use super::Totals;
 use super::queue::Queue;
-use super::{PeerView, Totals};
+use crate::inspect::PeerView;
 use crate::limits::Limits;
 use crate::links::Links;
 use crate::node::Node;
@@ -108,6 +109,14 @@ impl Peer {
     pub(super) fn is_idle(&self) -> bool {
         let mut state = lock(&self.state);
         state.queue.bytes() == 0 && state.links.is_empty()
+    }
+
+    /// Ranks the connection: by whether it is not made yet, by whole seconds without a response, and by the bytes
+    /// that wait.
+    pub(super) fn trouble(&self) -> (bool, u64, usize) {
+        let state = lock(&self.state);
+        let silence = state.unanswered.map_or(0, |it| it.elapsed().as_secs());
+        (!state.is_connected, silence, state.queue.bytes())
     }
 
     /// Returns the state of an ended connection.

@@ -110,7 +110,7 @@ impl Place {
     }
 }
 
-async fn http(node: &Node, method: &str, path: &str) -> (u16, Value) {
+pub(crate) async fn http(node: &Node, method: &str, path: &str) -> (u16, Value) {
     let mut socket = TcpStream::connect(node.address()).await.unwrap();
     let request = format!(
         "{method} {path} HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"

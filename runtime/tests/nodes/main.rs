@@ -11,5 +11,6 @@
 mod actors;
 mod links;
 mod looking;
+mod page;
 mod responses;
 mod simulated;

@@ -1,0 +1,200 @@
+//! The data of the page `/__actors__/`, for programs that show it in other ways.
+//!
+//! Counts and times are totals since an actor began. The difference of two [`NodeView`]s gives rates.
+
+use std::net::SocketAddr;
+
+use runtime_core::Pid;
+use serde::{Deserialize, Serialize};
+
+pub use crate::trace::waterfall::{Phase, Row, Share, Span, Waterfall};
+
+/// The response of `/__actors__/data`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NodeView {
+    /// The node's address.
+    pub address: SocketAddr,
+    /// The node's clock, in milliseconds since 1970.
+    pub now_ms: f64,
+    /// At most 200 actors, those with the most waiting events first.
+    pub actors: Vec<ActorView>,
+    /// Number of all actors.
+    pub actor_count: usize,
+    /// Messages by sender and receiver.
+    pub flows: Vec<FlowView>,
+    /// At most 50 connections to other nodes, those in the worst state first.
+    pub peers: Vec<PeerView>,
+    /// Number of all connections to other nodes.
+    pub peer_count: usize,
+    /// Messages that were not handled, the latest first.
+    pub dropped: Vec<Dropped>,
+}
+
+/// An actor and its work.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ActorView {
+    /// The actor's name.
+    pub id: String,
+    /// Its [`KIND`](crate::Actor::KIND).
+    pub kind: String,
+    /// A sentence that names the cause, if the actor is stuck, behind, or waits long for work.
+    pub trouble: Option<String>,
+    /// Number of waiting events.
+    pub mailbox: usize,
+    /// Age of the oldest of them.
+    pub mailbox_age_ms: f64,
+    /// The largest number that ever waited.
+    pub mailbox_max: usize,
+    /// The name of the event that is being handled, and the milliseconds since its start.
+    pub handling: Option<(String, f64)>,
+    /// Handled events by kind.
+    pub events: Vec<EventView>,
+    /// Calls and timers that have not ended, by name.
+    pub waits: Vec<WaitView>,
+}
+
+/// The handled events of one kind.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct EventView {
+    /// `message`, `request`, `call`, `result`, `timer`, `link`, `signal` or `batch`.
+    pub kind: String,
+    /// The name of the message, endpoint, call or timer.
+    pub name: String,
+    /// Number of events.
+    pub count: u64,
+    /// Time in the handler.
+    pub total_ms: f64,
+    /// Time in the mailbox.
+    pub waited_ms: f64,
+    /// The longest time in the handler.
+    pub slowest_ms: f64,
+}
+
+/// Calls or timers of one name that an actor waits for.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct WaitView {
+    /// Their name.
+    pub name: String,
+    /// Their kind.
+    pub kind: WaitKind,
+    /// Their number.
+    pub count: usize,
+    /// The age of the oldest call, or the time until the next timer fires.
+    pub ms: f64,
+}
+
+/// The kind of something that an actor waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WaitKind {
+    /// A call that should end soon.
+    Work,
+    /// A call that may last.
+    Watch,
+    /// A timer.
+    Timer,
+}
+
+/// The messages from one sender to one receiver.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FlowView {
+    /// The sender.
+    pub from: Party,
+    /// The receiver.
+    pub to: Party,
+    /// Number of messages.
+    pub count: u64,
+}
+
+/// A sender or a receiver.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Party {
+    /// The name of an actor of this node, or the common name of others.
+    pub name: String,
+    /// Whether it is on this node.
+    pub is_here: bool,
+    /// The other node, if there is exactly one.
+    pub node: Option<SocketAddr>,
+}
+
+/// A connection to another node.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PeerView {
+    /// The other node.
+    pub address: SocketAddr,
+    /// False while the connection is being made.
+    pub is_connected: bool,
+    /// Whether an actor is linked over it, which keeps it open.
+    pub is_persistent: bool,
+    /// `linker -> linked`, for living linkers.
+    pub links: Vec<String>,
+    /// Age of the connection.
+    pub age_ms: f64,
+    /// Number of sent messages.
+    pub messages_sent: u64,
+    /// Number of messages that were dropped because too much waited.
+    pub messages_dropped: u64,
+    /// Number of messages that wait.
+    pub waiting_messages: u64,
+    /// Their size.
+    pub waiting_bytes: usize,
+    /// Too much waits, so messages are dropped.
+    pub is_full: bool,
+    /// Time for which the peer has not responded to a message.
+    pub unanswered_ms: Option<f64>,
+}
+
+/// Equal messages that were dropped.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Dropped {
+    /// The receiver's name.
+    pub to: String,
+    /// The name of the messages.
+    pub name: String,
+    /// The sender.
+    pub from: Pid,
+    /// The reason, as part of a sentence.
+    pub reason: String,
+    /// Number of messages.
+    pub count: u64,
+    /// The time of the last one, in milliseconds since 1970.
+    pub last_ms: u64,
+}
+
+/// The response of `/__actors__/traces`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TraceList {
+    /// The topics that this node's actors [offer](crate::Trace::offer).
+    pub topics: Vec<String>,
+    /// The number of the latest recording, from 1.
+    pub recording: u64,
+    /// Whether it still begins traces.
+    pub is_on: bool,
+    /// At most 50 traces: those of topics first, then the latest.
+    pub traces: Vec<TraceSummary>,
+}
+
+/// An entry of a [`TraceList`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TraceSummary {
+    /// The trace's id.
+    pub trace: String,
+    /// The thing that it follows, or the name of its first event.
+    pub title: String,
+    /// The recording that searched for it, if it has a topic.
+    pub recording: Option<u64>,
+    /// The time of its first event, in microseconds since 1970.
+    pub at_us: u64,
+    /// Number of its events.
+    pub events: usize,
+}

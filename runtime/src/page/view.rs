@@ -1,0 +1,153 @@
+//! `/__actors__/data`: a summary of all actors, whose size does not grow with their work.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use crate::activity::Activity;
+use crate::flows::{Flow, Place};
+use crate::inspect::{ActorView, EventView, FlowView, NodeView, Party, WaitKind, WaitView};
+use crate::mailbox::Mailbox;
+use crate::node::Node;
+
+/// Maximum number of actors in a view.
+const MAX_ACTORS: usize = 200;
+/// Maximum number of connections in a view.
+const MAX_PEERS: usize = 50;
+/// Time from which a handler, a waiting event or a call counts as trouble.
+const TROUBLE_MS: f64 = 1000.0;
+
+pub(super) fn of(node: &Node) -> NodeView {
+    let mut mailboxes = node.mailboxes();
+    let actor_count = mailboxes.len();
+    mailboxes.sort_by_cached_key(|it| Reverse(it.depth()));
+    mailboxes.truncate(MAX_ACTORS);
+    let mut flows = Vec::new();
+    for mailbox in &mailboxes {
+        let senders = mailbox.activity(|activity| activity.senders.clone());
+        flows.extend(senders.0.iter().map(|flow| FlowView {
+            from: other(flow),
+            to: own(mailbox.pid.id.as_str()),
+            count: flow.count,
+        }));
+    }
+    flows.extend(node.inner.peers.flows().0.iter().map(|flow| FlowView {
+        from: own(if flow.own.is_empty() {
+            &flow.other
+        } else {
+            &flow.own
+        }),
+        to: other(flow),
+        count: flow.count,
+    }));
+    let (peers, peer_count) = node.inner.peers.worst(MAX_PEERS);
+    NodeView {
+        address: node.address(),
+        now_ms: millis(node.world().wall_time()),
+        actors: mailboxes.iter().map(|it| actor(it)).collect(),
+        actor_count,
+        flows,
+        peers,
+        peer_count,
+        dropped: node.inner.drops.list(None),
+    }
+}
+
+fn own(name: &str) -> Party {
+    Party {
+        name: name.to_owned(),
+        is_here: true,
+        node: None,
+    }
+}
+
+fn other(flow: &Flow) -> Party {
+    Party {
+        name: flow.other.clone(),
+        is_here: flow.place == Place::Here,
+        node: match flow.place {
+            Place::Node(address) => Some(address),
+            Place::Here | Place::Outside => None,
+        },
+    }
+}
+
+fn actor(mailbox: &Mailbox) -> ActorView {
+    let (oldest, depth) = mailbox.waiting(1);
+    let (now, deepest) = (Instant::now(), mailbox.deepest());
+    let mut view = mailbox.activity(|activity| ActorView {
+        id: mailbox.pid.id.to_string(),
+        kind: mailbox.declared.kind().to_owned(),
+        trouble: None,
+        mailbox: depth,
+        mailbox_age_ms: oldest.first().map_or(0.0, |it| millis(now - it.since)),
+        mailbox_max: deepest,
+        handling: (activity.current.as_ref())
+            .map(|(event, since)| (event.name.to_string(), millis(now - *since))),
+        events: events(activity),
+        waits: waits(activity, now),
+    });
+    view.trouble = trouble(&view);
+    view
+}
+
+fn events(activity: &Activity) -> Vec<EventView> {
+    let handled = activity.handled.iter();
+    let events = handled.map(|((kind, name), it)| EventView {
+        kind: kind.word().to_owned(),
+        name: name.to_string(),
+        count: it.count,
+        total_ms: millis(it.total),
+        waited_ms: millis(it.waited),
+        slowest_ms: millis(it.slowest),
+    });
+    events.collect()
+}
+
+fn waits(activity: &Activity, now: Instant) -> Vec<WaitView> {
+    let mut groups = BTreeMap::new();
+    for pending in activity.pending.values() {
+        let age = now - pending.since;
+        let (kind, time) = match pending.delay {
+            Some(delay) => (WaitKind::Timer, delay.saturating_sub(age)),
+            None if pending.is_work => (WaitKind::Work, age),
+            None => (WaitKind::Watch, age),
+        };
+        let (count, shown) = groups.entry((kind, pending.name)).or_insert((0, time));
+        *count += 1;
+        // The oldest call comes first.
+        if kind == WaitKind::Timer {
+            *shown = time.min(*shown);
+        }
+    }
+    let view = |((kind, name), (count, time)): ((WaitKind, &str), (usize, Duration))| WaitView {
+        name: name.to_owned(),
+        kind,
+        count,
+        ms: millis(time),
+    };
+    groups.into_iter().map(view).collect()
+}
+
+fn trouble(actor: &ActorView) -> Option<String> {
+    let seconds = |ms: f64| (ms >= TROUBLE_MS).then(|| format!("{:.1} s", ms / 1e3));
+    if let Some((event, ms)) = &actor.handling
+        && let Some(time) = seconds(*ms)
+    {
+        return Some(format!("has been handling {event} for {time}"));
+    }
+    if let Some(time) = seconds(actor.mailbox_age_ms) {
+        return Some(format!("is behind: its next event has waited for {time}"));
+    }
+    let work = actor.waits.iter().filter(|it| it.kind == WaitKind::Work);
+    let oldest = work.max_by(|a, b| a.ms.total_cmp(&b.ms))?;
+    let time = seconds(oldest.ms)?;
+    Some(format!(
+        "has been waiting for \"{}\" for {time}",
+        oldest.name
+    ))
+}
+
+fn millis(duration: Duration) -> f64 {
+    duration.as_secs_f64() * 1e3
+}

@@ -1,0 +1,150 @@
+//! The means by which an actor guides traces.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use runtime_core::Pid;
+
+use super::collector;
+use crate::mark::{self, Mark};
+use crate::node::Node;
+
+/// Additions to the record of the event that is being handled.
+#[derive(Debug, Default)]
+pub(crate) struct Notes {
+    /// The cause, in place of the one with which the event arrived.
+    pub(crate) cause: Option<Mark>,
+    /// The party that sent the event in response to that cause.
+    pub(crate) party: Option<&'static str>,
+    pub(crate) detail: Option<&'static str>,
+    pub(crate) steps: Vec<(String, u64)>,
+}
+
+/// An actor's view of traces, from [`Context::trace`](crate::Context::trace).
+///
+/// Traces follow messages, calls and timers by themselves. An actor can add what only it knows:
+///
+/// - A *topic*, such as `launch`, is something that users can ask to see once. While a recording searches for it,
+///   the actor [proposes](Self::propose) events that may lead to one, says when it has [found](Self::found) one, and
+///   when that has [finished](Self::finish).
+/// - A *party* takes part without recording anything, like an HTTP client. The trace [leaves](Self::leave) for it
+///   with a key, and is [resumed](Self::resume) when it responds. The time between is shown as the party's.
+///
+/// While nothing is traced, no method takes a lock or calls its closure.
+pub struct Trace<'a> {
+    node: &'a Node,
+    me: &'a Pid,
+    notes: &'a mut Option<Box<Notes>>,
+}
+
+impl<'a> Trace<'a> {
+    pub(crate) fn new(node: &'a Node, me: &'a Pid, notes: &'a mut Option<Box<Notes>>) -> Self {
+        Self { node, me, notes }
+    }
+
+    /// Lets users search for a topic. The page of the actors gets a button for it.
+    pub fn offer(&self, topic: &'static str) {
+        self.node.inner.tracer.offer(topic);
+    }
+
+    /// Follows the traces that arrive from this node, in place of any other, and sends it their events.
+    pub fn report_to(&self, node: SocketAddr) {
+        self.node.inner.tracer.set_upstream(node);
+    }
+
+    /// Returns whether the present event belongs to a trace.
+    pub fn is_active(&self) -> bool {
+        mark::current().is_some()
+    }
+
+    /// Returns whether a recording searches for this topic.
+    pub fn searches(&self, topic: &str) -> bool {
+        self.node.inner.tracer.searches(topic)
+    }
+
+    /// Begins a trace with the present event if a recording searches for this topic, unless the event belongs to
+    /// a trace that has not been found yet.
+    pub fn propose(&mut self, topic: &str) {
+        let tracer = &self.node.inner.tracer;
+        let is_taken = |here: Mark| tracer.subject(here.trace).is_some();
+        if tracer.searches(topic) && mark::current().is_none_or(is_taken) {
+            self.continue_from(tracer.new_trace());
+        }
+    }
+
+    /// Ends the search for this topic with the present event, if the search wants this title.
+    pub fn found(&mut self, topic: &str, title: impl FnOnce() -> String) {
+        self.propose(topic);
+        if let Some(here) = mark::current().filter(|_| self.searches(topic)) {
+            self.node.inner.tracer.found(topic, title(), here);
+        }
+    }
+
+    /// Records the message `name` to a party. The trace ends with it if it was found with this title.
+    pub fn finish(&self, party: &'static str, name: &str, title: impl FnOnce() -> String) {
+        if let Some(here) = self.depart(party, name) {
+            self.node.inner.tracer.finish(title(), here);
+        }
+    }
+
+    /// Notes that a party is going to respond to the present event with this key.
+    pub fn await_key(&self, key: impl FnOnce() -> String) {
+        if let Some(here) = mark::current() {
+            self.node.inner.tracer.remember(key(), here);
+        }
+    }
+
+    /// Records the message `name` to a party, which is going to respond with one of the keys.
+    pub fn leave<K>(&self, party: &'static str, name: &str, keys: impl FnOnce() -> K)
+    where
+        K: IntoIterator<Item = String>,
+    {
+        if let Some(here) = self.depart(party, name) {
+            for key in keys() {
+                self.node.inner.tracer.remember(key, here);
+            }
+        }
+    }
+
+    /// Moves the present event into the trace that has left with this key. A further response follows this one.
+    pub fn resume(&mut self, party: &'static str, key: impl FnOnce() -> String) {
+        let tracer = &self.node.inner.tracer;
+        if let Some((key, cause)) = tracer.recall(key) {
+            tracer.remember(key, self.continue_from(cause));
+            self.notes.get_or_insert_default().party = Some(party);
+        }
+    }
+
+    /// Adds a word to the name of the present event, such as the state that a message reports.
+    pub fn detail(&mut self, detail: &'static str) {
+        if self.is_active() {
+            self.notes.get_or_insert_default().detail = Some(detail);
+        }
+    }
+
+    /// Names the next part of the time of the call whose result is the present event.
+    pub fn step(&mut self, name: &str, took: Duration) {
+        if self.is_active() {
+            let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+            let steps = &mut self.notes.get_or_insert_default().steps;
+            steps.push((name.to_owned(), micros));
+        }
+    }
+
+    /// Gives the present event another cause. Returns its new mark.
+    fn continue_from(&mut self, cause: Mark) -> Mark {
+        let here = self.node.inner.tracer.below(cause);
+        mark::replace(here);
+        self.notes.get_or_insert_default().cause = Some(cause);
+        here
+    }
+
+    /// Records a message to a party. Returns its mark.
+    fn depart(&self, party: &str, name: &str) -> Option<Mark> {
+        let cause = mark::current()?;
+        let here = self.node.inner.tracer.below(cause);
+        let record = collector::departure(self.node, Some(cause), here, self.me, party, name);
+        collector::record(self.node, here.trace, record);
+        Some(here)
+    }
+}
