@@ -3,6 +3,7 @@
 //! The executor of a task creates the task's container and watches over it. The agent only looks for
 //! containers whose executor has ended, and removes them.
 
+pub mod credentials;
 pub mod limits;
 pub mod settings;
 

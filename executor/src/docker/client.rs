@@ -10,6 +10,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use std::{env, io};
 
+use engine::credentials::Helper;
 use engine::settings::ExecutorSettings;
 use rustix::fs::{Mode, OFlags};
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -20,7 +21,6 @@ use tokio::net::unix::pipe;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
-use super::credentials::Helper;
 use super::description::{Bind, ContainerVariables, Description, is_private};
 use super::pull::{Pull, stalled};
 use crate::command::Variables;
