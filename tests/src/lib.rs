@@ -9,6 +9,7 @@ pub mod gated;
 pub mod ha_cluster;
 pub mod hosts;
 pub mod http;
+pub mod images;
 pub mod masters;
 pub mod page;
 pub mod process;
