@@ -7,6 +7,8 @@ const UNPACKED_FREE_BYTES: u64 = 1 << 30;
 /// Maximum ratio of unpacked to packed size, for archives that exceed this. Text often has a ratio
 /// of ten or twenty, and logs sometimes of a hundred.
 const MAX_UNPACKED_RATIO: u64 = 200;
+/// Maximum unpacked size of a layer.
+const MAX_LAYER_BYTES: u64 = 200 << 30;
 /// Maximum number of files, folders and links in an archive.
 const MAX_ENTRIES: u64 = 1_000_000;
 
@@ -27,6 +29,11 @@ impl Budget {
         Self::new(limit_bytes, MAX_ENTRIES)
     }
 
+    /// Creates the budget for a layer of an image. Its size is only the manifest's claim.
+    pub(crate) fn of_layer(packed_bytes: u64) -> Self {
+        Self::of_archive(packed_bytes.min(MAX_LAYER_BYTES / MAX_UNPACKED_RATIO))
+    }
+
     pub(crate) fn new(limit_bytes: u64, entries: u64) -> Self {
         Budget {
             limit_bytes,
@@ -40,6 +47,17 @@ impl Budget {
         self.entries = self.entries.checked_sub(1).ok_or_else(|| {
             io::Error::other(format!(
                 "it holds more than {MAX_ENTRIES} files, folders and links"
+            ))
+        })?;
+        Ok(())
+    }
+
+    /// Takes bytes from the budget. Fails if too few are left.
+    pub(crate) fn take_bytes(&mut self, bytes: u64) -> Result<(), io::Error> {
+        self.bytes = self.bytes.checked_sub(bytes).ok_or_else(|| {
+            let limit = self.limit_bytes;
+            io::Error::other(format!(
+                "it unpacks to more than the {limit} bytes allowed for it"
             ))
         })?;
         Ok(())
@@ -63,12 +81,7 @@ pub(crate) struct Metered<'a, R> {
 impl<R: Read> Read for Metered<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> Result<usize, io::Error> {
         let read = self.reader.read(buffer)?;
-        self.budget.bytes = self.budget.bytes.checked_sub(read as u64).ok_or_else(|| {
-            let limit = self.budget.limit_bytes;
-            io::Error::other(format!(
-                "it unpacks to more than the {limit} bytes allowed for it"
-            ))
-        })?;
+        self.budget.take_bytes(read as u64)?;
         Ok(read)
     }
 }

@@ -114,7 +114,7 @@ async fn save(
 }
 
 /// Creates a client for one request. It is as lenient with old servers as curl.
-fn client(url: &Url) -> Result<Client, DownloadError> {
+pub(crate) fn client(url: &Url) -> Result<Client, DownloadError> {
     let unusable = |error: &dyn Error| DownloadError::Client(reasons(error));
     let builder = Client::builder()
         .user_agent(concat!("mesos-fetcher/", env!("CARGO_PKG_VERSION")))
@@ -154,7 +154,7 @@ fn proxy(url: &Url) -> Result<Option<Proxy>, DownloadError> {
 }
 
 /// Returns whether rustls has caused an error.
-fn is_of_tls(error: &(dyn Error + 'static)) -> bool {
+pub(crate) fn is_of_tls(error: &(dyn Error + 'static)) -> bool {
     // The `source` of an I/O error skips the error that it wraps.
     let wrapped = error.downcast_ref().and_then(io::Error::get_ref);
     error.is::<rustls::Error>()
@@ -167,7 +167,7 @@ fn failed(error: &dyn Error) -> DownloadError {
 }
 
 /// Returns the texts of an error and all its causes. The first one alone is rarely helpful.
-fn reasons(error: &dyn Error) -> String {
+pub(crate) fn reasons(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

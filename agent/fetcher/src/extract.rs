@@ -3,7 +3,8 @@
 //! As in Apache Mesos, which uses libarchive, a file's name decides whether it is extracted, and its content how.
 
 mod compression;
-mod tar;
+pub(crate) mod entry;
+pub(crate) mod tar;
 mod writer;
 mod zip;
 
@@ -115,6 +116,15 @@ fn unpack_file(mut file: File, head: &[u8], writer: &mut Writer<'_>) -> io::Resu
         Ok(archive) => zip::unpack(archive, writer),
         Err(error) if head.starts_with(b"PK") => Err(error.into()),
         Err(_) => Err(unknown("is neither a tar nor a zip archive", head)),
+    }
+}
+
+/// Returns a tar archive, which may be compressed once, without that compression.
+pub(crate) fn decompress(stream: Box<dyn Read>) -> io::Result<Box<dyn Read>> {
+    let (head, content) = peek(stream)?;
+    match Compression::of(&head).filter(|_| !tar::is_start(&head)) {
+        Some(compression) => compression.decode(content),
+        None => Ok(Box::new(content)),
     }
 }
 

@@ -3,6 +3,8 @@
 //! The agent runs it as a separate process, `mesos-fetcher`. This keeps the decoders and their
 //! untrusted input out of the agent, and allows the fetcher to become the task's user. It follows
 //! no link that leads out of the sandbox.
+//!
+//! For the same reason it also pulls and unpacks images, for the store in the crate `images`.
 
 mod budget;
 mod cache;
@@ -10,6 +12,7 @@ mod download;
 mod extract;
 mod fetch;
 mod hadoop;
+mod image;
 mod program;
 mod sandbox;
 mod tool;
@@ -17,4 +20,6 @@ mod uri;
 mod user;
 
 pub use fetch::{FetchError, run};
+#[doc(hidden)]
+pub use image::fuzzing;
 pub use program::main;

@@ -5,10 +5,11 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 const HELP: &str = "\
-Usage: mesos-fetcher [--wait]
+Usage: mesos-fetcher [--wait | --image]
 Fetches what a task needs into its sandbox; the agent runs it, people do not.
 It reads what to do from the environment variable MESOS_FETCHER_INFO.
 With --wait, it begins when its standard input ends.
+With --image, it pulls or copies an image, as the agent orders on standard input.
 ";
 
 /// Environment variable with the `FetcherInfo` as JSON.
@@ -21,6 +22,7 @@ pub fn main() -> ExitCode {
             let _ = io::stdout().write_all(HELP.as_bytes());
             return ExitCode::SUCCESS;
         }
+        Some(images::protocol::ARGUMENT) => return crate::image::main(),
         Some("--wait") => {
             // The agent finds the programs that this one starts by their session, or by their cgroups.
             let _ = rustix::process::setsid();
@@ -51,7 +53,7 @@ pub fn main() -> ExitCode {
 }
 
 /// Replaces the user and password of each URL in a line.
-fn without_credentials(line: &str) -> String {
+pub(crate) fn without_credentials(line: &str) -> String {
     let mut parts = line.split("://");
     let mut shown = parts.next().unwrap_or_default().to_owned();
     for part in parts {

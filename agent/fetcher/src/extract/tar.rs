@@ -7,13 +7,17 @@ mod header;
 mod sparse;
 
 use std::ffi::OsString;
-use std::io::{self, BufRead, Read, Write};
+use std::fs::File;
+use std::io::{self, BufRead, Read, Seek as _, SeekFrom, Write};
+use std::ops::Range;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
 
+use rustix::fs::FileType;
+
 use self::header::{BLOCK_BYTES, Header, Records, text};
 use self::sparse::Map;
-use super::writer::{Entry, Kind, Writer};
+use super::entry::{Entry, Kind, Privileges, Sink};
 
 /// Mode of entries that don't specify one.
 const MODE: u32 = 0o644;
@@ -21,19 +25,15 @@ const MODE: u32 = 0o644;
 const MAX_HEADERS_BYTES: u64 = 1 << 20;
 
 /// Returns whether a stream that starts with these bytes is a tar archive. It may be empty.
-pub(super) fn is_start(mut head: &[u8]) -> bool {
+pub(crate) fn is_start(mut head: &[u8]) -> bool {
     Header::read(&mut head).is_ok()
 }
 
 /// Extracts an archive that is not compressed.
-pub(super) fn unpack(mut archive: impl BufRead, writer: &mut Writer<'_>) -> io::Result<()> {
+pub(crate) fn unpack(mut archive: impl BufRead, writer: &mut impl Sink) -> io::Result<()> {
     while let Some((header, records)) = read_headers(&mut archive)? {
         let entry = entry(&header, &records)?;
-        // Links and folders have no content, whatever their size says. GNU's `D` is a folder with a listing.
-        let size = match matches!(entry.kind, Kind::File) || header.kind() == b'D' {
-            true => records.size("size")?.map_or_else(|| header.size(), Ok)?,
-            false => 0,
-        };
+        let size = content_size(&entry, &header, &records)?;
         let gnu_map = (header.kind() == b'S').then(|| Map::read_gnu(&header, &mut archive));
         let gnu_map = gnu_map.transpose()?;
         let mut content = (&mut archive).take(size);
@@ -44,10 +44,38 @@ pub(super) fn unpack(mut archive: impl BufRead, writer: &mut Writer<'_>) -> io::
             }
         })?;
         let rest = content.limit();
-        copy(writer.budget.meter(content), rest, &mut io::sink())?;
+        copy(writer.budget().meter(content), rest, &mut io::sink())?;
         skip_padding(&mut archive, size)?;
     }
     Ok(())
+}
+
+/// Calls `visit` with each entry of a file, and with the place of its content. Reads only the headers.
+pub(crate) fn list(
+    mut archive: &File,
+    mut visit: impl FnMut(Entry, Range<u64>) -> io::Result<()>,
+) -> io::Result<()> {
+    archive.rewind()?;
+    while let Some((header, records)) = read_headers(&mut archive)? {
+        let entry = entry(&header, &records)?;
+        let size = content_size(&entry, &header, &records)?;
+        let start = archive.stream_position()?;
+        let end = start.saturating_add(size);
+        if end > archive.metadata()?.len() {
+            return Err(damaged("it is cut off"));
+        }
+        archive.seek(SeekFrom::Start(end.next_multiple_of(BLOCK_BYTES as u64)))?;
+        visit(entry, start..end)?;
+    }
+    Ok(())
+}
+
+fn content_size(entry: &Entry, header: &Header, records: &Records) -> io::Result<u64> {
+    // Links and folders have no content, whatever their size says. GNU's `D` is a folder with a listing.
+    match matches!(entry.kind, Kind::File) || header.kind() == b'D' {
+        true => records.size("size")?.map_or_else(|| header.size(), Ok),
+        false => Ok(0),
+    }
 }
 
 /// Reads the header of the next entry, with the records and long names that come before it.
@@ -88,7 +116,8 @@ fn entry(header: &Header, records: &Records) -> io::Result<Entry> {
     let kind = match header.kind() {
         b'1' => Kind::HardLink(target()),
         b'2' => Kind::Symlink(target()),
-        b'3' | b'4' => Kind::Device,
+        b'3' => Kind::Device(FileType::CharacterDevice, header.device()),
+        b'4' => Kind::Device(FileType::BlockDevice, header.device()),
         b'5' | b'D' => Kind::Folder,
         b'6' => Kind::Pipe,
         b'M' => return Err(damaged("it is one of several volumes")),
@@ -102,6 +131,11 @@ fn entry(header: &Header, records: &Records) -> io::Result<Entry> {
         kind,
         mode: header.mode().unwrap_or(MODE),
         modified: records.modified().or(header.modified()),
+        privileges: Privileges {
+            user: records.id("uid").unwrap_or_else(|| header.user()),
+            group: records.id("gid").unwrap_or_else(|| header.group()),
+            attributes: records.attributes(),
+        },
     })
 }
 

@@ -6,29 +6,12 @@ use std::path::PathBuf;
 
 use rustix::fs::Timespec;
 
+use super::entry::{Entry, Kind, Sink};
 use crate::budget::Budget;
 use crate::sandbox::Sandbox;
 
 /// Maximum memory for the folders whose times are set at the end.
 const MAX_FOLDERS_BYTES: usize = 64 << 20;
-
-/// An entry of an archive of any format.
-pub(super) struct Entry {
-    pub(super) path: PathBuf,
-    pub(super) kind: Kind,
-    pub(super) mode: u32,
-    pub(super) modified: Option<Timespec>,
-}
-
-/// The type of an entry. Links have their target.
-pub(super) enum Kind {
-    File,
-    Folder,
-    Symlink(PathBuf),
-    HardLink(PathBuf),
-    Pipe,
-    Device,
-}
 
 /// Writes the entries of one archive.
 pub(super) struct Writer<'a> {
@@ -49,17 +32,6 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Creates an entry. If it is a file, `fill` writes its content.
-    pub(super) fn add(
-        &mut self,
-        entry: &Entry,
-        fill: impl FnOnce(&mut File, &mut Budget) -> io::Result<()>,
-    ) -> io::Result<()> {
-        self.budget.take_entry()?;
-        self.create(entry, fill)
-            .map_err(|error| io::Error::other(format!("'{}': {error}", entry.path.display())))
-    }
-
     fn create(
         &mut self,
         entry: &Entry,
@@ -72,7 +44,7 @@ impl<'a> Writer<'a> {
             Kind::Symlink(target) => sandbox.symlink(path, target)?,
             Kind::HardLink(target) => return sandbox.hard_link(path, target),
             Kind::Pipe => sandbox.pipe(path, entry.mode)?,
-            Kind::Device => return Err(io::Error::other("devices are not unpacked")),
+            Kind::Device(..) => return Err(io::Error::other("devices are not unpacked")),
         }
         let Some(time) = entry.modified else {
             return Ok(());
@@ -91,5 +63,21 @@ impl<'a> Writer<'a> {
             // A folder that existed before may belong to another user.
             let _ = self.sandbox.set_modified(&path, time);
         }
+    }
+}
+
+impl Sink for Writer<'_> {
+    fn budget(&mut self) -> &mut Budget {
+        self.budget
+    }
+
+    fn add(
+        &mut self,
+        entry: &Entry,
+        fill: impl FnOnce(&mut File, &mut Budget) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.budget.take_entry()?;
+        self.create(entry, fill)
+            .map_err(|error| io::Error::other(format!("'{}': {error}", entry.path.display())))
     }
 }

@@ -8,7 +8,8 @@ use rustix::fs::{FileType, Timespec};
 use zip::read::ZipFile;
 use zip::{DateTime, ExtraField, System, ZipArchive};
 
-use super::writer::{Entry, Kind, Writer};
+use super::entry::{Entry, Kind, Privileges, Sink as _};
+use super::writer::Writer;
 
 /// Modes of entries that don't specify one, before the umask.
 const FILE_MODE: u32 = 0o664;
@@ -66,6 +67,7 @@ fn entry(file: &mut ZipFile<'_, impl Read>) -> io::Result<Entry> {
         kind,
         mode,
         modified: modified(file).map(|tv_sec| Timespec { tv_sec, tv_nsec: 0 }),
+        privileges: Privileges::default(),
     })
 }
 

@@ -1,9 +1,11 @@
 //! The headers of tar archives, as described in libarchive's tar(5).
 
+use std::ffi::OsString;
 use std::io::{self, Read};
 use std::ops::Range;
+use std::os::unix::ffi::OsStringExt as _;
 
-use rustix::fs::Timespec;
+use rustix::fs::{Dev, Timespec, makedev};
 
 use super::damaged;
 
@@ -12,12 +14,16 @@ pub(super) const BLOCK_BYTES: usize = 512;
 
 const NAME: Range<usize> = 0..100;
 const MODE: Range<usize> = 100..108;
+const USER: Range<usize> = 108..116;
+const GROUP: Range<usize> = 116..124;
 const SIZE: Range<usize> = 124..136;
 const MODIFIED: Range<usize> = 136..148;
 const CHECKSUM: Range<usize> = 148..156;
 const TYPE: usize = 156;
 const TARGET: Range<usize> = 157..257;
 const MAGIC: Range<usize> = 257..263;
+const DEVICE_MAJOR: Range<usize> = 329..337;
+const DEVICE_MINOR: Range<usize> = 337..345;
 const PREFIX: Range<usize> = 345..500;
 const GNU_REAL_SIZE: Range<usize> = 483..495;
 
@@ -72,6 +78,24 @@ impl Header {
         u32::try_from(number(self.field(MODE))?).ok()
     }
 
+    pub(super) fn user(&self) -> u32 {
+        self.id(USER)
+    }
+
+    pub(super) fn group(&self) -> u32 {
+        self.id(GROUP)
+    }
+
+    pub(super) fn device(&self) -> Dev {
+        makedev(self.id(DEVICE_MAJOR), self.id(DEVICE_MINOR))
+    }
+
+    /// Returns the number in a field that many archives leave empty or fill with nonsense.
+    fn id(&self, range: Range<usize>) -> u32 {
+        let id = number(self.field(range)).and_then(|id| u32::try_from(id).ok());
+        id.unwrap_or_default()
+    }
+
     /// Returns the size of the content in the archive.
     pub(super) fn size(&self) -> io::Result<u64> {
         size(self.field(SIZE))
@@ -123,6 +147,20 @@ impl Records {
     pub(super) fn size(&self, key: &str) -> io::Result<Option<u64>> {
         let parse = |value| decimal(value).ok_or_else(|| damaged("a size is not a number"));
         self.get(key).map(parse).transpose()
+    }
+
+    /// Returns the number of a user or group.
+    pub(super) fn id(&self, key: &str) -> Option<u32> {
+        u32::try_from(decimal(self.get(key)?)?).ok()
+    }
+
+    /// Returns the names and values of the extended attributes.
+    pub(super) fn attributes(&self) -> Vec<(OsString, Vec<u8>)> {
+        let attributes = self.0.iter().filter_map(|(key, value)| {
+            let name = key.strip_prefix(b"SCHILY.xattr.")?;
+            Some((OsString::from_vec(name.to_vec()), value.clone()))
+        });
+        attributes.collect()
     }
 
     /// Returns the time of modification, which is in seconds with a fraction.

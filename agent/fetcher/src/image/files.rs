@@ -1,0 +1,110 @@
+//! Creation of files with all their properties, for layers and for copies of them.
+//!
+//! Only the last name in these functions' paths may be a link, and none of them follows it.
+
+use std::ffi::OsStr;
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
+use std::path::Path;
+
+use images::protocol::Report;
+use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, XattrFlags};
+use rustix::io::Errno;
+
+use super::Reporter;
+use crate::extract::entry::{Entry, Kind};
+
+/// Mode of the root, and of folders for which an archive has no entry.
+const FOLDER_MODE: u32 = 0o755;
+
+/// The number of extended attributes that a file system has refused. Docker goes on without them, too.
+#[derive(Default)]
+pub(super) struct LostAttributes(usize);
+
+impl LostAttributes {
+    pub(super) fn report(&self, subject: &str, reporter: &Reporter) {
+        if self.0 > 0 {
+            reporter.send(&Report::Warning(format!(
+                "{subject} lacks {} extended attributes, which its file system refuses",
+                self.0
+            )));
+        }
+    }
+}
+
+/// Creates an entry at a path where there is nothing. Returns it if it is a file. A hard link's target must be a real
+/// path.
+pub(super) fn create(path: &Path, kind: &Kind) -> io::Result<Option<File>> {
+    let node = |kind, device| rustix::fs::mknodat(CWD, path, kind, Mode::empty(), device);
+    match kind {
+        Kind::File => return File::create_new(path).map(Some),
+        Kind::Folder => fs::create_dir(path)?,
+        Kind::Symlink(target) => symlink(target, path)?,
+        Kind::HardLink(target) => fs::hard_link(target, path)?,
+        Kind::Pipe => node(FileType::Fifo, 0)?,
+        Kind::Device(kind, device) => node(*kind, *device)?,
+    }
+    Ok(None)
+}
+
+/// Gives a path that [`create`] has made the owner, mode, extended attributes and time of its entry.
+pub(super) fn describe(path: &Path, entry: &Entry, lost: &mut LostAttributes) -> io::Result<()> {
+    let (privileges, is_root) = (&entry.privileges, rustix::process::geteuid().is_root());
+    // First, because it clears setuid bits and capabilities.
+    if is_root {
+        lchown(path, Some(privileges.user), Some(privileges.group))?;
+    }
+    if !matches!(entry.kind, Kind::Symlink(_)) {
+        // Other users than root can't fill or remove a folder that is closed to them.
+        let own = if is_root { 0 } else { Mode::RWXU.bits() };
+        fs::set_permissions(path, Permissions::from_mode(entry.mode & 0o7777 | own))?;
+    }
+    let attributes = privileges.attributes.iter();
+    for (name, value) in attributes.filter(|(name, _)| is_portable(name)) {
+        match rustix::fs::lsetxattr(path, name.as_os_str(), value, XattrFlags::empty()) {
+            Err(Errno::NOTSUP | Errno::PERM) => lost.0 += 1,
+            result => result?,
+        }
+    }
+    entry.modified.map_or(Ok(()), |time| set_time(path, time))
+}
+
+/// Returns whether an extended attribute belongs to the image. The others would instruct this machine's overlayfs, or
+/// are labels of the machine that built the image.
+pub(super) fn is_portable(name: &OsStr) -> bool {
+    !name.as_bytes().starts_with(b"trusted.") && name != "security.selinux"
+}
+
+pub(super) fn set_time(path: &Path, time: Timespec) -> io::Result<()> {
+    let times = Timestamps {
+        last_access: time,
+        last_modification: time,
+    };
+    rustix::fs::utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW)?;
+    Ok(())
+}
+
+/// Creates a folder that has no entry of its own.
+pub(super) fn create_plain_folder(path: &Path) -> io::Result<()> {
+    fs::create_dir_all(path)?;
+    fs::set_permissions(path, Permissions::from_mode(FOLDER_MODE))
+}
+
+/// Returns the properties of the file at a path, if there is one.
+pub(super) fn find(path: &Path) -> io::Result<Option<fs::Metadata>> {
+    match path.symlink_metadata() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        found => found.map(Some),
+    }
+}
+
+/// Removes the file or tree at a path, if there is one.
+pub(super) fn remove(path: &Path) -> io::Result<()> {
+    match find(path)? {
+        Some(found) if found.is_dir() => fs::remove_dir_all(path),
+        Some(_) => fs::remove_file(path),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,134 @@
+//! Copies layers over each other, with the result that overlayfs would show.
+//!
+//! Both trees are walked folder by folder, so no link is ever followed.
+
+use std::collections::HashMap;
+use std::ffi::{OsStr, OsString};
+use std::fs::{self, File, Metadata};
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use images::whiteouts;
+use rustix::fs::{FileType, Timespec, lgetxattr, llistxattr, lremovexattr};
+use rustix::io::Errno;
+
+use super::about;
+use super::files::{self, LostAttributes};
+use crate::extract::entry::{Entry, Kind, Privileges};
+
+/// Copies layers, lowest first, into the folder `target`.
+pub(super) fn merge(layers: &[PathBuf], target: &Path) -> io::Result<LostAttributes> {
+    files::create_plain_folder(target)?;
+    let mut merger = Merger::default();
+    for layer in layers {
+        merger.copies.clear();
+        let merged = merger.merge_content(layer, target);
+        merged.map_err(about(format!("'{}'", target.display())))?;
+    }
+    Ok(merger.lost)
+}
+
+#[derive(Default)]
+struct Merger {
+    /// The first copy of each file of this layer that has several names, by its inode.
+    copies: HashMap<u64, PathBuf>,
+    lost: LostAttributes,
+}
+
+impl Merger {
+    fn merge_content(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        let names = fs::read_dir(from)?.map(|entry| Ok(entry?.file_name()));
+        let mut names = names.collect::<io::Result<Vec<_>>>()?;
+        // Whiteouts come first, because they don't concern their own layer.
+        names.sort_by_key(|name| whiteouts::hidden_name(name).is_none());
+        for name in names {
+            match whiteouts::hidden_name(&name) {
+                Some(hidden) => files::remove(&to.join(hidden))?,
+                None => self.copy(&from.join(&name), &to.join(&name))?,
+            }
+        }
+        Ok(())
+    }
+
+    fn copy(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+        let original = from.symlink_metadata()?;
+        if whiteouts::is_whiteout(&original) {
+            return files::remove(to);
+        }
+        let entry = entry(from, &original)?;
+        let is_merged = original.is_dir()
+            && !whiteouts::is_opaque(from)
+            && files::find(to)?.is_some_and(|lower| lower.is_dir());
+        if is_merged {
+            for name in attribute_names(to)? {
+                lremovexattr(to, name.as_os_str())?;
+            }
+        } else {
+            files::remove(to)?;
+            if let Some(first) = self.copies.get(&original.ino()) {
+                return fs::hard_link(first, to);
+            }
+            if let Some(mut file) = files::create(to, &entry.kind)? {
+                io::copy(&mut File::open(from)?, &mut file)?;
+            }
+        }
+        if original.is_dir() {
+            self.merge_content(from, to)?;
+        } else if original.nlink() > 1 {
+            self.copies.insert(original.ino(), to.to_owned());
+        }
+        files::describe(to, &entry, &mut self.lost)
+    }
+}
+
+/// Describes a file of a layer.
+fn entry(path: &Path, file: &Metadata) -> io::Result<Entry> {
+    let kind = match FileType::from_raw_mode(file.mode()) {
+        FileType::RegularFile => Kind::File,
+        FileType::Directory => Kind::Folder,
+        FileType::Symlink => Kind::Symlink(fs::read_link(path)?),
+        FileType::Fifo => Kind::Pipe,
+        other => Kind::Device(other, file.rdev()),
+    };
+    let mut attributes = Vec::new();
+    for name in attribute_names(path)? {
+        let value = read_sized(|buffer| lgetxattr(path, name.as_os_str(), buffer))?;
+        attributes.push((name, value));
+    }
+    Ok(Entry {
+        path: path.to_owned(),
+        kind,
+        mode: file.mode(),
+        modified: Some(Timespec {
+            tv_sec: file.mtime(),
+            tv_nsec: file.mtime_nsec(),
+        }),
+        privileges: Privileges {
+            user: file.uid(),
+            group: file.gid(),
+            attributes,
+        },
+    })
+}
+
+/// Returns the names of a file's extended attributes that belong to the image.
+fn attribute_names(path: &Path) -> io::Result<Vec<OsString>> {
+    let list = match read_sized(|buffer| llistxattr(path, buffer)) {
+        Err(Errno::NOTSUP) => Vec::new(),
+        list => list?,
+    };
+    let names = list.split(|byte| *byte == 0).map(OsStr::from_bytes);
+    let names = names.filter(|name| !name.is_empty() && files::is_portable(name));
+    Ok(names.map(OsStr::to_owned).collect())
+}
+
+/// Makes a system call that returns the necessary size if its buffer is empty.
+fn read_sized(call: impl Fn(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
+    let mut buffer = vec![0; call(&mut [])?];
+    if !buffer.is_empty() {
+        call(&mut buffer)?;
+    }
+    Ok(buffer)
+}
