@@ -97,6 +97,9 @@ impl<M: Machine> TaskExecutor<M> {
             Effect::Update(status) => self.update(*status, context),
             Effect::Start(task) => {
                 let mut machine = (self.create)();
+                if let Some(container) = self.group.container_of(&id) {
+                    machine.set_container(container);
+                }
                 let starting = machine.start(&task);
                 self.machines.insert(id.value.clone(), machine);
                 context.run(starting, |executor: &mut Self, result, context| {

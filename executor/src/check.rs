@@ -8,6 +8,10 @@ use messages::v1::{
     health_check,
 };
 
+use crate::exit::Exit;
+
+/// Exit status that stands for a signal, as in shells: 128 and the signal's number.
+const SIGNAL_STATUS: i32 = 128;
 /// Default path of HTTP checks.
 const ROOT: &str = "/";
 /// Maximum duration of a probe without a timeout.
@@ -69,6 +73,17 @@ pub enum Finding {
     Responded(u16),
     /// The task accepts connections.
     Connected,
+}
+
+impl Finding {
+    /// Converts the end of a check's command.
+    pub(crate) fn of_exit(exit: Exit) -> ProbeResult {
+        match exit {
+            Exit::Status(status) => Ok(Self::Exited(status)),
+            Exit::Signal { number, .. } => Ok(Self::Exited(SIGNAL_STATUS + number)),
+            Exit::OutOfMemory { .. } => Err(format!("the command {exit}")),
+        }
+    }
 }
 
 /// Result of a probe. The error is a message for users.

@@ -13,7 +13,7 @@ use thiserror::Error;
 pub(crate) const SHELL: &str = "/bin/sh";
 
 /// Variable that tells a task the role of its resources.
-const ALLOCATION_ROLE: &str = "MESOS_ALLOCATION_ROLE";
+pub(crate) const ALLOCATION_ROLE: &str = "MESOS_ALLOCATION_ROLE";
 
 /// Environment variables by name.
 pub type Variables = BTreeMap<OsString, OsString>;
@@ -75,11 +75,7 @@ impl Setting {
         let mut variables = self.variables.clone();
         add(&mut variables, self.task_environment.as_ref())?;
         let mut command = Command::new(info, variables)?;
-        let allocation = task
-            .resources
-            .first()
-            .and_then(|one| one.allocation_info.as_ref());
-        if let Some(role) = allocation.and_then(|allocation| allocation.role.as_ref()) {
+        if let Some(role) = allocation_role(task) {
             command
                 .variables
                 .insert(ALLOCATION_ROLE.into(), role.into());
@@ -117,6 +113,12 @@ impl Command {
             variables,
         })
     }
+}
+
+/// Returns the role to which the resources of a task are allocated.
+pub(crate) fn allocation_role(task: &TaskInfo) -> Option<&str> {
+    let allocation = task.resources.first()?.allocation_info.as_ref();
+    allocation?.role.as_deref()
 }
 
 /// Sets the variables of an environment, including its secrets.

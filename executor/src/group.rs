@@ -3,16 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use messages::v1::environment::Variable;
 use messages::v1::{ContainerId, KillPolicy, TaskId, TaskInfo, TaskState, TaskStatus};
 use model::task_state::TaskStateExt as _;
 use runtime::Env;
 use tracing::warn;
 
 use crate::core::{Core, Effect, FAILURE, Input, Properties, SUCCESS};
-
-/// Variable with the ID of a task's container. The agent finds the task's processes by it.
-pub(crate) const CONTAINER_ID: &str = "MESOS_CONTAINER_ID";
 
 /// An event to handle.
 #[derive(Debug)]
@@ -68,6 +64,8 @@ struct Member {
     /// Boxed, because the map reserves room for eleven members.
     core: Box<Core>,
     group: u64,
+    /// The nested container of a task in a group.
+    container: Option<ContainerId>,
 }
 
 impl Group {
@@ -80,6 +78,11 @@ impl Group {
             members: BTreeMap::new(),
             groups: 0,
         }
+    }
+
+    /// Returns the container of a task, if it has its own.
+    pub(crate) fn container_of(&self, task: &TaskId) -> Option<&ContainerId> {
+        self.members.get(&task.value)?.container.as_ref()
     }
 
     /// Handles one input, and appends the resulting effects to `effects`.
@@ -131,7 +134,7 @@ impl Group {
             return;
         }
         self.groups += 1;
-        for mut task in tasks {
+        for task in tasks {
             let parent = self
                 .container
                 .clone()
@@ -140,19 +143,11 @@ impl Group {
                 value: env.uuid().to_string(),
                 parent: Some(Box::new(parent)),
             });
-            if let (Some(container), Some(command)) = (&container, &mut task.command) {
-                let environment = command.environment.get_or_insert_default();
-                environment.variables.push(Variable {
-                    name: CONTAINER_ID.to_owned(),
-                    value: Some(container.value.clone()),
-                    ..Variable::default()
-                });
-            }
-            let mut core = Box::new(Core::new(self.properties, container));
+            let mut core = Box::new(Core::new(self.properties, container.clone()));
             let knows_killing = self.knows_killing;
             core.handle(Input::Subscribed { knows_killing }, env, &mut Vec::new());
             let (id, group) = (task.task_id.clone(), self.groups);
-            let member = Member { core, group };
+            let member = Member { core, group, container };
             self.members.insert(id.value.clone(), member);
             self.tell(&id, Input::Launch(Box::new(task)), env, effects);
         }

@@ -3,7 +3,8 @@
 //! health, and kill them on request.
 //!
 //! [`core`] makes the decisions about a task and [`group`] those about several, without side effects. [`actor`]
-//! connects them to the agent and to a [`machine`], the interface to the place where a task runs. [`processes`] and [`docker`] implement it.
+//! connects them to the agent and to a [`machine`], the interface to the place where a task runs. [`processes`],
+//! [`docker`] and, for the tasks of a group, `nested` implement it.
 
 pub mod actor;
 pub mod check;
@@ -12,15 +13,14 @@ pub mod command;
 pub mod core;
 pub mod docker;
 pub mod exit;
-mod folder;
 pub mod group;
 pub mod machine;
+mod nested;
 mod network_probe;
 pub mod process_tree;
 pub mod processes;
 mod program;
 mod program_search;
-mod shared_volume;
 mod signals;
 
 pub use program::{default_main, docker_main, main};

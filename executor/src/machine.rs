@@ -3,7 +3,7 @@
 use std::pin::Pin;
 
 use bytes::Bytes;
-use messages::v1::{Labels, NetworkInfo, TaskInfo};
+use messages::v1::{ContainerId, Labels, NetworkInfo, TaskInfo};
 
 use crate::check::{Probe, ProbeResult};
 use crate::exit::Exit;
@@ -45,6 +45,9 @@ pub type Pending<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 pub trait Machine: Send + 'static {
     /// The kind of thing that runs, for messages to users.
     const NOUN: &'static str;
+
+    /// Sets the ID for the container of a task in a group, before its start.
+    fn set_container(&mut self, _id: &ContainerId) {}
 
     /// Starts the task. The error is a message for users. A [`signal`](Self::signal) can end the attempt.
     fn start(&mut self, task: &TaskInfo) -> Pending<Result<Running, String>>;

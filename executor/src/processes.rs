@@ -1,12 +1,8 @@
 //! Runs a task as a command on this machine.
 
-use std::collections::BTreeSet;
-use std::ffi::OsStr;
-use std::fs;
 use std::io;
-use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use messages::v1::TaskInfo;
@@ -18,14 +14,9 @@ use crate::check::{Finding, Probe, ProbeResult, Target};
 use crate::children::Children;
 use crate::command::{Command, Setting, Variables};
 use crate::exit::Exit;
-use crate::folder::{self, Folder};
-use crate::group::CONTAINER_ID;
 use crate::machine::{KillSignal, Machine, Pending, Running, Started};
 use crate::process_tree::{self, Process};
 use crate::{network_probe, program_search, signals};
-
-/// Exit status that stands for a signal, as in shells: 128 and the signal's number.
-const SIGNAL_STATUS: i32 = 128;
 
 /// Runs a task as processes of this machine.
 #[derive(Debug, Clone)]
@@ -34,8 +25,6 @@ pub struct Processes {
     children: Children,
     /// Variables of the task, for its checks.
     variables: Variables,
-    /// Set if the executor has other tasks, too.
-    shared: Option<Arc<SharedSandbox>>,
     task: Arc<TaskProcesses>,
 }
 
@@ -44,12 +33,8 @@ pub struct Processes {
 struct TaskProcesses {
     /// The first process, which leads the task's process group.
     leader: OnceLock<u32>,
-    /// Set if the executor has other tasks, too.
-    folder: OnceLock<Folder>,
-    /// Tells the fetcher of such a task to stop.
-    fetch_cancelled: Notify,
-    /// Identities of the processes that got SIGTERM.
-    terminated: OnceLock<BTreeSet<(u32, u64)>>,
+    /// Whether the processes got SIGTERM.
+    is_terminated: AtomicBool,
     /// Signals that the processes got SIGKILL.
     killed: Notify,
 }
@@ -62,29 +47,17 @@ enum Purpose {
     Check,
 }
 
-/// A sandbox with folders for several tasks.
-#[derive(Debug)]
-pub struct SharedSandbox {
-    /// The sandbox.
-    pub path: PathBuf,
-    /// The folder with Mesos' programs.
-    pub launcher_dir: PathBuf,
-    /// Whether tasks can't name another user. Otherwise the agent runs everything as its own.
-    pub minds_user: bool,
-}
-
 impl Processes {
     /// Makes this process the reaper of its descendants. Clones can run further tasks.
     ///
     /// # Errors
     ///
     /// Fails if the system refuses.
-    pub fn new(setting: Setting, shared: Option<SharedSandbox>) -> io::Result<Self> {
+    pub fn new(setting: Setting) -> io::Result<Self> {
         Ok(Self {
             setting: Arc::new(setting),
             children: Children::new()?,
             variables: Variables::new(),
-            shared: shared.map(Arc::new),
             task: Arc::default(),
         })
     }
@@ -98,34 +71,13 @@ impl Processes {
         }
     }
 
-    /// Creates the task's folder if it needs one, and downloads its files. The agent does that for executors.
-    async fn prepare(&self, task: &TaskInfo) -> Result<(), String> {
-        let Some(shared) = &self.shared else {
-            return Ok(());
-        };
-        if shared.minds_user {
-            folder::check_user(task)?;
-        }
-        let folder = Folder::create(&shared.path, task)?;
-        let folder = self.task.folder.get_or_init(|| folder);
-        let Some(command) = &task.command else {
-            return Ok(());
-        };
-        let cancelled = &self.task.fetch_cancelled;
-        folder
-            .fetch(command, &shared.launcher_dir, &self.children, cancelled)
-            .await
-    }
-
-    /// Starts a command in a new process group, and in the folder of its task if that has one.
+    /// Starts a command in a new process group.
     fn spawn(
         &self,
         command: &Command,
         purpose: Purpose,
     ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
-        let folder = self.task.folder.get();
-        let path = folder.map(|folder| folder.path.as_path());
-        let started = program_search::start(command, path, |program, arguments| {
+        let started = program_search::start(command, |program, arguments| {
             // Use only options that the standard library can pass to the fast `posix_spawn`.
             let mut starting = std::process::Command::new(program);
             if let [name, arguments @ ..] = arguments {
@@ -135,17 +87,7 @@ impl Processes {
                 .env_clear()
                 .envs(&command.variables)
                 .process_group(0);
-            if let Some(folder) = folder {
-                let (stdout, stderr) = folder.output()?;
-                let stdout = match purpose {
-                    Purpose::Task => stdout,
-                    Purpose::Check => stderr.try_clone()?,
-                };
-                starting
-                    .env("MESOS_SANDBOX", &folder.path)
-                    .current_dir(&folder.path);
-                starting.stdout(stdout).stderr(stderr);
-            } else if purpose == Purpose::Check {
+            if purpose == Purpose::Check {
                 starting.stdout(io::stderr());
             }
             self.children.spawn(&mut starting)
@@ -153,46 +95,10 @@ impl Processes {
         started.map_err(|error| format!("Failed to launch '{}': {error}", command.program))
     }
 
-    /// Selects the task's processes among all of this machine.
-    fn select(&self, all: &[Process]) -> Vec<Process> {
-        let own = process_tree::descendants(std::process::id(), all);
-        if self.shared.is_none() {
-            return own;
-        }
-        let Some(leader) = self.task.leader.get() else {
-            return Vec::new();
-        };
-        let terminated = self.task.terminated.get();
-        process_tree::with_descendants(&own, |process| {
-            process.group == *leader
-                // It may have lost its parent since.
-                || terminated.is_some_and(|it| it.contains(&process.identity()))
-                || self.has_container_id(process)
-        })
-    }
-
-    /// Returns whether a process has the variable that marks those of this task in a group.
-    fn has_container_id(&self, process: &Process) -> bool {
-        let Some(value) = self.variables.get(OsStr::new(CONTAINER_ID)) else {
-            return false;
-        };
-        let mark = [CONTAINER_ID.as_bytes(), b"=", value.as_bytes()].concat();
-        let variables = fs::read(format!("/proc/{}/environ", process.pid)).unwrap_or_default();
-        variables.split(|byte| *byte == 0).any(|it| it == mark)
-    }
-
-    fn has_processes(&self) -> bool {
-        match self.shared {
-            None => Children::exist(),
-            Some(_) => process_tree::all().is_ok_and(|all| !self.select(&all).is_empty()),
-        }
-    }
-
     /// Sends SIGTERM to the task's processes, unless they have got it. Returns their number.
     fn terminate(&self, leader: u32) -> io::Result<usize> {
-        let processes = self.select(&process_tree::all()?);
-        let identities = processes.iter().map(Process::identity).collect();
-        if self.task.terminated.set(identities).is_ok() {
+        let processes = descendants(&process_tree::all()?);
+        if !self.task.is_terminated.swap(true, Ordering::Relaxed) {
             signals::terminate(&processes, leader);
         }
         Ok(processes.len())
@@ -203,9 +109,9 @@ impl Processes {
     /// That is often a shell, which ends at once on SIGTERM. The other processes have the rest of the grace period.
     async fn exit(self, leader: oneshot::Receiver<Exit>) -> Result<Exit, String> {
         let exit = leader.await.map_err(|error| error.to_string())?;
-        if self.task.terminated.get().is_some() {
+        if self.task.is_terminated.load(Ordering::Relaxed) {
             tokio::select! {
-                () = self.children.wait_until(|| !self.has_processes()) => {}
+                () = self.children.wait_until(|| !Children::exist()) => {}
                 () = self.task.killed.notified() => {}
             }
         }
@@ -218,8 +124,7 @@ impl Processes {
         Box::pin(async move {
             let (pid, exit) = started?;
             match timeout(time, exit).await {
-                Ok(Ok(Exit::Status(status))) => Ok(Finding::Exited(status)),
-                Ok(Ok(Exit::Signal { number, .. })) => Ok(Finding::Exited(SIGNAL_STATUS + number)),
+                Ok(Ok(exit)) => Finding::of_exit(exit),
                 Ok(_) => Err("the exit status of the command is unknown".to_owned()),
                 Err(_) => {
                     let members = |all: &[Process]| process_tree::of_group(pid, all);
@@ -231,6 +136,11 @@ impl Processes {
     }
 }
 
+/// Selects the task's processes among all of this machine.
+fn descendants(all: &[Process]) -> Vec<Process> {
+    process_tree::descendants(std::process::id(), all)
+}
+
 impl Machine for Processes {
     const NOUN: &'static str = "Command";
 
@@ -239,12 +149,11 @@ impl Machine for Processes {
         if let Ok(command) = &command {
             self.variables.clone_from(&command.variables);
         }
-        let (processes, task) = (self.clone(), task.clone());
+        let processes = self.clone();
         Box::pin(async move {
             let command = command.map_err(|error| error.to_string())?;
             // Starting the command blocks this thread for a while, so send the TASK_STARTING update first.
             tokio::task::yield_now().await;
-            processes.prepare(&task).await?;
             let (pid, exit) = processes.spawn(&command, Purpose::Task)?;
             // Each machine starts one task.
             let _ = processes.task.leader.set(pid);
@@ -261,13 +170,13 @@ impl Machine for Processes {
 
     fn signal(&mut self, signal: KillSignal) {
         let Some(&leader) = self.task.leader.get() else {
-            return self.task.fetch_cancelled.notify_one();
+            return;
         };
         let signalled = match signal {
             KillSignal::Terminate => self.terminate(leader),
             KillSignal::Kill => {
                 self.task.killed.notify_one();
-                signals::kill_all(|all| self.select(all))
+                signals::kill_all(descendants)
             }
         };
         match signalled {

@@ -1,12 +1,15 @@
-//! Entry points of `mesos-executor` and `mesos-docker-executor`.
+//! Entry points of `mesos-executor`, `mesos-default-executor` and `mesos-docker-executor`.
 
 use std::convert::Infallible;
 use std::ffi::OsStr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 use std::{env, io, process};
 
 use actors::executor_driver::{EnvironmentError, ExecutorEnvironment};
+use client::agent_client::AgentClient;
+use client::http_client::{Authorization, Endpoint};
 use daemon::flags::{Flag, FlagError, Flags, Loaded, Program};
 use daemon::logging;
 use messages::json::{self, JsonError};
@@ -24,13 +27,16 @@ use crate::command::{Setting, Variables};
 use crate::docker::{self, Container};
 use crate::exit::Exit;
 use crate::machine::Machine;
-use crate::processes::{Processes, SharedSandbox};
+use crate::nested::NestedContainer;
+use crate::processes::Processes;
 
 /// Default time between SIGTERM and SIGKILL.
 const KILL_GRACE: Duration = Duration::from_secs(3);
 
 /// Variable that tells the tasks of a group their address.
 const CONTAINER_IP: &str = "MESOS_CONTAINER_IP";
+/// Variable with the token for the agent's calls about nested containers.
+const CONTAINERS_TOKEN: &str = "MESOS_EXECUTOR_CONTAINERS_TOKEN";
 
 const PROGRAM: Program = Program {
     name: "mesos-executor",
@@ -59,8 +65,8 @@ const PROGRAM: Program = Program {
 const DEFAULT_PROGRAM: Program = Program {
     name: "mesos-default-executor",
     flags: &[&[
-        Flag::path("launcher_dir", "Directory of the helper programs.").required(),
-        Flag::bool("switch_user", "Refuse tasks that name another user.").default("true"),
+        Flag::path("launcher_dir", "Directory of the helper programs. Ignored: the agent starts the tasks."),
+        Flag::bool("switch_user", "Ignored: the agent decides about the users of tasks.").default("true"),
     ]],
     ..PROGRAM
 };
@@ -108,22 +114,24 @@ enum Failure {
     Spawn(#[from] SpawnError),
     #[error("{0}")]
     Container(String),
+    #[error("{CONTAINERS_TOKEN} is not set: after replacing the programs, restart the agent")]
+    FormerAgent,
     #[error("The executor ended without saying how")]
     Lost,
 }
 
 /// Reads the setup of an executor from its flags and variables.
-type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables) -> Result<Setup<M>, Failure>;
+type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables, &Node) -> Result<Setup<M>, Failure>;
 
 /// Runs `mesos-executor` and returns its exit status.
 pub fn main() -> u8 {
-    start(&PROGRAM, |flags, _, variables| {
+    start(&PROGRAM, |flags, _, variables, _| {
         let setting = Setting {
             variables,
             task_command: message(flags, "task_command")?,
             task_environment: message(flags, "task_environment")?,
         };
-        let processes = Processes::new(setting, None).map_err(Failure::Machine)?;
+        let processes = Processes::new(setting).map_err(Failure::Machine)?;
         Ok(Setup {
             create: Box::new(move || processes.for_new_task()),
             kill_grace: KILL_GRACE,
@@ -134,23 +142,24 @@ pub fn main() -> u8 {
 
 /// Runs `mesos-default-executor` and returns its exit status.
 pub fn default_main() -> u8 {
-    start(&DEFAULT_PROGRAM, |flags, environment, mut variables| {
-        // The container shares the agent's network.
+    start(&DEFAULT_PROGRAM, |_, environment, mut variables, node| {
+        let token = variables.remove(OsStr::new(CONTAINERS_TOKEN));
+        let token = token.ok_or(Failure::FormerAgent)?;
+        let token = Authorization::bearer(&token.to_string_lossy());
+        let token = token.map_err(EnvironmentError::from)?;
+        let socket = variables.get(OsStr::new("MESOS_DOMAIN_SOCKET"));
+        let api = &environment.endpoint;
+        let endpoint = Endpoint::new(api.host(), api.port(), format!("{}/containers", api.path()))
+            .with_domain_socket(socket.map(PathBuf::from));
+        let agent = AgentClient::at(node.clone(), endpoint, Some(token));
+        // The agent sets it if the container has a network of its own.
         let ip = environment.agent_pid.address.ip().to_string();
-        variables.insert(CONTAINER_IP.into(), ip.into());
-        let flag = |error| Failure::Flag(error, DEFAULT_PROGRAM.name);
-        let shared = SharedSandbox {
-            path: env::current_dir().map_err(Failure::Machine)?,
-            launcher_dir: flags.get("launcher_dir").map_err(flag)?,
-            minds_user: flags.get("switch_user").map_err(flag)?,
-        };
-        let setting = Setting {
-            variables,
-            ..Setting::default()
-        };
-        let processes = Processes::new(setting, Some(shared)).map_err(Failure::Machine)?;
+        variables.entry(CONTAINER_IP.into()).or_insert(ip.into());
+        let (node, variables) = (node.clone(), Arc::new(variables));
         Ok(Setup {
-            create: Box::new(move || processes.for_new_task()),
+            create: Box::new(move || {
+                NestedContainer::new(agent.clone(), node.clone(), Arc::clone(&variables))
+            }),
             kill_grace: KILL_GRACE,
             runs_groups: true,
         })
@@ -160,7 +169,7 @@ pub fn default_main() -> u8 {
 /// Runs `mesos-docker-executor` and returns its exit status.
 pub fn docker_main() -> u8 {
     let executor = env::var_os(docker_variables::EXECUTOR);
-    let read: Read<Container> = |flags, environment, variables| {
+    let read: Read<Container> = |flags, environment, variables, _| {
         let flag = |error| Failure::Flag(error, DOCKER_PROGRAM.name);
         let path = |name| {
             flags
@@ -210,7 +219,8 @@ fn host(text: &str, read: Read<Container>) -> u8 {
         let environment = read_environment(&variables)?;
         let task = docker::custom_executor_task(&info, &variables);
         runtime::run(async {
-            let mut container = (read(&flags, &environment, variables)?.create)();
+            let node = Node::offline(World::Real);
+            let mut container = (read(&flags, &environment, variables, &node)?.create)();
             let running = container.start(&task).await.map_err(Failure::Container)?;
             running.exit.await.map_err(Failure::Container)
         })
@@ -223,7 +233,8 @@ fn host(text: &str, read: Read<Container>) -> u8 {
 }
 
 fn start<M: Machine>(program: &'static Program, read: Read<M>) -> u8 {
-    if env::var_os(ExecutorEnvironment::TOKEN).is_some() {
+    let tokens = [ExecutorEnvironment::TOKEN, CONTAINERS_TOKEN];
+    if tokens.iter().any(|name| env::var_os(name).is_some()) {
         // Otherwise other tasks of the same user could read the token in `/proc`.
         let _ = set_dumpable_behavior(DumpableBehavior::NotDumpable);
     }
@@ -277,9 +288,9 @@ fn run<M: Machine>(
     let prefix = tls::EXECUTOR_PREFIX.as_bytes();
     variables.retain(|name, _| !name.as_encoded_bytes().starts_with(prefix));
     runtime::run(async {
-        let setup = read(flags, &environment, variables)?;
-        let (executor, exit) = TaskExecutor::new(&environment, setup);
         let node = Node::offline(World::Real);
+        let setup = read(flags, &environment, variables, &node)?;
+        let (executor, exit) = TaskExecutor::new(&environment, setup);
         node.spawn(node.next_id("task-executor"), executor, Placement::Here)?;
         let status = exit.await.map_err(|_| Failure::Lost)?;
         // Exit without closing connections, because the kernel does that faster.

@@ -1,0 +1,74 @@
+//! Checks that run a command. Each is a session in the task's container.
+
+use std::io::{self, Write as _};
+use std::time::Duration;
+
+use client::agent_client::AgentError;
+use messages::v1::{CommandInfo, ContainerId};
+use rustix::process::Signal;
+use tokio::time::{sleep, timeout};
+
+use super::{CALL_TIMEOUT, NOT_FOUND, NestedContainer, RETRY_DELAY, calls, has_status};
+use crate::check::{Finding, ProbeResult};
+use crate::exit::Exit;
+
+/// Time for which a check that was killed or refused waits for the end of its task, which may be the cause.
+const TASK_END_DELAY: Duration = Duration::from_secs(1);
+
+/// Runs a command beside a task. An attempt that fails because the agent is away doesn't count.
+pub(super) async fn run(
+    task: NestedContainer,
+    command: Box<CommandInfo>,
+    limit: Duration,
+) -> ProbeResult {
+    let checking = async {
+        loop {
+            match attempt(&task, &command, limit).await {
+                // Sessions end with their agent, and the next one doesn't know them.
+                Err(error) if super::is_temporary(&error) || has_status(&error, NOT_FOUND) => {
+                    sleep(RETRY_DELAY).await;
+                }
+                Err(error) => {
+                    sleep(TASK_END_DELAY).await;
+                    return Err(error.to_string());
+                }
+                Ok(result) => return result,
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        () = task.ended() => Err("the task has ended".to_owned()),
+        result = checking => result,
+    }
+}
+
+async fn attempt(
+    task: &NestedContainer,
+    command: &CommandInfo,
+    limit: Duration,
+) -> Result<ProbeResult, AgentError> {
+    let id = ContainerId {
+        value: format!("check-{}", task.node.uuid()),
+        parent: Some(Box::new(task.id.clone())),
+    };
+    let launch = calls::session(&id, command, &task.environment);
+    // The agent kills the command when this is dropped.
+    let mut output = task.agent.open(&launch, CALL_TIMEOUT).await?;
+    let copying = async {
+        while let Some(message) = output.next().await? {
+            let data = message.data.and_then(|it| it.data);
+            let _ = io::stderr().write_all(&data.unwrap_or_default());
+        }
+        Ok::<_, AgentError>(())
+    };
+    let Ok(copied) = timeout(limit, copying).await else {
+        return Ok(Err("the command took too long".to_owned()));
+    };
+    copied?;
+    let exit = calls::exit(&task.agent.call(&calls::wait(&id), CALL_TIMEOUT).await?);
+    if matches!(exit, Ok(Exit::Signal { number, .. }) if number == Signal::KILL.as_raw()) {
+        sleep(TASK_END_DELAY).await;
+    }
+    Ok(exit.and_then(Finding::of_exit))
+}
