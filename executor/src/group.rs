@@ -147,7 +147,11 @@ impl Group {
             let knows_killing = self.knows_killing;
             core.handle(Input::Subscribed { knows_killing }, env, &mut Vec::new());
             let (id, group) = (task.task_id.clone(), self.groups);
-            let member = Member { core, group, container };
+            let member = Member {
+                core,
+                group,
+                container,
+            };
             self.members.insert(id.value.clone(), member);
             self.tell(&id, Input::Launch(Box::new(task)), env, effects);
         }

@@ -185,8 +185,10 @@ fn has_status(error: &AgentError, expected: u16) -> bool {
 
 /// Returns whether a call may succeed when it is repeated.
 fn is_temporary(error: &AgentError) -> bool {
-    matches!(error, AgentError::Unreachable(_) | AgentError::Unreadable(_))
-        || TEMPORARY_STATUSES.iter().any(|it| has_status(error, *it))
+    matches!(
+        error,
+        AgentError::Unreachable(_) | AgentError::Unreadable(_)
+    ) || TEMPORARY_STATUSES.iter().any(|it| has_status(error, *it))
 }
 
 /// Runs work on this thread, to which the agent's client is bound. It goes on if the result is dropped.

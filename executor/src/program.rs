@@ -65,8 +65,15 @@ const PROGRAM: Program = Program {
 const DEFAULT_PROGRAM: Program = Program {
     name: "mesos-default-executor",
     flags: &[&[
-        Flag::path("launcher_dir", "Directory of the helper programs. Ignored: the agent starts the tasks."),
-        Flag::bool("switch_user", "Ignored: the agent decides about the users of tasks.").default("true"),
+        Flag::path(
+            "launcher_dir",
+            "Directory of the helper programs. Ignored: the agent starts the tasks.",
+        ),
+        Flag::bool(
+            "switch_user",
+            "Ignored: the agent decides about the users of tasks.",
+        )
+        .default("true"),
     ]],
     ..PROGRAM
 };

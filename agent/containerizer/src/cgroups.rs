@@ -2,6 +2,7 @@
 
 mod adopt;
 mod controller;
+mod nested;
 mod setup;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,13 +78,16 @@ impl Cgroups {
         self.folder_of(controller, &folder, id)
     }
 
-    /// Returns the cgroup of a container below `folder`. A nested container has cgroups of its own only to find
-    /// its processes. It shares the limits of the outermost one.
+    /// Returns the cgroup of a container below `folder`. A nested container has cgroups of its own to find
+    /// its processes. It shares the limits of the outermost one, unless it is [separate](Self::separate).
     fn folder_of(&self, controller: Controller, folder: &Path, id: &ContainerId) -> PathBuf {
         match (self.version, controller) {
             (Version::V2, _) | (Version::V1, Controller::Freezer) => self.own_folder(folder, id),
             (Version::V1, Controller::Systemd | Controller::Unified) => folder.to_owned(),
-            (Version::V1, _) => self.own_folder(folder, &id.root()),
+            (Version::V1, _) => {
+                let separate = nested::folder_in_v1(folder, id).filter(|it| it.is_dir());
+                separate.unwrap_or_else(|| self.own_folder(folder, &id.root()))
+            }
         }
     }
 
@@ -139,9 +143,13 @@ impl Cgroups {
         files.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// Returns the processes of a container, without those in cgroups below its own.
+    /// Returns the processes of a container, without those of nested ones.
     pub(crate) fn processes(&self, id: &ContainerId) -> io::Result<Vec<i32>> {
-        processes_in(&self.folder(Controller::Freezer, id))
+        let mut processes = processes_in(&self.folder(Controller::Freezer, id))?;
+        if let Some(leaf) = self.leaf(id) {
+            processes.extend(processes_in(&leaf)?);
+        }
+        Ok(processes)
     }
 
     /// Kills all processes of a container, also those in cgroups below its own. Blocks until they have ended.
@@ -190,8 +198,11 @@ impl Cgroups {
 
     /// Removes the cgroups of a container whose processes have ended, and all below them.
     pub(crate) fn remove(&self, id: &ContainerId) {
-        for folder in &self.all_folders {
-            let folder = self.own_folder(folder, id);
+        let own = self.all_folders.iter().flat_map(|folder| {
+            let separate = nested::folder_in_v1(folder, id).filter(|it| it.ends_with(id.as_str()));
+            separate.into_iter().chain([self.own_folder(folder, id)])
+        });
+        for folder in own {
             let mut result = Ok(());
             // The kernel needs a moment to forget the last process.
             wait_until(|| {

@@ -12,10 +12,10 @@ use tokio::sync::watch;
 
 use crate::containerizer::{Answer, Limitation, Termination};
 use crate::isolator::IsolatorError;
-use crate::process::Process;
+use crate::process::{Process, ProcessId};
 use crate::records::RecordFile;
 use crate::resources::ContainerResources;
-use crate::sandbox;
+use crate::{process_table, sandbox};
 
 /// The kinds of containers. The kind selects the stages of the launch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,7 +25,8 @@ pub(crate) enum Kind {
     /// Mesos' own executor of a task that runs in Docker. It keeps the agent's user, and the task's container
     /// settings are meant for Docker.
     BesideDocker,
-    /// A command in the namespaces and limits of another container, with a sandbox in that one's.
+    /// A command within the network and limits of another container, with a sandbox in that one's. The tasks of a
+    /// group are of this kind.
     Nested,
     /// Like a nested one, but with input and output and without a sandbox of its own. It ends with the agent.
     Session,
@@ -46,6 +47,8 @@ enum Phase {
 pub(crate) struct Container {
     pub(crate) id: ContainerId,
     pub(crate) kind: Kind,
+    /// The container in which it is nested. `None` also if that had ended when this one was recovered.
+    pub(crate) parent: Option<Arc<Self>>,
     /// The sandbox.
     pub(crate) directory: PathBuf,
     /// The sandbox of the top-level container, which is this one unless it is nested. Links below it are the
@@ -66,18 +69,19 @@ pub(crate) struct Container {
 }
 
 impl Container {
-    /// Creates a container that has no resources yet. `ancestor` is one in which it is nested.
+    /// Creates a container that has no resources yet.
     pub(crate) fn new(
         id: ContainerId,
         kind: Kind,
         record: RecordFile,
-        ancestor: Option<&Self>,
+        parent: Option<Arc<Self>>,
     ) -> Self {
         let directory = record.get().directory.clone();
         Self {
             id,
             kind,
-            root_sandbox: ancestor.map_or(&directory, |it| &it.root_sandbox).clone(),
+            root_sandbox: parent.as_ref().map_or(&directory, |it| &it.root_sandbox).clone(),
+            parent,
             directory,
             record,
             process: OnceLock::new(),
@@ -91,6 +95,16 @@ impl Container {
     /// Opens the sandbox without following the task's links.
     pub(crate) fn open_sandbox(&self) -> io::Result<OwnedFd> {
         sandbox::open_folder(&self.root_sandbox, &self.directory)
+    }
+
+    /// Returns the process of the command, which is in all namespaces of the container. Blocks.
+    pub(crate) fn inner_process(&self) -> Option<ProcessId> {
+        let inner = process_table::inner_process(self.process.get()?.id()).ok()?;
+        let is_supervised = self.record.get().is_supervised;
+        match is_supervised {
+            true => process_table::first_child(inner.pid).ok(),
+            false => Some(inner),
+        }
     }
 
     /// Returns the latest resources, in which an operator's memory limit takes precedence. They are empty between
@@ -149,6 +163,11 @@ impl Container {
     pub(crate) fn begin_destroy(&self) {
         let is_alive = |phase: &Phase| matches!(phase, Phase::Launching | Phase::Running);
         self.advance(Phase::Destroying, is_alive);
+    }
+
+    /// Cancels the launch. Returns `false` if that is over.
+    pub(crate) fn cancel_launch(&self) -> bool {
+        self.advance(Phase::Destroying, |phase| *phase == Phase::Launching)
     }
 
     /// Notifies those who wait for the container's end.

@@ -9,6 +9,7 @@ use std::process::ExitStatus;
 
 use messages::v1;
 use model::ids::ContainerId;
+use serde::{Deserialize, Serialize};
 
 use crate::command::CommandError;
 use crate::fetch::FetchError;
@@ -45,7 +46,7 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
     fn launch(&self, config: ContainerConfig) -> Answer<Result<Launched, LaunchError>>;
 
     /// Waits until a container has ended with all its processes. Returns `None` if there is no such
-    /// container. The latest ended containers are remembered.
+    /// container. The latest ended containers are remembered, and nested ones until they are removed.
     fn wait(&self, container: &ContainerId) -> Answer<Option<Termination>>;
 
     /// Kills all processes of a container and waits for their end. If the container is being launched,
@@ -84,10 +85,11 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
         terminal: Option<WindowSize>,
     ) -> Answer<Result<Session, LaunchError>>;
 
-    /// Sends a signal to the first process of a nested container. Returns `false` if it doesn't run.
+    /// Sends a signal to the command of a nested container, and SIGTERM to all its processes. SIGTERM and SIGKILL
+    /// cancel a launch. Returns `false` if there is nothing to signal.
     fn signal(&self, container: &ContainerId, signal: i32) -> bool;
 
-    /// Removes the sandbox of a nested container that has ended.
+    /// Removes the sandbox and the exit status of a nested container that has ended.
     fn remove_sandbox(&self, container: &ContainerId) -> Answer<Result<(), RemoveError>>;
 
     /// Returns whether a container runs.
@@ -139,15 +141,15 @@ pub struct Launched {
 /// The end of a container.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Termination {
-    /// Exit status of the first process. `None` if the command was never executed, or if the agent was
-    /// restarted since the launch.
+    /// Exit status of the first process. `None` if the command was never executed, or if the container
+    /// is not nested and the agent was restarted since the launch.
     pub status: Option<ExitStatus>,
     /// The limit for which the container was killed.
     pub limitation: Option<Limitation>,
 }
 
 /// A limit that a container has exceeded.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limitation {
     /// The limited resource.
     pub resource: LimitedResource,
@@ -158,7 +160,7 @@ pub struct Limitation {
 }
 
 /// A resource whose limit can make tasks fail.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LimitedResource {
     /// Memory.
     Memory,

@@ -45,7 +45,7 @@ pub(crate) trait Isolator: Send + Sync + fmt::Debug {
     /// yet. `devices` are those that isolators have added. By default, only applies the resources.
     ///
     /// This method, `update`, `watch` and `limitation` are not called for nested containers, which share the limits
-    /// of their parent.
+    /// of their parent. Only `cgroups/cpu` and `cgroups/mem` get the last three for one with limits of its own.
     fn isolate<'a>(
         &'a self,
         container: &'a Container,
@@ -183,8 +183,11 @@ pub enum IsolatorError {
         /// The request.
         field: &'static str,
     },
-    /// A nested container asks for something that it shares with its parent.
-    #[error("a nested container shares its parent's settings for {0}; request them for the parent")]
+    /// A nested container asks for more than its parent has.
+    #[error(
+        "{0}: a nested container gets no more rights than its parent; request them for the parent, too \
+         (for a task of a group, in the executor's container)"
+    )]
     Nested(&'static str),
     /// The task asks for something invalid.
     #[error("{0}")]

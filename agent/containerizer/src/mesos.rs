@@ -1,8 +1,10 @@
 //! The containerizer named `mesos`, which runs containers as processes of this machine.
 
 mod destroy;
+mod exits;
 mod pipeline;
 mod recover;
+mod signal;
 mod update;
 mod watch;
 
@@ -16,7 +18,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use messages::v1;
 use model::ids::ContainerId;
-use rustix::process::{Pid, Rlimit, Signal, kill_process};
+use rustix::process::{Rlimit, Signal};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
@@ -27,25 +29,28 @@ use crate::containerizer::{
     Limitation, RecoverError, Termination, UsageError, Usages,
 };
 use crate::fetch::Fetcher;
-use crate::group_task::{self, GroupTask};
 use crate::isolator::{Isolator, IsolatorError};
 use crate::isolators::{IsolatorOptions, Isolators, IsolatorsError};
 use crate::launcher::Processes;
 use crate::logs::Logrotate;
 use crate::machine;
-use crate::process::{Process, ProcessId};
-use crate::process_table::{self, ProcessTable};
+use crate::process::ProcessId;
+use crate::process_table::ProcessTable;
 use crate::records::{RecordError, Records};
 use crate::remove_tree::RemoveError;
 use crate::resources::ContainerResources;
 use crate::sandbox;
 use crate::session::{self, Session, SessionFiles, WindowSize};
 use crate::table::Table;
+use exits::Exits;
 use pipeline::Pipeline;
 
 /// Maximum number of containers that are started at the same time. More would compete for the same
 /// processors and disk.
 const MAX_STARTS_AT_ONCE: usize = 8;
+
+/// The isolators that limit a nested container which doesn't share its parent's cgroups.
+const NESTED_LIMITS: [&str; 2] = ["cgroups/cpu", "cgroups/mem"];
 
 /// Settings of a [`MesosContainerizer`].
 #[derive(Debug, Clone)]
@@ -106,6 +111,7 @@ struct Shared {
     processes: Processes,
     isolators: Isolators,
     records: Records,
+    exits: Exits,
     open_files: Rlimit,
     max_log_bytes: u64,
     logrotate: Option<Logrotate>,
@@ -149,6 +155,7 @@ impl MesosContainerizer {
             },
             processes,
             isolators,
+            exits: Exits::new(options.runtime_dir.clone()),
             records: Records::open(options.runtime_dir)?,
             open_files: Rlimit {
                 current: Some(soft),
@@ -236,25 +243,28 @@ impl Containerizer for MesosContainerizer {
     }
 
     fn signal(&self, id: &ContainerId, signal: i32) -> bool {
-        let Some(first) = self.running(id).and_then(|it| first_process(&it)) else {
+        let (Some(container), signal) = (self.living(id), Signal::from_named_raw(signal)) else {
             return false;
         };
-        let pid = process_table::inner_process(first).ok();
-        let signal = Signal::from_named_raw(signal);
-        if let (Some(pid), Some(signal)) = (pid.and_then(|it| Pid::from_raw(it.pid)), signal) {
-            // It may have ended.
-            let _ = kill_process(pid, signal);
+        let ends = signal == Some(Signal::TERM) || signal == Some(Signal::KILL);
+        if ends && container.cancel_launch() {
+            return true;
         }
-        true
+        let (shared, runs) = (Arc::clone(&self.shared), container.is_running());
+        if let Some(signal) = signal.filter(|_| runs) {
+            drop(spawn_blocking(move || shared.signal(&container, signal)));
+        }
+        runs
     }
 
     fn remove_sandbox(&self, id: &ContainerId) -> Answer<Result<(), RemoveError>> {
         let Some(parent) = id.parent().and_then(|parent| self.running(&parent)) else {
             return Box::pin(ready(Ok(())));
         };
-        let name = id.leaf().to_owned();
+        let (shared, id) = (Arc::clone(&self.shared), id.clone());
         let removing = spawn_blocking(move || {
-            sandbox::remove_nested(&parent.root_sandbox, &parent.directory, &name)
+            shared.exits.remove(&id);
+            sandbox::remove_nested(&parent.root_sandbox, &parent.directory, id.leaf())
         });
         Box::pin(async { removing.await.unwrap_or(Ok(())) })
     }
@@ -278,15 +288,8 @@ impl Containerizer for MesosContainerizer {
             return Box::pin(ready(ended));
         }
         let (shared, id) = (Arc::clone(&self.shared), id.clone());
-        let finding = spawn_blocking(move || {
-            let (_, task) = shared.group_task(&id)?;
-            Process::find(task.process).ok().flatten()
-        });
-        Box::pin(async {
-            finding.await.ok().flatten()?.exited().await.ok()?;
-            // Only its executor knows more.
-            Some(Termination::default())
-        })
+        let finding = spawn_blocking(move || shared.exits.find(&id));
+        Box::pin(async { finding.await.ok().flatten() })
     }
 
     fn destroy(&self, id: &ContainerId) -> Answer<Result<Option<Termination>, DestroyError>> {
@@ -366,17 +369,21 @@ impl Shared {
     /// Adds a container to the table. Sets the sandbox of one that is nested in another.
     fn add(&self, kind: Kind, config: &mut ContainerConfig) -> Result<Arc<Container>, LaunchError> {
         let id = config.container_id.clone();
+        // An executor repeats a launch if the agent has died before it responded.
+        if self.exits.find(&id).is_some() {
+            return Err(LaunchError::Exists(id));
+        }
         // Held to the end, so that a parent that is being destroyed either refuses its child or finds it.
         let mut table = self.table();
-        let ancestor = table.running_ancestor(&id);
-        match (&ancestor, id.parent()) {
+        let parent = table.running_parent(&id);
+        match (&parent, id.parent()) {
             (None, None) => {}
             (None, Some(parent)) => return Err(LaunchError::NoParent(parent)),
             (Some(it), _) if kind == Kind::Session => config.directory.clone_from(&it.directory),
             (Some(it), _) => config.directory = sandbox::nested(&it.directory, id.leaf()),
         }
         let record = self.records.create(&id, kind, config.directory.clone());
-        let container = Arc::new(Container::new(id, kind, record, ancestor.as_deref()));
+        let container = Arc::new(Container::new(id, kind, record, parent));
         container.set_resources(config.resources.clone());
         match table.add(&container) {
             true => Ok(container),
@@ -384,47 +391,23 @@ impl Shared {
         }
     }
 
-    /// Returns the isolators that limit a container. Nested ones share the limits of their parent.
+    /// Returns the isolators that limit a container. Most nested ones share the limits of their parent.
     fn limiting_isolators(&self, container: &Container) -> impl Iterator<Item = &dyn Isolator> {
-        let has_limits = matches!(container.kind, Kind::Plain | Kind::BesideDocker);
-        has_limits
-            .then(|| self.isolators.all())
-            .into_iter()
-            .flatten()
-    }
-
-    /// Returns a process in the namespaces of a container, or of a task that shares its executor with others. Blocks.
-    fn inner_process(&self, id: &ContainerId) -> Option<ProcessId> {
-        let running = self.table().running(id);
-        match running {
-            Some(container) => process_table::inner_process(first_process(&container)?).ok(),
-            None => self.group_task(id).map(|(_, task)| task.process),
-        }
-    }
-
-    /// Finds a task that shares its executor with others. Returns the executor's container, too. Blocks.
-    fn group_task(&self, id: &ContainerId) -> Option<(Arc<Container>, GroupTask)> {
-        let executor = self.table().running(&id.parent()?)?;
-        let (first, table) = (first_process(&executor)?, ProcessTable::read().ok()?);
-        let members = self.processes.members(&executor.id, first, &table);
-        let task = group_task::find(id, &executor.directory, &members)?;
-        Some((executor, task))
-    }
-
-    /// Opens `stdout` and `stderr` of a container, or of a task that shares its executor with others. Blocks.
-    fn open_logs(&self, id: &ContainerId) -> Option<[Option<File>; 2]> {
-        let running = self.table().running(id);
-        let folder = match running {
-            Some(container) => container.open_sandbox(),
-            None => {
-                let (executor, task) = self.group_task(id)?;
-                sandbox::open_folder(
-                    &executor.root_sandbox,
-                    &executor.directory.join(task.folder),
-                )
+        let isolators: Vec<_> = match container.kind {
+            Kind::Plain | Kind::BesideDocker => self.isolators.all().collect(),
+            Kind::Nested if container.record.get().has_own_limits => {
+                let names = NESTED_LIMITS.iter();
+                names.filter_map(|name| self.isolators.get(name)).collect()
             }
+            Kind::Nested | Kind::Session => Vec::new(),
         };
-        let folder = folder.ok()?;
+        isolators.into_iter()
+    }
+
+    /// Opens `stdout` and `stderr` of a running container. Blocks.
+    fn open_logs(&self, id: &ContainerId) -> Option<[Option<File>; 2]> {
+        let container = self.table().running(id)?;
+        let folder = container.open_sandbox().ok()?;
         Some(["stdout", "stderr"].map(|name| sandbox::open_file(&folder, name)))
     }
 
@@ -444,7 +427,11 @@ impl Shared {
             mem_limit_bytes: resources.max_mem_bytes(),
             ..v1::ResourceStatistics::default()
         };
-        let members = self.processes.members(&container.id, first, table);
+        let mut members = self.processes.members(&container.id, first, table);
+        let nested = self.table().nested_in(&container.id);
+        for (nested, first) in nested.iter().filter_map(|it| Some((it, first_process(it)?))) {
+            members.extend(self.processes.members(&nested.id, first, table));
+        }
         if self.processes.cgroups().is_some() {
             let threads = members.iter().map(|entry| entry.threads).sum::<u64>();
             usage.processes = u32::try_from(members.len()).ok();

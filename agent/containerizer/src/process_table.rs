@@ -138,12 +138,31 @@ impl ProcessTable {
 pub(crate) fn inner_process(first: ProcessId) -> io::Result<ProcessId> {
     let pid = first.pid;
     let namespace = |name| fs::read_link(format!("/proc/{pid}/ns/{name}"));
-    if namespace("pid")? == namespace("pid_for_children")? {
-        return Ok(first);
+    match namespace("pid") {
+        // An agent that may not look at its containers has created no namespaces either.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(first),
+        own => match own? == namespace("pid_for_children")? {
+            true => Ok(first),
+            false => first_child(pid),
+        },
     }
-    let table = ProcessTable::read()?;
-    let mut entries = table.entries.values();
-    let child = entries.find(|entry| entry.parent == pid);
+}
+
+/// Returns the oldest child of a process that has one thread.
+pub(crate) fn first_child(pid: i32) -> io::Result<ProcessId> {
+    let child = match fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")) {
+        Ok(list) => {
+            let first = list.split_whitespace().find_map(|it| it.parse().ok());
+            first.map(Entry::read).transpose()?.flatten()
+        }
+        // Not every kernel has that file.
+        Err(_) => {
+            let entries = ProcessTable::read()?.entries.into_values();
+            let children = entries.filter(|entry| entry.parent == pid);
+            children.min_by_key(|entry| entry.start)
+        }
+    };
+    let child = child.filter(|entry| entry.parent == pid);
     Ok(child.ok_or(io::ErrorKind::NotFound)?.id())
 }
 

@@ -36,6 +36,15 @@ pub(crate) struct ContainerRecord {
     pub(crate) process: Option<ProcessId>,
     /// Whether the next agent may take the container over. `false` until its files are fetched, and for sessions.
     pub(crate) is_launched: bool,
+    /// Whether the launch helper stays as the parent of the command, and records its exit status.
+    #[serde(default)]
+    pub(crate) is_supervised: bool,
+    /// Whether it is nested, and has limits on processors and memory within those of its parent.
+    #[serde(default)]
+    pub(crate) has_own_limits: bool,
+    /// Whether the command runs as root, or as the agent's own user.
+    #[serde(default)]
+    pub(crate) runs_as_root: bool,
     /// The memory limit that an operator has set, in bytes.
     #[serde(default)]
     pub(crate) memory_limit: Option<u64>,

@@ -3,6 +3,8 @@
 //! The task's user can put links and pipes into the sandbox at any time. So the agent opens the files that it
 //! needs when it creates the sandbox, and never by name afterwards.
 
+mod acl;
+
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
@@ -18,6 +20,8 @@ use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
 
 use crate::remove_tree::{RemoveError, remove_tree};
+
+pub(crate) use acl::allow_traversal;
 
 /// Mode of a sandbox. Only the task's user and group can read it.
 const SANDBOX_MODE: u32 = 0o750;

@@ -46,11 +46,9 @@ impl Table {
         found.map(|(_, termination)| termination.clone())
     }
 
-    /// Returns the nearest running ancestor. A task of a group runs in its executor's container.
-    pub(crate) fn running_ancestor(&self, id: &ContainerId) -> Option<Arc<Container>> {
-        let parent = id.parent()?;
-        let running = self.running(&parent);
-        running.or_else(|| self.running_ancestor(&parent))
+    /// Returns the container in which one is nested, if that runs.
+    pub(crate) fn running_parent(&self, id: &ContainerId) -> Option<Arc<Container>> {
+        self.running(&id.parent()?)
     }
 
     /// Returns the containers that are nested in one, at any depth.

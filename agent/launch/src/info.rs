@@ -56,6 +56,9 @@ pub struct LaunchInfo {
     /// The host name, if the container has one of its own.
     #[serde(default)]
     pub hostname: Option<String>,
+    /// The file for a [`StatusRecord`](crate::StatusRecord). With one, the helper stays as the command's supervisor.
+    #[serde(default)]
+    pub status_file: Option<PathBuf>,
 }
 
 impl LaunchInfo {

@@ -7,7 +7,8 @@
 //! 1. The agent records the helper's process ID, and sends a [`LaunchInfo`] as a line of JSON.
 //! 2. The helper enters its cgroups and namespaces. If it has created namespaces, it sends [`PROCEED`].
 //! 3. The agent isolates the container and fetches its files. Then it sends [`PROCEED`].
-//! 4. The helper executes the command, which closes the socket.
+//! 4. The helper executes the command, which closes the socket. For a nested container a child does that, and the
+//!    helper stays as its supervisor (`supervisor.rs`).
 //!
 //! If a step fails, the helper sends the reason and exits. It also exits if the agent dies before step 4.
 //!
@@ -16,6 +17,7 @@
 mod info;
 mod path_walk;
 mod steps;
+mod supervisor;
 mod system;
 
 use std::fs::{self, File};
@@ -33,6 +35,8 @@ pub use info::{
     PROCEED, Root, Volume,
 };
 pub use path_walk::open_folder_without_links;
+pub use supervisor::StatusRecord;
+use supervisor::Supervisor;
 use system::Linux;
 
 const USAGE: &str = "Usage: mesos-containerizer launch
@@ -66,6 +70,11 @@ fn launch() -> io::Result<()> {
     let mut line = Vec::new();
     agent.read_until(b'\n', &mut line)?;
     let info: LaunchInfo = serde_json::from_slice(&line)?;
+    let not_supervised = |error| format!("Failed to supervise the command: {error}");
+    let supervisor = match Supervisor::open(&info) {
+        Ok(supervisor) => supervisor,
+        Err(error) => return agent.get_mut().write_all(not_supervised(error).as_bytes()),
+    };
     let error = match steps::separate(&mut Linux, &info) {
         Ok(None) => {
             if info.reports_namespaces() {
@@ -74,16 +83,23 @@ fn launch() -> io::Result<()> {
             if info.pauses {
                 agent.read_exact(&mut [PROCEED])?;
             }
-            steps::execute(&mut Linux, &info)
+            match supervisor.map(|it| (it.fork(&mut Linux), it)) {
+                None | Some((Ok(None), _)) => steps::execute(&mut Linux, &info).to_string(),
+                Some((Ok(Some(command)), supervisor)) => {
+                    drop(agent);
+                    supervisor.run(command)
+                }
+                Some((Err(error), _)) => not_supervised(error),
+            }
         }
         Ok(Some(child)) => {
             // The agent waits until no process has the socket any more.
             drop(agent);
             exit_with_status_of(child)
         }
-        Err(error) => error,
+        Err(error) => error.to_string(),
     };
-    agent.get_mut().write_all(error.to_string().as_bytes())
+    agent.get_mut().write_all(error.as_bytes())
 }
 
 /// Takes the agent's socket from standard input. The command gets `/dev/null` there, and no other file

@@ -74,22 +74,23 @@ pub(crate) fn separate(
     Ok(child)
 }
 
-/// Enters the namespaces of another container, or new ones. Returns whether one is for processes.
+/// Enters new namespaces, and the remaining ones of another container. Returns whether one is for processes.
 fn enter_namespaces(system: &mut impl System, info: &LaunchInfo) -> Result<bool, StepError> {
+    let mut own = CloneFlags::empty();
+    own.set(CloneFlags::CLONE_NEWIPC, info.namespaces.ipc);
+    own.set(CloneFlags::CLONE_NEWPID, info.namespaces.pid);
+    let mut has_other_pids = info.namespaces.pid;
     if let Some(pid) = info.joins {
-        let mut skipped = CloneFlags::empty();
+        let mut skipped = own;
         let skips_mounts = info.root.as_ref().is_some_and(|it| it.is_in_other_image);
         skipped.set(CloneFlags::CLONE_NEWNS, skips_mounts);
         let joined = system.join_namespaces(pid, info.joined_start, skipped);
-        return joined.map_err(failed("enter the container"));
+        has_other_pids |= joined.map_err(failed("enter the container"))?;
     }
-    let mut flags = CloneFlags::empty();
-    flags.set(CloneFlags::CLONE_NEWIPC, info.namespaces.ipc);
-    flags.set(CloneFlags::CLONE_NEWPID, info.namespaces.pid);
-    if !flags.is_empty() {
-        system.unshare(flags).map_err(failed("create namespaces"))?;
+    if !own.is_empty() {
+        system.unshare(own).map_err(failed("create namespaces"))?;
     }
-    Ok(info.namespaces.pid)
+    Ok(has_other_pids)
 }
 
 /// Confines this process and replaces it by the command. Only returns if a step fails.

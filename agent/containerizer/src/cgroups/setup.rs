@@ -219,23 +219,23 @@ fn enable(levels: &[PathBuf], tops: &Tops) -> Result<(), IsolatorError> {
         // its children. The top of a cgroup namespace is an ordinary one.
         let has_agent = || processes_in(folder).is_ok_and(|all| all.contains(&agent));
         if folder.join("cgroup.type").exists() && (depth == 0 || has_agent()) {
-            move_to_leaf(folder)?;
+            move_to_leaf(folder, AGENT_LEAF)?;
         }
         write(&folder.join("cgroup.subtree_control"), names.join(" "))?;
     }
     Ok(())
 }
 
-/// Moves all processes of a cgroup into [`AGENT_LEAF`] below it: the agent, and for example the script that has
-/// started it.
-fn move_to_leaf(folder: &Path) -> Result<(), IsolatorError> {
+/// Moves all processes of a cgroup into a new one below it. In version 2, only a cgroup without processes can
+/// enable controllers for its children.
+pub(super) fn move_to_leaf(folder: &Path, name: &str) -> Result<(), IsolatorError> {
     let processes = || processes_in(folder).unwrap_or_default();
     if processes().is_empty() {
         return Ok(());
     }
-    let leaf = folder.join(AGENT_LEAF);
+    let leaf = folder.join(name);
     tracing::info!(
-        "moving the agent's processes to the cgroup '{}'",
+        "moving processes to the cgroup '{}'",
         leaf.display()
     );
     create(&leaf)?;

@@ -3,6 +3,7 @@
 use messages::v1::{CapabilityInfo, ContainerInfo};
 
 use super::IsolatorOptions;
+use crate::container::Container;
 use crate::containerizer::ContainerConfig;
 use crate::isolator::{
     Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer, linux_info,
@@ -71,8 +72,12 @@ impl Isolator for Capabilities {
 
     fn prepare<'a>(&'a self, new: NewContainer<'a>) -> IsolatorFuture<'a, Additions> {
         Box::pin(async move {
+            let own = self.sets(new.config)?;
             Ok(Additions::from(Confinement {
-                capabilities: self.sets(new.config)?,
+                capabilities: match &new.container.parent {
+                    Some(parent) => within_parent(own, new.config, parent)?,
+                    None => own,
+                },
                 ..Confinement::default()
             }))
         })
@@ -117,6 +122,43 @@ impl Capabilities {
             bounding,
         }))
     }
+}
+
+/// Returns the capabilities of a nested container. It inherits those of its parent, and can request a part of them.
+fn within_parent(
+    own: Option<launch::Capabilities>,
+    config: &ContainerConfig,
+    parent: &Container,
+) -> Result<Option<launch::Capabilities>, IsolatorError> {
+    let record = parent.record.get();
+    let inherited = record.confinement.capabilities;
+    let max_bounding = inherited.map_or(u64::MAX, |it| it.bounding);
+    let of_user = if record.runs_as_root { max_bounding } else { 0 };
+    let max_effective = inherited.and_then(|it| it.effective).unwrap_or(of_user);
+    let linux = linux_info(config);
+    let effective = linux.and_then(|it| {
+        let former = it.capability_info.as_ref();
+        it.effective_capabilities.as_ref().or(former).map(set)
+    });
+    let bounding = linux.and_then(|it| it.bounding_capabilities.as_ref().map(set));
+    if effective.unwrap_or(0) & !max_effective != 0 {
+        return Err(IsolatorError::Nested("linux_info.effective_capabilities"));
+    }
+    if bounding.unwrap_or(0) & !max_bounding != 0 {
+        return Err(IsolatorError::Nested("linux_info.bounding_capabilities"));
+    }
+    if effective.or(bounding).is_none() && inherited.is_some() {
+        return Ok(inherited);
+    }
+    // The agent's defaults may be part of them.
+    Ok(own.map(|own| {
+        let effective = effective.or(inherited.and_then(|it| it.effective));
+        let bounding = own.bounding & max_bounding;
+        launch::Capabilities {
+            effective: effective.or(own.effective).map(|it| it & max_effective & bounding),
+            bounding,
+        }
+    }))
 }
 
 /// `linux/nnp`: programs with a setuid bit don't give a container more privileges.

@@ -90,6 +90,18 @@ impl Isolator for Cpu {
         Box::pin(async { self.apply(&container.id, resources) })
     }
 
+    /// Version 1 remembers the quota of a removed cgroup for a while, and refuses a lower one for its parent.
+    fn cleanup<'a>(&'a self, container: &'a Container) -> IsolatorFuture<'a> {
+        let (id, cgroups) = (&container.id, &self.cgroups);
+        if container.record.get().has_own_limits
+            && cgroups.version() == Version::V1
+            && cgroups.is_separate(Controller::Cpu, id)
+        {
+            let _ = write(&cgroups.file(Controller::Cpu, id, "cpu.cfs_quota_us"), -1);
+        }
+        Box::pin(async { Ok(()) })
+    }
+
     fn usage(&self, container: &Container, _: &[&Entry], usage: &mut ResourceStatistics) {
         let stat = self
             .cgroups

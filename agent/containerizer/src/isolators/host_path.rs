@@ -44,7 +44,7 @@ impl HostPaths {
     }
 }
 
-fn is_bidirectional(volume: &v1::Volume) -> bool {
+pub(super) fn is_bidirectional(volume: &v1::Volume) -> bool {
     let host_path = volume.source.as_ref().and_then(|it| it.host_path.as_ref());
     let propagation = host_path.and_then(|it| it.mount_propagation.as_ref());
     propagation.is_some_and(|it| it.mode() == mount_propagation::Mode::Bidirectional)

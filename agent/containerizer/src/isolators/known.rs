@@ -48,8 +48,6 @@ pub(super) struct Request {
     /// Its name in errors.
     pub(super) field: &'static str,
     pub(super) is_made: fn(&ContainerInfo) -> bool,
-    /// Whether a nested container can make it. Most could escape the restrictions of their parent that way.
-    pub(super) may_be_nested: bool,
 }
 
 impl Known {
@@ -83,15 +81,7 @@ impl Known {
         self.request = Some(Request {
             field,
             is_made,
-            may_be_nested: false,
         });
-        self
-    }
-
-    const fn also_nested(mut self) -> Self {
-        if let Some(request) = &mut self.request {
-            request.may_be_nested = true;
-        }
         self
     }
 
@@ -185,8 +175,7 @@ pub(super) const KNOWN: &[Known] = &[
     .provides(
         "volumes with a sandbox_path or a relative host_path",
         |info| origins(info).any(|origin| matches!(origin, Origin::Sandbox(..))),
-    )
-    .also_nested(),
+    ),
     alone("volume/host_path", |options| {
         Box::new(host_path::HostPaths::new(options))
     })
@@ -198,8 +187,7 @@ pub(super) const KNOWN: &[Known] = &[
         .for_root()
         .provides("volumes with a secret", |info| {
             origins(info).any(|origin| matches!(origin, Origin::Secret(_)))
-        })
-        .also_nested(),
+        }),
     alone("namespaces/pid", |options| {
         Box::new(namespaces::Pid::new(options))
     })

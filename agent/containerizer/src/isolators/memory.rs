@@ -1,6 +1,6 @@
 //! `cgroups/mem`: limits on memory.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::sync::Arc;
@@ -237,9 +237,11 @@ impl Isolator for Memory {
 impl Memory {
     /// Returns whether the kernel has killed a process of this container.
     fn has_killed(&self, id: &ContainerId) -> bool {
-        let text = self
-            .cgroups
-            .read(Controller::Memory, id, self.files().kills);
+        let name = self.files().kills;
+        // In version 2, the container's own counter includes nested containers that have exceeded their limits.
+        let leaf = self.cgroups.leaf(id);
+        let text = leaf.and_then(|leaf| fs::read_to_string(leaf.join(name)).ok());
+        let text = text.unwrap_or_else(|| self.cgroups.read(Controller::Memory, id, name));
         number(&text, "oom_kill").is_some_and(|kills| kills > 0)
     }
 
@@ -272,9 +274,13 @@ impl Memory {
         let limit = self.read(id, files.limit);
         let used = self.read(id, files.max_usage).or(limit).unwrap_or(0);
         let reached = limit.filter(|limit| used + LIMIT_TOLERANCE_BYTES >= *limit);
+        let user = match id.parent() {
+            Some(_) => "the container",
+            None => "the executor and its tasks",
+        };
         let message = match reached {
             Some(limit) => format!(
-                "Memory limit exceeded: the executor and its tasks used {} MB of {} MB",
+                "Memory limit exceeded: {user} used {} MB of {} MB",
                 megabytes(used),
                 megabytes(limit)
             ),
@@ -298,7 +304,7 @@ fn listen(cgroups: &Cgroups, id: &ContainerId) -> io::Result<Arc<OwnedFd>> {
     let control = File::open(cgroups.file(Controller::Memory, id, FILES_V1.kills))?;
     let order = format!("{} {}", events.as_raw_fd(), control.as_raw_fd());
     let file = cgroups.file(Controller::Memory, id, "cgroup.event_control");
-    std::fs::write(file, order)?;
+    fs::write(file, order)?;
     Ok(Arc::new(events))
 }
 

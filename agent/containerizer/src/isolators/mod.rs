@@ -21,6 +21,7 @@ mod sandbox_path;
 mod seccomp;
 mod secret;
 mod swap;
+mod volume_links;
 mod volumes;
 
 use std::sync::Arc;
@@ -34,7 +35,8 @@ use known::{KNOWN, Known, Support};
 
 pub use isolation::{Isolation, IsolationError};
 pub use options::IsolatorOptions;
-pub(crate) use rlimits::set_rlimits;
+pub(crate) use rlimits::{nest_rlimits, set_rlimits};
+pub(crate) use volume_links::{VolumeLink, take_links};
 
 /// The reason why the isolators can't be used.
 #[derive(Debug, thiserror::Error)]
@@ -122,9 +124,6 @@ impl Isolators {
             }
             if !self.isolation.contains(isolator) {
                 return Err(IsolatorError::NotInUse { isolator, field });
-            }
-            if !request.may_be_nested && config.container_id.parent().is_some() {
-                return Err(IsolatorError::Nested(field));
             }
         }
         volumes::check(config)

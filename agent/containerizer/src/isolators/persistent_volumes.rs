@@ -265,6 +265,27 @@ impl PersistentVolumes {
     }
 }
 
+/// A path in a persistent volume.
+pub(super) struct Location {
+    /// The folder with the volume's data.
+    pub(super) folder: PathBuf,
+    /// The path in that folder.
+    pub(super) path: PathBuf,
+    pub(super) is_read_only: bool,
+}
+
+/// Returns the place to which a path in a container's sandbox leads, if that is in one of its volumes.
+pub(super) fn locate(container: &Container, path: &Path) -> Option<Location> {
+    let mut parts = path.components().filter(|part| *part != Component::CurDir);
+    let name = parts.next()?.as_os_str().to_str()?;
+    let volume = container.state::<Volumes>(NAME).ok()?.remove(name)?;
+    Some(Location {
+        folder: fs::canonicalize(volume.source).ok()?,
+        path: parts.collect(),
+        is_read_only: volume.is_read_only,
+    })
+}
+
 fn failed(action: &str, name: &str, volume: &Volume) -> impl FnOnce(io::Error) -> IsolatorError {
     let source = volume.source.display();
     let action = format!("{action} the persistent volume '{source}' at '{name}'");

@@ -2,7 +2,7 @@
 
 use messages::v1::r_limit_info::{RLimit, r_limit::Type};
 use messages::v1::{ContainerInfo, RLimitInfo};
-use rustix::process::{Pid, Resource, Rlimit, prlimit};
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
 use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 use crate::records::Confinement;
@@ -38,6 +38,28 @@ pub(crate) fn set_rlimits(
         set(process, resource, new)?;
     }
     Ok(())
+}
+
+/// Returns the limits of a nested container: those of its parent, and then its own, which can't raise a hard limit.
+pub(crate) fn nest_rlimits(
+    parent: Option<RLimitInfo>,
+    own: Option<RLimitInfo>,
+    open_files: Rlimit,
+) -> Result<Option<RLimitInfo>, IsolatorError> {
+    let mut rlimits = parent.map(|it| it.rlimits).unwrap_or_default();
+    for limit in own.into_iter().flat_map(|it| it.rlimits) {
+        let (resource, new) = parse(&limit)?;
+        let inherited = match rlimits.iter().rfind(|it| it.r#type == limit.r#type) {
+            Some(inherited) => parse(inherited)?.1,
+            None if resource == Resource::Nofile => open_files,
+            None => getrlimit(resource),
+        };
+        if new.maximum.unwrap_or(u64::MAX) > inherited.maximum.unwrap_or(u64::MAX) {
+            return Err(IsolatorError::Nested("a higher hard limit in rlimit_info"));
+        }
+        rlimits.push(limit);
+    }
+    Ok((!rlimits.is_empty()).then_some(RLimitInfo { rlimits }))
 }
 
 /// Sets a limit of another process.

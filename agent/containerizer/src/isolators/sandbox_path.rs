@@ -7,7 +7,7 @@ use launch::Volume;
 use messages::v1::volume::source::sandbox_path::Type;
 use rustix::process::geteuid;
 
-use super::IsolatorOptions;
+use super::{IsolatorOptions, persistent_volumes};
 use super::volumes::{self, Origin};
 use crate::container::Kind;
 use crate::isolator::{Additions, Isolator, IsolatorFuture, NewContainer};
@@ -65,6 +65,13 @@ impl Isolator for SandboxPaths {
             // Such an agent still starts, as in Apache Mesos.
             if !geteuid().is_root() {
                 return Err("volume/sandbox_path needs an agent that runs as root".to_owned());
+            }
+            // The parent may have only a link to its volume, or a mount that came too late for its namespace.
+            let parent = new.container.parent.as_ref().filter(|_| kind == Type::Parent);
+            if let Some(found) = parent.and_then(|it| persistent_volumes::locate(it, path)) {
+                let mut mount = Volume::of_sandbox(found.folder, found.path, false, target);
+                mount.read_only = found.is_read_only;
+                return Ok(Some(mount));
             }
             let like_target = self.like_target && kind == Type::Self_;
             Ok(Some(Volume::of_sandbox(

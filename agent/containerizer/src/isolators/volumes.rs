@@ -25,7 +25,7 @@ pub(super) enum Origin<'a> {
 
 impl<'a> Origin<'a> {
     /// Returns `None` unless the volume has exactly one origin.
-    fn of(volume: &'a Volume) -> Option<Self> {
+    pub(super) fn of(volume: &'a Volume) -> Option<Self> {
         let source = match (
             volume.host_path.as_ref().map(Path::new),
             &volume.image,
@@ -77,10 +77,6 @@ pub(super) fn check(config: &ContainerConfig) -> Result<(), IsolatorError> {
         let target = Path::new(&volume.container_path);
         let text = if Origin::of(volume).is_none() {
             "it needs either a host_path, an image, or a source with a type and the field of that type"
-        } else if target.is_absolute() && config.container_id.parent().is_some() {
-            return Err(IsolatorError::Nested(
-                "volumes with an absolute container_path",
-            ));
         } else if target.is_absolute() && !target.exists() {
             "container_path must exist on this agent, or be relative to the sandbox"
         } else if target.is_relative() && (!stays_inside(target) || target.file_name().is_none()) {
@@ -105,7 +101,7 @@ pub(super) fn mounts(
         let Some(mut mount) = converted.map_err(|text| invalid(volume, &text))? else {
             continue;
         };
-        mount.read_only = volume.mode() == Mode::Ro;
+        mount.read_only |= volume.mode() == Mode::Ro;
         // Its files can replace those that setuid programs trust, such as /etc/passwd.
         let is_trusted = mount.target.is_absolute()
             && !UNTRUSTED_FOLDERS

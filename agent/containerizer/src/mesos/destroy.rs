@@ -34,16 +34,17 @@ impl Shared {
     pub(super) async fn tear_down(self: &Arc<Self>, container: &Container) -> Termination {
         let id = &container.id;
         container.begin_destroy();
+        // Before nested containers, so that an executor can't report their end as that of its tasks.
+        if let Some(process) = container.process.get().filter(|it| !it.has_exited()) {
+            // Failures to kill are logged, here and below.
+            let _ = self.kill(id, process).await;
+        }
         let nested = self.table().nested_in(id);
         for nested in nested {
-            // Failures to kill are logged, here and below.
             let _ = Arc::clone(self).destroy(nested).await;
         }
         let mut status = None;
         if let Some(process) = container.process.get() {
-            if !process.has_exited() {
-                let _ = self.kill(id, process).await;
-            }
             if let Err(error) = process.exited().await {
                 tracing::error!(container = %id, %error, "cannot wait for a process");
             }
@@ -54,8 +55,11 @@ impl Shared {
             status = process.reap();
         }
         if let Some(limitation) = self.limitation(container) {
+            self.exits.add_limitation(id, &limitation);
             container.limitation.get_or_init(|| limitation);
         }
+        // The first process of a nested container is only the supervisor of its command.
+        let status = self.exits.find(id).map_or(status, |it| it.status);
         self.clean_up(container).await;
         let limitation = container.limitation.get().cloned();
         Termination { status, limitation }
@@ -103,6 +107,9 @@ impl Shared {
             }
         }
         self.processes.remove(&container.id);
+        if container.id.parent().is_none() {
+            self.exits.remove(&container.id);
+        }
         if is_clean {
             container.record.remove();
         }

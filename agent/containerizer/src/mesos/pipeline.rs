@@ -4,12 +4,13 @@
 //! fails or is cancelled is undone in reverse order, by the same code that ends a running container
 //! ([`Shared::tear_down`]). Stages may block and wait, see [`blocking`](crate::blocking).
 
+mod nested;
+
 use std::fs::File;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use launch::{Credentials, Input, LaunchInfo, Namespaces};
+use launch::{Credentials, Input, LaunchInfo};
 use messages::v1::{self, DeviceAccess, RLimitInfo};
 use model::ids::ContainerId;
 
@@ -17,13 +18,14 @@ use super::Shared;
 use crate::container::{Container, Kind};
 use crate::containerizer::{ContainerConfig, LaunchError, Launched, Termination};
 use crate::isolator::{Additions, NewContainer};
+use crate::isolators::VolumeLink;
 use crate::launcher::Helper;
 use crate::logs::Rotation;
-use crate::process::{Process, ProcessId};
+use crate::process::Process;
 use crate::records::Confinement;
 use crate::sandbox::{self, Output};
 use crate::session::SessionFiles;
-use crate::{command, fetch, group_task, isolators, process_table, user};
+use crate::{command, fetch, isolators, user};
 
 /// A step of a launch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,11 +34,13 @@ enum Stage {
     Check,
     /// Like `Check`, but leaves the container's settings to Docker.
     CheckCommand,
+    /// Like `Check`, but first sets the volumes aside that will be links.
+    CheckNested,
     /// Creates the sandbox.
     Provision,
-    /// Creates a sandbox in that of the parent.
+    /// Creates a sandbox in that of the parent, with these links.
     ProvisionNested,
-    /// Takes over the folder and the variables of the parent.
+    /// Takes over the sandbox and the variables of the parent.
     ProvisionSession,
     /// Collects what the isolators add: mounts, devices, variables, namespaces and restrictions.
     Prepare,
@@ -46,6 +50,8 @@ enum Stage {
     JoinNamespaces,
     /// Lets the isolators set limits and attach what the resources contain, such as persistent volumes.
     Isolate,
+    /// Sets the limits of a nested container that doesn't share its parent's cgroups.
+    Limit,
     /// Downloads the command's files.
     Fetch,
     /// Lets the helper mount, drop its privileges and become the command.
@@ -60,7 +66,7 @@ const fn stages(kind: Kind) -> &'static [Stage] {
     match kind {
         Kind::Plain        => &[Check,        Provision,        Prepare, CreateNamespaces, Isolate, Fetch, Execute],
         Kind::BesideDocker => &[CheckCommand, Provision,                 CreateNamespaces, Fetch, Isolate, Execute],
-        Kind::Nested       => &[Check,        ProvisionNested,  Prepare, JoinNamespaces,            Fetch, Execute],
+        Kind::Nested       => &[CheckNested,  ProvisionNested,  Prepare, JoinNamespaces,   Limit,   Fetch, Execute],
         Kind::Session      => &[Check,        ProvisionSession, Prepare, JoinNamespaces,            Fetch, Execute],
     }
 }
@@ -80,6 +86,8 @@ pub(super) struct Pipeline {
     output: Option<Output>,
     devices: Vec<DeviceAccess>,
     rlimits: Option<RLimitInfo>,
+    /// The volumes of a nested container that are not mounted.
+    links: Vec<VolumeLink>,
     helper: Option<Helper>,
     /// The container of the fetcher, while that runs.
     fetcher: Option<Arc<Container>>,
@@ -109,6 +117,7 @@ impl Pipeline {
             output,
             devices: Vec::new(),
             rlimits: None,
+            links: Vec::new(),
             helper: None,
             fetcher: None,
         }
@@ -147,6 +156,7 @@ impl Pipeline {
         match stage {
             Stage::Check => self.check(),
             Stage::CheckCommand => self.check_command(),
+            Stage::CheckNested => self.check_nested(),
             Stage::Provision => self.provision(),
             Stage::ProvisionNested => self.provision_nested(),
             Stage::ProvisionSession => self.provision_session(),
@@ -154,6 +164,7 @@ impl Pipeline {
             Stage::CreateNamespaces => self.start_helper().await,
             Stage::JoinNamespaces => self.join_namespaces().await,
             Stage::Isolate => self.isolate().await,
+            Stage::Limit => self.limit().await,
             Stage::Fetch => self.fetch().await,
             Stage::Execute => earlier(self.helper.as_mut())?.execute().await,
         }
@@ -169,6 +180,7 @@ impl Pipeline {
             status: None,
             ..self.shared.tear_down(&self.container).await
         };
+        self.undo_nested();
         self.shared.table().end(&self.container, termination);
     }
 
@@ -213,52 +225,10 @@ impl Pipeline {
         self.find_sandbox()
     }
 
-    fn provision_nested(&mut self) -> Result<(), LaunchError> {
-        self.find_parent()?;
-        let (root, directory) = (&self.container.root_sandbox, &self.container.directory);
-        self.output = Some(sandbox::create_nested(
-            root,
-            directory,
-            self.owner.as_ref(),
-        )?);
-        self.find_sandbox()
-    }
-
-    fn provision_session(&mut self) -> Result<(), LaunchError> {
-        let pid = self.find_parent()?.pid;
-        let inherited = process_table::environment(pid);
-        self.info.folder = group_task::folder(&inherited, &self.container.directory);
-        // Variables such as LD_PRELOAD must not reach another user. The sandbox's owner is checked, too,
-        // since a setuid process keeps the environment of its caller.
-        let paths = [
-            &PathBuf::from(format!("/proc/{pid}")),
-            &self.container.directory,
-        ];
-        if paths
-            .iter()
-            .all(|path| user::owns(self.owner.as_ref(), path))
-        {
-            let own = std::mem::replace(&mut self.config.environment, inherited);
-            self.config.environment.extend(own);
-            self.set_command()?;
-        }
-        self.find_sandbox()
-    }
-
     fn find_sandbox(&mut self) -> Result<(), LaunchError> {
         let container = &self.container;
         self.info.directory = sandbox::real_path(&container.root_sandbox, &container.directory)?;
         Ok(())
-    }
-
-    /// Finds the process whose namespaces the helper will join.
-    fn find_parent(&mut self) -> Result<ProcessId, LaunchError> {
-        let id = &self.container.id;
-        let parent = id.parent().unwrap_or_else(|| id.clone());
-        let process = self.shared.inner_process(&parent);
-        let process = process.ok_or(LaunchError::NoParent(parent))?;
-        (self.info.joins, self.info.joined_start) = (Some(process.pid), Some(process.start));
-        Ok(process)
     }
 
     // === prepare ===
@@ -309,16 +279,6 @@ impl Pipeline {
 
     // === create namespaces ===
 
-    async fn join_namespaces(&mut self) -> Result<(), LaunchError> {
-        let id = self.container.id.root();
-        let root = self.shared.table().running(&id);
-        let root = root.ok_or(LaunchError::NoParent(id))?;
-        let inherited = root.record.get().confinement.clone();
-        self.confine(inherited);
-        self.info.namespaces = Namespaces::default();
-        self.start_helper().await
-    }
-
     async fn start_helper(&mut self) -> Result<(), LaunchError> {
         let (shared, container) = (&self.shared, &self.container);
         let output = earlier(self.output.as_ref())?;
@@ -332,6 +292,7 @@ impl Pipeline {
             record.process = Some(process.id());
             record.is_launched = self.config.command.uris.is_empty() && outlives_agent(container);
             record.log_rotation = self.log_rotation;
+            record.runs_as_root = self.info.user.as_ref().is_none_or(|user| user.uid == 0);
             record.confinement = Confinement {
                 capabilities: self.info.capabilities,
                 no_new_privileges: self.info.no_new_privileges,

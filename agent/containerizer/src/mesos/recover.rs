@@ -10,6 +10,7 @@ use crate::container::Container;
 use crate::containerizer::{RecoverError, Termination};
 use crate::process::Process;
 use crate::resources::ContainerResources;
+use crate::sandbox;
 
 impl Shared {
     /// Takes over the known containers that still run, and returns their IDs. Removes all others. Blocks.
@@ -23,8 +24,8 @@ impl Shared {
                 Some(parent) => running.contains(&parent),
                 None => known.contains(&id),
             };
-            let ancestor = self.table().running_ancestor(&id);
-            let container = Arc::new(Container::new(id, kind, record, ancestor.as_deref()));
+            let parent = self.table().running_parent(&id);
+            let container = Arc::new(Container::new(id, kind, record, parent));
             self.recover_isolation(&container).await;
             if is_known && let Some(process) = find_process(&container)? {
                 running.insert(container.id.clone());
@@ -87,12 +88,30 @@ impl Shared {
                 return self.count_destroy_error(id, &error);
             }
         }
-        if let limitation @ Some(_) = self.limitation(container) {
-            let status = None;
+        let exit = self.exits.find(id);
+        if exit.is_none() {
+            self.forget_launch(container);
+        }
+        if let Some(limitation) = self.limitation(container) {
+            self.exits.add_limitation(id, &limitation);
+            let (status, limitation) = (exit.and_then(|it| it.status), Some(limitation));
             self.table()
                 .end(container, Termination { status, limitation });
         }
         self.clean_up(container).await;
+    }
+
+    /// Removes the sandbox of a nested container whose command never started, so that its executor can repeat the launch.
+    fn forget_launch(&self, container: &Container) {
+        let (id, is_supervised) = (&container.id, container.record.get().is_supervised);
+        let Some(parent) = container.parent.as_ref().filter(|_| is_supervised) else {
+            return;
+        };
+        self.exits.remove(id);
+        let removed = sandbox::remove_nested(&parent.root_sandbox, &parent.directory, id.leaf());
+        if let Err(error) = removed {
+            self.count_destroy_error(id, &error);
+        }
     }
 }
 

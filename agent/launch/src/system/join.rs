@@ -5,7 +5,7 @@ use std::io;
 use std::os::fd::AsFd as _;
 
 use nix::sched::CloneFlags;
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use rustix::thread::{CapabilitySet, LinkNameSpaceType, capabilities, move_into_link_name_space};
 
 /// Enters the namespaces of a process that this one doesn't share, except `skipped`. Returns whether one is for
 /// processes.
@@ -18,6 +18,17 @@ pub(super) fn join(pid: i32, start: Option<u64>, skipped: CloneFlags) -> io::Res
         ("pid", LinkNameSpaceType::ProcessID),
         ("mnt", LinkNameSpaceType::Mount),
     ];
+    let check_start = || match start.is_some() && start_time(pid)? != start {
+        true => Err(io::Error::other("its process has ended")),
+        false => Ok(()),
+    };
+    // Such an agent has created no namespaces, and may not look at those of an executor that hides its token.
+    if !capabilities(None)?
+        .effective
+        .contains(CapabilitySet::SYS_ADMIN)
+    {
+        return check_start().map(|()| false);
+    }
     let link = |pid: &str, name| fs::read_link(format!("/proc/{pid}/ns/{name}"));
     let target = pid.to_string();
     let mut others = Vec::new();
@@ -34,9 +45,7 @@ pub(super) fn join(pid: i32, start: Option<u64>, skipped: CloneFlags) -> io::Res
         return Err(io::Error::other("the task has a user namespace of its own"));
     }
     // Last, so that everything above was read from the right process.
-    if start.is_some() && start_time(pid)? != start {
-        return Err(io::Error::other("its process has ended"));
-    }
+    check_start()?;
     for (namespace, kind) in &others {
         move_into_link_name_space(namespace.as_fd(), Some(*kind))?;
     }
