@@ -222,12 +222,11 @@ impl Actor for Agent {
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        let containerizer = Arc::clone(&self.ports.containerizer);
         crate::api::publish(
             &self.published,
             &self.about,
             &self.files,
-            &containerizer,
+            &self.ports,
             context,
         );
         self.input(Input::Start, context);

@@ -1,5 +1,6 @@
 //! The agent's checkpoints: the state that outlives its process.
 
+mod key_file;
 mod reserved_file;
 mod resources_file;
 
@@ -16,6 +17,7 @@ use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition}
 use thiserror::Error;
 use tokio::task::spawn_blocking;
 
+use crate::executor_tokens::ExecutorTokens;
 use reserved_file::ReservedFile;
 use resources_file::ResourcesFile;
 
@@ -37,6 +39,12 @@ pub trait Checkpoints: Send + Sync + fmt::Debug {
     /// Writes all changes or none of them, except that [`Key::Resources`] may be written ahead of the others.
     /// They survive a power failure.
     fn write(&self, changes: Changes) -> Writing;
+
+    /// Returns the source of the tokens with which default executors launch nested containers. Its key outlives the
+    /// agent's process. Without one, they get no token.
+    fn container_tokens(&self) -> Option<&ExecutorTokens> {
+        None
+    }
 }
 
 /// The result of a write. The error is human-readable.
@@ -105,6 +113,7 @@ enum Problem {
 #[derive(Debug)]
 pub struct FileCheckpoints {
     file: Arc<File>,
+    container_tokens: Option<ExecutorTokens>,
 }
 
 #[derive(Debug)]
@@ -128,10 +137,13 @@ impl FileCheckpoints {
             database: Mutex::default(),
             resources: ResourcesFile::new(work_dir),
         };
-        let checkpoints = Self {
+        let mut checkpoints = Self {
             file: Arc::new(file),
+            container_tokens: None,
         };
         checkpoints.read()?;
+        let key = key_file::read_or_create(work_dir);
+        checkpoints.container_tokens = Some(ExecutorTokens::new(&key));
         if let Err(error) = checkpoints.file.resources.prepare() {
             tracing::warn!("cannot set disk space aside for reservations and volumes: {error}");
         }
@@ -187,6 +199,10 @@ impl Checkpoints for FileCheckpoints {
             let written = writing.await.map_err(|error| error.to_string())?;
             written.map_err(|error| error.to_string())
         })
+    }
+
+    fn container_tokens(&self) -> Option<&ExecutorTokens> {
+        self.container_tokens.as_ref()
     }
 }
 

@@ -21,6 +21,9 @@ use crate::executor_tokens::Claims;
 
 const MEGABYTE: f64 = (1_u64 << 20) as f64;
 
+/// Variable with the token for `/api/v1/executor/containers`.
+const CONTAINERS_TOKEN: &str = "MESOS_EXECUTOR_CONTAINERS_TOKEN";
+
 impl Agent {
     pub(crate) fn launch_container(
         &mut self,
@@ -28,14 +31,19 @@ impl Agent {
         context: &mut Context<'_, Self>,
     ) {
         let id = launch.container_id.clone();
-        if let Some(tokens) = &self.about.tokens {
-            let token = tokens.issue(&Claims {
-                framework: launch.framework_id.clone(),
-                executor: launch.executor_id.clone(),
-                container: id.clone(),
-            });
-            let name = ExecutorEnvironment::TOKEN.to_owned();
-            launch.environment.insert(name, token);
+        let claims = Claims {
+            framework: launch.framework_id.clone(),
+            executor: launch.executor_id.clone(),
+            container: id.clone(),
+        };
+        let runs_groups = launch.executor_info.r#type() == v1::executor_info::Type::Default;
+        let for_containers = self.ports.checkpoints.container_tokens();
+        for (name, tokens) in [
+            (ExecutorEnvironment::TOKEN, self.about.tokens.as_ref()),
+            (CONTAINERS_TOKEN, for_containers.filter(|_| runs_groups)),
+        ] {
+            let variable = tokens.map(|it| (name.to_owned(), it.issue(&claims)));
+            launch.environment.extend(variable);
         }
         let launching = self.ports.containerizer.launch(config(launch));
         context.run(launching, move |agent, result, context| {
@@ -212,7 +220,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
 }
 
 /// Converts the resources and limits of a container.
-fn resources(resources: &Resources, limits: &BTreeMap<String, f64>) -> ContainerResources {
+pub(crate) fn resources(resources: &Resources, limits: &BTreeMap<String, f64>) -> ContainerResources {
     ContainerResources {
         requests: resources.clone(),
         cpus_limit: limits.get("cpus").copied(),
@@ -222,7 +230,7 @@ fn resources(resources: &Resources, limits: &BTreeMap<String, f64>) -> Container
 }
 
 /// Describes the end of a container that has exceeded a limit.
-fn limited(limitation: &Limitation) -> Termination {
+pub(crate) fn limited(limitation: &Limitation) -> Termination {
     let hint = Termination {
         message: Some(limitation.message.clone()),
         ..Termination::default()

@@ -58,7 +58,7 @@ impl ExecutorTokens {
         Ok(Self::new(key.as_bytes()))
     }
 
-    fn new(key: &[u8]) -> Self {
+    pub(crate) fn new(key: &[u8]) -> Self {
         #[expect(clippy::expect_used, reason = "HMAC takes keys of any length")]
         let hmac = Hmac::new_from_slice(key).expect("HMAC takes keys of any length");
         Self(Arc::new(hmac))

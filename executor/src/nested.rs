@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use client::agent_client::{AgentClient, AgentError};
 use messages::v1::agent::{Call, Response};
-use messages::v1::{ContainerId, TaskInfo};
+use messages::v1::{CommandInfo, ContainerId, TaskInfo};
 use runtime::Node;
 use rustix::process::Signal;
 use tokio::sync::{oneshot, watch};
@@ -53,8 +53,8 @@ pub(crate) struct NestedContainer {
     /// The executor's variables, which its tasks inherit.
     variables: Arc<Variables>,
     id: ContainerId,
-    /// The task's environment, which its checks get, too.
-    environment: Arc<messages::v1::Environment>,
+    /// The task's command, whose user and variables its checks get, too.
+    command: Arc<CommandInfo>,
     has_ended: watch::Sender<bool>,
 }
 
@@ -65,7 +65,7 @@ impl NestedContainer {
             node,
             variables,
             id: ContainerId::default(),
-            environment: Arc::default(),
+            command: Arc::default(),
             has_ended: watch::Sender::new(false),
         }
     }
@@ -141,9 +141,9 @@ impl Machine for NestedContainer {
         if let Err(error) = link_sandbox(&task.task_id.value, &self.id) {
             warn!(%error, "the task's logs will not be found in '{TASKS}'");
         }
-        let environment = calls::environment(task, &self.id, &self.variables);
-        let call = calls::launch(task, &self.id, environment.clone());
-        self.environment = Arc::new(environment);
+        let command = calls::command(task, &self.id, &self.variables);
+        let call = calls::launch(task, &self.id, command.clone());
+        self.command = Arc::new(command);
         detach(self.clone().launch(call))
     }
 

@@ -18,7 +18,6 @@ mod docker;
 mod docker_session;
 pub mod fake;
 mod fetch;
-mod group_task;
 mod isolator;
 mod isolators;
 mod launcher;

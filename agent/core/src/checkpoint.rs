@@ -142,6 +142,9 @@ pub struct ExecutorRecord {
     pub user: Option<String>,
     /// Whether the agent generated the executor for a command task.
     pub generated: bool,
+    /// `false` in the records of versions whose default executor runs tasks as its own processes.
+    #[serde(default)]
+    pub nests_tasks: bool,
     /// Whether the executor was sent a task.
     pub ever_sent_task: bool,
     /// Whether the executor was told to shut down.
@@ -328,6 +331,7 @@ fn executor_record(executor: &Executor) -> ExecutorRecord {
         directory: executor.directory.clone(),
         user: executor.user.clone(),
         generated: executor.generated,
+        nests_tasks: executor.nests_tasks,
         ever_sent_task: executor.ever_sent_task,
         is_terminating: executor.phase == ExecutorPhase::Terminating,
         driver,

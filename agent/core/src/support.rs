@@ -14,7 +14,8 @@ use model::secrets;
 
 use crate::config::Config;
 use crate::docker_executor::is_docker;
-use crate::state::Executor;
+
+pub(crate) use group::check_further_tasks;
 
 /// A field that this agent can't honour.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -79,30 +80,11 @@ pub(crate) fn check_launch(
             checked = checked.and(check_task(task));
         }
         if runs_groups {
-            checked = checked.and(group::check_task(config, task, container));
+            checked = checked.and(group::check_task(config, task));
         }
         checked.map_err(|it| it.of_task(task))?;
     }
     Ok(())
-}
-
-/// Checks that an executor for groups runs as the framework's user if further tasks name none. The executor itself
-/// refuses tasks that name another.
-pub(crate) fn check_default_user(
-    executor: &Executor,
-    tasks: &[v1::TaskInfo],
-    framework_user: &str,
-) -> Result<(), Unsupported> {
-    let user = executor.user_or(framework_user);
-    if executor.info.r#type() != executor_info::Type::Default || user == framework_user {
-        return Ok(());
-    }
-    let has_no_user = |task: &&v1::TaskInfo| task.command.iter().all(|it| it.user.is_none());
-    let reason = format!("all tasks of an executor have one user, which is '{user}' here");
-    match tasks.iter().find(has_no_user) {
-        Some(task) => refuse("command.user", reason).map_err(|it| it.of_task(task)),
-        None => Ok(()),
-    }
 }
 
 /// Checks a task for one of the agent's own executors.

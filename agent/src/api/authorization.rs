@@ -1,11 +1,13 @@
 //! Decides which calls of `/api/v1` a principal may make.
 
-use agent_core::{Snapshot, State};
+use agent_core::Snapshot;
 use messages::v1::agent::Call;
 use messages::v1::agent::call::{Type, read_log::Source};
 use messages::v1::{CommandInfo, ContainerId as ContainerIdProto};
 use model::acls::{Acls, Action, Unauthorized};
 use model::ids::ContainerId;
+
+use super::rights::Owner;
 
 /// Decides about a call. Reads of files and of the state are decided where they happen.
 pub(super) fn authorize(
@@ -15,11 +17,10 @@ pub(super) fn authorize(
     call: &Call,
 ) -> Result<(), Unauthorized> {
     let may = |action, object: Option<&str>| acls.authorize(principal, action, object);
-    let state = &snapshot.state;
-    let may_use = |action, id: &ContainerIdProto| may(action, user_of(state, id).as_deref());
+    let may_use = |action, id: &ContainerIdProto| may(action, user_of(snapshot, id).as_deref());
     let may_launch =
         |id: &ContainerIdProto, command: Option<&CommandInfo>, [under, own]: [_; 2]| {
-            let owner = user_of(state, id);
+            let owner = user_of(snapshot, id);
             may(under, owner.as_deref())?;
             let user = command.and_then(|command| command.user.as_deref());
             may(own, user.or(owner.as_deref()))
@@ -67,7 +68,7 @@ pub(super) fn authorize_input(
     principal: Option<&str>,
     container: &ContainerIdProto,
 ) -> Result<(), Unauthorized> {
-    let user = user_of(&snapshot.state, container);
+    let user = user_of(snapshot, container);
     acls.authorize(principal, Action::AttachContainersInput, user.as_deref())
 }
 
@@ -87,23 +88,17 @@ pub(super) const fn is_change(kind: Type) -> bool {
     )
 }
 
-/// Returns whether a call runs a command as another user than that of the container's executor.
-pub(super) fn changes_user(call: &Call, state: &State) -> bool {
-    let command = match call.r#type() {
-        Type::LaunchContainer => call.launch_container.as_ref().map(|it| &it.command),
-        Type::LaunchNestedContainer => {
-            let launch = call.launch_nested_container.as_ref();
-            launch.map(|it| &it.command)
-        }
+/// Returns the command that a call launches.
+pub(super) fn launched_command(call: &Call) -> Option<&CommandInfo> {
+    match call.r#type() {
+        Type::LaunchContainer => call.launch_container.as_ref()?.command.as_ref(),
+        Type::LaunchNestedContainer => call.launch_nested_container.as_ref()?.command.as_ref(),
         Type::LaunchNestedContainerSession => {
-            let launch = call.launch_nested_container_session.as_ref();
-            launch.map(|it| &it.command)
+            let session = call.launch_nested_container_session.as_ref()?;
+            session.command.as_ref()
         }
         _ => None,
-    };
-    let user = command.and_then(|command| command.as_ref()?.user.as_deref());
-    let own = container(call).and_then(|id| user_of(state, id));
-    user.is_some_and(|user| own.as_deref() != Some(user))
+    }
 }
 
 /// Returns the container that a call is about.
@@ -147,13 +142,8 @@ fn use_of(call: &Call) -> Option<(Action, &ContainerIdProto)> {
     })
 }
 
-/// Returns the user of the executor whose container is or contains this one.
-fn user_of(state: &State, id: &ContainerIdProto) -> Option<String> {
-    let root = ContainerId::from(id).root();
-    let mut frameworks = state.frameworks.values();
-    frameworks.find_map(|framework| {
-        let mut executors = framework.executors.values();
-        let executor = executors.find(|executor| executor.container_id == root)?;
-        Some(executor.user_or(&framework.info.user).to_owned())
-    })
+/// Returns the user of the task or executor whose container is or contains this one.
+fn user_of(snapshot: &Snapshot, id: &ContainerIdProto) -> Option<String> {
+    let id = ContainerId::from(id);
+    Some(Owner::of(snapshot, &id)?.user_of(&id).to_owned())
 }

@@ -7,19 +7,20 @@ mod executor;
 mod logs;
 mod nested;
 mod operator;
+mod own_containers;
 mod reads;
+mod rights;
 mod sessions;
 mod tail;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use containerizer::Containerizer;
 use daemon::{Authorization, Build, FileRoots};
 use runtime::Context;
 
 use crate::actor::{Agent, SharedSnapshot};
 use crate::executor_tokens::ExecutorTokens;
+use crate::ports::Ports;
 
 /// Information that endpoints show in addition to the snapshot.
 #[derive(Debug, Clone)]
@@ -41,13 +42,16 @@ pub(crate) fn publish(
     published: &SharedSnapshot,
     about: &About,
     files: &FileRoots,
-    containerizer: &Arc<dyn Containerizer>,
+    ports: &Ports,
     context: &Context<'_, Agent>,
 ) {
+    let containerizer = &ports.containerizer;
     let gauge = containers::Gauge::new(published, containerizer, &about.authorization);
     executor::publish(published, about, context);
     reads::publish(published, about, context);
     containers::publish(&gauge, context);
     let nested = nested::Nested::new(published, containerizer);
+    let tokens = ports.checkpoints.container_tokens().cloned();
+    own_containers::publish(published, tokens, nested.clone(), context);
     operator::publish(published, about, files, &gauge, nested, context);
 }

@@ -4,16 +4,21 @@
 use std::sync::Arc;
 
 use agent_core::state::ExecutorPhase;
-use agent_core::support;
+use agent_core::{Snapshot, support};
 use containerizer::{ContainerConfig, ContainerResources, Containerizer, LaunchError, Termination};
 use daemon::v1_api::Media;
 use messages::v1::agent::{Call, Response as Message, call, response};
-use messages::v1::{CommandInfo, ContainerId as ContainerIdProto, ContainerInfo, TaskState};
+use messages::v1::{CommandInfo, ContainerId as ContainerIdProto, ContainerInfo, TaskResourceLimitation, TaskState};
 use model::ids::ContainerId;
+use model::resources::Resources;
+use model::validation::container::shares_cgroups;
 use runtime::http::{Responder, Response};
 use rustix::process::Signal;
 
+use super::authorization::container;
+use super::rights::Owner;
 use crate::actor::SharedSnapshot;
+use crate::containers;
 
 const MEGABYTE: f64 = (1_u64 << 20) as f64;
 
@@ -45,13 +50,17 @@ impl Nested {
             Type::LaunchContainer => {
                 if let Some(it) = &call.launch_container {
                     let (command, info) = (it.command.clone(), it.container.clone());
-                    self.launch(&it.container_id, command, info, responder);
+                    match resources(it) {
+                        Ok(own) => self.launch(&it.container_id, command, info, own, responder),
+                        Err(refusal) => responder.answer(refusal),
+                    }
                 }
             }
             Type::LaunchNestedContainer => {
                 if let Some(it) = &call.launch_nested_container {
                     let (command, info) = (it.command.clone(), it.container.clone());
-                    self.launch(&it.container_id, command, info, responder);
+                    let shared = ContainerResources::default();
+ self.launch(&it.container_id, command, info, shared, responder);
                 }
             }
             Type::WaitContainer => {
@@ -94,8 +103,8 @@ impl Nested {
         None
     }
 
-    /// Describes a container that is nested in that of an executor. It runs as the executor's user, unless the
-    /// command names another.
+    /// Describes a container that is nested in that of an executor. It runs as the user of the task or executor
+    /// that it is in, unless the command names another.
     pub(super) fn config(
         &self,
         id: &ContainerIdProto,
@@ -108,19 +117,18 @@ impl Nested {
                 "Containers without a parent are not supported: a task or executor needs one";
             return Err(Response::text(501, text));
         };
-        let (snapshot, root) = (self.published.load(), container_id.root());
-        let mut executors = snapshot.state.executors();
-        let executor = executors.find(|executor| {
-            executor.container_id == root && executor.phase != ExecutorPhase::Terminated
-        });
-        let executor = executor.ok_or_else(|| not_found(&parent))?;
+        let snapshot = self.published.load();
+        let owner = Owner::of(&snapshot, &container_id);
+        let owner = owner.filter(|it| it.executor.phase != ExecutorPhase::Terminated);
+        let owner = owner.ok_or_else(|| not_found(&parent))?;
+        let checked = container_info.iter().try_for_each(|it| owner.check_volumes(it));
+        checked.map_err(|text| Response::text(400, text))?;
         let command = command.unwrap_or_default();
+        let user = command.user.as_deref();
+        let user = user.unwrap_or_else(|| owner.user_of(&container_id));
         Ok(ContainerConfig {
+            user: snapshot.config.switch_user.then(|| user.to_owned()),
             container_id,
-            user: match snapshot.config.switch_user {
-                true => command.user.clone().or_else(|| executor.user.clone()),
-                false => None,
-            },
             command,
             container_info,
             directory: Default::default(),
@@ -135,13 +143,14 @@ impl Nested {
         id: &ContainerIdProto,
         command: Option<CommandInfo>,
         info: Option<ContainerInfo>,
+        resources: ContainerResources,
         responder: Responder,
     ) {
         if let Some(Err(unsupported)) = info.as_ref().map(support::check_container) {
             return responder.answer(Response::text(400, unsupported.to_string()));
         }
         let config = match self.config(id, command, info) {
-            Ok(config) => config,
+            Ok(config) => ContainerConfig { resources, ..config },
             Err(refusal) => return responder.answer(refusal),
         };
         let launching = self.containerizer.launch(config);
@@ -166,15 +175,12 @@ impl Nested {
 
     fn kill(&self, id: &ContainerIdProto, signal: Option<i32>, responder: Responder) {
         let id = ContainerId::from(id);
-        if !self.containerizer.runs(&id) {
-            return responder.answer(not_found(&id));
-        }
-        match signal {
-            Some(signal) if signal != Signal::KILL.as_raw() => {
-                self.containerizer.signal(&id, signal);
-            }
+        let signal = signal.unwrap_or(Signal::KILL.as_raw());
+        if signal == Signal::KILL.as_raw() && self.containerizer.runs(&id) {
             // It goes on if nobody waits for it.
-            _ => drop(self.containerizer.destroy(&id)),
+            drop(self.containerizer.destroy(&id));
+        } else if !self.containerizer.signal(&id, signal) {
+            return responder.answer(not_found(&id));
         }
         responder.answer(Response::empty(200));
     }
@@ -210,6 +216,28 @@ impl Nested {
     }
 }
 
+/// Refuses calls about containers until the agent knows those of its predecessor. Executors would take a 404 for the
+/// end of a task.
+pub(super) fn check_recovered(snapshot: &Snapshot, call: &Call) -> Result<(), Response> {
+    match snapshot.state.recovery_time.is_none() && container(call).is_some() {
+        true => Err(Response::text(503, "Agent has not finished recovery")),
+        false => Ok(()),
+    }
+}
+
+/// Returns the processors and memory of a nested container. All else that it uses belongs to its executor.
+fn resources(launch: &call::LaunchContainer) -> Result<ContainerResources, Response> {
+    if !launch.limits.is_empty() && shares_cgroups(launch.container.as_ref()) {
+        let text = "'launch_container.limits' need 'linux_info.share_cgroups' set to 'false'";
+        return Err(Response::text(400, text));
+    }
+    let requests = Resources::from_proto_lossy(&launch.resources);
+    let requests = requests.filter(|it| matches!(it.name(), "cpus" | "mem"));
+    let limits = launch.limits.iter();
+    let limits = limits.map(|(name, limit)| (name.clone(), limit.value));
+    Ok(containers::resources(&requests, &limits.collect()))
+}
+
 /// Returns the response to a launch that has failed.
 pub(super) fn refusal(error: &LaunchError) -> Response {
     match error {
@@ -227,17 +255,22 @@ pub(super) fn not_found(id: &ContainerId) -> Response {
 fn ended(termination: &Termination, kind: call::Type) -> Message {
     use std::os::unix::process::ExitStatusExt as _;
     let exit_status = termination.status.map(|status| status.into_raw());
-    let limitation = termination.limitation.as_ref();
-    let state = limitation.map(|_| TaskState::TaskFailed.into());
-    let message = limitation.map(|limitation| limitation.message.clone());
+    let limited = termination.limitation.as_ref().map(containers::limited);
+    let state = limited.as_ref().map(|_| TaskState::TaskFailed.into());
+    let limited = limited.unwrap_or_default();
+    let (reason, message) = (limited.reason.map(Into::into), limited.message);
+    let limitation = limited.reason.map(|_| TaskResourceLimitation {
+        resources: limited.limited_resources,
+    });
     match kind {
         call::Type::WaitNestedContainer => Message {
             r#type: Some(response::Type::WaitNestedContainer.into()),
             wait_nested_container: Some(response::WaitNestedContainer {
                 exit_status,
                 state,
+                reason,
+                limitation,
                 message,
-                ..Default::default()
             }),
             ..Message::default()
         },
@@ -246,8 +279,9 @@ fn ended(termination: &Termination, kind: call::Type) -> Message {
             wait_container: Some(response::WaitContainer {
                 exit_status,
                 state,
+                reason,
+                limitation,
                 message,
-                ..Default::default()
             }),
             ..Message::default()
         },

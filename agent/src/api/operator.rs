@@ -19,10 +19,11 @@ use tokio::task::spawn_blocking;
 use tracing::info;
 
 use super::About;
-use super::authorization::{authorize, authorize_input, changes_user, container, is_change};
+use super::authorization::{authorize, authorize_input, container, is_change};
 use super::containers::Gauge;
 use super::logs;
-use super::nested::Nested;
+use super::nested::{Nested, check_recovered};
+use super::own_containers;
 use super::sessions::Sessions;
 use crate::actor::{Agent, SharedSnapshot};
 use crate::executor_tokens::Claims;
@@ -68,7 +69,7 @@ pub(crate) fn publish(
             let executor = api.executor(&request);
             let admit = move |container: &ContainerIdProto| {
                 if let Some(executor) = &executor {
-                    return admit_executor(executor, Some(container));
+                    return own_containers::admit(executor, Some(container));
                 }
                 let container_id = ContainerId::from(container);
                 info!(principal, %container_id, "audit: a client gives input to a container");
@@ -92,7 +93,7 @@ pub(crate) fn publish(
 
 /// Reads a call, and the media type for its response. In addition to the media types of all APIs,
 /// this one has streams of records, which its error messages mention.
-fn read(request: &Request, responder: &mut Responder) -> Result<(Call, Media), Response> {
+pub(super) fn read(request: &Request, responder: &mut Responder) -> Result<(Call, Media), Response> {
     if request.header("message-content-type").is_some() {
         let text = "Expecting 'Message-Content-Type' to be not set for non-streaming requests";
         return Err(Response::text(415, text));
@@ -143,16 +144,6 @@ fn records_only(kind: call::Type) -> Result<Media, Response> {
     }
 }
 
-/// Decides whether an executor may use a container.
-fn admit_executor(executor: &Claims, container: Option<&ContainerIdProto>) -> Result<(), Response> {
-    let container = container.map(|id| ContainerId::from(id).root());
-    if container.as_ref() == Some(&executor.container) {
-        return Ok(());
-    }
-    let text = "Executors may use only their own containers.\n";
-    Err(Response::text(403, text))
-}
-
 impl Api {
     /// Returns the executor that makes a request, if it shows its token.
     fn executor(&self, request: &Request) -> Option<Claims> {
@@ -160,18 +151,9 @@ impl Api {
     }
 
     fn authorize(&self, call: &Call, request: &Request) -> Result<(), Response> {
+        check_recovered(&self.published.load(), call)?;
         if let Some(executor) = self.executor(request) {
-            admit_executor(&executor, container(call))?;
-            // Tasks of the same user may have read the token.
-            if changes_user(call, &self.published.load().state) {
-                let text = "Executors may run commands only as their own user.\n";
-                return Err(Response::text(403, text));
-            }
-            if call.r#type() == call::Type::UpdateContainerMemoryLimit {
-                let text = "Only operators may change the limits of a container.\n";
-                return Err(Response::text(403, text));
-            }
-            return Ok(());
+            return own_containers::authorize(&executor, call, &self.published.load());
         }
         let acls = self.about.authorization.acls();
         let principal = request.principal();

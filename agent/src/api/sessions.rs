@@ -43,6 +43,8 @@ pub(super) struct Sessions {
     nested: Nested,
     /// Senders of input, by container.
     inputs: Arc<Mutex<BTreeMap<ContainerId, mpsc::Sender<SessionInput>>>>,
+    /// Maximum number of sessions.
+    limit: usize,
     /// Permits for sessions.
     places: Arc<Semaphore>,
     /// Permits for requests with input.
@@ -51,10 +53,16 @@ pub(super) struct Sessions {
 
 impl Sessions {
     pub(super) fn new(nested: &Nested) -> Self {
+        Self::with_limit(nested, MAX_SESSIONS)
+    }
+
+    /// Creates the sessions of an endpoint that can have `limit` at the same time.
+    pub(super) fn with_limit(nested: &Nested, limit: usize) -> Self {
         Self {
+            limit,
             nested: nested.clone(),
             inputs: Arc::default(),
-            places: Arc::new(Semaphore::new(MAX_SESSIONS)),
+            places: Arc::new(Semaphore::new(limit)),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),
         }
     }
@@ -69,7 +77,7 @@ impl Sessions {
             return responder.answer(Response::empty(400));
         };
         let Ok(place) = Arc::clone(&self.places).try_acquire_owned() else {
-            let text = format!("This agent has {MAX_SESSIONS} sessions already. Try again later.");
+            let text = format!("This agent has {} sessions already. Try again later.", self.limit);
             return responder.answer(Response::text(503, text));
         };
         let terminal = call.container.as_ref().and_then(terminal);

@@ -26,7 +26,7 @@ const MEGABYTE: f64 = (1_u64 << 20) as f64;
 
 /// Returns the variables of a task: those of the executor, and then its own. With an image, it inherits only
 /// those of Mesos, because others such as `PATH` would replace the image's.
-pub(super) fn environment(task: &TaskInfo, id: &ContainerId, executor: &Variables) -> Environment {
+fn environment(task: &TaskInfo, id: &ContainerId, executor: &Variables) -> Environment {
     let variable = |name: &str, value: &str| Variable {
         name: name.to_owned(),
         value: Some(value.to_owned()),
@@ -47,13 +47,18 @@ pub(super) fn environment(task: &TaskInfo, id: &ContainerId, executor: &Variable
     }
 }
 
-pub(super) fn launch(task: &TaskInfo, id: &ContainerId, environment: Environment) -> Call {
+/// Returns the command of a task, with all its variables.
+pub(super) fn command(task: &TaskInfo, id: &ContainerId, executor: &Variables) -> CommandInfo {
     // Without a command, the image's entry point runs.
     let mut command = task.command.clone().unwrap_or_else(|| CommandInfo {
         shell: Some(false),
         ..CommandInfo::default()
     });
-    command.environment = Some(environment);
+    command.environment = Some(environment(task, id, executor));
+    command
+}
+
+pub(super) fn launch(task: &TaskInfo, id: &ContainerId, command: CommandInfo) -> Call {
     let mut container = task.container.clone();
     for volume in task.resources.iter().filter_map(persistent_volume) {
         let container = container.get_or_insert_with(|| ContainerInfo {
@@ -96,9 +101,9 @@ fn persistent_volume(resource: &Resource) -> Option<Volume> {
 }
 
 /// Returns the call for a check's command. It runs as its task's user, with the task's variables and its own.
-pub(super) fn session(id: &ContainerId, command: &CommandInfo, task: &Environment) -> Call {
-    let own = command.environment.iter().flat_map(|it| &it.variables);
-    let variables = task.variables.iter().chain(own).cloned().collect();
+pub(super) fn session(id: &ContainerId, command: &CommandInfo, task: &CommandInfo) -> Call {
+    let environments = task.environment.iter().chain(&command.environment);
+    let variables = environments.flat_map(|it| &it.variables).cloned().collect();
     Call {
         r#type: Some(call::Type::LaunchNestedContainerSession.into()),
         launch_nested_container_session: Some(call::LaunchNestedContainerSession {
@@ -106,7 +111,7 @@ pub(super) fn session(id: &ContainerId, command: &CommandInfo, task: &Environmen
             command: Some(CommandInfo {
                 environment: Some(Environment { variables }),
                 uris: Vec::new(),
-                user: None,
+                user: task.user.clone(),
                 ..command.clone()
             }),
             container: None,

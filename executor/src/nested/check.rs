@@ -52,7 +52,7 @@ async fn attempt(
         value: format!("check-{}", task.node.uuid()),
         parent: Some(Box::new(task.id.clone())),
     };
-    let launch = calls::session(&id, command, &task.environment);
+    let launch = calls::session(&id, command, &task.command);
     // The agent kills the command when this is dropped.
     let mut output = task.agent.open(&launch, CALL_TIMEOUT).await?;
     let copying = async {

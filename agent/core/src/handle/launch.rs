@@ -244,6 +244,7 @@ impl Agent {
             directory: directory.clone(),
             user,
             generated: launch.generated,
+            nests_tasks: true,
             phase: ExecutorPhase::Registering,
             connection: ExecutorConnection::None,
             ever_sent_task: false,
@@ -372,8 +373,8 @@ impl Agent {
     }
 }
 
-/// Returns the user of a new executor. The executor for groups can't switch users, so it runs as that of its tasks
-/// if they all have the same.
+/// Returns the user of a new executor. The executor for groups runs as that of its tasks if they all have the same,
+/// so that they own the sandbox and the volumes that they share.
 fn executor_user<'a>(launch: &'a PendingLaunch, framework_user: &'a str) -> &'a str {
     let user = |command: &'a Option<v1::CommandInfo>| {
         let own = command.as_ref().and_then(|it| it.user.as_deref());
@@ -413,7 +414,7 @@ fn plan(executor: Option<&Executor>, launch: &PendingLaunch, framework_user: &st
     match executor.phase {
         ExecutorPhase::Registering | ExecutorPhase::Running => {
             let tasks = launch.work.tasks();
-            match support::check_default_user(executor, tasks, framework_user) {
+            match support::check_further_tasks(executor, tasks, framework_user) {
                 Ok(()) => Plan::Enqueue,
                 Err(unsupported) => Plan::Refuse(unsupported.into()),
             }

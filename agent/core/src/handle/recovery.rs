@@ -161,6 +161,7 @@ impl Agent {
             directory: record.directory,
             user: record.user,
             generated: record.generated,
+            nests_tasks: record.nests_tasks,
             phase: match record.is_terminating {
                 true => ExecutorPhase::Terminating,
                 false => ExecutorPhase::Registering,

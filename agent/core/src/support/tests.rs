@@ -137,61 +137,29 @@ fn a_reference_to_a_secret_is_refused_with_its_variable() {
 }
 
 #[test]
-fn a_task_of_a_group_has_only_the_linux_settings_of_its_executor() {
-    let in_group = |isolation, own: &Value, shared: &Value| {
-        let executor = v1::ExecutorInfo {
-            container: container(shared.clone()),
-            ..group_executor()
-        };
-        failure(isolating(isolation), |it| {
-            it.run_group(executor, vec![task_in(own.clone())])
-        })
+fn the_executor_of_an_earlier_version_gets_no_task_that_needs_a_container() {
+    let mut world = World::registered();
+    world.run_group(group_executor(), vec![command_task("a", "true")]);
+    let present = world.executor("e").clone();
+    let earlier = crate::state::Executor {
+        nests_tasks: false,
+        ..present.clone()
     };
-    let (none, linux) = (json!({}), |info: Value| json!({"linux_info": info}));
-    let harmless = linux(json!({
-        "share_cgroups": false,
-        "share_pid_namespace": true,
-        "ipc_mode": "SHARE_PARENT",
-        "seccomp": {"unconfined": false},
-    }));
-    assert_eq!(
-        in_group("namespaces/pid,linux/seccomp", &harmless, &none),
-        None
-    );
-    let set = json!({"capabilities": ["NET_RAW"]});
-    for (field, own) in [
-        (
-            "rlimit_info",
-            json!({"rlimit_info": {"rlimits": [{"type": "RLMT_CORE"}]}}),
-        ),
-        ("capability_info", linux(json!({"capability_info": set}))),
-        (
-            "effective_capabilities",
-            linux(json!({"effective_capabilities": set})),
-        ),
-        (
-            "bounding_capabilities",
-            linux(json!({"bounding_capabilities": set})),
-        ),
-        (
-            "seccomp",
-            linux(json!({"seccomp": {"profile_name": "strict"}})),
-        ),
+    let check = |executor, fields: &Value| {
+        let user = present.user_or("nobody");
+        check_further_tasks(executor, &[task_in(fields.clone())], user)
+    };
+    let harmless = json!({"linux_info": {"share_cgroups": false, "seccomp": {"unconfined": false}}});
+    assert_eq!(check(&earlier, &harmless), Ok(()));
+    for fields in [
+        json!({"rlimit_info": {"rlimits": [{"type": "RLMT_CORE"}]}}),
+        json!({"linux_info": {"bounding_capabilities": {}}}),
+        json!({"linux_info": {"seccomp": {"profile_name": "strict"}}}),
+        json!({"mesos": {"image": {"type": "DOCKER", "docker": {"name": "busybox"}}}}),
     ] {
-        assert_names(in_group("", &own, &none), field);
-        assert_eq!(in_group("", &own, &own), None);
-    }
-    for (field, value) in [("ipc_mode", json!("PRIVATE")), ("shm_size", json!(64))] {
-        let own = linux(json!({field: value}));
-        assert_names(in_group("", &own, &own), field);
-    }
-    for (isolator, field, value) in [
-        ("namespaces/pid", "share_pid_namespace", json!(false)),
-        ("linux/seccomp", "seccomp", json!({"unconfined": true})),
-    ] {
-        let own = linux(json!({field: value}));
-        assert_eq!(in_group("", &own, &none), None);
-        assert_names(in_group(isolator, &own, &none), field);
+        assert_eq!(check(&present, &fields), Ok(()));
+        let refusal = check(&earlier, &fields).err().map(|it| it.to_string());
+        assert_names(refusal, "use a new executor ID");
     }
 }
 

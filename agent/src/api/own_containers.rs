@@ -1,0 +1,89 @@
+//! `/api/v1/executor/containers`: the calls of `/api/v1` by which the default executor runs its tasks.
+//!
+//! Groups must run whatever credentials and rules the operator API has, and in networks that reach only the domain
+//! socket. So this endpoint asks for nothing but a token that the agent gives to each such executor.
+
+use std::sync::Arc;
+
+use agent_core::Snapshot;
+use messages::v1::ContainerId as ContainerIdProto;
+use messages::v1::agent::{Call, call::Type};
+use model::ids::ContainerId;
+use runtime::Context;
+use runtime::http::{Access, Help, Published as Endpoint, Response};
+
+use super::authorization::{container, launched_command};
+use super::nested::{Nested, check_recovered};
+use super::operator::read;
+use super::rights::Owner;
+use super::sessions::Sessions;
+use crate::actor::{Agent, SharedSnapshot};
+use crate::executor_tokens::{Claims, ExecutorTokens, refusal};
+
+/// Maximum number of checks with a command at the same time. Executors repeat further ones.
+const MAX_CHECKS: usize = 512;
+
+pub(super) fn publish(
+    published: &SharedSnapshot,
+    tokens: Option<ExecutorTokens>,
+    nested: Nested,
+    context: &Context<'_, Agent>,
+) {
+    let (published, sessions) = (Arc::clone(published), Sessions::with_limit(&nested, MAX_CHECKS));
+    let help = Help::new(
+        "Calls of the default executor.",
+        "POST a mesos.v1.agent.Call for a nested container, with the token that the agent has \
+         given to the executor.",
+    );
+    let endpoint = Endpoint::later(help, move |request, mut responder| {
+        let Some(executor) = tokens.as_ref().and_then(|it| it.executor(&request)) else {
+            return responder.answer(refusal());
+        };
+        let admitted = read(&request, &mut responder).and_then(|(call, media)| {
+            let snapshot = published.load();
+            check_recovered(&snapshot, &call)?;
+            authorize(&executor, &call, &snapshot).map(|()| (call, media))
+        });
+        let (call, media) = match admitted {
+            Ok(admitted) => admitted,
+            Err(response) => return responder.answer(response),
+        };
+        match nested.serve(&call, media, responder) {
+            Some(responder) if call.r#type() == Type::LaunchNestedContainerSession => {
+                sessions.launch(call, &request, responder);
+            }
+            Some(responder) => responder.answer(Response::text(400, "Use /api/v1 for this call.\n")),
+            None => {}
+        }
+    });
+    context.publish("api/v1/executor/containers", endpoint.gives(Access::Open));
+}
+
+/// Decides about a call that comes with the token of an executor, here or at `/api/v1`.
+pub(super) fn authorize(executor: &Claims, call: &Call, snapshot: &Snapshot) -> Result<(), Response> {
+    admit(executor, container(call))?;
+    if call.r#type() == Type::UpdateContainerMemoryLimit {
+        let text = "Only operators may change the limits of a container.\n";
+        return Err(Response::text(403, text));
+    }
+    // Tasks of the same user may have read the token.
+    let user = launched_command(call).and_then(|command| command.user.as_deref());
+    match user.and_then(|user| Some((user, Owner::of(snapshot, &executor.container)?))) {
+        Some((user, owner)) => {
+            let checked = owner.check_user(user);
+            checked.map_err(|text| Response::text(403, format!("{text}\n")))
+        }
+        // Without an executor, nothing is launched.
+        None => Ok(()),
+    }
+}
+
+/// Decides whether an executor may use a container.
+pub(super) fn admit(executor: &Claims, container: Option<&ContainerIdProto>) -> Result<(), Response> {
+    let container = container.map(|id| ContainerId::from(id).root());
+    if container.as_ref() == Some(&executor.container) {
+        return Ok(());
+    }
+    let text = "Executors may use only their own containers.\n";
+    Err(Response::text(403, text))
+}
