@@ -220,7 +220,10 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
 }
 
 /// Converts the resources and limits of a container.
-pub(crate) fn resources(resources: &Resources, limits: &BTreeMap<String, f64>) -> ContainerResources {
+pub(crate) fn resources(
+    resources: &Resources,
+    limits: &BTreeMap<String, f64>,
+) -> ContainerResources {
     ContainerResources {
         requests: resources.clone(),
         cpus_limit: limits.get("cpus").copied(),

@@ -12,7 +12,11 @@ use tracing::{info, warn};
 use crate::options::{OptionError, work_dir};
 
 /// The paths of the executor API. The socket serves nothing else.
-const ENDPOINTS: &[&str] = &["/api/v1/executor", "/slave(1)/api/v1/executor", "/slave(1)/api/v1/executor/containers"];
+const ENDPOINTS: &[&str] = &[
+    "/api/v1/executor",
+    "/slave(1)/api/v1/executor",
+    "/slave(1)/api/v1/executor/containers",
+];
 
 /// The reason why the agent can't listen on its domain socket.
 #[derive(Debug, Error)]

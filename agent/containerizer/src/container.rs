@@ -80,7 +80,10 @@ impl Container {
         Self {
             id,
             kind,
-            root_sandbox: parent.as_ref().map_or(&directory, |it| &it.root_sandbox).clone(),
+            root_sandbox: parent
+                .as_ref()
+                .map_or(&directory, |it| &it.root_sandbox)
+                .clone(),
             parent,
             directory,
             record,

@@ -429,7 +429,10 @@ impl Shared {
         };
         let mut members = self.processes.members(&container.id, first, table);
         let nested = self.table().nested_in(&container.id);
-        for (nested, first) in nested.iter().filter_map(|it| Some((it, first_process(it)?))) {
+        for (nested, first) in nested
+            .iter()
+            .filter_map(|it| Some((it, first_process(it)?)))
+        {
             members.extend(self.processes.members(&nested.id, first, table));
         }
         if self.processes.cgroups().is_some() {

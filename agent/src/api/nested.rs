@@ -8,7 +8,9 @@ use agent_core::{Snapshot, support};
 use containerizer::{ContainerConfig, ContainerResources, Containerizer, LaunchError, Termination};
 use daemon::v1_api::Media;
 use messages::v1::agent::{Call, Response as Message, call, response};
-use messages::v1::{CommandInfo, ContainerId as ContainerIdProto, ContainerInfo, TaskResourceLimitation, TaskState};
+use messages::v1::{
+    CommandInfo, ContainerId as ContainerIdProto, ContainerInfo, TaskResourceLimitation, TaskState,
+};
 use model::ids::ContainerId;
 use model::resources::Resources;
 use model::validation::container::shares_cgroups;
@@ -60,7 +62,7 @@ impl Nested {
                 if let Some(it) = &call.launch_nested_container {
                     let (command, info) = (it.command.clone(), it.container.clone());
                     let shared = ContainerResources::default();
- self.launch(&it.container_id, command, info, shared, responder);
+                    self.launch(&it.container_id, command, info, shared, responder);
                 }
             }
             Type::WaitContainer => {
@@ -121,7 +123,9 @@ impl Nested {
         let owner = Owner::of(&snapshot, &container_id);
         let owner = owner.filter(|it| it.executor.phase != ExecutorPhase::Terminated);
         let owner = owner.ok_or_else(|| not_found(&parent))?;
-        let checked = container_info.iter().try_for_each(|it| owner.check_volumes(it));
+        let checked = container_info
+            .iter()
+            .try_for_each(|it| owner.check_volumes(it));
         checked.map_err(|text| Response::text(400, text))?;
         let command = command.unwrap_or_default();
         let user = command.user.as_deref();
@@ -150,7 +154,10 @@ impl Nested {
             return responder.answer(Response::text(400, unsupported.to_string()));
         }
         let config = match self.config(id, command, info) {
-            Ok(config) => ContainerConfig { resources, ..config },
+            Ok(config) => ContainerConfig {
+                resources,
+                ..config
+            },
             Err(refusal) => return responder.answer(refusal),
         };
         let launching = self.containerizer.launch(config);

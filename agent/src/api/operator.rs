@@ -93,7 +93,10 @@ pub(crate) fn publish(
 
 /// Reads a call, and the media type for its response. In addition to the media types of all APIs,
 /// this one has streams of records, which its error messages mention.
-pub(super) fn read(request: &Request, responder: &mut Responder) -> Result<(Call, Media), Response> {
+pub(super) fn read(
+    request: &Request,
+    responder: &mut Responder,
+) -> Result<(Call, Media), Response> {
     if request.header("message-content-type").is_some() {
         let text = "Expecting 'Message-Content-Type' to be not set for non-streaming requests";
         return Err(Response::text(415, text));

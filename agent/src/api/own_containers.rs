@@ -18,7 +18,7 @@ use super::operator::read;
 use super::rights::Owner;
 use super::sessions::Sessions;
 use crate::actor::{Agent, SharedSnapshot};
-use crate::executor_tokens::{Claims, ExecutorTokens, refusal};
+use crate::executor_tokens::{Claims, ExecutorTokens};
 
 /// Maximum number of checks with a command at the same time. Executors repeat further ones.
 const MAX_CHECKS: usize = 512;
@@ -29,7 +29,10 @@ pub(super) fn publish(
     nested: Nested,
     context: &Context<'_, Agent>,
 ) {
-    let (published, sessions) = (Arc::clone(published), Sessions::with_limit(&nested, MAX_CHECKS));
+    let (published, sessions) = (
+        Arc::clone(published),
+        Sessions::with_limit(&nested, MAX_CHECKS),
+    );
     let help = Help::new(
         "Calls of the default executor.",
         "POST a mesos.v1.agent.Call for a nested container, with the token that the agent has \
@@ -37,7 +40,8 @@ pub(super) fn publish(
     );
     let endpoint = Endpoint::later(help, move |request, mut responder| {
         let Some(executor) = tokens.as_ref().and_then(|it| it.executor(&request)) else {
-            return responder.answer(refusal());
+            let text = "Only default executors may use this endpoint. Others use /api/v1.\n";
+            return responder.answer(Response::text(403, text));
         };
         let admitted = read(&request, &mut responder).and_then(|(call, media)| {
             let snapshot = published.load();
@@ -52,7 +56,9 @@ pub(super) fn publish(
             Some(responder) if call.r#type() == Type::LaunchNestedContainerSession => {
                 sessions.launch(call, &request, responder);
             }
-            Some(responder) => responder.answer(Response::text(400, "Use /api/v1 for this call.\n")),
+            Some(responder) => {
+                responder.answer(Response::text(400, "Use /api/v1 for this call.\n"))
+            }
             None => {}
         }
     });
@@ -60,7 +66,11 @@ pub(super) fn publish(
 }
 
 /// Decides about a call that comes with the token of an executor, here or at `/api/v1`.
-pub(super) fn authorize(executor: &Claims, call: &Call, snapshot: &Snapshot) -> Result<(), Response> {
+pub(super) fn authorize(
+    executor: &Claims,
+    call: &Call,
+    snapshot: &Snapshot,
+) -> Result<(), Response> {
     admit(executor, container(call))?;
     if call.r#type() == Type::UpdateContainerMemoryLimit {
         let text = "Only operators may change the limits of a container.\n";
@@ -79,7 +89,10 @@ pub(super) fn authorize(executor: &Claims, call: &Call, snapshot: &Snapshot) -> 
 }
 
 /// Decides whether an executor may use a container.
-pub(super) fn admit(executor: &Claims, container: Option<&ContainerIdProto>) -> Result<(), Response> {
+pub(super) fn admit(
+    executor: &Claims,
+    container: Option<&ContainerIdProto>,
+) -> Result<(), Response> {
     let container = container.map(|id| ContainerId::from(id).root());
     if container.as_ref() == Some(&executor.container) {
         return Ok(());

@@ -77,7 +77,10 @@ impl Sessions {
             return responder.answer(Response::empty(400));
         };
         let Ok(place) = Arc::clone(&self.places).try_acquire_owned() else {
-            let text = format!("This agent has {} sessions already. Try again later.", self.limit);
+            let text = format!(
+                "This agent has {} sessions already. Try again later.",
+                self.limit
+            );
             return responder.answer(Response::text(503, text));
         };
         let terminal = call.container.as_ref().and_then(terminal);

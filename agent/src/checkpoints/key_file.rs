@@ -18,13 +18,19 @@ pub(super) fn read_or_create(work_dir: &Path) -> [u8; 32] {
     let key: [u8; 32] = rand::random();
     if let Err(error) = write(&path, &key) {
         let path = path.display();
-        tracing::warn!("groups of tasks will fail when the agent restarts: cannot write '{path}': {error}");
+        tracing::warn!(
+            "groups of tasks will fail when the agent restarts: cannot write '{path}': {error}"
+        );
     }
     key
 }
 
 fn write(path: &Path, key: &[u8]) -> io::Result<()> {
     let _ = fs::remove_file(path);
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
     file.write_all(key)
 }

@@ -234,10 +234,7 @@ pub(super) fn move_to_leaf(folder: &Path, name: &str) -> Result<(), IsolatorErro
         return Ok(());
     }
     let leaf = folder.join(name);
-    tracing::info!(
-        "moving processes to the cgroup '{}'",
-        leaf.display()
-    );
+    tracing::info!("moving processes to the cgroup '{}'", leaf.display());
     create(&leaf)?;
     wait_until(|| {
         for pid in processes() {

@@ -155,7 +155,9 @@ fn within_parent(
         let effective = effective.or(inherited.and_then(|it| it.effective));
         let bounding = own.bounding & max_bounding;
         launch::Capabilities {
-            effective: effective.or(own.effective).map(|it| it & max_effective & bounding),
+            effective: effective
+                .or(own.effective)
+                .map(|it| it & max_effective & bounding),
             bounding,
         }
     }))

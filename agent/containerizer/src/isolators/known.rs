@@ -78,10 +78,7 @@ impl Known {
     }
 
     const fn provides(mut self, field: &'static str, is_made: fn(&ContainerInfo) -> bool) -> Self {
-        self.request = Some(Request {
-            field,
-            is_made,
-        });
+        self.request = Some(Request { field, is_made });
         self
     }
 

@@ -41,9 +41,9 @@ impl Isolator for Pid {
     fn prepare<'a>(&'a self, new: NewContainer<'a>) -> IsolatorFuture<'a, Additions> {
         let shares = linux_info(new.config).and_then(|linux| linux.share_pid_namespace);
         match (shares, new.container.kind) {
-            (Some(false), Kind::Session) => {
-                invalid("a session shares the PID namespace of its parent; remove linux_info.share_pid_namespace")
-            }
+            (Some(false), Kind::Session) => invalid(
+                "a session shares the PID namespace of its parent; remove linux_info.share_pid_namespace",
+            ),
             (_, Kind::Session) => create(Namespaces::default()),
             (Some(true), Kind::Plain) if !self.allows_sharing => invalid(
                 "linux_info.share_pid_namespace is not allowed on an agent with \
@@ -89,9 +89,9 @@ impl Isolator for Ipc {
         }
         match mode {
             None if new.container.kind != Kind::Plain => create(Namespaces::default()),
-            Some(IpcMode::Private) if new.container.kind == Kind::Session => {
-                invalid("a session shares the IPC namespace of its parent; remove linux_info.ipc_mode")
-            }
+            Some(IpcMode::Private) if new.container.kind == Kind::Session => invalid(
+                "a session shares the IPC namespace of its parent; remove linux_info.ipc_mode",
+            ),
             None | Some(IpcMode::Private) => {
                 let bytes = megabytes.map(|megabytes| u64::from(megabytes) << 20);
                 create(Namespaces {

@@ -7,8 +7,8 @@ use launch::Volume;
 use messages::v1::volume::source::sandbox_path::Type;
 use rustix::process::geteuid;
 
-use super::{IsolatorOptions, persistent_volumes};
 use super::volumes::{self, Origin};
+use super::{IsolatorOptions, persistent_volumes};
 use crate::container::Kind;
 use crate::isolator::{Additions, Isolator, IsolatorFuture, NewContainer};
 
@@ -67,7 +67,11 @@ impl Isolator for SandboxPaths {
                 return Err("volume/sandbox_path needs an agent that runs as root".to_owned());
             }
             // The parent may have only a link to its volume, or a mount that came too late for its namespace.
-            let parent = new.container.parent.as_ref().filter(|_| kind == Type::Parent);
+            let parent = new
+                .container
+                .parent
+                .as_ref()
+                .filter(|_| kind == Type::Parent);
             if let Some(found) = parent.and_then(|it| persistent_volumes::locate(it, path)) {
                 let mut mount = Volume::of_sandbox(found.folder, found.path, false, target);
                 mount.read_only = found.is_read_only;

@@ -6,8 +6,8 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
 use launch::open_folder_without_links;
-use messages::v1::volume::{Mode, source::sandbox_path::Type};
 use messages::v1::Volume;
+use messages::v1::volume::{Mode, source::sandbox_path::Type};
 use rustix::fs::{AtFlags, Gid, Uid, chownat, fstat, mkdirat, statat, symlinkat};
 use rustix::io::Errno;
 use rustix::process::geteuid;

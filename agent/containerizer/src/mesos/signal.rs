@@ -31,7 +31,9 @@ impl Shared {
         let pids = members.iter().map(|entry| entry.pid);
         let pids = pids.filter(|pid| ![first.pid, supervisor.pid].contains(pid));
         let others = pids.filter_map(Pid::from_raw);
-        let others: Vec<_> = others.filter(|it| getpgid(Some(*it)) != Ok(command)).collect();
+        let others: Vec<_> = others
+            .filter(|it| getpgid(Some(*it)) != Ok(command))
+            .collect();
         // First, so that it waits for all processes when the command ends.
         let supervisor = Pid::from_raw(supervisor.pid).ok_or(io::ErrorKind::NotFound)?;
         kill_process(supervisor, Signal::TERM)?;

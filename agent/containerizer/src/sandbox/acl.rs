@@ -44,12 +44,20 @@ pub(crate) fn allow_traversal(folder: &OwnedFd, uid: u32) -> io::Result<()> {
         Err(Errno::NODATA) => of_mode(stat.st_mode),
         Err(error) => return Err(error.into()),
     };
-    if entries.iter().any(|(tag, id, _)| (*tag, *id) == (USER, uid)) {
+    if entries
+        .iter()
+        .any(|(tag, id, _)| (*tag, *id) == (USER, uid))
+    {
         return Ok(());
     }
     entries.push((USER, uid, SEARCH));
     entries.sort_unstable();
-    Ok(fsetxattr(folder, ATTRIBUTE, &encode(&entries), XattrFlags::empty())?)
+    Ok(fsetxattr(
+        folder,
+        ATTRIBUTE,
+        &encode(&entries),
+        XattrFlags::empty(),
+    )?)
 }
 
 /// Returns the list that grants the same as a mode.

@@ -15,6 +15,7 @@ mod folders;
 mod isolators;
 mod limits;
 mod linux_info;
+mod nested;
 mod persistent_volumes;
 mod recovery;
 mod starting;

@@ -290,3 +290,25 @@ async fn files_for_docker_are_fetched_before_its_volumes_are_mounted() {
     let output = fs::read_to_string(fixture.sandbox("c").join("stdout"));
     assert_eq!(output.unwrap(), "kept");
 }
+
+#[tokio::test]
+async fn a_nested_container_sees_a_volume_of_its_parent_with_its_mode() {
+    for fixture in both().chain(limited("volume/sandbox_path")) {
+        let volumes = [volume("data", "RW"), volume("fixed", "RO")];
+        let parent = fixture.using("c", "sleep 1000", &volumes);
+        fixture.containerizer.launch(parent).await.unwrap();
+        let of_parent = |name: &str| {
+            let place = json!({"type": "PARENT", "path": name});
+            let source = json!({"type": "SANDBOX_PATH", "sandbox_path": place});
+            json!({"container_path": name, "mode": "RW", "source": source})
+        };
+        let fields = json!({"volumes": [of_parent("data"), of_parent("fixed")]});
+        let mut nested = fixture.with_container("c.a", "touch data/file fixed/file", fields);
+        nested.directory = fixture.sandbox("c").join("containers/a");
+        fixture.run(nested).await;
+        fixture.containerizer.destroy(&"c".into()).await.unwrap();
+        assert!(fixture.data("data").join("file").exists());
+        let is_linked = fixture.options.isolators.isolation == LINKED.parse().unwrap();
+        assert_eq!(fixture.data("fixed").join("file").exists(), is_linked);
+    }
+}

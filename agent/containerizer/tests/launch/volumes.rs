@@ -103,12 +103,8 @@ async fn nested_containers_share_a_folder_of_their_parent() {
     let (_, output) = fixture
         .run(nested("reader", "rm -f in/file; cat in/file", "in", "RO"))
         .await;
-    fixture
-        .assert_refused(
-            nested("absolute", "true", "/etc", "RO"),
-            "absolute container_path",
-        )
-        .await;
+    let absolute = nested("absolute", "cat /var/tmp/file", "/var/tmp", "RO");
+    assert_eq!(fixture.run(absolute).await.1, "hunter2");
     fixture.containerizer.destroy(&"c".into()).await.unwrap();
     assert_eq!(output, "hunter2");
 }

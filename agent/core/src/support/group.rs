@@ -29,7 +29,9 @@ pub(crate) fn check_further_tasks(
     let own = executor.user_or(framework_user);
     for task in tasks {
         let checked = if user(task).is_none() && own != framework_user {
-            let reason = format!("name one, since its executor runs as '{own}' instead of the framework's user");
+            let reason = format!(
+                "name one, since its executor runs as '{own}' instead of the framework's user"
+            );
             refuse("command.user", reason)
         } else if !executor.nests_tasks && task.container.iter().any(needs_container) {
             let reason = "an earlier version has started the executor, which can't give a task an image, \
@@ -61,7 +63,10 @@ fn needs_container(container: &v1::ContainerInfo) -> bool {
     });
     linux
         || container.mesos.iter().any(|it| it.image.is_some())
-        || container.rlimit_info.iter().any(|it| !it.rlimits.is_empty())
+        || container
+            .rlimit_info
+            .iter()
+            .any(|it| !it.rlimits.is_empty())
         || container.network_infos.iter().any(|it| it.name.is_some())
         || !container.hostname().is_empty()
 }

@@ -149,7 +149,8 @@ fn the_executor_of_an_earlier_version_gets_no_task_that_needs_a_container() {
         let user = present.user_or("nobody");
         check_further_tasks(executor, &[task_in(fields.clone())], user)
     };
-    let harmless = json!({"linux_info": {"share_cgroups": false, "seccomp": {"unconfined": false}}});
+    let harmless =
+        json!({"linux_info": {"share_cgroups": false, "seccomp": {"unconfined": false}}});
     assert_eq!(check(&earlier, &harmless), Ok(()));
     for fields in [
         json!({"rlimit_info": {"rlimits": [{"type": "RLMT_CORE"}]}}),

@@ -133,7 +133,7 @@ fn a_task_that_needs_a_missing_feature_fails_with_its_field() {
     for (id, field) in [
         ("hostname", "'container.hostname'"),
         ("network_infos", "'container.network_infos'"),
-        ("volumes", "'container_path'"),
+        ("volumes", "volume/host_path"),
     ] {
         let message = framework.end(id, "TASK_FAILED");
         assert!(message.contains(field), "{message}");

@@ -23,10 +23,14 @@ pub(crate) struct Framework {
 impl Framework {
     /// Starts a cluster, and waits for an offer. That is good for one launch.
     pub(crate) fn start() -> Self {
-        let cluster = Cluster::start();
+        Self::on(Cluster::start(), &framework_info("fields"))
+    }
+
+    /// Subscribes to a cluster with an agent, and waits for an offer.
+    pub(crate) fn on(cluster: Cluster, info: &Value) -> Self {
         // Tasks of other users must reach their folders.
         fs::set_permissions(cluster.folder.path(), Permissions::from_mode(0o755)).unwrap();
-        let mut scheduler = Scheduler::subscribe(cluster.address, &framework_info("fields"));
+        let mut scheduler = Scheduler::subscribe(cluster.address, info);
         Self {
             offer: scheduler.offer(),
             scheduler,

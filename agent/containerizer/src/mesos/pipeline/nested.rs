@@ -53,7 +53,9 @@ impl Pipeline {
         }
         let created = self.shared.exits.create(&container.id);
         self.info.status_file = Some(created.map_err(|error| {
-            LaunchError::Start(format!("cannot create the file for the exit status: {error}"))
+            LaunchError::Start(format!(
+                "cannot create the file for the exit status: {error}"
+            ))
         })?);
         self.find_sandbox()
     }
