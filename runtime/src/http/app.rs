@@ -121,13 +121,8 @@ impl App {
 /// Reads a request and has its endpoint respond.
 async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Response {
     let mut request = Request::from_http(http);
-    let refusal = origin::refusal(
-        &request,
-        node.inner.hostname.as_deref(),
-        &read(&node.inner.http_settings).allowed_hosts,
-    );
-    if let Some(refusal) = refusal {
-        return refusal;
+    if let Some(response) = check_origin(node, &request) {
+        return response;
     }
     let is_gzip = request
         .header("content-encoding")
@@ -193,6 +188,13 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
     }
 }
 
+/// Returns the refusal of a request that comes from a foreign web page, or the answer to a preflight.
+fn check_origin(node: &Node, request: &Request) -> Option<Response> {
+    let settings = read(&node.inner.http_settings);
+    origin::refusal(request, node.inner.hostname.as_deref(), &settings)
+        .or_else(|| settings.allowed_origins.preflight(request))
+}
+
 async fn await_response(response: oneshot::Receiver<Response>) -> Response {
     let ended = |_| Response::text(503, "The actor that owed the response has ended.");
     response.await.unwrap_or_else(ended)
@@ -256,6 +258,7 @@ async fn write(
     if let Some(callback) = jsonp {
         response = response.into_script(callback);
     }
+    let response = (read(&node.inner.http_settings).allowed_origins).share(&request, response);
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut builder = HttpResponse::build(status);
     for (name, value) in response.headers {

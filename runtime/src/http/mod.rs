@@ -7,6 +7,7 @@ mod app;
 mod body;
 mod chunks;
 mod connection;
+mod cors;
 mod domain_socket;
 mod gate;
 mod origin;

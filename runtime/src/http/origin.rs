@@ -9,18 +9,22 @@ use std::net::{IpAddr, SocketAddr};
 use crate::http::allowed_hosts::{AllowedHosts, Authority};
 use crate::http::request::{Method, Request};
 use crate::http::response::Response;
+use crate::http::settings::Settings;
 
 /// The refusal of a request that a page of another origin makes.
 const READ_ONLY: &str = "Requests from web pages of other origins may only read, without JSONP.";
 
-/// Returns the refusal if a request comes from a web page of another origin and would write or load
-/// a script, or if it reaches a loopback address by a foreign name.
+/// Returns the refusal if a request comes from a web page of an unlisted origin and would write or
+/// load a script, or if it reaches a loopback address by a foreign name.
 pub(super) fn refusal(
     request: &Request,
     hostname: Option<&str>,
-    allowed: &AllowedHosts,
+    settings: &Settings,
 ) -> Option<Response> {
-    let text = forgery(request, allowed).or_else(|| {
+    let allowed = &settings.allowed_hosts;
+    let is_listed = settings.allowed_origins.origin_of(request).is_some();
+    let forgery = forgery(request, allowed).filter(|_| !is_listed);
+    let text = forgery.or_else(|| {
         let host = Authority::parse(request.header("host")?).host;
         let is_refused = is_loopback(request.peer())
             && !allowed.contains_host(&host)
@@ -116,9 +120,12 @@ mod tests {
     }
 
     fn is_refused(method: &str, target: &str, headers: &[(&'static str, &str)]) -> bool {
-        let allowed = AllowedHosts::parse("proxy.example, gate.example:8080").unwrap();
+        let settings = Settings {
+            allowed_hosts: AllowedHosts::parse("proxy.example, gate.example:8080").unwrap(),
+            ..Settings::default()
+        };
         let request = request(method, target, headers);
-        refusal(&request, Some("node.example"), &allowed).is_some()
+        refusal(&request, Some("node.example"), &settings).is_some()
     }
 
     #[test]

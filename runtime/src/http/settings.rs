@@ -3,6 +3,7 @@
 use runtime_core::units::Bytes;
 
 use crate::http::allowed_hosts::AllowedHosts;
+use crate::http::cors::AllowedOrigins;
 use daemon_flags::{Flag, FlagError, Flags};
 
 /// The flags of [`Settings`].
@@ -11,6 +12,11 @@ pub const FLAGS: &[Flag] = &[
         "allowed_hosts",
         "Comma-separated additional host names that clients may use for this daemon,\n\
          such as the name of a reverse proxy.",
+    ),
+    Flag::text(
+        "http_cors_allowed_origins",
+        "Comma-separated origins, such as https://ui.example.com:8443, whose web pages may\n\
+         use this daemon's HTTP API with the browser's credentials.",
     ),
     Flag::bytes(
         "max_answer_backlog",
@@ -24,6 +30,7 @@ pub const FLAGS: &[Flag] = &[
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     pub(super) allowed_hosts: AllowedHosts,
+    pub(super) allowed_origins: AllowedOrigins,
     pub(super) max_answer_bytes: usize,
 }
 
@@ -31,9 +38,11 @@ impl Settings {
     /// Reads the settings from [`FLAGS`].
     pub fn from_flags(flags: &Flags) -> Result<Self, FlagError> {
         let allowed_hosts: Option<AllowedHosts> = flags.get("allowed_hosts")?;
+        let origins: Option<AllowedOrigins> = flags.get("http_cors_allowed_origins")?;
         let backlog: Bytes = flags.get("max_answer_backlog")?;
         Ok(Self {
             allowed_hosts: allowed_hosts.unwrap_or_default(),
+            allowed_origins: origins.unwrap_or_default(),
             max_answer_bytes: usize::try_from(backlog.get()).unwrap_or(usize::MAX),
         })
     }
@@ -43,6 +52,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             allowed_hosts: AllowedHosts::default(),
+            allowed_origins: AllowedOrigins::default(),
             max_answer_bytes: 1 << 30,
         }
     }

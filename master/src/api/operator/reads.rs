@@ -9,7 +9,7 @@ use master_core::Snapshot;
 use master_core::views::operator::{self as views, Form};
 use master_core::views::whole;
 use messages::v1::master::response::{
-    GetFlags, GetHealth, GetLoggingLevel, GetMetrics, GetVersion, ListFiles, ReadFile,
+    GetFlags, GetHealth, GetLoggingLevel, GetMetrics, GetVersion, ListFiles, ReadFile, ReadLog,
     Type as Answer,
 };
 use messages::v1::master::{Call, Response as Message, call, call::Type};
@@ -77,6 +77,14 @@ impl Reads {
                 return self.node.run_blocking(move || {
                     let principal = principal.as_deref();
                     responder.answer(reads.read_file(&read, principal, media));
+                });
+            }
+            Type::ReadLog => {
+                let (reads, read) = (self.clone(), call.read_log.unwrap_or_default());
+                let principal = principal.map(str::to_owned);
+                return self.node.run_blocking(move || {
+                    let principal = principal.as_deref();
+                    responder.answer(reads.read_log(&read, principal, media));
                 });
             }
             _ => return responder.answer(self.small(kind, call, media, principal)),
@@ -183,6 +191,24 @@ impl Reads {
                     ..empty(Answer::ReadFile)
                 })
             }
+            Err(response) => response,
+        }
+    }
+
+    fn read_log(&self, read: &call::ReadLog, principal: Option<&str>, media: Media) -> Response {
+        let files = &self.about.files;
+        match v1_api::read_file(files, principal, "/master/log", read.offset(), read.length) {
+            Ok((size, data)) => {
+                let data = data.into();
+                media.answer(&Message {
+                    read_log: Some(ReadLog { size, data }),
+                    ..empty(Answer::ReadLog)
+                })
+            }
+            Err(response) if response.status == 404 => Response::text(
+                404,
+                "This master writes no log file. See its flag --log_dir",
+            ),
             Err(response) => response,
         }
     }

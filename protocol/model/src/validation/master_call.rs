@@ -29,6 +29,7 @@ pub fn validate(call: &Call) -> Result<(), MasterCallError> {
         Type::SetLoggingLevel => present(&call.set_logging_level, "set_logging_level")?,
         Type::ListFiles => present(&call.list_files, "list_files")?,
         Type::ReadFile => present(&call.read_file, "read_file")?,
+        Type::ReadLog => present(&call.read_log, "read_log")?,
         Type::UpdateWeights => present(&call.update_weights, "update_weights")?,
         Type::ReserveResources => {
             let body = present_ref(&call.reserve_resources, "reserve_resources")?;
@@ -110,7 +111,7 @@ mod tests {
             validate(&Call::default()).unwrap_err().to_string(),
             "Expecting 'type' to be present"
         );
-        for number in (0..=39).chain([1001]) {
+        for number in (0..=40).chain([1001]) {
             let kind = Type::try_from(number).unwrap();
             let name = kind.as_str_name();
             let without = name == "UNKNOWN" || name == "SUBSCRIBE" || name.starts_with("GET_");
