@@ -64,6 +64,7 @@ enum View {
     State,
     StateSummary,
     Agents(Option<String>),
+    MissingAgents,
     Frameworks(Option<String>),
     Tasks(TaskQuery),
     Roles,
@@ -75,6 +76,7 @@ impl View {
             Self::State => views::state(snapshot, about, out).await,
             Self::StateSummary => views::state_summary(snapshot, about, out).await,
             Self::Agents(only) => views::agents(snapshot, only.as_deref(), out).await,
+            Self::MissingAgents => views::missing_agents(snapshot, out).await,
             Self::Frameworks(only) => views::frameworks(snapshot, only.as_deref(), out).await,
             Self::Tasks(query) => views::tasks(snapshot, query, out).await,
             Self::Roles => views::roles(snapshot, out).await,
@@ -85,7 +87,7 @@ impl View {
 impl Views {
     fn publish_large(&self, context: &Context<'_, Master>) {
         type Asked = fn(&Request) -> View;
-        let endpoints: [(&str, Help, Asked); 6] = [
+        let endpoints: [(&str, Help, Asked); 7] = [
             (
                 "state",
                 Help::new(
@@ -106,6 +108,15 @@ impl Views {
                 "slaves",
                 Help::new("All agents.", "`?slave_id=`: only this one."),
                 |request| View::Agents(request.query("slave_id").map(str::to_owned)),
+            ),
+            (
+                "missing-agents",
+                Help::new(
+                    "Agents that the master has no connection to.",
+                    "{agents: [{id, state, since, hostname, address, reason, tasks}]}. `state` is \
+                     `disconnected`, `recovering`, `unreachable` or `gone`. Unknown facts are null.",
+                ),
+                |_| View::MissingAgents,
             ),
             (
                 "frameworks",

@@ -8,6 +8,7 @@ mod proto;
 mod total;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use imbl::OrdMap;
@@ -26,12 +27,24 @@ use crate::amounts::amounts;
 use crate::bounded::Bounded;
 use crate::limits::MAX_REMOVED_AGENTS;
 
+/// The last facts about an unreachable agent. They only serve to explain its absence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LastSeen {
+    /// Its host name.
+    pub hostname: String,
+    /// Its address. `None` if it never registered with this master.
+    pub address: Option<SocketAddr>,
+    /// The reason why it was marked unreachable.
+    pub reason: String,
+}
+
 /// The part of the agents' state that views can read. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct AgentsView {
     registered: OrdMap<AgentId, Arc<Agent>>,
     recovered: OrdMap<AgentId, Arc<v1::AgentInfo>>,
     unreachable: OrdMap<AgentId, Time>,
+    last_seen: OrdMap<AgentId, Arc<LastSeen>>,
     gone: OrdMap<AgentId, Time>,
     deactivated: OrdMap<AgentId, Deactivation>,
     removed: Bounded<AgentId, ()>,
@@ -54,6 +67,12 @@ impl AgentsView {
     /// Returns the agents that were marked unreachable, with the time.
     pub const fn unreachable(&self) -> &OrdMap<AgentId, Time> {
         &self.unreachable
+    }
+
+    /// Returns the last facts about an unreachable agent. The registry doesn't store them, so
+    /// there are none if an earlier master marked it.
+    pub fn last_seen(&self, id: &AgentId) -> Option<&LastSeen> {
+        self.last_seen.get(id).map(AsRef::as_ref)
     }
 
     /// Returns the agents that an operator marked as gone, with the time.
@@ -132,6 +151,7 @@ impl Default for Agents {
                 registered: OrdMap::new(),
                 recovered: OrdMap::new(),
                 unreachable: OrdMap::new(),
+                last_seen: OrdMap::new(),
                 gone: OrdMap::new(),
                 deactivated: OrdMap::new(),
                 removed: Bounded::new(MAX_REMOVED_AGENTS),
@@ -246,9 +266,25 @@ impl Agents {
         self.view.unreachable.insert(id, since);
     }
 
+    /// Records the last facts about a registered or recovered agent that becomes unreachable.
+    pub(crate) fn record_last_seen(&mut self, id: &AgentId, reason: &str) {
+        let (hostname, address) = match (self.view.get(id), self.view.recovered.get(id)) {
+            (Some(agent), _) => (agent.hostname().to_owned(), Some(agent.pid().address)),
+            (None, Some(info)) => (info.hostname.clone(), None),
+            (None, None) => return,
+        };
+        let last_seen = LastSeen {
+            hostname,
+            address,
+            reason: reason.to_owned(),
+        };
+        self.view.last_seen.insert(id.clone(), Arc::new(last_seen));
+    }
+
     /// Removes an agent from the unreachable ones. Returns its tasks.
     pub(crate) fn remove_unreachable(&mut self, id: &AgentId) -> Vec<(FrameworkId, TaskId)> {
         self.view.unreachable.remove(id);
+        self.view.last_seen.remove(id);
         self.unreachable_tasks.remove(id).unwrap_or_default()
     }
 

@@ -93,6 +93,7 @@ impl Master {
         count.slave_removals += 1;
         count.slave_removals_reason_unhealthy += 1;
         self.agents.add_unreachable(agent.clone(), since);
+        self.agents.record_last_seen(agent, why);
         if self.agents.forget_recovered(agent).is_some() {
             self.metrics_mut().recovery_slave_removals += 1;
             self.tell_agent_lost(turn, agent);
