@@ -170,6 +170,7 @@ pub async fn start(
     let core = core(options, ports.checkpoints.read()?, &node)?;
     let published: SharedSnapshot = Arc::new(ArcSwap::from_pointee(core.snapshot()));
     crate::metrics::publish(&published, &ports.containerizer, &node);
+    runtime::system::publish_disk(&node, &published.load().config.work_dir);
     let files = FileRoots::new(authorization.clone());
     if let Some(log) = logging::file() {
         files.attach_log(log, "/slave/log");

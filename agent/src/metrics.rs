@@ -1,5 +1,7 @@
 //! The agent's metrics, which are read from the latest snapshot and the containerizer on request.
 
+mod descriptions;
+
 use std::sync::Arc;
 
 use agent_core::views;
@@ -14,6 +16,7 @@ pub(crate) fn publish(
     containerizer: &Arc<dyn Containerizer>,
     node: &Node,
 ) {
+    daemon::metrics::describe(node.metrics(), descriptions::DESCRIPTIONS);
     let (published, containerizer) = (Arc::clone(published), Arc::clone(containerizer));
     let clock = node.clone();
     node.metrics().pull_many(move || {

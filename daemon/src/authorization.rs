@@ -114,7 +114,16 @@ impl Authorization {
             .filter_map(|actor| endpoint.strip_prefix(actor))
             .next();
         let path = path.unwrap_or(endpoint);
-        if self.disabled.contains(endpoint) || self.disabled.contains(path) {
+        // Rules that were written for Apache Mesos name only the older endpoints with the same data.
+        let older: &[&str] = match path {
+            "/metrics" => &["/metrics/snapshot"],
+            _ if path.starts_with("/__actors__") => {
+                &["/__actors__", "/__processes__", "/__trace__"]
+            }
+            _ => &[],
+        };
+        let is_hidden = older.iter().any(|it| self.disabled.contains(*it));
+        if is_hidden || self.disabled.contains(endpoint) || self.disabled.contains(path) {
             let text = format!("Endpoint '{path}' is disabled by --firewall_rules\n");
             return Err(Response::text(403, text));
         }
@@ -122,6 +131,14 @@ impl Authorization {
             "/flags" => (Action::ViewFlags, None),
             "/containers" | "/files/debug" | "/logging/toggle" | "/monitor/statistics" => {
                 (Action::GetEndpoints, Some(path))
+            }
+            "/__actors__" | "/__actors__/data" => (Action::GetEndpoints, Some("/__actors__")),
+            "/__actors__/traces" => {
+                // Traces name the tasks of all users.
+                let acls = self.acls.load();
+                let sees_tasks = acls.authorize_unknown(principal, Action::ViewTasks);
+                sees_tasks.map_err(|error| refusal(&error))?;
+                (Action::GetEndpoints, Some("/__actors__"))
             }
             _ if path.starts_with("/metrics") => (Action::GetEndpoints, Some("/metrics/snapshot")),
             _ => return Ok(()),

@@ -9,10 +9,12 @@ pub mod cram_md5;
 mod credentials;
 mod files;
 mod launch;
+pub mod metrics;
 mod modules;
 mod reload;
 pub mod store;
 pub mod unimplemented;
+pub mod usage;
 pub mod v1_api;
 
 pub use address::{Address, AddressError};

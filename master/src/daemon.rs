@@ -170,6 +170,7 @@ pub async fn start(
         .protect(options.authorization.clone(), |_, _| false, &node);
     runtime::publish_version(&node, Build::current());
     runtime::system::publish(node.metrics());
+    runtime::system::publish_disk(&node, &options.work_dir);
 
     let info = master_info(&options, &node);
     info!(

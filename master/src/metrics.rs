@@ -1,5 +1,7 @@
 //! The master's metrics. They are computed from the latest snapshot when they are requested.
 
+mod descriptions;
+
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -13,6 +15,10 @@ use crate::actor::SharedSnapshot;
 /// Adds the metrics of the latest snapshot.
 pub(crate) fn publish(published: &SharedSnapshot, node: &Node) {
     let metrics: &Metrics = node.metrics();
+    daemon::metrics::describe(metrics, descriptions::FRAMEWORKS);
+    metrics.describe(descriptions::PROCESS);
+    metrics.describe(descriptions::CLUSTER);
+    metrics.describe(descriptions::ALLOCATOR);
     let published = published.clone();
     let clock = node.clone();
     metrics.pull_many(move || {

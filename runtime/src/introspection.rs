@@ -86,37 +86,7 @@ pub(crate) fn install(node: &Node) {
             move |request| help::help(&here, request),
         ),
     );
-    let here = node.clone();
-    site.add(
-        "metrics",
-        "snapshot",
-        Published::new(
-            Help::new(
-                "All metrics as one flat JSON object.",
-                "Counters, gauges and timers by name; timers also by percentile. `?timeout=5secs` \
-                 is accepted: an answer never waits.",
-            ),
-            move |request| metrics_snapshot(&here, request),
-        ),
-    );
-    let here = node.clone();
-    site.add(
-        "metrics",
-        "prometheus",
-        Published::new(
-            Help::new(
-                "All metrics in Prometheus' text form.",
-                "The same metrics as /metrics/snapshot, to be scraped without an exporter.",
-            ),
-            move |_| {
-                Response::of(
-                    200,
-                    "text/plain; version=0.0.4; charset=utf-8",
-                    here.metrics().prometheus().into_bytes(),
-                )
-            },
-        ),
-    );
+    crate::metrics::install(node);
     site.add(
         "system",
         "stats.json",
@@ -157,15 +127,6 @@ pub fn publish_version(node: &Node, version: impl Serialize) {
         )
         .gives(Access::Open),
     );
-}
-
-fn metrics_snapshot(node: &Node, request: &Request) -> Response {
-    if let Some(timeout) = request.query("timeout")
-        && let Err(error) = runtime_core::units::parse_duration(timeout)
-    {
-        return Response::text(400, format!("Invalid timeout '{timeout}': {error}.\n"));
-    }
-    Response::json(&node.metrics().snapshot())
 }
 
 fn toggle_logging(request: &Request) -> Response {

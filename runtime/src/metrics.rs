@@ -1,6 +1,12 @@
-//! Counters, gauges and timers, published as a flat JSON object with the names of Apache Mesos
-//! and in the text format of Prometheus.
+//! Counters, gauges and timers.
+//!
+//! A metric has a path as its name. `/metrics/snapshot` and `/metrics/prometheus` serve it by that
+//! name. `/metrics` follows the conventions of Prometheus, and needs a [`Description`] for that.
 
+mod builtin;
+mod description;
+mod endpoints;
+mod exposition;
 mod prometheus;
 mod timer;
 
@@ -9,6 +15,8 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+pub use description::Description;
+pub(crate) use endpoints::install;
 pub use timer::Timer;
 
 use crate::sync::lock;
@@ -25,6 +33,14 @@ pub struct Metrics {
     registry: Arc<Mutex<BTreeMap<Arc<str>, Metric>>>,
     /// Functions that return many values for each snapshot.
     pulled: Arc<Mutex<Vec<Arc<PullMany>>>>,
+    catalog: Arc<Mutex<Catalog>>,
+}
+
+/// The settings of `/metrics`.
+#[derive(Clone, Default)]
+struct Catalog {
+    prefix: &'static str,
+    descriptions: Vec<Description>,
 }
 
 type PullMany = dyn Fn() -> Vec<(String, f64)> + Send + Sync;
@@ -48,6 +64,24 @@ impl Metrics {
         let metrics = std::mem::take(&mut *lock(&self.registry));
         let pulled = std::mem::take(&mut *lock(&self.pulled));
         drop((metrics, pulled));
+    }
+
+    /// Sets the text that starts each name in `/metrics`, such as `shop_`.
+    pub fn set_prefix(&self, prefix: &'static str) {
+        lock(&self.catalog).prefix = prefix;
+    }
+
+    /// Describes metrics for `/metrics`. A key without placeholders takes precedence, and then the
+    /// first one that matches. A key that is described again keeps its first description.
+    ///
+    /// Metrics without a description are series of the family `undescribed`.
+    pub fn describe(&self, descriptions: &[Description]) {
+        let known = &mut lock(&self.catalog).descriptions;
+        for description in descriptions {
+            if known.iter().all(|it| it.key != description.key) {
+                known.push(*description);
+            }
+        }
     }
 
     /// Publishes a counter, which starts at 0.
@@ -99,15 +133,28 @@ impl Metrics {
         values
     }
 
-    /// Returns all current values in the text format of Prometheus.
+    /// Returns all current values in the text format of Prometheus, with the names of
+    /// [`Self::snapshot`].
     pub fn prometheus(&self) -> String {
         let mut metrics = self.metrics();
-        for (name, value) in self.pulled() {
+        metrics.extend(self.pulled_gauges());
+        prometheus::text(&metrics)
+    }
+
+    /// Returns all current values in the text format of Prometheus, as they are described.
+    pub fn exposition(&self) -> String {
+        let catalog = lock(&self.catalog).clone();
+        let descriptions = [catalog.descriptions.as_slice(), builtin::DESCRIPTIONS].concat();
+        let metrics = self.pulled_gauges().chain(self.metrics()).collect();
+        exposition::text(catalog.prefix, &descriptions, &metrics)
+    }
+
+    fn pulled_gauges(&self) -> impl Iterator<Item = (Arc<str>, Metric)> {
+        self.pulled().into_iter().map(|(name, value)| {
             let gauge = Gauge::default();
             gauge.set(value);
-            metrics.push((name.into(), Metric::Gauge(gauge)));
-        }
-        prometheus::text(&metrics)
+            (name.into(), Metric::Gauge(gauge))
+        })
     }
 
     fn pulled(&self) -> Vec<(String, f64)> {

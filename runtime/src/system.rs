@@ -1,10 +1,18 @@
-//! Load, processors and memory of this machine, read from `/proc`.
+//! Load, processors, memory and disk of this machine.
 
 use std::fs;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use serde::Serialize;
 
 use crate::metrics::Metrics;
+use crate::node::Node;
+use crate::sync::lock;
+
+/// Time between two measurements of a disk.
+const DISK_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Statistics of the machine. Values that can't be read are missing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
@@ -59,6 +67,39 @@ pub fn publish(metrics: &Metrics) {
     for (name, value) in values {
         metrics.pull_gauge(name, move || value(&statistics()).unwrap_or(f64::NAN));
     }
+}
+
+/// Publishes the size and the free space of the file system that contains `folder`. They are
+/// measured in the background, because a file system can hang.
+pub fn publish_disk(node: &Node, folder: &Path) {
+    if !node.world().has_threads() {
+        return;
+    }
+    let latest = Arc::new(Mutex::new(Vec::new()));
+    let (weak, folder) = (Arc::downgrade(&latest), folder.to_owned());
+    node.metrics().pull_many(move || lock(&latest).clone());
+    tokio::spawn(async move {
+        while let Some(latest) = weak.upgrade() {
+            let folder = folder.clone();
+            let _ = tokio::task::spawn_blocking(move || {
+                let measured = measure_disk(&folder);
+                *lock(&latest) = measured;
+            })
+            .await;
+            tokio::time::sleep(DISK_INTERVAL).await;
+        }
+    });
+}
+
+fn measure_disk(folder: &Path) -> Vec<(String, f64)> {
+    let Ok(disk) = rustix::fs::statvfs(folder) else {
+        return Vec::new();
+    };
+    let bytes = |blocks: u64| blocks as f64 * disk.f_frsize as f64;
+    vec![
+        ("system/disk_total_bytes".to_owned(), bytes(disk.f_blocks)),
+        ("system/disk_free_bytes".to_owned(), bytes(disk.f_bavail)),
+    ]
 }
 
 fn parse(loadavg: &str, stat: &str, meminfo: &str) -> Statistics {

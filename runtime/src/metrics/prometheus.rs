@@ -57,7 +57,7 @@ fn kind(metric: &Metric) -> &'static str {
     }
 }
 
-fn escape(label: &str) -> String {
+pub(super) fn escape(label: &str) -> String {
     label
         .replace('\\', "\\\\")
         .replace('"', "\\\"")

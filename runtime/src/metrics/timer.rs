@@ -19,6 +19,12 @@ pub(super) const PERCENTILES: [(&str, f64); 6] = [
     ("p9999", 0.9999),
 ];
 
+/// Upper bounds of a histogram's buckets.
+pub(super) const BUCKETS_SECS: [f64; 16] = [
+    0.0001, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0,
+    300.0,
+];
+
 /// A series of durations, published in milliseconds. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub struct Timer(Arc<Mutex<Samples>>);
@@ -32,6 +38,16 @@ struct Samples {
     last: f64,
     count: u64,
     sum: f64,
+    /// Number of samples up to each of [`BUCKETS_SECS`].
+    up_to: [u64; BUCKETS_SECS.len()],
+}
+
+/// The distribution of all samples since the start.
+pub(super) struct Histogram {
+    /// Number of samples up to each of [`BUCKETS_SECS`].
+    pub(super) up_to: [u64; BUCKETS_SECS.len()],
+    pub(super) count: u64,
+    pub(super) sum_secs: f64,
 }
 
 /// Statistics of a timer, in milliseconds.
@@ -60,6 +76,18 @@ impl Timer {
         samples.last = millis;
         samples.count += 1;
         samples.sum += millis;
+        for (count, bound) in samples.up_to.iter_mut().zip(BUCKETS_SECS) {
+            *count += u64::from(duration.as_secs_f64() <= bound);
+        }
+    }
+
+    pub(super) fn histogram(&self) -> Histogram {
+        let samples = lock(&self.0);
+        Histogram {
+            up_to: samples.up_to,
+            count: samples.count,
+            sum_secs: samples.sum / 1e3,
+        }
     }
 
     /// Returns `None` before the first sample.

@@ -40,6 +40,7 @@ impl Shared {
             listeners: Mutex::default(),
             failed,
         });
+        daemon::metrics::describe(metrics, super::metrics::DESCRIPTIONS);
         let weak = Arc::downgrade(&shared);
         metrics.pull_many(move || weak.upgrade().map(|it| it.gauges()).unwrap_or_default());
         shared

@@ -9,6 +9,7 @@ mod backend;
 mod candidate;
 mod forward;
 mod leader;
+mod metrics;
 mod options;
 mod probe;
 pub mod store;

@@ -1,0 +1,144 @@
+//! Descriptions of the agent's metrics for `/metrics`.
+
+use daemon::metrics::resources;
+use runtime::metrics::Description;
+
+pub(super) const DESCRIPTIONS: &[Description] = &[
+    Description::gauge(
+        "slave/uptime_secs",
+        "agent_uptime_seconds",
+        "Time since this agent started.",
+    ),
+    Description::gauge(
+        "slave/registered",
+        "agent_registered",
+        "1 if this agent is registered with a master.",
+    ),
+    Description::gauge(
+        "slave/draining",
+        "agent_draining",
+        "1 if this agent is being drained.",
+    ),
+    Description::gauge(
+        "slave/recovery_time_secs",
+        "agent_recovery_duration_seconds",
+        "Time from the agent's start until all executors were back.",
+    ),
+    Description::counter(
+        "slave/recovery_errors",
+        "agent_recovery_errors_total",
+        "Errors during the recovery after a restart.",
+    ),
+    Description::gauge(
+        "slave/frameworks_active",
+        "agent_frameworks",
+        "Frameworks with tasks or executors on this agent.",
+    ),
+    Description::gauge(
+        "slave/executors_{state:registering|running|terminating}",
+        "agent_executors",
+        "Executors that have not ended.",
+    ),
+    Description::counter(
+        "slave/executors_terminated",
+        "agent_executors_ended_total",
+        "Executors that have ended.",
+    ),
+    Description::counter(
+        "slave/executors_preempted",
+        "agent_executors_preempted_total",
+        "Executors that were ended to take back revocable resources.",
+    ),
+    Description::gauge(
+        "slave/tasks_{state:staging|starting|running|killing}",
+        "agent_tasks",
+        "Tasks that have not ended.",
+    ),
+    Description::counter(
+        "slave/tasks_{state:finished|failed|killed|lost|gone}",
+        "agent_tasks_ended_total",
+        "Tasks that have ended.",
+    ),
+    Description::counter(
+        "slave/valid_{type}",
+        "agent_messages_forwarded_total",
+        "Status updates and messages of frameworks that were passed on.",
+    ),
+    Description::counter(
+        "slave/invalid_{type}",
+        "agent_messages_invalid_total",
+        "Status updates and messages of frameworks that were dropped as invalid.",
+    ),
+    Description::gauge(
+        "slave/operations",
+        "agent_operations_outstanding",
+        "Operations that are unfinished or unacknowledged.",
+    ),
+    Description::counter(
+        "slave/operations_{state:finished|failed}",
+        "agent_operations_ended_total",
+        "Operations that have ended.",
+    ),
+    Description::gauge(
+        "slave/reservations_and_volumes",
+        "agent_reservations_and_volumes",
+        "Dynamically reserved resources and persistent volumes.",
+    ),
+    resources(
+        "slave/{resource:cpus|gpus|mem|disk}_total",
+        "agent_resources",
+        "Resources of this agent. Memory and disk are in bytes.",
+    )
+    .labelled("revocable", "false"),
+    resources(
+        "slave/{resource:cpus|gpus|mem|disk}_revocable_total",
+        "agent_resources",
+        "",
+    )
+    .labelled("revocable", "true"),
+    resources(
+        "slave/{resource:cpus|gpus|mem|disk}_used",
+        "agent_resources_allocated",
+        "Resources that tasks and executors have requested. Memory and disk are in bytes.",
+    )
+    .labelled("revocable", "false"),
+    resources(
+        "slave/{resource:cpus|gpus|mem|disk}_revocable_used",
+        "agent_resources_allocated",
+        "",
+    )
+    .labelled("revocable", "true"),
+    Description::omitted("slave/{resource:cpus|gpus|mem|disk}_percent"),
+    Description::omitted("slave/{resource:cpus|gpus|mem|disk}_revocable_percent"),
+    Description::counter(
+        "slave/container_launch_errors",
+        "agent_container_launch_errors_total",
+        "Containers that could not be launched.",
+    ),
+    Description::counter(
+        "containerizer/mesos/container_destroy_errors",
+        "agent_container_destroy_errors_total",
+        "Containers that could not be destroyed.",
+    ),
+    Description::counter(
+        "containerizer/fetcher/task_fetches_{result:succeeded|failed}",
+        "agent_fetches_total",
+        "Runs of the fetcher for the URIs of a task.",
+    ),
+    Description::omitted("containerizer/mesos/template_failures"),
+    Description::gauge(
+        "slave/executor_directory_max_allowed_age_secs",
+        "agent_sandbox_max_age_seconds",
+        "Age at which sandboxes of ended tasks are removed. It falls to 0 as the disk fills up.",
+    ),
+    Description::gauge(
+        "gc/path_removals_pending",
+        "agent_sandbox_removals_pending",
+        "Sandboxes and other folders that wait for their removal.",
+    ),
+    Description::counter(
+        "gc/path_removals_{result:succeeded|failed}",
+        "agent_sandbox_removals_total",
+        "Removals of sandboxes and other folders.",
+    ),
+];

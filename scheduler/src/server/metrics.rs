@@ -1,0 +1,73 @@
+//! Descriptions of the scheduler's metrics for `/metrics`.
+
+use runtime::metrics::Description;
+
+pub(super) const DESCRIPTIONS: &[Description] = &[
+    Description::gauge(
+        "scheduler/elected",
+        "scheduler_elected",
+        "1 if this scheduler leads.",
+    ),
+    Description::gauge(
+        "scheduler/subscribed",
+        "scheduler_subscribed",
+        "1 if this scheduler is subscribed to a master.",
+    ),
+    Description::gauge(
+        "scheduler/services",
+        "scheduler_services",
+        "Services that are defined.",
+    ),
+    Description::gauge("scheduler/jobs", "scheduler_jobs", "Jobs that are defined."),
+    Description::gauge(
+        "scheduler/groups",
+        "scheduler_groups",
+        "Groups of services.",
+    ),
+    Description::gauge("scheduler/secrets", "scheduler_secrets", "Stored secrets."),
+    Description::gauge(
+        "scheduler/deployments",
+        "scheduler_deployments",
+        "Deployments in progress.",
+    ),
+    Description::gauge(
+        "scheduler/runs_active",
+        "scheduler_runs",
+        "Runs of jobs that have not ended.",
+    ),
+    Description::gauge(
+        "scheduler/tasks",
+        "scheduler_tasks",
+        "Tasks of services and jobs.",
+    ),
+    Description::gauge(
+        "scheduler/tasks_waiting",
+        "scheduler_tasks_waiting",
+        "Tasks that wait for a suitable offer.",
+    ),
+    Description::gauge(
+        "scheduler/volumes_discarded",
+        "scheduler_volumes_discarded",
+        "Persistent volumes that wait to be destroyed.",
+    ),
+    Description::counter(
+        "scheduler/records_written",
+        "scheduler_records_written_total",
+        "Records written to the scheduler's store.",
+    ),
+    Description::counter(
+        "scheduler/probes",
+        "scheduler_probes_total",
+        "Health and readiness probes that the scheduler has made.",
+    ),
+    Description::gauge(
+        "scheduler/event_streams",
+        "scheduler_event_streams",
+        "Open streams of /v2/events.",
+    ),
+    Description::counter(
+        "scheduler/event_streams_refused",
+        "scheduler_event_streams_refused_total",
+        "Streams of /v2/events that were refused because too many were open.",
+    ),
+];
