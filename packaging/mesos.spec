@@ -46,3 +46,4 @@ systemctl daemon-reload
 /usr/share/bash-completion/completions/*
 /usr/share/doc/mesos
 /usr/share/man/man*/*
+/usr/share/mesos

@@ -1,0 +1,127 @@
+# Alert rules for Prometheus. With several clusters, give their targets a label `cluster`.
+groups:
+  - name: mesos
+    rules:
+      - alert: MesosDaemonDown
+        expr: up{job=~"mesos-.+"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} doesn't respond."
+          description: "Check its machine, and the log of its service."
+      - alert: MesosNoLeader
+        expr: sum by (cluster) (mesos_master_elected) != 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster doesn't have exactly one leading master."
+          description: "No task can be launched. Check ZooKeeper and the logs of the masters."
+      - alert: MesosMasterWithoutZooKeeper
+        expr: mesos_master_zookeeper_connected == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "ZooKeeper doesn't respond to {{ $labels.instance }}."
+          description: "This master can't lead. Check the servers in its --zk."
+      - alert: MesosMasterQuorumMismatch
+        expr: mesos_master_quorum_mismatch == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The number of masters doesn't fit the --quorum of {{ $labels.instance }}."
+          description: "`mesos masters` lists them. Start the missing ones, or correct --quorum."
+      - alert: MesosDaemonRestarting
+        expr: resets(mesos_master_uptime_seconds[30m]) >= 3 or resets(mesos_agent_uptime_seconds[30m]) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting."
+          description: "The end of its log before each start says why."
+      - alert: MesosMasterOverloaded
+        expr: sum without (kind) (mesos_master_mailbox_events) > 10000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't keep up with its messages."
+          description: "`mesos actors` shows which kind of message takes the time."
+      - alert: MesosRegistrySlow
+        expr: histogram_quantile(0.9, rate(mesos_registrar_store_duration_seconds_bucket[10m])) > 2.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} needs seconds to store a change of the registry."
+          description: "The master exits if a write times out. Check the latency of ZooKeeper, or of the master's disk."
+      - alert: MesosAgentsLost
+        expr: increase(mesos_master_agent_unreachable_transitions_total{step="completed"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Agents of {{ $labels.instance }} have become unreachable."
+          description: "`mesos agents` names them, with the reason."
+      - alert: MesosAgentNotRegistered
+        expr: mesos_agent_registered == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not registered with a master."
+          description: "Check its --master, and that both can reach each other. Its log has details."
+      - alert: MesosDiskFull
+        expr: mesos_system_disk_free_bytes / mesos_system_disk_bytes < 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The work directory of {{ $labels.instance }} has less than 10% free space."
+          description: "Free space or enlarge the disk. On an agent, `mesos top --sort=disk` finds large sandboxes."
+      - alert: MesosCertificateExpiring
+        expr: mesos_runtime_tls_certificate_remaining_seconds < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires within 14 days."
+          description: "Replace its files. The daemon reads them without a restart."
+      - alert: MesosSettingsUnusable
+        expr: mesos_daemon_file_damaged == 1 or mesos_runtime_tls_files_unusable == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't use a changed file."
+          description: "Its log names the file. Correct it before the next restart."
+      - alert: MesosResourcesExhausted
+        expr: mesos_master_resources_allocated{revocable="false"} / mesos_master_resources{revocable="false"} > 0.95
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 95% of the resource {{ $labels.resource }} is allocated."
+          description: "New tasks may have to wait. `mesos top` shows tasks that request more than they use."
+      - alert: MesosFrameworkDisconnected
+        expr: mesos_framework_subscribed == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The framework {{ $labels.framework }} is disconnected."
+          description: "Start its scheduler. Its tasks are killed when its failover timeout ends."
+      - alert: MesosFrameworkHoardsOffers
+        expr: mesos_framework_offers > 0 and sum without (outcome) (increase(mesos_framework_offers_ended_total[5m])) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The framework {{ $labels.framework }} holds offers and answers none."
+          description: "No other framework gets these resources. Restart its scheduler, or set the master's --offer_timeout."
+      - alert: MesosTasksFailing
+        expr: sum without (state) (increase(mesos_framework_tasks_ended_total{state=~"failed|error"}[10m])) > 5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks of {{ $labels.framework }} keep failing."
+          description: "`mesos ps --state=failed` lists them, and `mesos why` explains one."
+      - alert: MesosSchedulerNotSubscribed
+        expr: sum by (cluster) (mesos_scheduler_subscribed) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No scheduler is subscribed to the master."
+          description: "Services aren't restarted and jobs don't run. Check the logs of the schedulers."
+      - alert: MesosTasksWaiting
+        expr: mesos_scheduler_tasks_waiting > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Tasks of {{ $labels.instance }} find no agent."
+          description: "`mesos status` lists the services and jobs that wait, and `mesos why` explains one."
