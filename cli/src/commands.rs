@@ -1,6 +1,8 @@
 //! `mesos`: inspects and operates a cluster.
 
 mod access;
+mod agents;
+mod doctor;
 mod drain;
 mod exec;
 mod inspect;
@@ -16,6 +18,8 @@ mod reserve;
 mod roles;
 mod scripts;
 mod stop;
+mod top;
+mod usage;
 mod volumes;
 mod why;
 mod workloads;
@@ -34,8 +38,13 @@ use client::cluster::Cluster;
 use client::login::Login;
 use zookeeper::detector::default_master;
 
+use crate::suggest::did_you_mean;
+
 /// Exit status if a request failed or something was not found.
 const FAILURE: u8 = 1;
+
+/// The commands that are separate programs.
+const PROGRAMS: [&str; 4] = ["run", "services", "jobs", "execute"];
 
 /// Inspects and operates a Mesos cluster.
 #[derive(Debug, Parser)]
@@ -66,10 +75,14 @@ enum Command {
     Workloads(workloads::Command),
     /// Lists tasks.
     Ps(lists::Tasks),
+    /// Lists the tasks or agents that use most memory, CPU or disk.
+    Top(top::Top),
+    /// Checks the cluster, and says what to do about its faults.
+    Doctor(doctor::Doctor),
     /// Lists masters, the leading one first.
     Masters(lists::Json),
-    /// Lists agents.
-    Agents(lists::Json),
+    /// Lists agents, also those that are missing.
+    Agents(agents::Agents),
     /// Lists frameworks.
     Frameworks(lists::Frameworks),
     /// Shows who can use the master and the agents.
@@ -80,7 +93,7 @@ enum Command {
     Attach(exec::Attach),
     /// Prints the output of a task, a job, or all instances of a service.
     Logs(logs::Logs),
-    /// Shows a task with its history.
+    /// Shows a task or an agent, with its use of resources.
     Inspect(inspect::Inspect),
     /// Explains why a task, service or job fails, or why a framework gets no offers.
     Why(why::Why),
@@ -136,7 +149,7 @@ pub fn main() -> ExitCode {
         Command::Completions { shell } => {
             let mut script = Vec::new();
             let mut command = Arguments::command();
-            for name in ["run", "services", "jobs", "execute"] {
+            for name in PROGRAMS {
                 command = command.subcommand(clap::Command::new(name));
             }
             clap_complete::generate(shell, &mut command, "mesos", &mut script);
@@ -184,7 +197,9 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         Command::Workloads(command) => command.run(&cluster).await,
         Command::Ps(command) => command.run(&cluster).await,
         Command::Masters(format) => lists::masters(master, &format).await,
-        Command::Agents(command) => lists::agents(&cluster, &command).await,
+        Command::Agents(command) => command.run(&cluster).await,
+        Command::Top(command) => command.run(&cluster).await,
+        Command::Doctor(command) => command.run(&cluster, master).await,
         Command::Frameworks(command) => command.run(&cluster).await,
         Command::Access => access::access(&cluster).await,
         Command::Attach(command) => command.run(&cluster).await,
@@ -251,7 +266,12 @@ fn run_program(arguments: &[OsString], master: &str) -> Result<(), Box<dyn Error
     let name = name.to_string_lossy();
     Err(match error.kind() {
         io::ErrorKind::NotFound => {
-            format!("There is no command '{name}', and no program 'mesos-{name}'. See mesos --help")
+            let all = Arguments::command();
+            let known = all.get_subcommands().map(clap::Command::get_name);
+            format!(
+                "There is no command '{name}', and no program 'mesos-{name}'. See mesos --help{}",
+                did_you_mean(&name, known.chain(PROGRAMS))
+            )
         }
         _ => format!("Can't run {}: {error}", found.display()),
     }

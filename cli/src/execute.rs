@@ -9,7 +9,6 @@ mod progress;
 mod scheduler;
 mod work;
 
-use std::env;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
@@ -26,7 +25,10 @@ use scheduler::{Outcome, Report, Scheduler};
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let loaded = flags::PROGRAM.load(env::args().skip(1), []);
+    let loaded = match crate::arguments::read() {
+        Ok(arguments) => flags::PROGRAM.load(arguments, []),
+        Err(error) => return misused(&error),
+    };
     let flags = match loaded {
         Ok(Loaded::Run(flags)) => flags,
         Ok(Loaded::Print(text)) => {

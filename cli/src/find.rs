@@ -10,6 +10,9 @@ use messages::v1::master::response::get_frameworks::Framework;
 use messages::v1::master::response::{GetFrameworks, GetTasks};
 use model::task_state::TaskStateExt as _;
 
+use crate::ask_agents;
+use crate::suggest::did_you_mean;
+
 /// Maximum number of candidates that an error lists.
 const MAX_CANDIDATES: usize = 10;
 
@@ -60,26 +63,75 @@ impl TaskArguments {
         self.framework.is_some()
     }
 
-    /// Finds the task.
+    /// Finds the task. Asks the agents for one that may have ended under an earlier master.
     ///
     /// # Errors
     ///
     /// If the master can't be reached, there is no such task, or several are active.
     pub async fn find(&self, cluster: &Cluster) -> Result<Task, Box<dyn Error>> {
         let mut tasks = cluster.tasks().await?;
+        let mut framework_id = None;
         if let Some(name) = &self.framework {
             let frameworks = cluster.frameworks().await?;
-            let id = &framework(&frameworks, name)?.framework_info.id;
-            for list in [
-                &mut tasks.tasks,
-                &mut tasks.unreachable_tasks,
-                &mut tasks.completed_tasks,
-            ] {
-                list.retain(|task| Some(&task.framework_id) == id.as_ref());
-            }
+            framework_id.clone_from(&named_framework(&frameworks, name)?.framework_info.id);
         }
-        Ok(task(&tasks, &self.task)?.clone())
+        let is_wanted = |task: &Task| {
+            framework_id
+                .as_ref()
+                .is_none_or(|id| *id == task.framework_id)
+        };
+        tasks.tasks.retain(is_wanted);
+        tasks.unreachable_tasks.retain(is_wanted);
+        tasks.completed_tasks.retain(is_wanted);
+        match task(&tasks, &self.task) {
+            Err(FindError::None { .. }) => {}
+            found => return Ok(found?.clone()),
+        }
+        let ended = ask_agents::ended_tasks(cluster).await?;
+        tasks
+            .completed_tasks
+            .extend(ended.tasks.into_iter().filter(is_wanted));
+        let found = task(&tasks, &self.task).map_err(|error| {
+            let suggestion = did_you_mean(&self.task, task_names(&tasks));
+            match ended.silent_agents {
+                0 => format!("{error}{suggestion}"),
+                count => format!("{error}{suggestion}\nIt may be on one of {count} agents that could not be asked."),
+            }
+        });
+        Ok(found?.clone())
     }
+}
+
+/// Returns the names of all tasks, the active ones first.
+pub(crate) fn task_names(tasks: &GetTasks) -> impl Iterator<Item = &str> {
+    let all = [
+        &tasks.tasks,
+        &tasks.unreachable_tasks,
+        &tasks.completed_tasks,
+    ];
+    all.into_iter().flatten().map(|task| task.name.as_str())
+}
+
+/// Returns the names of all frameworks, the registered ones first.
+pub(crate) fn framework_names(frameworks: &GetFrameworks) -> impl Iterator<Item = &str> {
+    let all = frameworks
+        .frameworks
+        .iter()
+        .chain(&frameworks.completed_frameworks);
+    all.map(|it| it.framework_info.name.as_str())
+}
+
+/// Finds a framework that the user has named. The error suggests the nearest name.
+pub(crate) fn named_framework<'a>(
+    frameworks: &'a GetFrameworks,
+    text: &str,
+) -> Result<&'a Framework, String> {
+    framework(frameworks, text).map_err(|error| match error {
+        FindError::None { .. } => {
+            format!("{error}{}", did_you_mean(text, framework_names(frameworks)))
+        }
+        FindError::Several { .. } => error.to_string(),
+    })
 }
 
 /// Finds a task. Prefers active tasks. Of several tasks that have ended, returns the latest.

@@ -1,7 +1,10 @@
 //! The command-line programs: `mesos`, `mesos-execute` and `mesos-local`.
 
+mod arguments;
+mod ask_agents;
 pub mod commands;
 pub mod execute;
 pub mod find;
 pub mod local;
+mod suggest;
 pub mod table;

@@ -32,7 +32,13 @@ type Problem = Box<dyn std::error::Error>;
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let (own, rest) = split(std::env::args().skip(1));
+    let (own, rest) = match crate::arguments::read() {
+        Ok(arguments) => split(arguments.into_iter()),
+        Err(error) => {
+            complain(&error);
+            return ExitCode::FAILURE;
+        }
+    };
     match PROGRAM.load_all(own, no_environment()) {
         Ok(Loaded::Run(flags)) => daemon::main(run(flags, rest)),
         Ok(Loaded::Print(text)) => {

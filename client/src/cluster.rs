@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use daemon::flags::MasterLocator;
+use daemon::flags::{MasterLocator, ZkUrl};
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, LOCATION};
 use http::{Method, Request, StatusCode};
 use messages::v1::TaskState;
@@ -19,6 +19,7 @@ use runtime_core::percent;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
+use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::http_client::fetch::{self, FetchError};
@@ -36,6 +37,9 @@ const MAX_RESPONSE_BYTES: usize = 1 << 30;
 
 /// Maximum time for finding the leading master in ZooKeeper.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Time after which the search for the leading master checks whether there can be one at all.
+const ELECTION_GRACE: Duration = Duration::from_secs(1);
 
 /// Delay before a request is repeated while the leadership passes to another master.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -73,7 +77,7 @@ pub enum ClusterError {
     NoLeader,
     /// ZooKeeper doesn't respond, or has no leading master.
     #[error(
-        "found no leading master at {0} within {ELECTION_TIMEOUT:?}\nAre ZooKeeper and a master with the same --zk running?"
+        "found no leading master at {0}\nAre ZooKeeper and a master with the same --zk running?"
     )]
     NotElected(String),
 }
@@ -84,7 +88,7 @@ pub struct Cluster {
     node: Node,
     master: String,
     /// Finds the leading master if `master` is an address of ZooKeeper.
-    detector: Option<Arc<dyn Detector>>,
+    detector: Option<(ZkUrl, Arc<dyn Detector>)>,
     /// The client's credentials, if it has any.
     pub authorization: Option<Authorization>,
 }
@@ -93,11 +97,13 @@ impl Cluster {
     /// Creates a client for the cluster of the master at `host:port` or `zk://…`. The port is 5050 by
     /// default.
     pub fn new(master: &str, authorization: Option<Authorization>) -> Self {
-        if let Ok(locator @ MasterLocator::ZooKeeper(_)) = master.parse() {
+        if let Ok(locator) = master.parse::<MasterLocator>()
+            && let MasterLocator::ZooKeeper(url) = &locator
+        {
             return Self {
                 node: Node::offline(World::Real),
                 master: locator.to_string(),
-                detector: Some(detector(&locator)),
+                detector: Some((url.clone(), detector(&locator))),
                 authorization,
             };
         }
@@ -117,12 +123,17 @@ impl Cluster {
 
     /// Returns the address of a master, if possible the leading one.
     async fn master_address(&self) -> Result<String, ClusterError> {
-        let Some(detector) = &self.detector else {
+        let Some((url, detector)) = &self.detector else {
             return Ok(self.master.clone());
         };
         let detection = detector.detect(&self.node, None);
-        match timeout(ELECTION_TIMEOUT, detection).await {
-            Ok(Some(Peer::Resolved(master))) => Ok(master.address.to_string()),
+        let found = tokio::select! {
+            biased;
+            found = timeout(ELECTION_TIMEOUT, detection) => found.ok().flatten(),
+            true = has_no_candidate(url) => None,
+        };
+        match found {
+            Some(Peer::Resolved(master)) => Ok(master.address.to_string()),
             _ => Err(ClusterError::NotElected(self.master.clone())),
         }
     }
@@ -308,6 +319,21 @@ impl Cluster {
         ))
         .await
     }
+}
+
+/// Returns whether waiting for an election is useless: no server of ZooKeeper accepts a connection,
+/// or no master is registered there.
+async fn has_no_candidate(url: &ZkUrl) -> bool {
+    sleep(ELECTION_GRACE).await;
+    for server in &url.servers {
+        let port = if server.contains(':') { "" } else { ":2181" };
+        if TcpStream::connect(format!("{server}{port}")).await.is_ok() {
+            let zookeeper = zookeeper::open(url, ELECTION_TIMEOUT);
+            let masters = zookeeper::election::registered(&*zookeeper).await;
+            return masters.is_ok_and(|masters| masters.is_empty());
+        }
+    }
+    true
 }
 
 /// A part of a file.

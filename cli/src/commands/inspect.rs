@@ -3,17 +3,29 @@
 use std::error::Error;
 use std::fmt::Write as _;
 
-use crate::find::TaskArguments;
+use crate::find::{TaskArguments, is_active};
 use clap::Args;
 use client::cluster::Cluster;
+use daemon::usage::{Amounts, History};
+use messages::v1::Task;
+use messages::v1::master::response::get_agents::Agent;
 use model::{Resources, sandbox, task_reason};
+use serde::Deserialize;
 use webui::format::ago;
 
+use crate::ask_agents::address_of;
 use crate::commands::lists::{now, print_json, state_word};
-use crate::commands::print_text;
+use crate::commands::operator::{id_of, is_named};
+use crate::commands::usage::{self, Measure, agent_query, task_query};
+use crate::commands::{agents, drain, print_text};
+use crate::table::table;
 
-/// Shows a task.
+/// Number of characters of a graph.
+const GRAPH_WIDTH: usize = 36;
+
+/// Shows a task or an agent.
 #[derive(Debug, Args)]
+#[command(mut_arg("task", |it| it.help("A task's name, the start or end of its ID, or an agent's host name or ID")))]
 pub(crate) struct Inspect {
     #[command(flatten)]
     task: TaskArguments,
@@ -24,46 +36,174 @@ pub(crate) struct Inspect {
 
 impl Inspect {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let task = &self.task.find(cluster).await?;
-        if self.json {
-            return print_json(task);
-        }
         let agents = cluster.agents().await?.agents;
-        let agent = agents.iter().map(|agent| &agent.agent_info);
-        let mut agent = agent.filter(|info| info.id.as_ref() == Some(&task.agent_id));
-        let host = agent.next().map(|info| info.hostname.as_str());
-        let limits = task.limits.iter();
-        let limits: Vec<_> = limits
-            .map(|(name, it)| format!("{name}:{}", it.value))
-            .collect();
-        let mut text = String::new();
-        for (title, value) in [
-            ("Name", task.name.as_str()),
-            ("ID", &task.task_id.value),
-            ("State", &state_word(task)),
-            ("Framework", &task.framework_id.value),
-            ("Host", host.unwrap_or("(its agent is not registered)")),
-            ("Agent", &task.agent_id.value),
-            (
-                "Resources",
-                &Resources::from_proto_lossy(&task.resources)
-                    .unallocated()
-                    .to_string(),
+        let error = match self.task.find(cluster).await {
+            Ok(task) if self.json => return print_json(&task),
+            Ok(task) => return print_text(&show_task(cluster, &task, &agents).await?),
+            Err(error) => error,
+        };
+        let named = agents.iter().filter(|it| is_named(it, &self.task.task));
+        match Vec::from_iter(named)[..] {
+            [] => Err(agents::absence(cluster, &self.task.task)
+                .await
+                .map_or(error, Into::into)),
+            [agent] if self.json => print_json(agent),
+            [agent] => print_text(&show_agent(cluster, agent).await?),
+            _ => Err(
+                "That names several agents. Give one of the IDs that `mesos agents` lists".into(),
             ),
-            ("Limits", &limits.join("; ")),
-            ("User", task.user()),
-            ("Sandbox", &sandbox::path(task)),
-        ] {
-            if !value.is_empty() {
-                writeln!(text, "{title:<11}{value}")?;
-            }
         }
-        writeln!(text, "\nHistory")?;
-        let now = now();
-        for status in &task.statuses {
-            let time = ago(now - status.timestamp.unwrap_or(now));
-            writeln!(text, "{:>14} ago  {}", time, task_reason::describe(status))?;
-        }
-        print_text(&text)
     }
+}
+
+async fn show_task(
+    cluster: &Cluster,
+    task: &Task,
+    agents: &[Agent],
+) -> Result<String, Box<dyn Error>> {
+    let query = task_query(&task.framework_id.value, &task.task_id.value);
+    let agent = agents.iter().find(|it| id_of(it) == task.agent_id.value);
+    let host = match agent {
+        Some(agent) => agent.agent_info.hostname.clone(),
+        None => (agents::absence(cluster, &task.agent_id.value).await)
+            .unwrap_or_else(|| "(its agent is not registered)".to_owned()),
+    };
+    let resources = Resources::from_proto_lossy(&task.resources).unallocated();
+    let limits = task.limits.iter();
+    let limits = limits.map(|(name, it)| format!("{name}:{}", it.value));
+    let health = task.statuses.last().and_then(|status| status.healthy);
+    let health = health.filter(|_| is_active(task));
+    let mut text = fields(&[
+        ("Name", &task.name),
+        ("ID", &task.task_id.value),
+        ("State", &state_word(task)),
+        (
+            "Health",
+            health.map_or("", |it| if it { "healthy" } else { "unhealthy" }),
+        ),
+        (
+            "Command",
+            &command(cluster, &query).await.unwrap_or_default(),
+        ),
+        ("Image", image(task).unwrap_or_default()),
+        ("Framework", &task.framework_id.value),
+        ("Host", &host),
+        ("Addresses", &addresses(task).join(", ")),
+        ("Agent", &task.agent_id.value),
+        ("Resources", &resources.to_string()),
+        ("Limits", &Vec::from_iter(limits).join("; ")),
+        ("User", task.user()),
+        ("Sandbox", &sandbox::path(task)),
+    ]);
+    if is_active(task) && agent.is_some() {
+        let requested = Amounts::from(&resources);
+        text += &show_use(cluster, &query, &requested, &requested).await;
+    }
+    writeln!(text, "\nHistory")?;
+    let now = now();
+    for status in &task.statuses {
+        let time = ago(now - status.timestamp.unwrap_or(now));
+        writeln!(text, "{:>14} ago  {}", time, task_reason::describe(status))?;
+    }
+    Ok(text)
+}
+
+async fn show_agent(cluster: &Cluster, agent: &Agent) -> Result<String, Box<dyn Error>> {
+    let total = Resources::from_proto_lossy(&agent.total_resources);
+    let requested = Resources::from_proto_lossy(&agent.allocated_resources);
+    let id = id_of(agent);
+    let text = fields(&[
+        ("Host", &agent.agent_info.hostname),
+        ("ID", id),
+        ("State", drain::state_word(agent)),
+        ("Address", address_of(agent)),
+        ("Version", &agent.version),
+        ("Resources", &total.to_string()),
+    ]);
+    let (requested, total) = (Amounts::from(&requested), Amounts::from(&total));
+    let used = show_use(cluster, &agent_query(id), &requested, &total).await;
+    Ok(format!(
+        "{text}{used}\n`mesos top --host={id}` lists its tasks.\n"
+    ))
+}
+
+/// Returns a line for each field that has a value.
+fn fields(fields: &[(&str, &str)]) -> String {
+    let present = fields.iter().filter(|(_, value)| !value.is_empty());
+    // Commands can have several lines.
+    let line = |(title, value): &(&str, &str)| {
+        format!("{title:<11}{}\n", value.replace('\n', "\n           "))
+    };
+    present.map(line).collect()
+}
+
+/// Returns a table of the use beside the request, or the reason why there is none.
+async fn show_use(cluster: &Cluster, query: &str, requested: &Amounts, scale: &Amounts) -> String {
+    match usage::history(cluster, query).await {
+        Ok(history) => format!("\n{}", use_table(&history, requested, scale)),
+        Err(error) => format!("\nIts use of resources is unknown: {error}\n"),
+    }
+}
+
+fn use_table(history: &History, requested: &Amounts, scale: &Amounts) -> String {
+    let (Some(first), Some(last)) = (history.samples.first(), history.samples.last()) else {
+        return "Its use of resources has not been measured yet.\n".to_owned();
+    };
+    let measures = [
+        Measure::Cpu,
+        Measure::Mem,
+        Measure::Disk,
+        Measure::Throttled,
+    ];
+    let rows = measures.into_iter().filter_map(|measure| {
+        let peak = measure.peak(history);
+        peak.or(measure.among(requested))?;
+        Some([
+            measure.title().to_owned(),
+            measure.format(measure.of(last)),
+            measure.format(measure.among(requested)),
+            measure.format(peak),
+            measure.graph(history, scale, GRAPH_WIDTH),
+        ])
+    });
+    let span = format!("LAST {}", ago(last.time - first.time));
+    let text = table(
+        ["", "USED", "REQUESTED", "PEAK", &span],
+        &Vec::from_iter(rows),
+    );
+    match history.is_shared {
+        true => text + "The use is that of an executor with several tasks.\n",
+        false => text,
+    }
+}
+
+/// Returns a task's command, if the master knows it and the user may see it.
+async fn command(cluster: &Cluster, query: &str) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Response {
+        command: Option<String>,
+    }
+    let path = format!("/master/task-command?{query}");
+    cluster.json::<Response>(&path).await.ok()?.command
+}
+
+fn image(task: &Task) -> Option<&str> {
+    let container = task.container.as_ref()?;
+    let in_docker = container.docker.as_ref().map(|it| it.image.as_str());
+    let image = container.mesos.as_ref().and_then(|it| it.image.as_ref());
+    in_docker.or(image.and_then(|it| Some(it.docker.as_ref()?.name.as_str())))
+}
+
+/// Returns the IP addresses that a task's container has last reported.
+fn addresses(task: &Task) -> Vec<&str> {
+    let containers = task
+        .statuses
+        .iter()
+        .filter_map(|it| it.container_status.as_ref());
+    let networks = containers.rev().find(|it| !it.network_infos.is_empty());
+    let networks = networks.into_iter().flat_map(|it| &it.network_infos);
+    let addresses = networks.flat_map(|it| &it.ip_addresses);
+    addresses
+        .filter_map(|it| it.ip_address.as_deref())
+        .collect()
 }

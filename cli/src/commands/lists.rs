@@ -1,24 +1,27 @@
-//! `mesos ps`, `mesos masters`, `mesos agents` and `mesos frameworks`.
+//! `mesos ps`, `mesos masters` and `mesos frameworks`.
 
 use std::collections::HashMap;
 use std::error::Error;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::find::{self, last_time};
+use crate::suggest::did_you_mean;
 use crate::table::table;
 use clap::Args;
 use client::cluster::Cluster;
 use daemon::flags::MasterLocator;
 use messages::json;
-use messages::v1::{self, Task, TaskState};
+use messages::v1::master::response::GetAgents;
+use messages::v1::{Task, TaskState};
 use model::Resources;
 use model::task_state::TaskStateExt as _;
 use serde::Serialize;
 use webui::format::{ago, amount, megabytes};
 use zookeeper::election;
 
+use crate::commands::operator::note;
 use crate::commands::registry::SESSION_TIMEOUT;
-use crate::commands::{drain, print, print_text};
+use crate::commands::{agents, print, print_text};
 
 /// The option that all lists share.
 #[derive(Debug, Args)]
@@ -51,11 +54,20 @@ impl Tasks {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let (tasks, agents) = (cluster.tasks().await?, cluster.agents().await?);
         let frameworks = cluster.frameworks().await?;
+        let missing = match tasks.unreachable_tasks.is_empty() {
+            true => Vec::new(),
+            false => agents::missing(cluster).await?,
+        };
         let hosts: HashMap<_, _> = agents
             .agents
             .iter()
             .map(|agent| &agent.agent_info)
             .filter_map(|info| Some((info.id.as_ref()?.value.as_str(), info.hostname.as_str())))
+            .chain(
+                missing
+                    .iter()
+                    .map(|it| (it.id.as_str(), agents::name_of(it))),
+            )
             .collect();
         let names: HashMap<_, _> = frameworks
             .frameworks
@@ -80,9 +92,19 @@ impl Tasks {
             })?;
         }
         if let Some(framework) = &self.framework {
-            find::framework(&frameworks, framework)?;
+            find::named_framework(&frameworks, framework)?;
         }
-        let ended = match self.all || self.state.is_some() {
+        if let Some(host) = &self.host
+            && !hosts.values().any(|it| it == host)
+        {
+            let suggestion = did_you_mean(host, hosts.values().copied());
+            note(&format!("No agent has the host name '{host}'.{suggestion}"));
+        }
+        let includes_ended = self.all || self.state.is_some();
+        if let Some(gap) = incompleteness(&agents, includes_ended) {
+            note(&gap);
+        }
+        let ended = match includes_ended {
             true => &tasks.completed_tasks[..],
             false => &[],
         };
@@ -137,6 +159,25 @@ impl Tasks {
     }
 }
 
+/// Returns a note if the master's list of tasks is incomplete because of a failover.
+fn incompleteness(agents: &GetAgents, includes_ended: bool) -> Option<String> {
+    let awaited = agents.recovered_agents.len();
+    if awaited > 0 {
+        return Some(format!(
+            "This list is incomplete: {awaited} of {} agents have not returned since the master's failover.",
+            awaited + agents.agents.len()
+        ));
+    }
+    // An agent that comes from an earlier master registers and reregisters at the same time.
+    let mut all = agents.agents.iter();
+    let has_failed_over =
+        all.any(|it| it.reregistered_time.is_some() && it.reregistered_time == it.registered_time);
+    (includes_ended && has_failed_over).then(|| {
+        "This list may lack tasks that ended under an earlier master. `mesos logs` and `mesos inspect` find them."
+            .to_owned()
+    })
+}
+
 /// Returns the word for a state that is given as `running` or `TASK_RUNNING`.
 fn plain_state(state: &str) -> String {
     let state = state.to_lowercase();
@@ -170,11 +211,6 @@ pub(crate) fn print_json<T: Serialize>(value: &T) -> Result<(), Box<dyn Error>> 
     print(&text)
 }
 
-fn used_of_total(used: &[v1::Resource], total: &Resources, name: &str) -> [f64; 2] {
-    let used = Resources::from_proto_lossy(used).scalar(name);
-    [used.to_f64(), total.scalar(name).to_f64()]
-}
-
 /// Lists the masters that `locator` finds in ZooKeeper.
 pub(crate) async fn masters(locator: &str, format: &Json) -> Result<(), Box<dyn Error>> {
     let MasterLocator::ZooKeeper(url) = locator.parse()? else {
@@ -200,38 +236,6 @@ pub(crate) async fn masters(locator: &str, format: &Json) -> Result<(), Box<dyn 
         })
         .collect();
     print_text(&table(["ADDRESS", "STATE", "VERSION", "ID"], &rows))
-}
-
-/// Lists agents.
-pub(crate) async fn agents(cluster: &Cluster, format: &Json) -> Result<(), Box<dyn Error>> {
-    let agents = cluster.agents().await?.agents;
-    if format.json {
-        return print_json(&agents);
-    }
-    let now = now();
-    let rows: Vec<_> = agents
-        .iter()
-        .map(|agent| {
-            let total = Resources::from_proto_lossy(&agent.total_resources);
-            let used = &agent.allocated_resources;
-            let [cpus, all_cpus] = used_of_total(used, &total, "cpus");
-            let [mem, all_mem] = used_of_total(used, &total, "mem");
-            let registered = agent
-                .registered_time
-                .as_ref()
-                .map_or(0, |it| it.nanoseconds);
-            [
-                agent.agent_info.hostname.clone(),
-                drain::state_word(agent).to_owned(),
-                ago(now - registered as f64 / 1e9),
-                format!("{} of {}", amount(cpus), amount(all_cpus)),
-                format!("{} of {}", megabytes(mem), megabytes(all_mem)),
-                id_of(agent.agent_info.id.as_ref().map(|id| &id.value)),
-            ]
-        })
-        .collect();
-    let titles = ["HOST", "STATE", "FOR", "CPUS USED", "MEMORY USED", "ID"];
-    print_text(&table(titles, &rows))
 }
 
 fn id_of(id: Option<&String>) -> String {

@@ -8,6 +8,7 @@ use clap::Args;
 use client::cluster::{Cluster, ClusterError, FilePart};
 use futures_util::future::join_all;
 use messages::v1::Task;
+use tokio::time::{Instant, sleep};
 
 use crate::commands::merged_output::Output;
 use crate::commands::operator::note;
@@ -15,6 +16,14 @@ use crate::commands::workloads::by_name;
 
 /// Interval for asking for more output.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Maximum time to wait for a master or agent while following. By default, a new master waits as
+/// long for its agents.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Number of times that the master must call a task ended, with a read in between. A new master
+/// knows no task until its agent has returned, and a read succeeds only after that.
+const END_CONFIRMATIONS: u8 = 2;
 
 /// Maximum number of bytes to read for the last lines.
 const MAX_TAIL_BYTES: u64 = 60_000;
@@ -115,23 +124,39 @@ impl Logs {
         } else if previous_size().await.is_some() {
             print_rest(cluster, task, &previous, &mut 0, output).await?;
         }
-        let mut was_active = self.follow && is_active(task);
+        let mut unconfirmed = match self.follow && is_active(task) {
+            true => END_CONFIRMATIONS,
+            false => 0,
+        };
+        let mut outage = Outage::default();
         loop {
-            let size = print_rest(cluster, task, file, &mut position, output).await?;
-            if size < position {
-                // The file was rotated.
-                if previous_size().await.is_some() {
-                    print_rest(cluster, task, &previous, &mut position, output).await?;
+            let step = async {
+                while print_rest(cluster, task, file, &mut position, output).await? < position {
+                    // The file was rotated.
+                    if previous_size().await.is_some() {
+                        print_rest(cluster, task, &previous, &mut position, output).await?;
+                    }
+                    position = 0;
                 }
-                position = 0;
-                continue;
+                Ok::<_, Box<dyn Error>>(unconfirmed > 0 && cluster.is_active(task).await?)
+            };
+            match step.await {
+                Ok(_) if unconfirmed == 0 => return Ok(()),
+                Ok(is_active) => {
+                    outage = Outage::default();
+                    unconfirmed = if is_active {
+                        END_CONFIRMATIONS
+                    } else {
+                        unconfirmed - 1
+                    };
+                    if !is_active {
+                        continue;
+                    }
+                }
+                Err(error) if self.follow => outage.tolerate(error)?,
+                Err(error) => return Err(error),
             }
-            if !was_active {
-                return Ok(());
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-            // Read once more after the end, for the last output.
-            was_active = cluster.is_active(task).await?;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -145,6 +170,39 @@ impl Logs {
             .into(),
             error => error.into(),
         }
+    }
+}
+
+/// A time in which the master or the task's agent doesn't respond.
+#[derive(Default)]
+struct Outage {
+    since: Option<Instant>,
+}
+
+impl Outage {
+    /// Returns the error, unless a failover or a restart can cause it and hasn't lasted too long.
+    fn tolerate(&mut self, error: Box<dyn Error>) -> Result<(), Box<dyn Error>> {
+        let is_temporary = match error.downcast_ref() {
+            Some(
+                ClusterError::Unreachable(_) | ClusterError::NotElected(_) | ClusterError::NoLeader,
+            ) => true,
+            // Without a text, it is the file that is missing and not the agent.
+            Some(ClusterError::Refused { status: 404, text }) => !text.is_empty(),
+            Some(ClusterError::Refused { status, .. }) => matches!(status, 502 | 503),
+            _ => false,
+        };
+        if !is_temporary || self.since.is_some_and(|it| it.elapsed() > OUTAGE_TIMEOUT) {
+            return Err(error);
+        }
+        if self.since.is_none() {
+            self.since = Some(Instant::now());
+            let text = error.to_string();
+            note(&format!(
+                "Waiting to go on: {}",
+                text.lines().next().unwrap_or_default()
+            ));
+        }
+        Ok(())
     }
 }
 

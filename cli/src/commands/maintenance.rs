@@ -140,16 +140,19 @@ impl Hosts {
 impl Plan {
     async fn run(&self, cluster: &Cluster, schedule: Schedule) -> Result<(), Box<dyn Error>> {
         // A machine matches its agents only with both their host name and their address.
-        let mut agents = cluster.agents().await?.agents;
-        agents.retain(|agent| self.hosts.hosts.iter().any(|host| is_named(agent, host)));
-        let known = agents.iter().map(|agent| MachineId {
+        let agents = cluster.agents().await?.agents;
+        let hosts = &self.hosts.hosts;
+        let chosen = agents
+            .iter()
+            .filter(|it| hosts.iter().any(|host| is_named(it, host)));
+        let known = chosen.map(|agent| MachineId {
             hostname: Some(agent.agent_info.hostname.to_lowercase()),
             ip: ip_of(agent).map(str::to_owned),
         });
         let machine_ids = self
             .hosts
             .select(&Vec::from_iter(known))
-            .map_err(no_agent)?;
+            .map_err(|name| no_agent(name, &agents))?;
         let start = match self.at {
             Some(seconds) => Duration::from_secs(seconds.into()),
             None => Duration::from_secs_f64(now()) + self.delay.unwrap_or_default(),

@@ -12,6 +12,7 @@ use model::resources::advice;
 use model::{Resources, Role};
 
 use crate::commands::printable;
+use crate::suggest::did_you_mean;
 
 /// Interval for checking whether the cluster has carried out a change.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -81,19 +82,27 @@ pub(super) fn is_named(agent: &Agent, name: &str) -> bool {
 
 /// Finds the only registered agent with this name.
 pub(super) async fn find_agent(cluster: &Cluster, name: &str) -> Result<Agent, Box<dyn Error>> {
-    let mut agents = cluster.agents().await?.agents;
-    agents.retain(|agent| is_named(agent, name));
+    let all = cluster.agents().await?.agents;
+    let mut agents: Vec<_> = all.iter().filter(|agent| is_named(agent, name)).collect();
     if agents.len() > 1 {
         let ids: Vec<_> = agents.iter().map(|it| id_of(it).to_owned()).collect();
         let ids = some_of(&ids);
         return Err(format!("'{name}' names several agents. Give one of their IDs: {ids}").into());
     }
-    Ok(agents.pop().ok_or_else(|| no_agent(name))?)
+    if let Some(agent) = agents.pop() {
+        return Ok(agent.clone());
+    }
+    let absence = super::agents::absence(cluster, name).await;
+    Err(absence.unwrap_or_else(|| no_agent(name, &all)).into())
 }
 
-/// Returns the message for a name that no agent has.
-pub(super) fn no_agent(name: &str) -> String {
-    format!("No registered agent has the host name or ID '{name}'. `mesos agents` lists them")
+/// Returns the message for a name that none of the agents has.
+pub(super) fn no_agent(name: &str, agents: &[Agent]) -> String {
+    let hosts = agents.iter().map(|it| it.agent_info.hostname.as_str());
+    format!(
+        "No registered agent has the host name or ID '{name}'. `mesos agents` lists them{}",
+        did_you_mean(name, hosts)
+    )
 }
 
 /// Parses resources such as `cpus:1;mem:32`, and explains common mistakes.

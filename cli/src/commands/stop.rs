@@ -87,7 +87,7 @@ pub(crate) struct Teardown {
 impl Teardown {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let frameworks = cluster.frameworks().await?;
-        let framework = find::framework(&frameworks, &self.framework)?;
+        let framework = find::named_framework(&frameworks, &self.framework)?;
         let info = &framework.framework_info;
         if framework.unregistered_time.is_some() {
             return Err(format!("'{}' has ended already", self.framework).into());

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::error::Error;
 use std::fmt::Write as _;
 
+use crate::ask_agents::ended_tasks;
 use crate::find;
+use crate::suggest::did_you_mean;
 use crate::table::table;
 use actors::framework::NEEDS_LABEL;
 use clap::Args;
@@ -39,7 +41,14 @@ impl Why {
         if let Some(text) = by_name::explain(cluster, &self.name).await {
             return print_text(&text);
         }
-        let (tasks, frameworks) = (cluster.tasks().await?, cluster.frameworks().await?);
+        let (mut tasks, frameworks) = (cluster.tasks().await?, cluster.frameworks().await?);
+        if find::task(&tasks, &self.name).is_err()
+            && find::framework(&frameworks, &self.name).is_err()
+        {
+            tasks
+                .completed_tasks
+                .extend(ended_tasks(cluster).await?.tasks);
+        }
         let text = match find::task(&tasks, &self.name) {
             Ok(task) => explain_task(cluster, task).await?,
             Err(find::FindError::None { .. }) => {
@@ -47,7 +56,11 @@ impl Why {
                 let framework = framework.map_err(|error| match error {
                     find::FindError::None { name, .. } => format!(
                         "No task or framework has the name or ID '{name}'. `mesos ps --all` and \
-                         `mesos frameworks --all` list them"
+                         `mesos frameworks --all` list them{}",
+                        did_you_mean(
+                            &name,
+                            find::task_names(&tasks).chain(find::framework_names(&frameworks))
+                        )
                     ),
                     error => error.to_string(),
                 })?;

@@ -9,6 +9,7 @@ use scheduler_formats::status::{FailureStatus, Status};
 
 use super::scheduler::Scheduler;
 use super::status::details;
+use crate::ask_agents::ended_tasks;
 use crate::commands::operator::note;
 use crate::commands::why::explain_task;
 use crate::find::{self, TaskArguments, is_active};
@@ -48,6 +49,10 @@ pub(crate) async fn tasks(
     let all = cluster.tasks().await?;
     let all = all.tasks.into_iter().chain(all.completed_tasks);
     let mut tasks: Vec<_> = all.filter(|it| ids.contains(&it.task_id.value)).collect();
+    if tasks.is_empty() && !ids.is_empty() {
+        tasks = ended_tasks(cluster).await?.tasks;
+        tasks.retain(|it| ids.contains(&it.task_id.value));
+    }
     tasks.sort_by(|a, b| a.task_id.value.cmp(&b.task_id.value));
     match tasks.is_empty() {
         true => Err(format!("'{}' has no task: {}", status.name, status.summary).into()),

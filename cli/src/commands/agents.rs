@@ -1,0 +1,175 @@
+//! `mesos agents`.
+
+use std::error::Error;
+use std::fmt::Write as _;
+
+use clap::Args;
+use client::cluster::{Cluster, ClusterError};
+use master_core::views::{Absence, MissingAgent};
+use messages::v1::master::response::get_agents::Agent;
+use model::Resources;
+use serde::Deserialize;
+use webui::format::{ago, amount, megabytes};
+
+use crate::commands::lists::{now, print_json};
+use crate::commands::operator::{id_of, some_of};
+use crate::commands::{drain, print, print_text};
+use crate::table::table;
+
+/// Maximum number of missing agents that are explained below the list.
+const MAX_EXPLAINED: usize = 10;
+
+/// Lists agents.
+#[derive(Debug, Args)]
+pub(crate) struct Agents {
+    /// Lists only the agents that the master has no connection to, with the reason.
+    #[arg(long)]
+    missing: bool,
+    /// Prints JSON: the registered agents in the form of the operator API, or the missing ones.
+    #[arg(long)]
+    json: bool,
+}
+
+impl Agents {
+    pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        if self.missing {
+            let missing = missing(cluster).await?;
+            return match self.json {
+                true => print(format!("{}\n", serde_json::to_string(&missing)?).as_bytes()),
+                false => print_text(&reasons(&missing)),
+            };
+        }
+        let agents = cluster.agents().await?.agents;
+        if self.json {
+            return print_json(&agents);
+        }
+        let missing = missing(cluster).await?;
+        let unregistered = missing
+            .iter()
+            .filter(|it| it.state != Absence::Disconnected);
+        let unregistered = unregistered.map(|agent| {
+            [
+                host_of(agent).to_owned(),
+                agent.state.name().to_owned(),
+                duration(agent),
+                "-".to_owned(),
+                "-".to_owned(),
+                agent.id.to_string(),
+            ]
+        });
+        let rows: Vec<_> = agents.iter().map(row).chain(unregistered).collect();
+        let titles = ["HOST", "STATE", "FOR", "CPUS USED", "MEMORY USED", "ID"];
+        print_text(&(table(titles, &rows) + &explain(cluster, &missing).await?))
+    }
+}
+
+/// Returns the agents that are missing and may return, the latest first. A master of Apache Mesos
+/// names none.
+pub(super) async fn missing(cluster: &Cluster) -> Result<Vec<MissingAgent>, ClusterError> {
+    #[derive(Deserialize)]
+    struct Response {
+        agents: Vec<MissingAgent>,
+    }
+    let mut agents = match cluster.json::<Response>("/master/missing-agents").await {
+        Err(ClusterError::Refused { status: 404, .. }) => Vec::new(),
+        response => response?.agents,
+    };
+    agents.retain(|it| it.state != Absence::Gone);
+    let since = |agent: &MissingAgent| agent.since.unwrap_or(f64::INFINITY);
+    agents.sort_by(|a, b| since(b).total_cmp(&since(a)));
+    Ok(agents)
+}
+
+/// Returns the host name of a missing agent, or its ID if that is all that the master knows.
+pub(super) fn name_of(agent: &MissingAgent) -> &str {
+    agent.hostname.as_deref().unwrap_or(agent.id.as_str())
+}
+
+/// Returns a sentence such as `node1 is unreachable: health check timed out.`
+fn describe(agent: &MissingAgent) -> String {
+    let address = agent.address.map(|it| format!(" at {it}"));
+    let (name, address) = (name_of(agent), address.unwrap_or_default());
+    format!(
+        "{name}{address} is {}: {}.",
+        agent.state.name(),
+        agent.reason
+    )
+}
+
+/// Describes the missing agent with this host name or ID, if there is one.
+pub(super) async fn absence(cluster: &Cluster, name: &str) -> Option<String> {
+    let missing = missing(cluster).await.ok()?;
+    let is_named =
+        |it: &&MissingAgent| it.id.as_str() == name || name_of(it).eq_ignore_ascii_case(name);
+    missing.iter().find(is_named).map(describe)
+}
+
+fn host_of(agent: &MissingAgent) -> &str {
+    agent.hostname.as_deref().unwrap_or("?")
+}
+
+fn duration(agent: &MissingAgent) -> String {
+    agent
+        .since
+        .map_or("-".to_owned(), |since| ago(now() - since))
+}
+
+fn row(agent: &Agent) -> [String; 6] {
+    let total = Resources::from_proto_lossy(&agent.total_resources);
+    let used = Resources::from_proto_lossy(&agent.allocated_resources);
+    let share = |name, format: fn(f64) -> String| {
+        let [used, total] = [&used, &total].map(|it| format(it.scalar(name).to_f64()));
+        format!("{used} of {total}")
+    };
+    let registered = agent.registered_time.as_ref();
+    [
+        agent.agent_info.hostname.clone(),
+        drain::state_word(agent).to_owned(),
+        ago(now() - registered.map_or(0, |it| it.nanoseconds) as f64 / 1e9),
+        share("cpus", amount),
+        share("mem", megabytes),
+        id_of(agent).to_owned(),
+    ]
+}
+
+fn reasons(missing: &[MissingAgent]) -> String {
+    let rows = missing.iter().map(|agent| {
+        [
+            host_of(agent).to_owned(),
+            agent.state.name().to_owned(),
+            duration(agent),
+            agent.tasks.to_string(),
+            agent.reason.clone(),
+            agent.id.to_string(),
+        ]
+    });
+    let titles = ["HOST", "STATE", "FOR", "TASKS", "REASON", "ID"];
+    table(titles, &Vec::from_iter(rows))
+}
+
+/// Returns a line for each of the first missing agents, with its reason and its tasks.
+async fn explain(cluster: &Cluster, missing: &[MissingAgent]) -> Result<String, Box<dyn Error>> {
+    let explained = missing.get(..MAX_EXPLAINED).unwrap_or(missing);
+    let tasks = match explained.iter().any(|it| it.tasks > 0) {
+        true => cluster.tasks().await?,
+        false => Default::default(),
+    };
+    let mut text = String::new();
+    for agent in explained {
+        write!(text, "\n{}", describe(agent))?;
+        let all = tasks.tasks.iter().chain(&tasks.unreachable_tasks);
+        let own = all.filter(|it| it.agent_id.value == agent.id.as_str());
+        let names: Vec<_> = own.map(|it| it.name.clone()).collect();
+        if !names.is_empty() {
+            write!(text, " Its tasks: {}", some_of(&names))?;
+        }
+    }
+    if missing.len() > explained.len() {
+        write!(
+            text,
+            "\n`mesos agents --missing` lists all {}.",
+            missing.len()
+        )?;
+    }
+    Ok(if text.is_empty() { text } else { text + "\n" })
+}

@@ -1,0 +1,87 @@
+//! `mesos doctor`: gathers [`Facts`] about a cluster, and prints the findings of the [`checks`].
+
+mod checks;
+mod facts;
+mod probe;
+mod zookeeper;
+
+use std::error::Error;
+use std::fmt::Write as _;
+
+use clap::Args;
+use client::cluster::Cluster;
+use serde::Serialize;
+
+use self::facts::Facts;
+use crate::commands::{print, print_text};
+
+/// Checks a cluster.
+#[derive(Debug, Args)]
+#[command(after_help = "Exits with status 1 if a check fails. Warnings don't count.")]
+pub(crate) struct Doctor {
+    /// Prints the findings as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The weight of a finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Level {
+    Ok,
+    /// Something may fail later, or could not be checked.
+    Warn,
+    /// Something doesn't work, or is about to stop.
+    Fail,
+}
+
+/// A result of a check.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct Finding {
+    check: &'static str,
+    level: Level,
+    text: String,
+    /// The remedy. Empty if all is well.
+    advice: &'static str,
+}
+
+impl Doctor {
+    /// Checks the cluster whose master is at `locator`.
+    pub(crate) async fn run(&self, cluster: &Cluster, locator: &str) -> Result<(), Box<dyn Error>> {
+        let (findings, error) = match Facts::gather(cluster, locator).await {
+            Ok(facts) => (checks::all(&facts), None),
+            // Without a master, ZooKeeper is the likely cause.
+            Err(error) => match zookeeper::Ensemble::ask(locator).await {
+                Some(ensemble) => (checks::without_master(&ensemble), Some(error)),
+                None => return Err(error.into()),
+            },
+        };
+        match self.json {
+            true => print(format!("{}\n", serde_json::to_string(&findings)?).as_bytes())?,
+            false => print_text(&report(&findings)?)?,
+        }
+        let failures = findings.iter().filter(|it| it.level == Level::Fail).count();
+        match (error, failures) {
+            (Some(error), _) => Err(error.into()),
+            (None, 0) => Ok(()),
+            (None, 1) => Err("Found 1 problem.".into()),
+            (None, _) => Err(format!("Found {failures} problems.").into()),
+        }
+    }
+}
+
+fn report(findings: &[Finding]) -> Result<String, std::fmt::Error> {
+    let mut text = String::new();
+    for finding in findings {
+        let level = match finding.level {
+            Level::Ok => "ok",
+            Level::Warn => "WARN",
+            Level::Fail => "FAIL",
+        };
+        writeln!(text, "{level:<6}{:<14}{}", finding.check, finding.text)?;
+        if !finding.advice.is_empty() {
+            writeln!(text, "{:<20}{}", "", finding.advice)?;
+        }
+    }
+    Ok(text)
+}

@@ -1,0 +1,439 @@
+//! The checks. Each is a pure function of the facts.
+
+#[cfg(test)]
+mod tests;
+
+use std::net::IpAddr;
+
+use master_core::views::Absence;
+use webui::format::{ago, percent};
+
+use super::facts::{Daemon, Facts, HOARDING_SECS, Kind};
+use super::probe::Metrics;
+use super::zookeeper::Ensemble;
+use super::{Finding, Level};
+use crate::commands::agents::name_of;
+use crate::commands::operator::some_of;
+
+/// Difference between two clocks from which they are reported.
+const MAX_CLOCK_SKEW_SECS: f64 = 2.0;
+const CERTIFICATE_WARN_DAYS: f64 = 30.0;
+const CERTIFICATE_FAIL_DAYS: f64 = 7.0;
+/// Free fraction of a disk. Agents remove all old sandboxes at 10%, by default.
+const DISK_WARN_FRACTION: f64 = 0.1;
+const DISK_FAIL_FRACTION: f64 = 0.02;
+
+/// The findings of one check.
+struct Check {
+    name: &'static str,
+    findings: Vec<Finding>,
+}
+
+impl Check {
+    const fn new(name: &'static str) -> Self {
+        let findings = Vec::new();
+        Self { name, findings }
+    }
+
+    /// Adds one finding for all culprits, if there are any.
+    fn report(&mut self, level: Level, what: &str, culprits: &[String], advice: &'static str) {
+        if !culprits.is_empty() {
+            self.add(level, format!("{what}: {}", some_of(culprits)), advice);
+        }
+    }
+
+    fn add(&mut self, level: Level, text: impl Into<String>, advice: &'static str) {
+        self.findings.push(Finding {
+            check: self.name,
+            level,
+            text: text.into(),
+            advice,
+        });
+    }
+
+    /// Returns the findings, or else one that says that all is well.
+    fn or_ok(mut self, text: impl Into<String>) -> Vec<Finding> {
+        if self.findings.is_empty() {
+            self.add(Level::Ok, text, "");
+        }
+        self.findings
+    }
+}
+
+/// Runs all checks.
+pub(super) fn all(facts: &Facts) -> Vec<Finding> {
+    let checks = [
+        agents,
+        addresses,
+        clocks,
+        versions,
+        election,
+        certificates,
+        disks,
+        settings,
+        frameworks,
+        access,
+    ];
+    checks.into_iter().flat_map(|check| check(facts)).collect()
+}
+
+/// Runs the checks that need no master.
+pub(super) fn without_master(ensemble: &Ensemble) -> Vec<Finding> {
+    let facts = Facts {
+        ensemble: Some(ensemble.clone()),
+        ..Facts::default()
+    };
+    election(&facts)
+}
+
+/// Returns the daemons for which `fault` has a remark, each with that remark.
+fn daemons_with(facts: &Facts, fault: impl Fn(&Daemon) -> Option<String>) -> Vec<String> {
+    let named = |daemon: &Daemon| {
+        let remark = fault(daemon)?;
+        Some(match remark.is_empty() {
+            true => daemon.name(),
+            false => format!("{} ({remark})", daemon.name()),
+        })
+    };
+    facts.daemons.iter().filter_map(named).collect()
+}
+
+/// Returns the daemons in which a metric has a value.
+fn daemons_at(facts: &Facts, value: f64, metric: impl Fn(&Metrics) -> Option<f64>) -> Vec<String> {
+    daemons_with(facts, |it| {
+        (metric(metrics(it)?)? == value).then(String::new)
+    })
+}
+
+fn metrics(daemon: &Daemon) -> Option<&Metrics> {
+    daemon.answer.as_ref().ok()?.metrics.as_ref()
+}
+
+/// Returns whether a host, or the host of `host:port`, means the machine of whoever uses it.
+fn is_local(address: &str) -> bool {
+    let is_local = |host: &str| {
+        let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
+        host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
+    };
+    is_local(address)
+        || address
+            .rsplit_once(':')
+            .is_some_and(|(host, _)| is_local(host))
+}
+
+fn agents(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("agents");
+    let missing = |states: &[Absence]| -> Vec<_> {
+        let agents = facts.missing.iter().filter(|it| states.contains(&it.state));
+        agents
+            .map(|it| format!("{} ({})", name_of(it), it.reason))
+            .collect()
+    };
+    check.report(
+        Level::Fail,
+        "Unreachable",
+        &missing(&[Absence::Unreachable]),
+        "Check the machine, and the log of mesos-agent on it. If it is retired, the call \
+         MARK_AGENT_GONE removes it.",
+    );
+    check.report(
+        Level::Warn,
+        "Not connected",
+        &missing(&[Absence::Disconnected, Absence::Recovering]),
+        "That is normal during a restart. If it lasts, read the log of mesos-agent there.",
+    );
+    if facts.agents == 0 && facts.missing.is_empty() {
+        let advice = "Start mesos-agent with --master. Its log says why it can't register.";
+        check.add(Level::Fail, "There is no agent, so no task can run", advice);
+    }
+    check.or_ok(format!("{} connected", facts.agents))
+}
+
+fn addresses(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("addresses");
+    let has_several_machines = facts.daemons.iter().any(|it| !is_local(&it.address));
+    check.report(
+        Level::Fail,
+        "Other machines can't use what these advertise",
+        &daemons_with(facts, |it| {
+            let local = [&it.address, &it.hostname]
+                .into_iter()
+                .find(|it| is_local(it));
+            local.filter(|_| has_several_machines).cloned()
+        }),
+        "Set --ip or --advertise_ip, and --hostname, to what other machines can reach.",
+    );
+    check.report(
+        Level::Fail,
+        "No response from here",
+        &daemons_with(facts, |it| it.answer.clone().err()),
+        "Open the port in the firewall, or correct --ip and --advertise_ip. With TLS, set \
+         LIBPROCESS_SSL_ENABLED here, too.",
+    );
+    check.report(
+        Level::Warn,
+        "No response at the host name, to which other masters redirect",
+        &daemons_with(facts, |it| it.answer.as_ref().ok()?.hostname_fault.clone()),
+        "Add the name to DNS, or set --hostname to a name or address that works.",
+    );
+    if facts.unasked > 0 {
+        let text = format!("{} daemons were not asked in time", facts.unasked);
+        check.add(
+            Level::Warn,
+            text,
+            "Run this on a machine closer to the agents.",
+        );
+    }
+    check.or_ok(format!("{} daemons respond", facts.daemons.len()))
+}
+
+fn clocks(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("clocks");
+    let clock = |daemon: &Daemon| daemon.answer.as_ref().ok()?.clock;
+    let leader = facts.daemons.iter().find(|it| it.kind == Kind::Leader);
+    let Some((earliest, latest)) = leader.and_then(clock) else {
+        let text = "Not compared, because the leading master doesn't respond";
+        check.add(Level::Warn, text, "See the addresses.");
+        return check.findings;
+    };
+    // Slow responses widen the ranges, and must not look like a wrong clock.
+    let skew = |(least, most): (f64, f64)| match (least - latest, earliest - most) {
+        (ahead, _) if ahead > MAX_CLOCK_SKEW_SECS => Some(format!("{} ahead", ago(ahead))),
+        (_, behind) if behind > MAX_CLOCK_SKEW_SECS => Some(format!("{} behind", ago(behind))),
+        _ => None,
+    };
+    let mut wrong = daemons_with(facts, |it| skew(clock(it)?));
+    wrong.extend(skew((0.0, 0.0)).map(|it| format!("this machine ({it})")));
+    check.report(
+        Level::Warn,
+        "Different from the leading master's",
+        &wrong,
+        "Run chrony or systemd-timesyncd everywhere. Schedules, certificates and logs depend on it.",
+    );
+    check.or_ok("Within a few seconds of each other")
+}
+
+fn versions(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("versions");
+    let leader = facts.daemons.iter().find(|it| it.kind == Kind::Leader);
+    let version = leader.map_or("", |it| &it.version);
+    check.report(
+        Level::Warn,
+        &format!("The leading master has {version}, unlike"),
+        &daemons_with(facts, |it| {
+            (![version, ""].contains(&it.version.as_str())).then(|| it.version.clone())
+        }),
+        "Finish the upgrade: first the masters, then the agents. Tasks keep running.",
+    );
+    check.or_ok(format!("All have {version}"))
+}
+
+fn election(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("zookeeper");
+    check.report(
+        Level::Fail,
+        "Not connected to it",
+        &daemons_at(facts, 0.0, |it| it.zookeeper_connected),
+        "Check that the servers in --zk can be reached from there.",
+    );
+    check.report(
+        Level::Warn,
+        "The number of masters doesn't fit --quorum",
+        &daemons_at(facts, 1.0, |it| it.quorum_mismatch),
+        "Start the missing masters, or correct --quorum. `mesos masters` lists them.",
+    );
+    let Some(ensemble) = &facts.ensemble else {
+        let mut all = facts.daemons.iter().filter_map(metrics);
+        if all.any(|it| it.zookeeper_connected.is_some()) {
+            let text = "Its servers were not asked, because the master doesn't show its flags";
+            check.add(Level::Warn, text, "Give their URL as --master=zk://….");
+        }
+        return check.or_ok("Not in use: there is one master");
+    };
+    let faulty = ensemble.servers.iter();
+    let faulty =
+        faulty.filter_map(|(server, fault)| Some(format!("{server} ({})", fault.as_ref()?)));
+    let (faulty, servers) = (Vec::from_iter(faulty), ensemble.servers.len());
+    check.report(
+        if faulty.len() * 2 >= servers {
+            Level::Fail
+        } else {
+            Level::Warn
+        },
+        "Not serving",
+        &faulty,
+        "Start these servers, and read their logs. No master can lead without a majority of them.",
+    );
+    let masters = ensemble.masters.as_ref().map(Vec::len);
+    match masters {
+        Some(0) => check.add(
+            Level::Fail,
+            "No master stands for election",
+            "Start mesos-master with the same --zk, including its path.",
+        ),
+        Some(1) => check.add(
+            Level::Warn,
+            "No master can take over from the only one",
+            "Start another mesos-master with the same --zk.",
+        ),
+        None if faulty.len() < servers => check.add(
+            Level::Warn,
+            "The list of masters can't be read",
+            "`mesos masters` says why.",
+        ),
+        _ => {}
+    }
+    if servers < 3 && masters > Some(1) {
+        let text = format!("The cluster has no leader if 1 of {servers} servers fails");
+        check.add(
+            Level::Warn,
+            text,
+            "Run three or five servers, and name all in --zk.",
+        );
+    }
+    check.or_ok(format!(
+        "{servers} servers, {} masters",
+        masters.unwrap_or(0)
+    ))
+}
+
+fn certificates(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("certificates");
+    let days = |daemon: &Daemon| metrics(daemon)?.certificate_days;
+    for (level, range) in [
+        (Level::Fail, f64::MIN..CERTIFICATE_FAIL_DAYS),
+        (Level::Warn, CERTIFICATE_FAIL_DAYS..CERTIFICATE_WARN_DAYS),
+    ] {
+        let ending = daemons_with(facts, |it| {
+            match days(it).filter(|it| range.contains(it))? {
+                ..=0.0 => Some("expired".to_owned()),
+                days => Some(format!("{} left", ago(days * 86_400.0))),
+            }
+        });
+        let advice = "Replace the certificate's files. The daemon reads them without a restart.";
+        check.report(level, "Near their end", &ending, advice);
+    }
+    check.or_ok(
+        match facts.daemons.iter().filter_map(days).reduce(f64::min) {
+            Some(days) => format!("The first one expires in {days:.0} days"),
+            None => "None seen".to_owned(),
+        },
+    )
+}
+
+fn disks(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("disks");
+    let free = |daemon: &Daemon| {
+        let metrics = metrics(daemon)?;
+        Some(metrics.disk_free_bytes? / metrics.disk_bytes.filter(|it| *it > 0.0)?)
+    };
+    let advice = "Free space in the file system of --work_dir. `mesos top --sort=disk` finds large sandboxes.";
+    for (level, range) in [
+        (Level::Fail, 0.0..DISK_FAIL_FRACTION),
+        (Level::Warn, DISK_FAIL_FRACTION..DISK_WARN_FRACTION),
+    ] {
+        let full = daemons_with(facts, |it| {
+            let free = free(it).filter(|it| range.contains(it))?;
+            Some(format!("{} free", percent(free)))
+        });
+        check.report(level, "Nearly full", &full, advice);
+    }
+    // Agents of Apache Mesos tell only this.
+    let keeps_none = daemons_at(facts, 0.0, |it| {
+        it.sandbox_max_age.filter(|_| it.disk_bytes.is_none())
+    });
+    check.report(
+        Level::Warn,
+        "Too full to keep old sandboxes",
+        &keeps_none,
+        advice,
+    );
+    check.or_ok(
+        match facts.daemons.iter().filter_map(free).reduce(f64::min) {
+            Some(free) => format!("The fullest has {} free", percent(free)),
+            None => "None seen".to_owned(),
+        },
+    )
+}
+
+fn settings(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("settings");
+    let damaged = daemons_with(facts, |daemon| {
+        let it = metrics(daemon)?;
+        let files = [
+            ("--acls", it.acls_damaged),
+            ("credentials", it.credentials_damaged),
+            ("--whitelist", it.whitelist_damaged),
+            ("key or certificate", it.tls_files_unusable),
+        ];
+        let damaged = files.into_iter().find(|(_, metric)| *metric == Some(1.0));
+        damaged.map(|(file, _)| file.to_owned())
+    });
+    let advice = "The daemon's log names the mistake. Correct it before the next restart.";
+    check.report(
+        Level::Fail,
+        "A changed file can't be used",
+        &damaged,
+        advice,
+    );
+    check.or_ok("No damaged files")
+}
+
+fn frameworks(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("frameworks");
+    let hoarders = facts.hoarders.iter();
+    check.report(
+        Level::Warn,
+        &format!("Holding offers for more than {HOARDING_SECS} s"),
+        &Vec::from_iter(hoarders.map(|(name, count)| format!("{name} ({count})"))),
+        "No other framework gets these resources. Restart its scheduler, or set the master's \
+         --offer_timeout.",
+    );
+    check.report(
+        Level::Warn,
+        "Disconnected",
+        &facts.disconnected,
+        "Start its scheduler before its failover timeout ends, or remove it with `mesos teardown`.",
+    );
+    check.or_ok(format!(
+        "{} connected, and none holds offers",
+        facts.frameworks
+    ))
+}
+
+fn access(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("open ports");
+    check.report(
+        Level::Warn,
+        "Whoever reaches these can run commands",
+        &daemons_with(facts, |it| {
+            let is_open = metrics(it)?.open_to_all == Some(1.0) && !is_local(&it.address);
+            is_open.then(|| it.address.clone())
+        }),
+        "Require credentials or certificates (docs/security.md), or close the ports to others.",
+    );
+    let unprotected = facts.ensemble.iter().filter(|it| !it.has_credentials);
+    let servers = unprotected
+        .flat_map(|it| &it.servers)
+        .map(|(server, _)| server.clone());
+    check.report(
+        Level::Warn,
+        "Whoever reaches ZooKeeper can change the registry",
+        &Vec::from_iter(servers.filter(|it| !is_local(it))),
+        "Put user:password@ into the masters' --zk, or close the ports to others.",
+    );
+    check.report(
+        Level::Warn,
+        "Not checked for this, nor for disks and certificates",
+        &daemons_with(facts, |it| match &it.answer.as_ref().ok()?.metrics {
+            None => Some("refuses its metrics".to_owned()),
+            Some(metrics) => metrics
+                .open_to_all
+                .is_none()
+                .then(|| "Apache Mesos".to_owned()),
+        }),
+        "Metrics need a principal that get_endpoints allows. Agents get your credentials only if \
+         the master has --authenticate_agents.",
+    );
+    check.or_ok("None lets other machines run commands without credentials")
+}

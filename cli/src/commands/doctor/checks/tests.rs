@@ -1,0 +1,141 @@
+use serde_json::{Value, json};
+
+use super::super::probe::Answer;
+use super::*;
+
+fn daemon(kind: Kind, hostname: &str, ip: &str, mut metrics: Value) -> Daemon {
+    let all = metrics.as_object_mut().unwrap();
+    all.entry("daemon/open_to_all").or_insert(json!(0));
+    Daemon {
+        kind,
+        hostname: hostname.to_owned(),
+        address: format!("{ip}:5051"),
+        version: "1.12.0".to_owned(),
+        answer: Ok(Answer {
+            clock: Some((-1.0, 0.5)),
+            metrics: serde_json::from_value(metrics).unwrap(),
+            hostname_fault: None,
+        }),
+    }
+}
+
+fn agent(metrics: Value) -> Daemon {
+    daemon(Kind::Agent, "node1", "192.0.2.2", metrics)
+}
+
+fn cluster(agents: Vec<Daemon>) -> Facts {
+    let master = daemon(Kind::Leader, "head", "192.0.2.1", json!({}));
+    Facts {
+        agents: agents.len(),
+        daemons: [vec![master], agents].concat(),
+        ..Facts::default()
+    }
+}
+
+/// Returns a line for each finding that is not `Ok`, and checks that it has advice.
+fn faults(facts: &Facts) -> String {
+    let findings = all(facts).into_iter().filter(|it| it.level != Level::Ok);
+    let lines = findings.map(|it| {
+        assert!(!it.advice.is_empty(), "{it:?}");
+        format!("{:?} {}", it.level, it.text)
+    });
+    Vec::from_iter(lines).join("\n")
+}
+
+#[test]
+fn metrics_reveal_faults() {
+    let disk = |free| json!({"system/disk_total_bytes": 100, "system/disk_free_bytes": free});
+    let days = |days| json!({"runtime/tls_certificate_days_left": days});
+    for (metrics, expected) in [
+        (disk(10), ""),
+        (disk(5), "Warn Nearly full: agent node1 (5% free)"),
+        (disk(0), "Fail Nearly full: agent node1 (0% free)"),
+        (
+            json!({"slave/executor_directory_max_allowed_age_secs": 0}),
+            "Warn Too full to keep old sandboxes: agent node1",
+        ),
+        (days(31), ""),
+        (days(20), "Warn Near their end: agent node1 (20 d 0 h left)"),
+        (days(-1), "Fail Near their end: agent node1 (expired)"),
+        (
+            json!({"daemon/acls_damaged": 1}),
+            "Fail A changed file can't be used: agent node1 (--acls)",
+        ),
+        (
+            json!({"daemon/open_to_all": 1}),
+            "Warn Whoever reaches these can run commands: agent node1 (192.0.2.2:5051)",
+        ),
+    ] {
+        assert_eq!(faults(&cluster(vec![agent(metrics)])), expected);
+    }
+}
+
+#[test]
+fn loopback_is_a_fault_only_beside_other_addresses() {
+    let local = |kind| {
+        daemon(
+            kind,
+            "localhost",
+            "127.0.1.1",
+            json!({"daemon/open_to_all": 1}),
+        )
+    };
+    let mut facts = cluster(vec![local(Kind::Agent)]);
+    assert_eq!(
+        faults(&facts),
+        "Fail Other machines can't use what these advertise: agent localhost (127.0.1.1:5051)"
+    );
+    facts.daemons[0] = local(Kind::Leader);
+    assert_eq!(faults(&facts), "");
+}
+
+#[test]
+fn a_slow_response_is_no_wrong_clock() {
+    let with = |clock| {
+        let mut agent = agent(json!({}));
+        agent.answer.as_mut().unwrap().clock = Some(clock);
+        faults(&cluster(vec![agent]))
+    };
+    assert_eq!(with((-4.0, 4.0)), "");
+    assert!(with((90.5, 92.0)).ends_with("master's: agent node1 (1 min 30 s ahead)"));
+    assert!(with((-12.0, -11.0)).ends_with("agent node1 (10 s behind)"));
+}
+
+#[test]
+fn the_report_on_many_agents_stays_short() {
+    let mut old = agent(json!({}));
+    old.version = "1.11.0".to_owned();
+    old.answer = Err("timed out".to_owned());
+    let mut facts = cluster(vec![old; 9_000]);
+    facts.unasked = 1_000;
+    let text = faults(&facts);
+    assert!(text.len() < 1_000, "{text}");
+    assert!(
+        text.contains("agent node1 (timed out), … (9000 in all)"),
+        "{text}"
+    );
+    assert!(text.contains("1000 daemons were not asked"), "{text}");
+    assert!(
+        text.contains("has 1.12.0, unlike: agent node1 (1.11.0)"),
+        "{text}"
+    );
+}
+
+#[test]
+fn zookeeper_needs_a_majority() {
+    let with = |down: usize, masters: usize, has_credentials| {
+        let server = |n| (format!("zk{n}:2181"), (n < down).then(|| "down".to_owned()));
+        let mut facts = cluster(vec![agent(json!({}))]);
+        facts.ensemble = Some(Ensemble {
+            servers: (0..3).map(server).collect(),
+            has_credentials,
+            masters: Some(vec![Default::default(); masters]),
+        });
+        faults(&facts)
+    };
+    assert_eq!(with(0, 2, true), "");
+    assert_eq!(with(1, 2, true), "Warn Not serving: zk0:2181 (down)");
+    assert!(with(2, 2, true).starts_with("Fail Not serving"));
+    assert_eq!(with(0, 0, true), "Fail No master stands for election");
+    assert!(with(0, 2, false).starts_with("Warn Whoever reaches ZooKeeper"));
+}

@@ -1,0 +1,227 @@
+//! The facts that the checks judge, and their collection.
+
+use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
+
+use client::cluster::{Cluster, ClusterError};
+use client::http_client::Authorization;
+use master_core::views::MissingAgent;
+use messages::v1::MasterInfo;
+use messages::v1::master::call::Type;
+use messages::v1::master::response::get_agents::Agent;
+use messages::v1::master::response::get_frameworks::Framework;
+use runtime::{Node, World};
+use tokio::time::sleep;
+
+use super::probe::{self, Answer};
+use super::zookeeper::Ensemble;
+use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
+use crate::commands::agents;
+use crate::commands::operator::{call, id_of};
+
+/// Maximum time for asking all daemons.
+const PROBES_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Number of seconds after which an unanswered offer counts as hoarded.
+pub(super) const HOARDING_SECS: u32 = 5;
+
+/// The state of a cluster.
+#[derive(Debug, Default)]
+pub(super) struct Facts {
+    /// The daemons that were asked in time, the leading master first.
+    pub(super) daemons: Vec<Daemon>,
+    /// Number of the other daemons.
+    pub(super) unasked: usize,
+    /// Number of connected agents.
+    pub(super) agents: usize,
+    pub(super) missing: Vec<MissingAgent>,
+    /// `None` if the cluster has no ZooKeeper, or if the user can't see its URL.
+    pub(super) ensemble: Option<Ensemble>,
+    /// Number of connected frameworks.
+    pub(super) frameworks: usize,
+    /// Names of the disconnected frameworks.
+    pub(super) disconnected: Vec<String>,
+    /// Names of frameworks, with the number of offers that they left unanswered.
+    pub(super) hoarders: Vec<(String, usize)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    Leader,
+    Standby,
+    Scheduler,
+    Agent,
+}
+
+/// A master, agent or scheduler.
+#[derive(Debug, Clone)]
+pub(super) struct Daemon {
+    pub(super) kind: Kind,
+    /// The name that it advertises.
+    pub(super) hostname: String,
+    /// The `host:port` that it advertises.
+    pub(super) address: String,
+    /// Empty if it is unknown.
+    pub(super) version: String,
+    /// Its response, or the reason why there is none.
+    pub(super) answer: Result<Answer, String>,
+}
+
+impl Facts {
+    pub(super) async fn gather(cluster: &Cluster, locator: &str) -> Result<Self, ClusterError> {
+        let leader = cluster.call(call(Type::GetMaster)).await?.get_master;
+        let leader = leader.and_then(|it| it.master_info);
+        let leader = leader.ok_or(ClusterError::NoLeader)?;
+        let (agents, missing) = (
+            cluster.agents().await?.agents,
+            agents::missing(cluster).await?,
+        );
+        let (flags, frameworks) = (master_flags(cluster).await, cluster.frameworks().await?);
+        let frameworks = frameworks.frameworks;
+        let ensemble = match flags.get("zk").filter(|_| !locator.starts_with("zk://")) {
+            Some(url) => Ensemble::ask(url).await,
+            None => Ensemble::ask(locator).await,
+        };
+
+        let absent: HashSet<_> = missing.iter().map(|it| it.id.as_str()).collect();
+        let connected: Vec<_> = agents
+            .iter()
+            .filter(|it| !absent.contains(id_of(it)))
+            .collect();
+        let candidates = ensemble
+            .iter()
+            .filter_map(|it| it.masters.as_ref())
+            .flatten();
+        let standbys = candidates.filter(|it| it.id != leader.id);
+        let mut daemons = vec![Daemon::master(Kind::Leader, &leader)];
+        daemons.extend(standbys.map(|it| Daemon::master(Kind::Standby, it)));
+        daemons.extend(frameworks.iter().filter_map(Daemon::scheduler));
+        daemons.extend(connected.iter().map(|it| Daemon::agent(it)));
+        let count = daemons.len();
+        let (daemons, hoarders) = tokio::join!(
+            ask_all(daemons, cluster, &flags),
+            find_hoarders(cluster, &frameworks)
+        );
+        let disconnected = frameworks.iter().filter(|it| !it.connected);
+        Ok(Self {
+            unasked: count - daemons.len(),
+            daemons,
+            agents: connected.len(),
+            ensemble,
+            frameworks: frameworks.iter().filter(|it| it.connected).count(),
+            disconnected: disconnected
+                .map(|it| it.framework_info.name.clone())
+                .collect(),
+            hoarders: hoarders?,
+            missing,
+        })
+    }
+}
+
+impl Daemon {
+    fn new(kind: Kind, hostname: &str, address: &str, version: &str) -> Self {
+        Self {
+            kind,
+            hostname: hostname.to_owned(),
+            address: address.to_owned(),
+            version: version.to_owned(),
+            answer: Ok(Answer::default()),
+        }
+    }
+
+    fn master(kind: Kind, info: &MasterInfo) -> Self {
+        let address = info.pid().split_once('@').map_or("", |(_, it)| it);
+        Self::new(kind, info.hostname(), address, info.version())
+    }
+
+    fn agent(agent: &Agent) -> Self {
+        let hostname = &agent.agent_info.hostname;
+        Self::new(Kind::Agent, hostname, address_of(agent), &agent.version)
+    }
+
+    /// Returns `None` unless a framework is a connected `mesos-scheduler`.
+    fn scheduler(framework: &Framework) -> Option<Self> {
+        let info = &framework.framework_info;
+        let mut labels = info.labels.iter().flat_map(|it| &it.labels);
+        let is_ours = labels.any(|it| it.key == "scheduler" && it.value() == "mesos-scheduler");
+        let address = info.webui_url().split('/').nth(2)?;
+        let (host, _) = address.rsplit_once(':')?;
+        (is_ours && framework.connected).then(|| Self::new(Kind::Scheduler, host, address, ""))
+    }
+
+    /// Returns a name such as `agent node1`.
+    pub(super) fn name(&self) -> String {
+        let kind = match self.kind {
+            Kind::Leader | Kind::Standby => "master",
+            Kind::Scheduler => "scheduler",
+            Kind::Agent => "agent",
+        };
+        format!("{kind} {}", self.hostname)
+    }
+
+    async fn ask(mut self, node: &Node, login: Option<&Authorization>) -> Self {
+        self.answer = probe::ask(node, &self.address, login).await;
+        // Redirects to the leader use its host name.
+        if matches!(self.kind, Kind::Leader | Kind::Standby)
+            && self.answer.is_ok()
+            && self.hostname.parse::<std::net::IpAddr>().is_err()
+            && let Some((_, port)) = self.address.rsplit_once(':')
+            && let Err(error) = probe::ask(node, &format!("{}:{port}", self.hostname), None).await
+            && let Ok(answer) = &mut self.answer
+        {
+            answer.hostname_fault = Some(error);
+        }
+        self
+    }
+}
+
+async fn ask_all(
+    daemons: Vec<Daemon>,
+    cluster: &Cluster,
+    master_flags: &BTreeMap<String, String>,
+) -> Vec<Daemon> {
+    let node = Node::offline(World::Real);
+    let for_agents = login_for_agents(cluster, master_flags);
+    let mut daemons = within(PROBES_TIMEOUT, daemons, |daemon| {
+        let login = match daemon.kind {
+            Kind::Leader | Kind::Standby => cluster.authorization.as_ref(),
+            Kind::Agent => for_agents.as_ref(),
+            // Any framework can claim to be a scheduler.
+            Kind::Scheduler => None,
+        };
+        daemon.ask(&node, login)
+    })
+    .await;
+    daemons.sort_by(|a, b| (a.kind, &a.hostname).cmp(&(b.kind, &b.hostname)));
+    daemons
+}
+
+/// Watches the offers that `frameworks` hold until all are answered, or for [`HOARDING_SECS`].
+async fn find_hoarders(
+    cluster: &Cluster,
+    frameworks: &[Framework],
+) -> Result<Vec<(String, usize)>, ClusterError> {
+    let offers = frameworks.iter().flat_map(|it| &it.offers);
+    let watched: HashSet<_> = offers.map(|it| it.id.value.as_str()).collect();
+    let mut hoarders = Vec::new();
+    for _ in (0..HOARDING_SECS).filter(|_| !watched.is_empty()) {
+        sleep(Duration::from_secs(1)).await;
+        let held = cluster
+            .frameworks()
+            .await?
+            .frameworks
+            .into_iter()
+            .map(|it| {
+                let offers = it.offers.iter();
+                let count = offers
+                    .filter(|it| watched.contains(it.id.value.as_str()))
+                    .count();
+                (it.framework_info.name, count)
+            });
+        hoarders = held.filter(|(_, count)| *count > 0).collect();
+        if hoarders.is_empty() {
+            break;
+        }
+    }
+    Ok(hoarders)
+}

@@ -1,0 +1,135 @@
+//! One request to a daemon, which yields its clock and the metrics that the checks need.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::http_client::fetch::fetch;
+use client::http_client::{Authorization, Endpoint};
+use http::header::{AUTHORIZATION, DATE};
+use http::{Request, StatusCode};
+use runtime::Node;
+use serde::Deserialize;
+use time::{Date, Month};
+
+use crate::commands::lists::now;
+
+/// Maximum time for a daemon's response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Maximum size of a response. A master has some kilobytes of metrics for each framework.
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+
+/// Time by which `Date` can be behind: it has whole seconds, and servers cache it for half a second.
+const DATE_LAG_SECS: f64 = 1.5;
+
+const MONTHS: [&str; 12] = [
+    "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
+];
+
+/// A daemon's response.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Answer {
+    /// The least and the most seconds by which its clock can be ahead of this machine's.
+    pub(super) clock: Option<(f64, f64)>,
+    /// `None` if it doesn't show them to this user.
+    pub(super) metrics: Option<Metrics>,
+    /// The reason why a master that responds at its address does not respond at its host name.
+    pub(super) hostname_fault: Option<String>,
+}
+
+/// Some of `/metrics/snapshot`. Daemons of Apache Mesos lack most of them.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct Metrics {
+    #[serde(rename = "daemon/open_to_all")]
+    pub(super) open_to_all: Option<f64>,
+    #[serde(rename = "daemon/acls_damaged")]
+    pub(super) acls_damaged: Option<f64>,
+    #[serde(rename = "daemon/credentials_damaged")]
+    pub(super) credentials_damaged: Option<f64>,
+    #[serde(rename = "daemon/whitelist_damaged")]
+    pub(super) whitelist_damaged: Option<f64>,
+    #[serde(rename = "runtime/tls_certificate_days_left")]
+    pub(super) certificate_days: Option<f64>,
+    #[serde(rename = "runtime/tls_files_unusable")]
+    pub(super) tls_files_unusable: Option<f64>,
+    #[serde(rename = "system/disk_total_bytes")]
+    pub(super) disk_bytes: Option<f64>,
+    #[serde(rename = "system/disk_free_bytes")]
+    pub(super) disk_free_bytes: Option<f64>,
+    #[serde(rename = "slave/executor_directory_max_allowed_age_secs")]
+    pub(super) sandbox_max_age: Option<f64>,
+    #[serde(rename = "master/zookeeper_connected")]
+    pub(super) zookeeper_connected: Option<f64>,
+    #[serde(rename = "master/masters_quorum_mismatch")]
+    pub(super) quorum_mismatch: Option<f64>,
+}
+
+/// Asks the daemon at `host:port`. The error is the reason why it gave no usable response.
+pub(super) async fn ask(
+    node: &Node,
+    address: &str,
+    login: Option<&Authorization>,
+) -> Result<Answer, String> {
+    let endpoint = Endpoint::at(address, "/metrics/snapshot").map_err(|it| it.to_string())?;
+    let mut request = Request::new(Bytes::new());
+    let login = login.map(|it| (AUTHORIZATION, it.header().clone()));
+    request.headers_mut().extend(login);
+    let sent = now();
+    let response = fetch(
+        node,
+        &endpoint,
+        request,
+        RESPONSE_TIMEOUT,
+        MAX_RESPONSE_BYTES,
+    )
+    .await;
+    let (response, received) = (response.map_err(|it| it.to_string())?, now());
+    let metrics = match response.status() {
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => None,
+        StatusCode::OK => Some(
+            serde_json::from_slice(response.body())
+                .map_err(|_| format!("{address} is not a daemon of Mesos"))?,
+        ),
+        status => return Err(format!("{address} answers {status}")),
+    };
+    let date = response.headers().get(DATE);
+    let date = date.and_then(|it| parse_date(it.to_str().ok()?));
+    let clock = date.map(|date| (date - received, date + DATE_LAG_SECS - sent));
+    Ok(Answer {
+        clock,
+        metrics,
+        hostname_fault: None,
+    })
+}
+
+/// Parses a date such as `Sun, 06 Nov 1994 08:49:37 GMT` into seconds since 1970.
+fn parse_date(text: &str) -> Option<f64> {
+    let parts: Vec<_> = text.split([' ', ':']).collect();
+    let [_, day, month, year, hour, minute, second, "GMT"] = parts[..] else {
+        return None;
+    };
+    let month = MONTHS.iter().position(|it| *it == month)?;
+    let month = Month::January.nth_next(u8::try_from(month).ok()?);
+    let date = Date::from_calendar_date(year.parse().ok()?, month, day.parse().ok()?).ok()?;
+    let time = date.with_hms(
+        hour.parse().ok()?,
+        minute.parse().ok()?,
+        second.parse().ok()?,
+    );
+    Some(time.ok()?.assume_utc().unix_timestamp() as f64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_of_http_are_parsed() {
+        assert_eq!(
+            parse_date("Sun, 06 Nov 1994 08:49:37 GMT"),
+            Some(784_111_777.0)
+        );
+        assert_eq!(parse_date("Sun, 31 Nov 1994 08:49:37 GMT"), None);
+        assert_eq!(parse_date("soon"), None);
+    }
+}

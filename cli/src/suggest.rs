@@ -1,0 +1,38 @@
+//! Suggestions for mistyped names.
+
+/// Minimum similarity of a suggestion, from 0 to 1. One wrong letter in three is above it.
+const MIN_SIMILARITY: f64 = 0.6;
+
+/// Returns the sentence that suggests the nearest of `known`, on a line of its own. Returns an empty
+/// text if none is near.
+pub(crate) fn did_you_mean<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+    let typed = typed.to_lowercase();
+    let similarity = |name: &str| {
+        // Spares the comparison of long IDs with a short name.
+        let lengths = [name.len(), typed.len()].map(|length| length as f64);
+        match lengths[0].min(lengths[1]) < MIN_SIMILARITY * lengths[0].max(lengths[1]) {
+            true => 0.0,
+            false => strsim::normalized_damerau_levenshtein(&name.to_lowercase(), &typed),
+        }
+    };
+    let rated = known.into_iter().map(|name| (similarity(name), name));
+    rated
+        .filter(|(similarity, _)| *similarity >= MIN_SIMILARITY)
+        .min_by(|a, b| b.0.total_cmp(&a.0))
+        .map(|(_, name)| format!("\nDid you mean '{name}'?"))
+        .unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_near_name_is_suggested() {
+        let suggest = |typed| did_you_mean(typed, ["web", "worker", "workers", "database"]);
+        assert_eq!(suggest("wbe"), "\nDid you mean 'web'?");
+        assert_eq!(suggest("Wroker"), "\nDid you mean 'worker'?");
+        assert_eq!(suggest("cache"), "");
+        assert_eq!(suggest(""), "");
+    }
+}
