@@ -18,6 +18,7 @@ use crate::commands::lists::{now, print_json, state_word};
 use crate::commands::operator::{id_of, is_named};
 use crate::commands::usage::{self, Measure, agent_query, task_query};
 use crate::commands::{agents, drain, print_text};
+use crate::suggest::did_you_mean;
 use crate::table::table;
 
 /// Number of characters of a graph.
@@ -42,11 +43,17 @@ impl Inspect {
             Ok(task) => return print_text(&show_task(cluster, &task, &agents).await?),
             Err(error) => error,
         };
-        let named = agents.iter().filter(|it| is_named(it, &self.task.task));
+        let name = &self.task.task;
+        let named = agents.iter().filter(|it| is_named(it, name));
         match Vec::from_iter(named)[..] {
-            [] => Err(agents::absence(cluster, &self.task.task)
-                .await
-                .map_or(error, Into::into)),
+            [] => {
+                let hosts = agents.iter().map(|it| it.agent_info.hostname.as_str());
+                let unknown = || format!("{error}{}", did_you_mean(name, hosts));
+                Err(agents::absence(cluster, name)
+                    .await
+                    .unwrap_or_else(unknown)
+                    .into())
+            }
             [agent] if self.json => print_json(agent),
             [agent] => print_text(&show_agent(cluster, agent).await?),
             _ => Err(
