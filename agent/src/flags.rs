@@ -2,7 +2,7 @@
 
 use daemon::flags::{Flag, Program, Secret};
 
-use crate::options::{containers, docker, isolation, modules, oversubscription};
+use crate::options::{containers, docker, isolation, modules, networks, oversubscription};
 use crate::{resources, unimplemented};
 
 const FLAGS: &[Flag] = &[
@@ -211,6 +211,7 @@ pub const PROGRAM: Program = Program {
         docker::FLAGS,
         isolation::FLAGS,
         modules::FLAGS,
+        networks::FLAGS,
         oversubscription::FLAGS,
         unimplemented::FLAGS,
         daemon::unimplemented::COMMON,

@@ -4,6 +4,7 @@ pub(crate) mod containers;
 pub(crate) mod docker;
 pub(crate) mod isolation;
 pub(crate) mod modules;
+pub(crate) mod networks;
 pub(crate) mod oversubscription;
 
 use std::collections::BTreeMap;

@@ -10,7 +10,6 @@ use daemon::unimplemented::{
 const SYSTEMD: &str = "Containers leave the agent's unit by --cgroups_root.";
 
 const IMAGES: &str = "Only Docker can run images. Tasks with an image in a MESOS container fail.";
-const CNI: &str = "There are no CNI networks. Tasks that name a network in a MESOS container fail.";
 const GPUS: &str = "GPUs are not detected or assigned to tasks.";
 const STORAGE: &str = "There are no resource providers or CSI plugins. Their disks are not offered, \
                        and tasks with CSI volumes fail.";
@@ -59,6 +58,11 @@ pub(crate) const FLAGS: &[Flag] = &[
         Duration,
         "The time between heartbeats is fixed.",
     ),
+    needless(
+        "network_cni_root_dir_persist",
+        Bool,
+        "Addresses are always given back after a reboot.",
+    ),
     needless("systemd_enable_support", Bool, SYSTEMD),
     needless("systemd_runtime_directory", Text, SYSTEMD),
     missing_feature("appc_simple_discovery_uri_prefix", Text, IMAGES),
@@ -69,10 +73,6 @@ pub(crate) const FLAGS: &[Flag] = &[
     missing_feature("image_gc_config", Json, IMAGES),
     missing_feature("image_providers", Text, IMAGES),
     missing_feature("image_provisioner_backend", Text, IMAGES),
-    missing_feature("network_cni_config_dir", Text, CNI),
-    missing_feature("network_cni_metrics", Bool, CNI),
-    missing_feature("network_cni_plugins_dir", Text, CNI),
-    missing_feature("network_cni_root_dir_persist", Bool, CNI),
     missing_feature("nvidia_gpu_devices", Text, GPUS),
     missing_feature("csi_plugin_config_dir", Text, STORAGE),
     missing_feature("disk_profile_adaptor", Text, STORAGE),

@@ -45,7 +45,9 @@ pub use containerizer::{
 pub use docker::{DockerContainerizer, DockerOptions};
 pub use fetch::FetchError;
 pub use isolator::IsolatorError;
-pub use isolators::{Isolation, IsolationError, IsolatorOptions, IsolatorsError};
+pub use isolators::{
+    Isolation, IsolationError, IsolatorOptions, IsolatorsError, NetworkDns, NetworkOptions,
+};
 pub use launcher::{Launcher, LauncherError};
 pub use logs::{Logrotate, ParameterError};
 pub use mesos::{CreateError, MesosContainerizer, Options};

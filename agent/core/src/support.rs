@@ -79,6 +79,10 @@ pub(crate) fn check_launch(
         if is_generated || runs_groups {
             checked = checked.and(check_task(task));
         }
+        if runs_groups && task.container.as_ref().is_some_and(has_named_network) {
+            let reason = "the tasks of a group share the network of their executor; name it there";
+            checked = checked.and(refuse("container.network_infos", reason));
+        }
         if runs_groups {
             checked = checked.and(group::check_task(config, task));
         }
@@ -156,10 +160,14 @@ pub fn check_container(container: &v1::ContainerInfo) -> Result<(), Unsupported>
             "it needs a container of the type DOCKER",
         );
     }
-    container.network_infos.iter().try_for_each(check_network)?;
-    if !container.hostname().is_empty() {
-        let reason = "it needs a CNI network, which is not supported yet; \
-                      remove it to use the agent's hostname";
+    let mut unnamed = container
+        .network_infos
+        .iter()
+        .filter(|it| it.name.is_none());
+    unnamed.try_for_each(check_host_network)?;
+    if !container.hostname().is_empty() && !has_named_network(container) {
+        let reason =
+            "it needs a named network in network_infos; remove it to use the agent's hostname";
         return refuse("container.hostname", reason);
     }
     if container.tty_info.is_some() {
@@ -169,16 +177,13 @@ pub fn check_container(container: &v1::ContainerInfo) -> Result<(), Unsupported>
     Ok(())
 }
 
-/// Accepts only the agent's network, which has no name.
-fn check_network(network: &v1::NetworkInfo) -> Result<(), Unsupported> {
-    if let Some(name) = &network.name {
-        let reason = format!(
-            "cannot join the network '{name}': CNI networks are not supported yet; \
-             use the agent's network, or a container of the type DOCKER"
-        );
-        return refuse("container.network_infos", reason);
-    }
-    let reason = "they need a CNI network, which is not supported yet";
+fn has_named_network(container: &v1::ContainerInfo) -> bool {
+    container.network_infos.iter().any(|it| it.name.is_some())
+}
+
+/// Checks the agent's network, which has no name.
+fn check_host_network(network: &v1::NetworkInfo) -> Result<(), Unsupported> {
+    let reason = "they need a network with a name; remove them to use the agent's network";
     let mut addresses = network.ip_addresses.iter();
     if addresses.any(|it| !it.ip_address().is_empty()) {
         return refuse("container.network_infos.ip_addresses", reason);

@@ -1,6 +1,6 @@
 //! The flags for containers in Docker.
 
-mod dns;
+pub(super) mod dns;
 
 use std::{env, path};
 
@@ -22,7 +22,7 @@ pub(crate) const FLAGS: &[Flag] = &[
     .default("mesos"),
     Flag::json(
         "default_container_dns",
-        "JSON with name servers, search domains and options for Docker's networks, such as\n\
+        "JSON with name servers, search domains and options for CNI and Docker networks, such as\n\
          {\"docker\": [{\"network_mode\": \"BRIDGE\", \"dns\": {\"nameservers\": [\"10.0.0.2\"]}}]}.",
     ),
     Flag::text(

@@ -138,6 +138,7 @@ pub(super) fn read(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
         disallow_sharing_agent_pid_namespace: flags.get("disallow_sharing_agent_pid_namespace")?,
         disallow_sharing_agent_ipc_namespace: flags.get("disallow_sharing_agent_ipc_namespace")?,
         default_shm_bytes: shm_size.map(|size| size.get()),
+        networks: super::networks::read(flags)?,
         host_path_creation: creation
             .filter(|path| !path.is_empty())
             .map(Into::into)

@@ -3,7 +3,10 @@
 use actors::scheduler_driver::Room;
 use messages::v1::executor_info::Type as ExecutorType;
 use messages::v1::offer::operation::{Launch, LaunchGroup, Type};
-use messages::v1::{ExecutorId, ExecutorInfo, FrameworkId, Offer, TaskGroupInfo, TaskInfo, offer};
+use messages::v1::{
+    ContainerInfo, ExecutorId, ExecutorInfo, FrameworkId, Offer, TaskGroupInfo, TaskInfo,
+    container_info, offer,
+};
 use model::{Resources, Role};
 
 use crate::execute::work::Work;
@@ -42,6 +45,11 @@ pub(crate) fn launch(
         },
         framework_id: framework_id.cloned(),
         resources: room.take(&needs)?,
+        container: (!work.networks.is_empty()).then(|| ContainerInfo {
+            r#type: container_info::Type::Mesos.into(),
+            network_infos: work.networks.clone(),
+            ..ContainerInfo::default()
+        }),
         ..ExecutorInfo::default()
     };
     Some(offer::Operation {

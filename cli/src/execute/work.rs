@@ -4,7 +4,9 @@ use daemon::flags::{FlagError, Flags};
 use messages::json::{self, JsonError};
 use messages::table::Described;
 use messages::v1::environment::Variable;
-use messages::v1::{AgentId, CommandInfo, Environment, TaskGroupInfo, TaskId, TaskInfo};
+use messages::v1::{
+    AgentId, CommandInfo, Environment, NetworkInfo, TaskGroupInfo, TaskId, TaskInfo,
+};
 use model::resources::advice;
 use model::{ResourceError, Resources, Role};
 use serde::Serialize;
@@ -22,6 +24,8 @@ pub(crate) struct Work {
     pub(crate) needs: Vec<Resources>,
     /// Whether to launch the tasks as a group.
     pub(crate) is_group: bool,
+    /// Networks that the executor of the group joins.
+    pub(crate) networks: Vec<NetworkInfo>,
     /// Role whose resources are used.
     pub(crate) role: Role,
 }
@@ -42,6 +46,8 @@ pub(crate) enum WorkError {
     NoCommand,
     #[error("'--{0}' can only be set when both '--task' and '--task_group' are not set")]
     WithTask(&'static str),
+    #[error("'--networks' can't be set with '--task'; name them in its 'container.network_infos'")]
+    NetworksWithTask,
     #[error("Failed to parse '--{flag}': {error}")]
     BadMessage {
         flag: &'static str,
@@ -74,6 +80,7 @@ impl Work {
         }
         match (task, group) {
             (Some(_), Some(_)) => Err(WorkError::TaskAndGroup),
+            (Some(_), None) if flags.is_given("networks") => Err(WorkError::NetworksWithTask),
             (Some(mut task), None) => {
                 fill_agent_in(&mut task);
                 Self::of(vec![parse("task", &task)?], false, role)
@@ -85,7 +92,10 @@ impl Work {
                 if group.tasks.is_empty() {
                     return Err(WorkError::EmptyGroup);
                 }
-                Self::of(group.tasks, true, role)
+                Ok(Self {
+                    networks: networks(flags)?,
+                    ..Self::of(group.tasks, true, role)?
+                })
             }
             (None, None) => Self::of(vec![command_task(flags)?], false, role),
         }
@@ -105,6 +115,7 @@ impl Work {
             tasks,
             needs,
             is_group,
+            networks: Vec::new(),
             role,
         })
     }
@@ -125,6 +136,20 @@ impl Work {
         }
         total
     }
+}
+
+/// Reads `--networks`.
+fn networks(flags: &Flags) -> Result<Vec<NetworkInfo>, FlagError> {
+    let list: Option<String> = flags.get("networks")?;
+    let network = |name: &str| NetworkInfo {
+        name: Some(name.to_owned()),
+        ..NetworkInfo::default()
+    };
+    Ok(list
+        .iter()
+        .flat_map(|it| it.split_terminator(','))
+        .map(network)
+        .collect())
 }
 
 /// Parses the message in a flag.

@@ -6,8 +6,8 @@ use messages::v1::ContainerInfo;
 
 use super::volumes::{Origin, origins};
 use super::{
-    IsolatorOptions, block_io, capabilities, cpu, devices, disk, host_path, memory, namespaces,
-    persistent_volumes, pids, posix, rlimits, sandbox_path, seccomp, secret,
+    IsolatorOptions, block_io, capabilities, cni, cpu, devices, disk, host_path, memory,
+    namespaces, persistent_volumes, pids, posix, rlimits, sandbox_path, seccomp, secret,
 };
 use crate::cgroups::{Cgroups, Controller};
 use crate::isolator::Isolator;
@@ -134,8 +134,8 @@ pub(super) const KNOWN: &[Known] = &[
     .always_on(),
     Known::new("filesystem/linux", Support::Others(VOLUMES)),
     Known::new("filesystem/shared", Support::Others(VOLUMES)),
-    // Apache Mesos always turns these two on. The first is idle without named networks.
-    Known::new("network/cni", Support::Needless),
+    // Before the volumes, so that a task's own /etc/hosts hides the one of its network.
+    alone(cni::NAME, |options| Box::new(cni::Cni::new(options))).always_on(),
     Known::new("environment_secret", Support::Needless),
     alone("posix/cpu", |_| Box::new(posix::Cpu)),
     alone("posix/mem", |_| Box::new(posix::Mem)),

@@ -2,6 +2,7 @@
 
 mod block_io;
 mod capabilities;
+mod cni;
 mod cpu;
 mod device_program;
 mod devices;
@@ -33,6 +34,7 @@ use crate::containerizer::ContainerConfig;
 use crate::isolator::{Isolator, IsolatorError};
 use known::{KNOWN, Known, Support};
 
+pub use cni::{NetworkDns, NetworkOptions};
 pub use isolation::{Isolation, IsolationError};
 pub use options::IsolatorOptions;
 pub(crate) use rlimits::{nest_rlimits, set_rlimits};

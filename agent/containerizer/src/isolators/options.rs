@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use messages::v1::{CapabilityInfo, DeviceWhitelist};
 
+use super::cni::NetworkOptions;
 use super::isolation::Isolation;
 use crate::launcher::Launcher;
 
@@ -52,6 +53,8 @@ pub struct IsolatorOptions {
     pub default_shm_bytes: Option<u64>,
     /// `--host_path_volume_force_creation`: the folders in which missing host paths of volumes are created.
     pub host_path_creation: Vec<PathBuf>,
+    /// The settings of named networks.
+    pub networks: NetworkOptions,
 }
 
 impl IsolatorOptions {

@@ -73,6 +73,7 @@ fn isolators(isolation: &str) -> IsolatorOptions {
         disallow_sharing_agent_ipc_namespace: false,
         default_shm_bytes: None,
         host_path_creation: Vec::new(),
+        networks: containerizer::NetworkOptions::default(),
     }
 }
 

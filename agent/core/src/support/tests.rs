@@ -62,10 +62,6 @@ fn a_field_of_a_container_is_refused_wherever_it_is_set() {
         ("docker", json!({"docker": {"image": "busybox"}})),
         ("mesos.image", json!({"mesos": {"image": image}})),
         (
-            "network_infos",
-            json!({"network_infos": [{}, {"name": "overlay"}]}),
-        ),
-        (
             "network_infos.port_mappings",
             json!({"network_infos": [{"port_mappings": mapping}]}),
         ),
@@ -97,6 +93,14 @@ fn a_field_of_a_container_is_refused_wherever_it_is_set() {
         assert_names(plain, &of("--default_container_info"));
         assert_eq!(failure(config, |it| it.run(task_in(json!({})))), None);
     }
+}
+
+#[test]
+fn a_named_network_is_for_whole_executors() {
+    let task = task_in(json!({"network_infos": [{}, {"name": "overlay"}], "hostname": "web"}));
+    assert_eq!(failure(config(), |it| it.run(task.clone())), None);
+    let in_group = failure(config(), |it| it.run_group(group_executor(), vec![task]));
+    assert_names(in_group, "'container.network_infos' of task 't'");
 }
 
 #[test]

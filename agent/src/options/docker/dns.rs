@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use containerizer::NetworkDns;
 use daemon::flags::Flags;
 use engine::settings::{DefaultDns, Dns};
 use serde::Deserialize;
@@ -37,6 +38,8 @@ struct Network {
 struct GivenDns {
     #[serde(flatten)]
     known: Dns,
+    /// Docker has no such setting.
+    domain: Option<String>,
     #[serde(flatten)]
     unknown: Unknown,
 }
@@ -47,18 +50,32 @@ pub(super) fn read(flags: &Flags) -> Result<DefaultDns, OptionError> {
     select(given).or_else(|(network, expected)| unfit(FLAG, network, expected))
 }
 
+/// Returns the settings for CNI networks by their names. `None` stands for all others.
+pub(crate) fn read_for_cni(
+    flags: &Flags,
+) -> Result<BTreeMap<Option<String>, NetworkDns>, OptionError> {
+    let given: Given = flags.read_json(FLAG)?.unwrap_or_default();
+    let convert = |GivenDns { known, domain, .. }| NetworkDns {
+        nameservers: known.nameservers,
+        domain,
+        search: known.search,
+        options: known.options,
+    };
+    let networks = given.mesos.into_iter();
+    Ok(networks
+        .map(|it| (it.network_name, convert(it.dns)))
+        .collect())
+}
+
 /// Logs warnings about the parts of the flag that have no effect.
 pub(super) fn advise(flags: &Flags) {
     let Ok(Some(given)) = flags.read_json::<Given>(FLAG) else {
         return;
     };
-    if !given.mesos.is_empty() {
-        warn!(
-            "'mesos' in --{FLAG} has no effect: it is for CNI networks, which this agent lacks. \
-             Tasks outside Docker use the name servers of the machine"
-        );
+    if given.docker.iter().any(|it| it.dns.domain.is_some()) {
+        warn!("ignoring 'domain' for Docker's networks in --{FLAG}; use 'search'");
     }
-    let inner = given.docker.iter();
+    let inner = given.docker.iter().chain(&given.mesos);
     let inner = inner.flat_map(|it| it.unknown.keys().chain(it.dns.unknown.keys()));
     for key in given.unknown.keys().chain(inner) {
         warn!("ignoring the unknown key '{key}' in --{FLAG}");

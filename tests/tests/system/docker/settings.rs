@@ -21,9 +21,6 @@ fn the_settings_of_the_agent_and_the_task_hold_in_the_container() {
     ]) else {
         return;
     };
-    cluster
-        .agent
-        .wait_for_line("'mesos' in --default_container_dns has no effect");
     let command = "cat /etc/resolv.conf; echo $SITE $FROM_IMAGE files=$(ulimit -n); \
                    grep CapEff /proc/self/status; until stty size | grep '30 100'; do sleep 0.1; done";
     let mut info = task(command, json!({"network": "BRIDGE"}));

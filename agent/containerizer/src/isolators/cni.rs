@@ -1,0 +1,384 @@
+//! `network/cni`: named networks, which plugins of the Container Network Interface set up.
+//!
+//! A container that names networks gets a network namespace, which the plugins connect before its first process
+//! starts. Its folder below `--work_dir` keeps the namespace alive, and has its `/etc` files and the steps to undo
+//! (`attachments.rs`). The folder is removed last, so a later agent gives back whatever an earlier one has left.
+
+mod attachments;
+mod config;
+mod files;
+mod namespace;
+mod plugin;
+mod port_mapper;
+mod result;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, DirBuilder};
+use std::io;
+use std::net::IpAddr;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use messages::v1::network_info::{IpAddress, Protocol};
+use messages::v1::{ContainerStatus, NetworkInfo, ResourceStatistics};
+use model::ids::ContainerId;
+use rustix::process::geteuid;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::IsolatorOptions;
+use crate::blocking;
+use crate::container::Container;
+use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
+use crate::process_table::Entry;
+use attachments::Attachments;
+use config::Network;
+use plugin::Plugins;
+use result::Addressing;
+
+pub use files::NetworkDns;
+
+pub(super) const NAME: &str = "network/cni";
+
+/// Folder in `--work_dir` with a folder for each container, as in Apache Mesos.
+const ROOT: &str = "isolators/network/cni";
+
+/// Maximum time for which the end of a container waits until it has left its networks. That goes on afterwards.
+const LEAVE_WAIT: Duration = Duration::from_secs(10);
+/// Delay before a failed attempt to leave is repeated. It doubles each time.
+const FIRST_RETRY_DELAY: Duration = Duration::from_secs(1);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
+/// Maximum number of ended containers that can't leave their networks. No container joins one beyond that.
+const MAX_RETRYING: usize = 1024;
+
+/// Settings of the isolator `network/cni`.
+#[derive(Debug, Clone, Default)]
+pub struct NetworkOptions {
+    /// `--network_cni_config_dir`. Without it, there are no named networks.
+    pub config_dir: Option<PathBuf>,
+    /// `--network_cni_plugins_dir`: the folders in which plugins are searched.
+    pub plugin_dirs: Vec<PathBuf>,
+    /// `--network_cni_plugin_timeout`: the time after which a plugin is killed.
+    pub plugin_timeout: Duration,
+    /// `--network_cni_metrics`: count the traffic of containers in their statistics.
+    pub metrics: bool,
+    /// The part `mesos` of `--default_container_dns`, by the names of networks. `None` stands for all others.
+    pub dns: BTreeMap<Option<String>, NetworkDns>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Cni(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    options: NetworkOptions,
+    root: PathBuf,
+    plugins: Plugins,
+    /// The containers that have a folder, but for those of earlier agents that still run.
+    phases: Mutex<BTreeMap<ContainerId, Phase>>,
+}
+
+/// The progress of a container. Only one plugin may run for it at a time.
+#[derive(Debug)]
+enum Phase {
+    /// The channel closes when no plugin adds the container any more.
+    Joining(oneshot::Receiver<()>),
+    Leaving,
+    /// An attempt to leave has failed.
+    Retrying,
+}
+
+/// The result of the first attempt to leave.
+type Left = oneshot::Receiver<Result<(), IsolatorError>>;
+
+impl Cni {
+    pub(super) fn new(options: &IsolatorOptions) -> Self {
+        let networks = &options.networks;
+        Self(Arc::new(Shared {
+            root: options.work_dir.join(ROOT),
+            plugins: Plugins::new(networks.plugin_timeout),
+            options: networks.clone(),
+            phases: Mutex::default(),
+        }))
+    }
+
+    async fn join(&self, new: NewContainer<'_>) -> Result<Additions, IsolatorError> {
+        let (id, info) = (&new.container.id, new.config.container_info.as_ref());
+        let requests = info.iter().flat_map(|it| &it.network_infos);
+        let requests: Vec<_> = requests.filter(|it| it.name.is_some()).cloned().collect();
+        if requests.is_empty() {
+            return Ok(Additions::default());
+        }
+        if id.parent().is_some() {
+            return Err(IsolatorError::Nested("network_infos"));
+        }
+        let hostname = info.map(|it| it.hostname()).filter(|it| !it.is_empty());
+        let hostname = hostname.unwrap_or(id.leaf());
+        files::check_hostname(hostname)?;
+        let networks = self.0.find(&requests)?;
+        let results = self.attach(id, networks).await?;
+
+        let joined: Vec<_> = requests.iter().zip(&results).collect();
+        let statuses = joined.iter().map(|(request, it)| status(request, it));
+        let statuses = statuses.collect::<Result<Vec<_>, _>>()?;
+        new.container.store_state(NAME, &statuses)?;
+        let addresses = results.iter().flat_map(|it| &it.addresses);
+        let address = addresses.copied().min_by_key(IpAddr::is_ipv6);
+        let dns = joined
+            .iter()
+            .filter_map(|(it, result)| self.0.dns(it, result));
+        let folder = self.0.folder(id);
+        files::write(&folder, hostname, address, &dns.collect::<Vec<_>>())?;
+        // The agent's address doesn't exist in the container.
+        let mut environment = vec![("LIBPROCESS_IP".to_owned(), "0.0.0.0".to_owned())];
+        environment.extend(address.map(|it| ("MESOS_CONTAINER_IP".to_owned(), it.to_string())));
+        Ok(Additions {
+            volumes: files::volumes(&folder, new.launch.root.is_some()),
+            environment,
+            network_namespace: Some(namespace::path(&folder)),
+            hostname: Some(hostname.to_owned()),
+            ..Additions::default()
+        })
+    }
+
+    /// Creates the namespace and runs the plugins. That goes on if the launch is cancelled, because a plugin that is
+    /// killed may leave something that it doesn't find again.
+    async fn attach(
+        &self,
+        id: &ContainerId,
+        networks: Vec<Network>,
+    ) -> Result<Vec<Addressing>, IsolatorError> {
+        let (shared, id) = (Arc::clone(&self.0), id.clone());
+        let folder = shared.folder(&id);
+        // The configurations in it can have passwords.
+        let created = DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&folder);
+        created.map_err(failed("create", &folder))?;
+        let (is_busy, done) = oneshot::channel();
+        shared.phases().insert(id.clone(), Phase::Joining(done));
+        let attaching = blocking::spawn(async move {
+            let _is_busy: oneshot::Sender<()> = is_busy;
+            namespace::create(&folder)?;
+            let mut attachments = Attachments::new(id, folder, &shared.options.plugin_dirs);
+            attachments.add(&shared.plugins, networks).await
+        });
+        let stopping = || invalid("the agent is stopping");
+        attaching.await.ok_or_else(stopping)?
+    }
+
+    /// Begins to take a container out of its networks. Returns `None` if that has begun already.
+    fn begin_leaving(&self, id: ContainerId) -> Option<Left> {
+        let joining = {
+            let mut phases = self.0.phases();
+            if matches!(phases.get(&id), Some(Phase::Leaving | Phase::Retrying)) {
+                return None;
+            }
+            phases.insert(id.clone(), Phase::Leaving)
+        };
+        let (report, left) = oneshot::channel();
+        let shared = Arc::clone(&self.0);
+        drop(blocking::spawn(async move {
+            if let Some(Phase::Joining(done)) = joining {
+                let _ = done.await;
+            }
+            let first = shared.leave(&id).await;
+            let has_failed = first.is_err();
+            let _ = report.send(first);
+            if has_failed {
+                shared.retry_leaving(&id).await;
+            }
+            shared.phases().remove(&id);
+        }));
+        Some(left)
+    }
+}
+
+impl Isolator for Cni {
+    /// Only warns, because a network's own daemon often writes its configuration after the agent has started.
+    fn check_settings(&self) -> Result<(), IsolatorError> {
+        if let Some(folder) = &self.0.options.config_dir {
+            config::log_all(folder, &self.0.options.plugin_dirs);
+        }
+        Ok(())
+    }
+
+    fn prepare<'a>(&'a self, new: NewContainer<'a>) -> IsolatorFuture<'a, Additions> {
+        Box::pin(self.join(new))
+    }
+
+    fn status(&self, container: &Container, status: &mut ContainerStatus) {
+        let networks = container.state::<Vec<NetworkInfo>>(NAME);
+        status.network_infos.extend(networks.unwrap_or_default());
+    }
+
+    fn usage(&self, container: &Container, _: &[&Entry], usage: &mut ResourceStatistics) {
+        let has_networks = container.record.get().isolators.contains_key(NAME);
+        if self.0.options.metrics
+            && has_networks
+            && let Some(process) = container.process.get()
+        {
+            namespace::count_traffic(process.id().pid, usage);
+        }
+    }
+
+    fn cleanup<'a>(&'a self, container: &'a Container) -> IsolatorFuture<'a> {
+        Box::pin(async {
+            if !self.0.folder(&container.id).exists() {
+                return Ok(());
+            }
+            wait(self.begin_leaving(container.id.clone())).await
+        })
+    }
+
+    fn cleanup_orphans<'a>(&'a self, running: &'a BTreeSet<ContainerId>) -> IsolatorFuture<'a> {
+        Box::pin(async {
+            let entries = match fs::read_dir(&self.0.root) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+                entries => entries.map_err(failed("read", &self.0.root))?,
+            };
+            let names = entries.flatten().map(|entry| entry.file_name());
+            let ids = names.map(|name| ContainerId::from(name.to_string_lossy().into_owned()));
+            let orphans = ids.filter(|id| !running.contains(id));
+            let leaving: Vec<_> = orphans.filter_map(|id| self.begin_leaving(id)).collect();
+            wait(leaving).await
+        })
+    }
+}
+
+impl Shared {
+    fn phases(&self) -> MutexGuard<'_, BTreeMap<ContainerId, Phase>> {
+        self.phases.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn folder(&self, id: &ContainerId) -> PathBuf {
+        self.root.join(id.as_str())
+    }
+
+    /// Reads the configurations of the requested networks, or tells why a container can't join them.
+    fn find(&self, requests: &[NetworkInfo]) -> Result<Vec<Network>, IsolatorError> {
+        let mut names = BTreeSet::new();
+        let find = |request: &NetworkInfo| {
+            let name = request.name();
+            let refuse = |reason: &str| not_joined(name, reason);
+            let Some(folder) = &self.options.config_dir else {
+                return Err(refuse(
+                    "this agent has no named networks; start it with --network_cni_config_dir",
+                ));
+            };
+            if !names.insert(name.to_owned()) {
+                return Err(refuse("network_infos names it twice; remove one entry"));
+            }
+            let network = config::find(folder, &self.options.plugin_dirs, request);
+            let network = network.map_err(|reason| refuse(&reason))?;
+            if !geteuid().is_root() {
+                return Err(refuse("that needs an agent that runs as root"));
+            }
+            let phases = self.phases();
+            let retrying = phases.values().filter(|it| matches!(it, Phase::Retrying));
+            if retrying.count() >= MAX_RETRYING {
+                return Err(refuse(&format!(
+                    "{MAX_RETRYING} ended containers can't leave their networks; the agent's log tells why"
+                )));
+            }
+            Ok(network)
+        };
+        requests.iter().map(find).collect()
+    }
+
+    /// Returns the name servers of a network: its own, or else those of `--default_container_dns`.
+    fn dns<'a>(&'a self, request: &NetworkInfo, result: &'a Addressing) -> Option<&'a NetworkDns> {
+        let own = Some(&result.dns).filter(|it| !it.nameservers.is_empty());
+        let defaults = &self.options.dns;
+        own.or(defaults.get(&request.name)).or(defaults.get(&None))
+    }
+
+    /// Undoes all that a container's folder tells, and removes it.
+    async fn leave(&self, id: &ContainerId) -> Result<(), IsolatorError> {
+        let folder = self.folder(id);
+        self.plugins.wait_for_orphan(&folder).await;
+        if let Some(mut attachments) = Attachments::read(&folder, &self.options.plugin_dirs)? {
+            attachments.delete(&self.plugins).await?;
+        }
+        namespace::remove(&folder)?;
+        match fs::remove_dir_all(&folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.map_err(failed("remove", &folder)),
+        }
+    }
+
+    async fn retry_leaving(&self, id: &ContainerId) {
+        self.phases().insert(id.clone(), Phase::Retrying);
+        let mut delay = FIRST_RETRY_DELAY;
+        loop {
+            sleep(delay).await;
+            delay = MAX_RETRY_DELAY.min(delay * 2);
+            match self.leave(id).await {
+                Ok(()) => return tracing::info!(container = %id, "left its networks at last"),
+                Err(error) => tracing::warn!(container = %id, ?delay, "will try again: {error}"),
+            }
+        }
+    }
+}
+
+/// Waits for first attempts to leave, at most [`LEAVE_WAIT`] in all. Returns the last error.
+async fn wait(leaving: impl IntoIterator<Item = Left>) -> Result<(), IsolatorError> {
+    let (deadline, mut result) = (Instant::now() + LEAVE_WAIT, Ok(()));
+    for left in leaving {
+        match timeout_at(deadline, left).await {
+            Ok(Ok(Ok(()))) => {}
+            Ok(Ok(Err(error))) => result = Err(error),
+            _ => {
+                result = Err(invalid(
+                    "a CNI plugin is slow; the agent keeps waiting for it",
+                ))
+            }
+        }
+    }
+    result
+}
+
+/// Returns a requested network with the addresses that the container has got in it.
+fn status(request: &NetworkInfo, result: &Addressing) -> Result<NetworkInfo, IsolatorError> {
+    let is_missing = |text: &&str| !text.parse().is_ok_and(|it| result.addresses.contains(&it));
+    if let Some(missing) = config::requested_addresses(request).find(is_missing) {
+        return Err(not_joined(
+            request.name(),
+            &format!(
+                "its plugins did not assign the requested address {missing}; remove it from \
+                 network_infos.ip_addresses, or use an IPAM plugin such as host-local"
+            ),
+        ));
+    }
+    let describe = |address: &IpAddr| IpAddress {
+        protocol: Some(match address {
+            IpAddr::V4(_) => Protocol::IPv4.into(),
+            IpAddr::V6(_) => Protocol::IPv6.into(),
+        }),
+        ip_address: Some(address.to_string()),
+    };
+    Ok(NetworkInfo {
+        ip_addresses: result.addresses.iter().map(describe).collect(),
+        ..request.clone()
+    })
+}
+
+fn invalid(text: impl Into<String>) -> IsolatorError {
+    IsolatorError::Invalid(text.into())
+}
+
+fn not_joined(network: &str, reason: &str) -> IsolatorError {
+    invalid(format!("cannot join the network '{network}': {reason}"))
+}
+
+fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> IsolatorError {
+    let path = path.to_owned();
+    move |reason| IsolatorError::File {
+        action,
+        path,
+        reason,
+    }
+}

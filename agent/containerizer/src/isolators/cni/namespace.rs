@@ -1,0 +1,132 @@
+//! The network namespace of a container. A mount keeps it alive, so plugins can use it before the container's first
+//! process and after its last.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::thread;
+
+use messages::v1::ResourceStatistics;
+use nix::sched::{CloneFlags, unshare};
+use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
+use nix::sys::statfs::{NSFS_MAGIC, statfs};
+use rustix::mount::{UnmountFlags, mount_bind, unmount};
+
+use super::failed;
+use crate::isolator::IsolatorError;
+
+/// Returns the file at which the namespace is mounted in a container's folder.
+pub(super) fn path(folder: &Path) -> PathBuf {
+    folder.join("ns")
+}
+
+pub(super) fn exists(folder: &Path) -> bool {
+    statfs(&path(folder)).is_ok_and(|it| it.filesystem_type() == NSFS_MAGIC)
+}
+
+/// Creates a namespace that has only its loopback interface. Blocks.
+pub(super) fn create(folder: &Path) -> Result<(), IsolatorError> {
+    let path = path(folder);
+    File::create(&path).map_err(failed("create", &path))?;
+    // A thread of its own, since it stays in the namespace.
+    let creating = thread::Builder::new().spawn(move || {
+        unshare(CloneFlags::CLONE_NEWNET)?;
+        mount_bind("/proc/thread-self/ns/net", &path)?;
+        start_loopback()
+    });
+    let created = creating.and_then(|it| it.join().unwrap_or(Err(io::ErrorKind::Other.into())));
+    created.map_err(|reason| IsolatorError::System {
+        action: "create a network namespace".to_owned(),
+        reason,
+    })
+}
+
+/// Does the same as `ip link set lo up`, see rtnetlink(7).
+fn start_loopback() -> io::Result<()> {
+    const HEADER_BYTES: usize = 16;
+    const LOOPBACK_INDEX: u32 = 1;
+    let flags = (libc::NLM_F_REQUEST | libc::NLM_F_ACK) as u16;
+    let up = libc::IFF_UP.to_ne_bytes();
+    let request: [&[u8]; 8] = [
+        // `nlmsghdr`: length, type, flags, and no sequence number or sender.
+        &32_u32.to_ne_bytes(),
+        &libc::RTM_NEWLINK.to_ne_bytes(),
+        &flags.to_ne_bytes(),
+        &[0; 8],
+        // `ifinfomsg`: no family or type, the interface, its flags, and those to change.
+        &[0; 4],
+        &LOOPBACK_INDEX.to_ne_bytes(),
+        &up,
+        &up,
+    ];
+    let (family, protocol) = (AddressFamily::Netlink, SockProtocol::NetlinkRoute);
+    let mut kernel = File::from(socket(
+        family,
+        SockType::Raw,
+        SockFlag::SOCK_CLOEXEC,
+        protocol,
+    )?);
+    kernel.write_all(&request.concat())?;
+    let mut response = [0; HEADER_BYTES + 4];
+    kernel.read_exact(&mut response)?;
+    let [.., a, b, c, d] = response;
+    match i32::from_ne_bytes([a, b, c, d]) {
+        0 => Ok(()),
+        error => Err(io::Error::from_raw_os_error(-error)),
+    }
+}
+
+/// Removes the mount, if there is one. Its copies in other mount namespaces go when the file is removed.
+pub(super) fn remove(folder: &Path) -> Result<(), IsolatorError> {
+    let path = path(folder);
+    match exists(folder) {
+        true => {
+            unmount(&path, UnmountFlags::DETACH).map_err(|it| failed("unmount", &path)(it.into()))
+        }
+        false => Ok(()),
+    }
+}
+
+/// Adds the traffic in the namespace of a process to its statistics.
+pub(super) fn count_traffic(pid: i32, usage: &mut ResourceStatistics) {
+    if let Ok(table) = fs::read_to_string(format!("/proc/{pid}/net/dev")) {
+        add_traffic(&table, usage);
+    }
+}
+
+/// Sums up the columns of `/proc/net/dev`, without loopback.
+fn add_traffic(table: &str, usage: &mut ResourceStatistics) {
+    let sum = |column: usize| {
+        let rows = table.lines().filter_map(|line| line.rsplit_once(':'));
+        let rows = rows.filter(|(interface, _)| interface.trim() != "lo");
+        let cells = rows.filter_map(|(_, numbers)| numbers.split_whitespace().nth(column));
+        Some(cells.filter_map(|it| it.parse::<u64>().ok()).sum::<u64>())
+    };
+    (usage.net_rx_bytes, usage.net_rx_packets) = (sum(0), sum(1));
+    (usage.net_rx_errors, usage.net_rx_dropped) = (sum(2), sum(3));
+    (usage.net_tx_bytes, usage.net_tx_packets) = (sum(8), sum(9));
+    (usage.net_tx_errors, usage.net_tx_dropped) = (sum(10), sum(11));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_traffic_of_all_networks_is_added_up() {
+        let table = "Inter-|   Receive  |  Transmit\n face |bytes packets|bytes packets\n\
+            lo: 900 9 0 0 0 0 0 0 900 9 0 0 0 0 0 0\n\
+            eth0: 100 1 2 3 0 0 0 0 200 4 5 6 0 0 0 0\n\
+            eth1:1000 1 0 0 0 0 0 0 2000 1 0 0 0 0 0 0\n";
+        let mut usage = ResourceStatistics::default();
+        add_traffic(table, &mut usage);
+        assert_eq!(
+            (usage.net_rx_bytes, usage.net_tx_bytes),
+            (Some(1100), Some(2200))
+        );
+        assert_eq!(
+            (usage.net_tx_packets, usage.net_tx_dropped),
+            (Some(5), Some(6))
+        );
+    }
+}

@@ -1,0 +1,78 @@
+//! The result of a plugin, in any version of the specification.
+
+use std::net::IpAddr;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::NetworkDns;
+
+/// The addresses and name servers that a container has got in one network.
+#[derive(Debug, Default)]
+pub(super) struct Addressing {
+    pub(super) addresses: Vec<IpAddr>,
+    pub(super) dns: NetworkDns,
+}
+
+/// The fields of a result that the agent uses. Versions before 0.3.0 have `ip4` and `ip6` in place of `ips`.
+#[derive(Deserialize)]
+struct Printed {
+    ips: Option<Vec<Address>>,
+    ip4: Option<Address>,
+    ip6: Option<Address>,
+    dns: Option<NetworkDns>,
+}
+
+#[derive(Deserialize)]
+struct Address {
+    /// An address with the length of its prefix, such as `10.0.0.2/24`.
+    #[serde(alias = "ip")]
+    address: String,
+}
+
+impl Addressing {
+    pub(super) fn parse(result: &Value) -> Result<Self, String> {
+        let printed = Printed::deserialize(result);
+        let printed = printed.map_err(|error| format!("a plugin's result is invalid: {error}"))?;
+        let mut addresses = Vec::new();
+        let given = printed.ips.into_iter().flatten();
+        for Address { address } in given.chain(printed.ip4).chain(printed.ip6) {
+            let parsed = address
+                .split('/')
+                .next()
+                .unwrap_or_default()
+                .parse::<IpAddr>();
+            let parsed = parsed
+                .map_err(|_| format!("a plugin's result has the invalid address '{address}'"))?;
+            if !parsed.is_loopback() && !addresses.contains(&parsed) {
+                addresses.push(parsed);
+            }
+        }
+        let dns = printed.dns.unwrap_or_default();
+        Ok(Self { addresses, dns })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn old_and_new_results_give_the_same() {
+        let dns = json!({"nameservers": ["10.0.0.1"]});
+        let [four, six] = ["10.0.0.2/24", "fd00::2/64"];
+        for result in [
+            json!({"ip4": {"ip": four, "gateway": "10.0.0.1"}, "ip6": {"ip": six}, "dns": dns}),
+            json!({"ips": [{"address": "127.0.0.1/8"}, {"address": four}, {"address": six}], "dns": dns}),
+        ] {
+            let parsed = Addressing::parse(&result).unwrap();
+            assert_eq!(json!(parsed.addresses), json!(["10.0.0.2", "fd00::2"]));
+            assert_eq!(parsed.dns.nameservers, ["10.0.0.1"]);
+        }
+        let empty = Addressing::parse(&json!({"ips": null, "dns": {}}));
+        assert!(empty.unwrap().addresses.is_empty());
+        Addressing::parse(&json!({"ips": [{"address": "web"}]})).unwrap_err();
+    }
+}
