@@ -14,7 +14,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::agent::Agent;
-use crate::hosts::Network;
+use crate::hosts::{Host, Network};
 use crate::process::{EVENT_TIMEOUT, Process, program};
 use crate::skip;
 
@@ -46,7 +46,8 @@ pub struct Engine {
 }
 
 impl Engine {
-    fn start(network: &Network) -> Self {
+    /// Starts an engine on the network's first host.
+    pub fn start(network: &Network) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name).display().to_string();
         let mut command = network.hosts[0].command_with_cgroups("dockerd");
@@ -187,6 +188,11 @@ impl DockerCluster {
     /// Returns the address of the host on which everything runs.
     pub fn ip(&self) -> Ipv4Addr {
         self.network.hosts[0].ip
+    }
+
+    /// Returns the host on which everything runs.
+    pub fn host(&self) -> &Host {
+        &self.network.hosts[0]
     }
 
     /// Returns the address of the agent.

@@ -3,6 +3,7 @@
 
 pub mod agent;
 pub mod cluster;
+pub mod cni;
 pub mod docker;
 pub mod encryption;
 pub mod gated;
@@ -10,6 +11,7 @@ pub mod ha_cluster;
 pub mod hosts;
 pub mod http;
 pub mod images;
+pub mod leftovers;
 pub mod masters;
 pub mod page;
 pub mod process;

@@ -1,0 +1,79 @@
+//! A whole cluster with services, volumes, images, networks and jobs, whose daemons are killed, paused and drained at
+//! random. `LONG_RUN_SECONDS` sets the time, and `LONG_RUN_SEED` repeats the choices of an earlier run.
+//!
+//! Each round gives the scheduler some work, injects faults while that is under way, waits until the cluster has
+//! settled, and checks the books. So a slow machine has fewer rounds, but doesn't fail.
+
+mod books;
+mod faults;
+mod growth;
+mod site;
+
+use std::thread;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use books::Books;
+use faults::Fault;
+use growth::Growth;
+use site::Site;
+
+/// Duration of an ordinary test run.
+const DEFAULT_SECONDS: u64 = 120;
+
+/// A source of choices that follow from a seed: SplitMix64.
+struct Random(u64);
+
+impl Random {
+    /// Returns a number from zero to `count - 1`.
+    fn below(&mut self, count: usize) -> usize {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        (mixed ^ (mixed >> 31)) as usize % count
+    }
+
+    /// Waits for a random part of this many milliseconds.
+    fn wait(&mut self, max_millis: usize) {
+        thread::sleep(Duration::from_millis(self.below(max_millis) as u64));
+    }
+}
+
+fn setting(name: &str) -> Option<u64> {
+    let text = std::env::var(name).ok()?;
+    Some(
+        text.parse()
+            .unwrap_or_else(|_| panic!("{name} must be a whole number, not '{text}'")),
+    )
+}
+
+#[test]
+fn the_books_stay_right_under_random_faults() {
+    let time = Duration::from_secs(setting("LONG_RUN_SECONDS").unwrap_or(DEFAULT_SECONDS));
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
+    let seed = setting("LONG_RUN_SEED").unwrap_or(now.as_secs());
+    println!("LONG_RUN_SECONDS={} LONG_RUN_SEED={seed}", time.as_secs());
+    let start = Instant::now();
+    let Some(mut site) = Site::start() else {
+        return;
+    };
+    let (mut random, mut growth) = (Random(seed), Growth::default());
+    let mut books = Books::deploy(&mut site);
+    for round in 1.. {
+        let progress = start.elapsed().div_duration_f64(time);
+        if progress >= 1.0 && round > 1 {
+            break;
+        }
+        // In the last third, the leaders live long enough to show a leak.
+        let faults = Fault::draw(&mut random, progress > 2.0 / 3.0);
+        let work = books.add_work(&mut site, &mut random);
+        println!(
+            "{:>5} s, round {round}: {work}; {faults:?}",
+            start.elapsed().as_secs()
+        );
+        faults::inject(&faults, &mut site, &mut random);
+        books.settle(&mut site, faults.iter().any(Fault::may_end_tasks));
+        growth.check(&site, progress < 1.0 / 3.0 || round == 1);
+    }
+    books.close(&mut site);
+    growth.print();
+}
