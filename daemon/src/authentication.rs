@@ -130,10 +130,13 @@ impl Authentication {
         if let Some(file) = self.credentials.clone() {
             tokio::spawn(file.watch(node.clone()));
         }
+        let refused = node.metrics().counter("daemon/http_logins_refused");
         node.guard(move |access, endpoint, request| {
             let principal = match is_exempt(endpoint, request) {
                 true => None,
-                false => self.admit(access, request)?,
+                false => self
+                    .admit(access, request)
+                    .inspect_err(|_| refused.increment())?,
             };
             authorization.authorize_endpoint(principal.as_deref(), endpoint)?;
             Ok(principal)

@@ -10,6 +10,11 @@ const DESCRIPTIONS: &[Description] = &[
         "daemon_open_to_all",
         "1 if whoever reaches this daemon can run commands without credentials.",
     ),
+    Description::counter(
+        "daemon/http_logins_refused",
+        "daemon_http_logins_refused_total",
+        "Requests that were refused for missing or wrong credentials.",
+    ),
     Description::gauge(
         "daemon/{file}_damaged",
         "daemon_file_damaged",

@@ -4,12 +4,13 @@
 //! counted, so that logging never blocks an actor.
 
 mod file;
+mod flood;
 
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fmt, panic};
 
 use thiserror::Error;
@@ -26,6 +27,7 @@ use tracing_subscriber::fmt::{FormatFields as _, MakeWriter};
 
 use daemon_flags::{Flag, FlagError, Flags};
 use file::LogFile;
+use flood::{Verdict, Warnings};
 
 /// Maximum number of lines to queue for the background thread.
 const MAX_QUEUED_LINES: usize = 16_384;
@@ -98,7 +100,7 @@ pub struct NotStarted;
 
 static LOG: OnceLock<Log> = OnceLock::new();
 
-/// Number of lines that could not be written, for example because a disk is full.
+/// Number of repeated warnings that were left out, and of lines that could not be written.
 static FAILED_LINES: AtomicUsize = AtomicUsize::new(0);
 
 /// The log of this process.
@@ -147,7 +149,11 @@ pub fn start(program: &str, flags: &Flags) -> Result<(), LoggingError> {
         .thread_name("log")
         .finish(Outputs(outputs));
     let queue = writer.error_counter();
-    set_global_default(Logger { level, writer })?;
+    set_global_default(Logger {
+        level,
+        writer,
+        warnings: Warnings::default(),
+    })?;
     LOG.get_or_init(|| Log {
         verbosity: AtomicU8::new(0),
         runtime: Handle::current(),
@@ -184,6 +190,7 @@ pub fn to_stderr(level: Level) -> Result<(), SetGlobalDefaultError> {
     set_global_default(Logger {
         level: level.into(),
         writer: io::stderr,
+        warnings: Warnings::default(),
     })
 }
 
@@ -219,7 +226,8 @@ pub fn file() -> Option<PathBuf> {
     LOG.get()?.file.clone()
 }
 
-/// Returns the number of lines that were lost, because the queue was full or a write failed.
+/// Returns the number of lines that were lost, because the queue was full, a write failed or a warning
+/// was repeated too often.
 pub fn dropped_lines() -> usize {
     let dropped = LOG.get().map_or(0, |log| log.queue.dropped_lines());
     dropped + FAILED_LINES.load(Ordering::Relaxed)
@@ -279,6 +287,7 @@ fn on_one_line(text: String) -> String {
 struct Logger<W> {
     level: LevelFilter,
     writer: W,
+    warnings: Warnings,
 }
 
 impl<W> Logger<W> {
@@ -302,7 +311,20 @@ impl<W: for<'a> MakeWriter<'a> + 'static> Subscriber for Logger<W> {
     }
 
     fn event(&self, event: &Event<'_>) {
-        if let Ok(line) = glog_line(event) {
+        let metadata = event.metadata();
+        let verdict = match *metadata.level() {
+            Level::WARN => self.warnings.count(metadata.callsite(), Instant::now()),
+            _ => Verdict::Write,
+        };
+        let notice = match verdict {
+            Verdict::Write => "",
+            Verdict::WriteLast => flood::NOTICE,
+            Verdict::Drop => {
+                FAILED_LINES.fetch_add(1, Ordering::Relaxed);
+                return;
+            }
+        };
+        if let Ok(line) = glog_line(event, notice) {
             // There is nowhere to report that the log can't be written.
             let _ = self.writer.make_writer().write_all(line.as_bytes());
         }
@@ -320,7 +342,7 @@ impl<W: for<'a> MakeWriter<'a> + 'static> Subscriber for Logger<W> {
 
 /// Formats an event as glog does, in UTC:
 /// `I1217 08:03:47.123456 12345 file.rs:12] message key=value`.
-fn glog_line(event: &Event<'_>) -> Result<String, fmt::Error> {
+fn glog_line(event: &Event<'_>, notice: &str) -> Result<String, fmt::Error> {
     let metadata = event.metadata();
     let severity = match *metadata.level() {
         Level::ERROR => 'E',
@@ -334,7 +356,7 @@ fn glog_line(event: &Event<'_>) -> Result<String, fmt::Error> {
     text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
     let text = on_one_line(text);
     Ok(format!(
-        "{severity}{:02}{:02} {:02}:{:02}:{:02}.{:06} {:>5} {}:{}] {text}\n",
+        "{severity}{:02}{:02} {:02}:{:02}:{:02}.{:06} {:>5} {}:{}] {text}{notice}\n",
         u8::from(now.month()),
         now.day(),
         now.hour(),
