@@ -14,9 +14,10 @@ pub(crate) const FAIR_SHARE: usize = 1 << 20;
 pub const FLAGS: &[Flag] = &[
     Flag::integer(
         "max_connections",
-        "Maximum number of open connections. Further clients wait to be accepted.",
+        "Maximum number of open connections. Beyond it, the address with the most\n\
+         connections loses one.",
     )
-    .default("50000"),
+    .default("200000"),
     Flag::bytes(
         "max_peer_backlog",
         "Maximum size of the messages queued for one peer. Further messages are dropped.",
@@ -63,7 +64,7 @@ pub struct Limits {
     pub keep_alive: Duration,
     /// Time for which a client may not read its response. Then the connection is closed.
     pub write_time: Duration,
-    /// Maximum number of connections. Further ones wait in the system's backlog.
+    /// Maximum number of connections. Beyond it, the client with the most loses one.
     pub connections: usize,
     /// Maximum size of records that wait for one reader of a stream. Then the stream ends.
     pub stream: usize,
@@ -138,7 +139,7 @@ impl Default for Limits {
             // Clients of libprocess take the end of an idle connection for the end of its node.
             keep_alive: Duration::from_secs(24 * 60 * 60),
             write_time: Duration::from_secs(120),
-            connections: 50_000,
+            connections: 200_000,
             stream: 16 << 20,
             streams: 128 << 20,
             mailbox: 100_000,

@@ -11,7 +11,6 @@ use actix::dev::channel::channel;
 use actix::{Addr, Arbiter};
 use runtime_core::{ActorId, Pid};
 use thiserror::Error;
-use tokio::sync::Semaphore;
 
 pub use self::config::{NodeConfig, NodeError};
 use crate::actor::{Actor, Declaration};
@@ -20,7 +19,8 @@ use crate::filter::MessageFilter;
 use crate::handle::Handle;
 use crate::host::Host;
 use crate::http::{
-    Access, Answers, Bodies, Request, Response, Settings, Site, SlowClients, Streams,
+    Access, Answers, Bodies, Places, Readers, Request, Response, Settings, Site, SlowClients,
+    Streams, connection_limit,
 };
 use crate::limits::Limits;
 use crate::mailbox::{Event, Mailbox, Queued};
@@ -74,8 +74,8 @@ pub(crate) struct Inner {
     pub(crate) bodies: Arc<Bodies>,
     pub(crate) answers: Arc<Answers>,
     pub(crate) slow_clients: SlowClients,
-    /// One permit for each further connection that may be served.
-    pub(crate) free_connections: Arc<Semaphore>,
+    pub(crate) places: Arc<Places>,
+    pub(crate) readers: Arc<Readers>,
     /// The encryption of connections, if there is any.
     pub(crate) tls: Result<Option<Arc<Tls>>, TlsError>,
     /// The encryption that a server has asked for although the process's environment does not.
@@ -175,7 +175,8 @@ impl Node {
                 bodies: Bodies::new(&config.limits, &metrics),
                 answers: Answers::new(&metrics),
                 slow_clients: SlowClients::new(&metrics),
-                free_connections: Arc::new(Semaphore::new(0)),
+                places: Places::new(connection_limit(&config.limits, &config.world), &metrics),
+                readers: Readers::new(&metrics),
                 tls,
                 requested_tls: OnceLock::new(),
                 metrics,

@@ -24,6 +24,7 @@ use crate::http::body;
 use crate::http::connection::{self, BAD_SENDER, LINGER_TIME};
 use crate::http::gate::{Exchange, Gate, UntilClosed};
 use crate::http::origin;
+use crate::http::readers::InTurns;
 use crate::http::request::{Method, Request};
 use crate::http::response::{Body, Responder, Response};
 use crate::http::site::{Serve, Target, route};
@@ -249,6 +250,13 @@ async fn write(
     exchange: &Rc<Exchange>,
 ) -> HttpResponse<BoxBody> {
     let request = Request::from_http(http);
+    let mut read_permit = None;
+    if matches!(response.body, Body::Chunks(_)) {
+        match node.inner.readers.admit(request.peer.map(|peer| peer.ip())) {
+            Ok(permit) => read_permit = Some(permit),
+            Err(refusal) => response = refusal,
+        }
+    }
     let jsonp = request.query("jsonp").filter(|_| response.is_json());
     // Old clients can't read chunks, and a script is wrapped as a whole.
     let is_old = http.version() < Version::HTTP_11;
@@ -278,7 +286,7 @@ async fn write(
             builder.body(SizedStream::<_>::new(length, parts))
         }
         Body::Full(bytes) => builder.body(bytes),
-        Body::Chunks(chunks) => builder.body(BodyStream::new(chunks)),
+        Body::Chunks(chunks) => builder.body(BodyStream::new(InTurns::new(chunks, read_permit))),
         Body::Sized { chunks, length } => builder.body(SizedStream::<_>::new(length, chunks)),
         Body::Stream(stream) => builder.body(BodyStream::new(UntilClosed {
             stream,

@@ -10,7 +10,7 @@ use futures_core::Stream;
 use tokio::sync::mpsc;
 
 /// Size at which a chunk is sent.
-const CHUNK_BYTES: usize = 64 << 10;
+pub(super) const CHUNK_BYTES: usize = 64 << 10;
 
 /// Writes a large response body in chunks, no faster than the client reads them.
 ///

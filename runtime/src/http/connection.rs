@@ -17,6 +17,7 @@ use tracing::debug;
 
 use crate::http::app::App;
 use crate::http::gate::Gate;
+use crate::http::places::{Place, Use};
 use crate::mailbox::{Body, Event, Mailbox};
 use crate::mark::{self, Mark};
 use crate::node::Node;
@@ -35,7 +36,13 @@ const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use h
                              LIBPROCESS_SSL_ENABLED=true for programs of Mesos.\n";
 
 /// Serves a connection until it ends. `peer` is `None` on a domain socket.
-pub(super) async fn serve(node: &Node, socket: Socket, peer: Option<SocketAddr>, app: &App) {
+pub(super) async fn serve(
+    node: &Node,
+    socket: Socket,
+    peer: Option<SocketAddr>,
+    place: &mut Place,
+    app: &App,
+) {
     let socket = match node.accept(socket, peer).await {
         Ok(socket) => socket,
         Err(error) => {
@@ -46,6 +53,7 @@ pub(super) async fn serve(node: &Node, socket: Socket, peer: Option<SocketAddr>,
         node,
         socket,
         peer,
+        place,
         buffer: BytesMut::new(),
         reader: MessageReader::new(node.limits().request()),
         responses: Vec::new(),
@@ -77,6 +85,7 @@ struct Connection<'n> {
     node: &'n Node,
     socket: Socket,
     peer: Option<SocketAddr>,
+    place: &'n mut Place,
     buffer: BytesMut,
     reader: MessageReader,
     /// Responses that have not been written yet.
@@ -97,12 +106,16 @@ impl Connection<'_> {
                     keep_alive,
                 }) => {
                     (began, is_first) = (None, false);
+                    self.place.note(Use::Calls);
                     self.take(message).await?;
                     if !keep_alive {
                         return Ok(End::Last);
                     }
                 }
                 Ok(Received::Http) => {
+                    let is_call = self.buffer.starts_with(b"POST ");
+                    self.place
+                        .note(if is_call { Use::Calls } else { Use::Reads });
                     self.respond().await?;
                     return Ok(End::Http);
                 }

@@ -207,6 +207,11 @@ impl Responder {
         (responder, answered)
     }
 
+    /// Returns the address of the client, or `None` if it uses a domain socket.
+    pub fn peer(&self) -> Option<SocketAddr> {
+        self.client
+    }
+
     /// Counts the memory that a decoded request takes as part of
     /// [`Limits::bodies`](crate::Limits::bodies), until the request is answered. Returns false if
     /// that is too much.

@@ -1,38 +1,44 @@
 //! Accepting connections.
 
 use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
+use runtime_core::libprocess::write_response;
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 use tracing::{error, info};
 
 use crate::http::app::{App, Scope};
 use crate::http::connection;
+use crate::limits::Limits;
 use crate::node::Node;
 use crate::open_files;
-use crate::world::Listener;
+use crate::world::{Listener, Socket, World};
 
 /// Time for which no connections are accepted after an error, such as too many open files.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
+const NO_PLACE: &str = "All connections are in use. Try again, or raise --max_connections and the \
+                        limit on open files of the server.\n";
+
+/// Returns the number of connections that a node may accept.
+pub(crate) fn connection_limit(limits: &Limits, world: &World) -> usize {
+    match world.has_threads() {
+        true => limits.connections.min(open_files::max_connections()),
+        false => limits.connections,
+    }
+}
+
 /// Serves a node's port. Each thread accepts connections and serves them to their end. A simulation
 /// has one thread.
 pub(crate) fn serve(node: &Node, listener: Listener, threads: usize) -> io::Result<()> {
-    let mut limit = node.limits().connections;
-    let possible = open_files::max_connections();
-    if node.world().has_threads() && limit > possible {
+    let limit = node.inner.places.limit();
+    if limit < node.limits().connections {
         info!(
-            limit = possible,
+            limit,
             "the limit on open files (ulimit -n) limits connections"
         );
-        limit = possible;
     }
-    let free = Arc::clone(&node.inner.free_connections);
-    free.add_permits(limit);
-    node.metrics().pull_gauge("runtime/connections", move || {
-        limit.saturating_sub(free.available_permits()) as f64
-    });
     match listener {
         Listener::Real(listener) => {
             let listener = listener.into_std()?;
@@ -60,14 +66,24 @@ pub(super) async fn accept(node: Node, listener: Listener, scope: Scope) {
         return error!("can't create the HTTP service");
     };
     loop {
-        // Further connections wait in the system's backlog.
-        drop(node.inner.free_connections.acquire().await);
+        if node.inner.places.is_full() {
+            // An evicted connection frees its file only when its task runs.
+            tokio::task::yield_now().await;
+        }
         match listener.accept().await {
             Ok((socket, peer)) => {
+                let Some((mut place, evicted)) = node.inner.places.take(peer.map(|it| it.ip()))
+                else {
+                    refuse(socket).await;
+                    continue;
+                };
                 let (node, app) = (node.clone(), app.clone());
                 actix_rt::spawn(async move {
-                    let _place = node.inner.free_connections.acquire().await;
-                    connection::serve(&node, socket, peer, &app).await;
+                    tokio::select! {
+                        biased;
+                        _ = evicted => {}
+                        () = connection::serve(&node, socket, peer, &mut place, &app) => {}
+                    }
                 });
             }
             Err(error) => {
@@ -76,6 +92,14 @@ pub(super) async fn accept(node: Node, listener: Listener, scope: Scope) {
             }
         }
     }
+}
+
+/// Tells a client that there is no place for it. Waiting for its request would hold up the others.
+async fn refuse(mut socket: Socket) {
+    let mut response = Vec::new();
+    write_response(503, NO_PLACE, true, &mut response);
+    // The buffer of a new socket has room, and it is closed in any case.
+    let _ = socket.write_all(&response).await;
 }
 
 /// Releases a node when its server ends.

@@ -56,6 +56,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Incoming connections that were closed because the client was too slow.",
     ),
     Description::counter(
+        "runtime/connections_evicted",
+        "runtime_connections_evicted_total",
+        "Incoming connections that were closed to make room for new ones.",
+    ),
+    Description::counter(
+        "runtime/connections_refused",
+        "runtime_connections_refused_total",
+        "New connections for which there was no room.",
+    ),
+    Description::counter(
         "runtime/connections_held_back",
         "runtime_connections_held_back_total",
         "Times that a connection had to wait because an actor's mailbox was full.",
@@ -94,7 +104,7 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
     Description::counter(
         "runtime/log_lines_dropped",
         "runtime_log_lines_dropped_total",
-        "Log lines that could not be written.",
+        "Log lines that could not be written, or were repeated too often.",
     ),
     Description::counter(
         "runtime/trace_events",

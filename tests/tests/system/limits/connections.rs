@@ -158,21 +158,19 @@ fn a_hundred_thousand_pipelined_calls_are_answered_with_back_pressure() {
 }
 
 #[test]
-fn connections_beyond_the_limit_wait() {
-    let cluster = Cluster::master(&["--max_connections=4"]);
-    let idle: Vec<_> = (0..4)
-        .map(|_| {
-            let mut connection = Connection::open(cluster.address);
-            connection.request("GET", "/health", &[], b"");
-            assert_eq!(connection.answer(false).status, 200);
-            connection
-        })
-        .collect();
-    let mut waiting = Connection::open(cluster.address);
-    waiting.request("GET", "/health", &[], b"");
-    assert!(!waiting.has_answer_within(Duration::from_millis(200)));
-    drop(idle);
-    assert_eq!(waiting.answer(false).status, 200);
+fn a_connection_beyond_the_limit_is_refused_if_nobody_has_too_many() {
+    let cluster = Cluster::master(&["--max_connections=1"]);
+    let mut first = Connection::open(cluster.address);
+    first.request("GET", "/health", &[], b"");
+    assert_eq!(first.answer(false).status, 200);
+    let refusal = Connection::open(cluster.address).answer(false);
+    assert_eq!(refusal.status, 503);
+    assert!(refusal.text().contains("--max_connections"));
+    first.request("GET", "/metrics/snapshot", &[], b"");
+    assert_eq!(
+        first.answer(false).json()["runtime/connections_refused"],
+        1.0
+    );
 }
 
 #[test]

@@ -1,0 +1,209 @@
+//! The limit on accepted connections, and the choice of the one that is closed when it is reached.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+
+use tokio::sync::oneshot;
+
+use crate::metrics::{Counter, Metrics};
+use crate::sync::lock;
+
+/// A client can lose connections only while it has more than this fraction of the places.
+const FAIR_FRACTION: usize = 10;
+
+/// The address of a client, or `None` for all clients of a domain socket.
+type Client = Option<IpAddr>;
+
+/// The use of a connection. A client loses its connections in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Use {
+    /// No request has arrived.
+    Silent,
+    /// The first request only reads.
+    Reads,
+    /// Messages or calls arrive, as from agents and schedulers.
+    Calls,
+}
+
+/// The position of a connection in the order in which its client loses them.
+type Rank = (Use, u64);
+
+/// Returns the rank of the connection with a serial number. The oldest go first, except among those that bring
+/// calls: long-lived links are the last thing to give up.
+const fn rank(purpose: Use, number: u64) -> Rank {
+    match purpose {
+        Use::Silent | Use::Reads => (purpose, number),
+        Use::Calls => (purpose, u64::MAX - number),
+    }
+}
+
+/// The open connections of a node.
+pub(crate) struct Places {
+    table: Mutex<Table>,
+    limit: usize,
+    evicted: Counter,
+    refused: Counter,
+}
+
+#[derive(Default)]
+struct Table {
+    /// Dropping a sender closes its connection.
+    clients: BTreeMap<Client, BTreeMap<Rank, oneshot::Sender<()>>>,
+    /// The clients, ordered by their number of connections.
+    sizes: BTreeSet<(usize, Client)>,
+    open: usize,
+    next_number: u64,
+}
+
+impl Table {
+    /// Changes the connections of a client, and keeps the sums right.
+    fn change<T>(
+        &mut self,
+        client: Client,
+        change: impl FnOnce(&mut BTreeMap<Rank, oneshot::Sender<()>>) -> T,
+    ) -> T {
+        let connections = self.clients.entry(client).or_default();
+        let before = connections.len();
+        let result = change(connections);
+        let after = connections.len();
+        self.open = self.open + after - before;
+        self.sizes.remove(&(before, client));
+        if after == 0 {
+            self.clients.remove(&client);
+        } else {
+            self.sizes.insert((after, client));
+        }
+        result
+    }
+}
+
+impl Places {
+    pub(crate) fn new(limit: usize, metrics: &Metrics) -> Arc<Self> {
+        let places = Arc::new(Self {
+            table: Mutex::default(),
+            limit,
+            evicted: metrics.counter("runtime/connections_evicted"),
+            refused: metrics.counter("runtime/connections_refused"),
+        });
+        let counted = Arc::clone(&places);
+        metrics.pull_gauge("runtime/connections", move || {
+            lock(&counted.table).open as f64
+        });
+        places
+    }
+
+    pub(super) const fn limit(&self) -> usize {
+        self.limit
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        lock(&self.table).open >= self.limit
+    }
+
+    /// Takes a place for a new connection, if necessary from the client that has the most. The receiver is ready when
+    /// this connection loses its place in turn. Returns `None` if no client has more than its share.
+    pub(super) fn take(self: &Arc<Self>, client: Client) -> Option<(Place, oneshot::Receiver<()>)> {
+        let mut table = lock(&self.table);
+        if table.open >= self.limit {
+            let largest = table.sizes.last().copied();
+            let share = (self.limit / FAIR_FRACTION).max(1);
+            let Some((_, greedy)) = largest.filter(|(size, _)| *size > share) else {
+                self.refused.increment();
+                return None;
+            };
+            table.change(greedy, BTreeMap::pop_first);
+            self.evicted.increment();
+        }
+        let place = Place {
+            places: Arc::clone(self),
+            client,
+            number: table.next_number,
+            purpose: Use::Silent,
+        };
+        table.next_number += 1;
+        let (keep, evicted) = oneshot::channel();
+        table.change(client, |connections| connections.insert(place.rank(), keep));
+        Some((place, evicted))
+    }
+}
+
+/// The place of one connection. Dropping it frees the place.
+pub(super) struct Place {
+    places: Arc<Places>,
+    client: Client,
+    number: u64,
+    purpose: Use,
+}
+
+impl Place {
+    const fn rank(&self) -> Rank {
+        rank(self.purpose, self.number)
+    }
+
+    /// Notes what the connection is used for, unless a more important use is known.
+    pub(super) fn note(&mut self, purpose: Use) {
+        if purpose <= self.purpose {
+            return;
+        }
+        let former = self.rank();
+        self.purpose = purpose;
+        lock(&self.places.table).change(self.client, |connections| {
+            if let Some(keep) = connections.remove(&former) {
+                connections.insert(self.rank(), keep);
+            }
+        });
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        lock(&self.places.table)
+            .change(self.client, |connections| connections.remove(&self.rank()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::oneshot::error::TryRecvError;
+
+    use super::*;
+
+    type Taken = (Place, oneshot::Receiver<()>);
+
+    fn take(places: &Arc<Places>, host: u8, purpose: Use) -> Option<Taken> {
+        let (mut place, evicted) = places.take(Some([10, 0, 0, host].into()))?;
+        place.note(purpose);
+        Some((place, evicted))
+    }
+
+    fn evicted(taken: &mut [Taken]) -> Vec<bool> {
+        let is_evicted = |it: &mut Taken| it.1.try_recv() == Err(TryRecvError::Closed);
+        taken.iter_mut().map(is_evicted).collect()
+    }
+
+    #[test]
+    fn the_largest_client_loses_its_least_used_connections() {
+        let places = Places::new(5, &Metrics::new());
+        let uses = [Use::Calls, Use::Calls, Use::Reads, Use::Silent];
+        let mut greedy = uses.map(|purpose| take(&places, 1, purpose).unwrap());
+        let mut others = vec![take(&places, 2, Use::Silent).unwrap()];
+        for (host, lost) in [
+            (3, [false, false, false, true]),
+            (4, [false, false, true, true]),
+            (5, [false, true, true, true]),
+        ] {
+            others.push(take(&places, host, Use::Silent).unwrap());
+            assert_eq!(evicted(&mut greedy), lost);
+        }
+        assert!(take(&places, 6, Use::Calls).is_none(), "each has only one");
+        assert_eq!(evicted(&mut others), [false; 4]);
+
+        drop((greedy, others));
+        let table = lock(&places.table);
+        assert_eq!(
+            (table.open, table.clients.len(), table.sizes.len()),
+            (0, 0, 0)
+        );
+    }
+}

@@ -1,0 +1,120 @@
+//! Keeps clients that read large responses from taking the threads that also receive messages.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use futures_core::Stream;
+
+use crate::http::chunks::{CHUNK_BYTES, Chunks};
+use crate::http::response::Response;
+use crate::metrics::{Counter, Metrics};
+use crate::sync::lock;
+
+/// Maximum number of responses that are written in chunks for one address at the same time.
+const MAX_READS_PER_CLIENT: usize = 100;
+
+/// The number of responses that each client is reading.
+pub(crate) struct Readers {
+    reads: Mutex<BTreeMap<Option<IpAddr>, usize>>,
+    refused: Counter,
+}
+
+impl Readers {
+    pub(crate) fn new(metrics: &Metrics) -> Arc<Self> {
+        Arc::new(Self {
+            reads: Mutex::default(),
+            refused: metrics.counter("runtime/requests_refused_too_many_reads"),
+        })
+    }
+
+    /// Counts a further read of a client, or returns its refusal.
+    pub(super) fn admit(self: &Arc<Self>, client: Option<IpAddr>) -> Result<Read, Response> {
+        let mut reads = lock(&self.reads);
+        let count = reads.entry(client).or_default();
+        if *count >= MAX_READS_PER_CLIENT {
+            self.refused.increment();
+            let text = format!(
+                "This address already reads {MAX_READS_PER_CLIENT} large responses. Finish those \
+                 first, or follow the events of SUBSCRIBE instead of polling.\n"
+            );
+            return Err(Response::text(429, text).with("Retry-After", "1"));
+        }
+        *count += 1;
+        let readers = Arc::clone(self);
+        Ok(Read { readers, client })
+    }
+}
+
+/// A response that counts towards its client's limit until this is dropped.
+pub(super) struct Read {
+    readers: Arc<Readers>,
+    client: Option<IpAddr>,
+}
+
+impl Drop for Read {
+    fn drop(&mut self) {
+        let mut reads = lock(&self.readers.reads);
+        if let Some(count @ 2..) = reads.get_mut(&self.client) {
+            *count -= 1;
+        } else {
+            reads.remove(&self.client);
+        }
+    }
+}
+
+/// A body that lets the other connections of its thread run after each full chunk.
+pub(super) struct InTurns {
+    chunks: Chunks,
+    pause: Option<Pin<Box<dyn Future<Output = ()>>>>,
+    _read: Option<Read>,
+}
+
+impl InTurns {
+    pub(super) fn new(chunks: Chunks, read: Option<Read>) -> Self {
+        Self {
+            chunks,
+            pause: None,
+            _read: read,
+        }
+    }
+}
+
+impl Stream for InTurns {
+    type Item = io::Result<Bytes>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        if let Some(pause) = &mut self.pause {
+            ready!(pause.as_mut().poll(cx));
+            self.pause = None;
+        }
+        let chunk = ready!(Pin::new(&mut self.chunks).poll_next(cx));
+        if matches!(&chunk, Some(Ok(bytes)) if bytes.len() >= CHUNK_BYTES) {
+            self.pause = Some(Box::pin(tokio::task::yield_now()));
+        }
+        Poll::Ready(chunk)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_address_has_its_own_limit() {
+        let readers = Readers::new(&Metrics::new());
+        let admit = |host: u8| readers.admit(Some([10, 0, 0, host].into()));
+        let mut reads: Vec<_> = (0..200).map_while(|_| admit(1).ok()).collect();
+        assert_eq!(reads.len(), MAX_READS_PER_CLIENT);
+        assert_eq!(admit(1).err().map(|refusal| refusal.status), Some(429));
+        assert!(admit(2).is_ok());
+        reads.pop();
+        assert!(admit(1).is_ok());
+        drop(reads);
+        assert!(lock(&readers.reads).is_empty());
+    }
+}
