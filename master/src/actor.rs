@@ -1,6 +1,7 @@
 //! The master's actor. It passes events to the core, and after each batch publishes a snapshot and
 //! carries out the core's effects.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -111,8 +112,17 @@ impl Master {
     /// Passes an input to the core. Its effects are carried out at the end of the batch, so that
     /// their receivers find the change in the published snapshot.
     pub(crate) fn input(&mut self, input: Input, context: &mut Context<'_, Self>) {
+        self.input_from(context.peer(), input, context);
+    }
+
+    fn input_from(
+        &mut self,
+        client: Option<IpAddr>,
+        input: Input,
+        context: &mut Context<'_, Self>,
+    ) {
         let before = self.effects.len();
-        context.with_env(|env| self.core.handle(input, env, &mut self.effects));
+        context.with_env(|env| self.core.handle_from(client, input, env, &mut self.effects));
         let is_subscription = |effect: &Effect| matches!(effect, Effect::OperatorSubscribed { .. });
         let added = self.effects.get(before..).unwrap_or_default();
         // An operator's stream starts with the current state, so the batch must end here.
@@ -124,7 +134,16 @@ impl Master {
     /// Passes an external input to the core. Carries out the effects early if there are many, to
     /// limit the memory for those of several large requests.
     pub(crate) fn receive(&mut self, input: Input, context: &mut Context<'_, Self>) {
-        self.input(input, context);
+        self.receive_from(context.peer(), input, context);
+    }
+
+    fn receive_from(
+        &mut self,
+        client: Option<IpAddr>,
+        input: Input,
+        context: &mut Context<'_, Self>,
+    ) {
+        self.input_from(client, input, context);
         if self.effects.len() >= MAX_WAITING_EFFECTS {
             self.flush(context);
         }
@@ -155,8 +174,9 @@ impl Master {
         input: impl FnOnce(Token) -> Input,
         context: &mut Context<'_, Self>,
     ) {
+        let client = call.responder.peer().map(|peer| peer.ip());
         let token = self.calls.add(call);
-        self.receive(input(token), context);
+        self.receive_from(client, input(token), context);
     }
 
     /// Returns the message that is being handled, unless the core refuses its sender.

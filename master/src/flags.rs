@@ -102,6 +102,14 @@ const FLAGS: &[Flag] = &[
     Flag::integer("max_agent_ping_timeouts", "Number of missed pings after which an agent is marked unreachable.")
         .default("5")
         .deprecated(&["max_slave_ping_timeouts"]),
+    Flag::integer("max_frameworks", "Maximum number of frameworks. The last quarter is kept for addresses that have few.")
+        .default("10000"),
+    Flag::bytes(
+        "max_framework_memory",
+        "Maximum memory for frameworks and their tasks. The last quarter is kept for\n\
+         addresses that use little.",
+    )
+    .default("4GB"),
     Flag::integer("max_completed_frameworks", "Maximum number of completed frameworks to remember.").default("50"),
     Flag::integer(
         "max_completed_tasks_per_framework",

@@ -33,6 +33,10 @@ pub struct Config {
     pub registry_max_agent_age: Duration,
     /// `--registry_max_agent_count`, also for removed frameworks.
     pub registry_max_agent_count: usize,
+    /// `--max_frameworks`: number of frameworks that are connected or may return.
+    pub max_frameworks: usize,
+    /// `--max_framework_memory`: memory of these frameworks, with their tasks and executors.
+    pub max_framework_bytes: usize,
     /// `--max_completed_frameworks`.
     pub max_completed_frameworks: usize,
     /// `--max_completed_tasks_per_framework`.
@@ -78,6 +82,8 @@ impl Default for Config {
             registry_gc_interval: Duration::from_secs(15 * 60),
             registry_max_agent_age: Duration::from_secs(14 * 24 * 60 * 60),
             registry_max_agent_count: 100 * 1024,
+            max_frameworks: 10_000,
+            max_framework_bytes: 4 << 30,
             max_completed_frameworks: 50,
             max_completed_tasks_per_framework: 1000,
             max_unreachable_tasks_per_framework: 1000,

@@ -1,6 +1,7 @@
 //! Number of tasks by state.
 
 use messages::v1::TaskState;
+use model::task_state::TaskStateExt as _;
 
 /// Number of task states in the protobuf enum.
 const STATES: usize = 14;
@@ -14,6 +15,13 @@ impl TaskCounts {
     /// Returns the number of tasks in `state`.
     pub fn get(&self, state: TaskState) -> u32 {
         self.0.get(index(state)).copied().unwrap_or_default()
+    }
+
+    /// Returns the number of tasks in a terminal state.
+    pub(crate) fn ended(&self) -> u32 {
+        let has_ended = |state: i32| TaskState::try_from(state).is_ok_and(|it| it.is_terminal());
+        let ended = (0..).zip(self.0).filter(|(state, _)| has_ended(*state));
+        ended.map(|(_, count)| count).sum()
     }
 
     /// Counts a task in `state`.

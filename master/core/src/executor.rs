@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use messages::v1;
+use messages::{binary, v1};
 use model::Resources;
 use model::ids::{AgentId, ExecutorId};
 use model::validation::executor::RunningExecutor;
 use prost::Message as _;
+
+use crate::limits::RECORD_BYTES;
 
 /// Maximum size, in bytes, of an executor's description that is quoted in errors. These errors
 /// occur for each task that uses the executor's ID with another description.
@@ -20,6 +22,7 @@ pub struct Executor {
     agent: AgentId,
     info: Arc<v1::ExecutorInfo>,
     is_large: bool,
+    bytes: usize,
     resources: Resources,
 }
 
@@ -29,9 +32,15 @@ impl Executor {
             id: ExecutorId::from(&info.executor_id),
             agent: agent.clone(),
             is_large: info.encoded_len() > MAX_SHOWN_BYTES,
+            bytes: RECORD_BYTES + binary::size_in_memory(&info),
             info: Arc::new(info),
             resources,
         }
+    }
+
+    /// Returns the approximate memory of the record.
+    pub(crate) const fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Returns the executor's ID, which is unique per framework and agent.

@@ -72,3 +72,18 @@ pub const MAX_WAITING_CHANGES: usize = 1000;
 
 /// Maximum size, in bytes, of an operator's change in the audit log.
 pub const MAX_AUDITED_BYTES: usize = 4096;
+
+/// Maximum number of a framework's ended tasks whose last status it has not acknowledged. Then it can't launch more.
+pub const MAX_UNACKNOWLEDGED_TASKS: u32 = 100_000;
+
+/// Maximum memory, in bytes, of a framework's description and offer constraints.
+pub const MAX_DESCRIPTION_BYTES: usize = 1 << 20;
+
+/// Maximum memory, in bytes, of a framework's completed tasks. The oldest are dropped first.
+pub const MAX_COMPLETED_BYTES: usize = 32 << 20;
+
+/// Number of removed frameworks above `--registry_max_agent_count` at which the registry is cleaned early.
+pub const MAX_EXCESS_FRAMEWORKS: usize = 10_000;
+
+/// Approximate memory, in bytes, of a task or an executor without its description.
+pub(crate) const RECORD_BYTES: usize = 1 << 10;

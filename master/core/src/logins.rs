@@ -17,6 +17,8 @@ pub struct Login {
     pub client: Pid,
     /// The text that the client signs with its secret.
     pub challenge: String,
+    /// The address of the connection. The one in `actor` is only claimed.
+    pub(crate) peer: IpAddr,
     /// Time on the monotonic clock at which the login is dropped.
     pub(crate) deadline: Duration,
 }
@@ -48,10 +50,11 @@ pub(crate) struct Logins {
 
 impl Logins {
     /// Starts a login. Drops an old one if there are too many, of the same address if possible: a
-    /// flood from there must not keep others out.
-    pub(crate) fn start(&mut self, login: Login) {
+    /// flood from there must not keep others out. Returns whether it dropped one.
+    pub(crate) fn start(&mut self, login: Login) -> bool {
         self.take(&login.actor);
-        let is_near = |other: &Login| other.actor.address.ip() == login.actor.address.ip();
+        let before = self.unfinished.len();
+        let is_near = |other: &Login| other.peer == login.peer;
         if self.unfinished.iter().filter(|it| is_near(it)).count() >= MAX_LOGINS_PER_ADDRESS {
             let oldest = self.unfinished.iter().position(is_near);
             oldest.map(|index| self.unfinished.remove(index));
@@ -59,6 +62,7 @@ impl Logins {
             self.unfinished.pop_front();
         }
         self.unfinished.push_back(login);
+        self.unfinished.len() == before
     }
 
     /// Drops the logins whose time is over.

@@ -1,6 +1,7 @@
 //! The master's state, and the dispatch of inputs to their handlers.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use imbl::OrdMap;
@@ -99,8 +100,24 @@ impl Master {
 
     /// Handles one input. Updates the state and appends the resulting effects.
     pub fn handle(&mut self, input: Input, env: &mut Env<'_>, effects: &mut Vec<Effect>) {
+        self.handle_from(None, input, env, effects);
+    }
+
+    /// Handles an input that came from the address `client`. A framework that subscribes counts towards the share of
+    /// that address.
+    pub fn handle_from(
+        &mut self,
+        client: Option<IpAddr>,
+        input: Input,
+        env: &mut Env<'_>,
+        effects: &mut Vec<Effect>,
+    ) {
         let before = effects.len();
-        let turn = &mut Turn { env, effects };
+        let turn = &mut Turn {
+            env,
+            effects,
+            client,
+        };
         if self.elected.is_some() || !self.refuse(turn, &input) {
             self.dispatch(turn, input);
         }
@@ -126,6 +143,7 @@ impl Master {
             acls: Arc::clone(&self.config.acls),
             operator_streams: self.operators.len(),
             waiting_changes: self.waiting_changes.len(),
+            framework_bytes: self.frameworks.shares().total().bytes,
             metrics: Arc::clone(&self.metrics),
             publish_per_framework_metrics: self.config.publish_per_framework_metrics,
         }

@@ -46,6 +46,14 @@ counters! {
     invalid_status_update_acknowledgements = "invalid_status_update_acknowledgements",
     /// Status updates of unknown agents, frameworks or tasks.
     invalid_status_updates = "invalid_status_updates",
+    /// Launches that were refused because of `--max_framework_memory`.
+    launches_refused_no_memory = "launches_refused_no_memory",
+    /// Launches that were refused because their framework does not acknowledge status updates.
+    launches_refused_unacknowledged = "launches_refused_unacknowledged",
+    /// Unfinished logins that were dropped because there were too many.
+    logins_dropped = "logins_dropped",
+    /// Logins of agents and drivers with a wrong principal or secret.
+    logins_refused = "logins_refused",
     /// Received `AuthenticateMessage`s.
     messages_authenticate = "messages_authenticate",
     /// Received `DeactivateFrameworkMessage`s.
@@ -121,6 +129,8 @@ counters! {
     slave_unreachable_completed = "slave_unreachable_completed",
     /// Agents that were scheduled to be marked unreachable.
     slave_unreachable_scheduled = "slave_unreachable_scheduled",
+    /// New frameworks that were refused because of `--max_frameworks` or `--max_framework_memory`.
+    subscriptions_over_limit = "subscriptions_over_limit",
     /// Tasks that ended as TASK_DROPPED.
     tasks_dropped = "tasks_dropped",
     /// Tasks that ended as TASK_ERROR.

@@ -57,6 +57,8 @@ pub struct Snapshot {
     pub operator_streams: usize,
     /// Number of operators' changes that wait for an earlier one to be stored.
     pub waiting_changes: usize,
+    /// Approximate memory of the frameworks that are not completed.
+    pub(crate) framework_bytes: usize,
     /// Counters.
     pub metrics: Arc<Metrics>,
     /// Whether [`Self::metrics`] includes the metrics of each framework.
@@ -188,6 +190,7 @@ impl Snapshot {
         let active = all.values().filter(|it| it.is_active()).count();
         gauge("frameworks_connected", connected as f64);
         gauge("frameworks_disconnected", (all.len() - connected) as f64);
+        gauge("framework_bytes", self.framework_bytes as f64);
         gauge("frameworks_active", active as f64);
         gauge("frameworks_inactive", (all.len() - active) as f64);
         for (key, state) in [

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use messages::binary::size_in_memory;
 use messages::v1;
 use model::Resources;
 use model::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
@@ -11,7 +12,7 @@ use model::task_state::TaskStateExt as _;
 use uuid::Uuid;
 
 use crate::encoded::Encoded;
-use crate::limits::MAX_STATUSES_PER_TASK;
+use crate::limits::{MAX_STATUSES_PER_TASK, RECORD_BYTES};
 
 /// A task of a framework.
 #[derive(Debug, Clone)]
@@ -29,6 +30,8 @@ pub struct Task {
     /// state, only the latest is kept.
     statuses: Vec<Encoded<v1::TaskStatus>>,
     details: Arc<TaskDetails>,
+    /// Approximate memory of `details`.
+    detail_bytes: usize,
 }
 
 /// Properties of a task that the master mainly keeps for output.
@@ -48,6 +51,23 @@ pub struct TaskDetails {
     pub kill_policy: Option<v1::KillPolicy>,
     /// Maximum amounts by resource, which may exceed the task's resources.
     pub limits: BTreeMap<String, v1::value::Scalar>,
+}
+
+impl TaskDetails {
+    fn bytes(&self) -> usize {
+        let messages = [
+            self.labels.as_ref().map(size_in_memory),
+            self.discovery.as_deref().map(size_in_memory),
+            self.container.as_deref().map(size_in_memory),
+            self.health_check.as_deref().map(size_in_memory),
+        ];
+        let names = self.user.iter().chain(self.limits.keys());
+        messages
+            .into_iter()
+            .flatten()
+            .chain(names.map(String::len))
+            .sum()
+    }
 }
 
 impl Task {
@@ -86,6 +106,7 @@ impl Task {
             is_acknowledged: false,
             resources,
             statuses: Vec::new(),
+            detail_bytes: details.bytes(),
             details: Arc::new(details),
         }
     }
@@ -114,6 +135,13 @@ impl Task {
             kill_policy: task.kill_policy,
             limits: task.limits,
         };
+        let (details, detail_bytes) = match before.filter(|it| *it.details == details) {
+            Some(before) => (Arc::clone(&before.details), before.detail_bytes),
+            None => {
+                let bytes = details.bytes();
+                (Arc::new(details), bytes)
+            }
+        };
         // `collect` would keep the allocation for the decoded statuses, which is 20 times as large.
         let mut statuses = Vec::with_capacity(task.statuses.len());
         statuses.extend(task.statuses.into_iter().map(without_data));
@@ -131,8 +159,14 @@ impl Task {
             is_acknowledged: false,
             resources: shared(resources, before.map(|task| &task.resources)),
             statuses,
-            details: shared(details, before.map(|task| &task.details)),
+            details,
+            detail_bytes,
         }
+    }
+
+    /// Returns the approximate memory of the record, which stays the same when statuses are added.
+    pub(crate) fn bytes(&self) -> usize {
+        RECORD_BYTES + self.id.as_str().len() + self.name.len() + self.detail_bytes
     }
 
     /// Returns the task's ID, which is unique among the framework's live tasks.

@@ -1,5 +1,6 @@
 //! Context for handling one input.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use messages::protocol::MasterToAgent;
@@ -16,6 +17,8 @@ use crate::input::Timer;
 pub(crate) struct Turn<'a, 'e> {
     pub(crate) env: &'a mut Env<'e>,
     pub(crate) effects: &'a mut Vec<Effect>,
+    /// The address from which the input came, if it is known.
+    pub(crate) client: Option<IpAddr>,
 }
 
 impl Turn<'_, '_> {

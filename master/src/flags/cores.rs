@@ -7,6 +7,7 @@ use daemon::flags::Flags;
 use master_core::allocator::{self, MinAllocatable, SorterKind, parse_min_allocatable};
 use messages::v1;
 use model::Role;
+use runtime_core::units::Bytes;
 
 use super::{OptionError, unfit};
 
@@ -59,6 +60,9 @@ pub(super) fn master(
         registry_gc_interval: flags.get("registry_gc_interval")?,
         registry_max_agent_age: flags.get("registry_max_agent_age")?,
         registry_max_agent_count: flags.get("registry_max_agent_count")?,
+        max_frameworks: flags.get("max_frameworks")?,
+        max_framework_bytes: usize::try_from(flags.get::<Bytes>("max_framework_memory")?.get())
+            .unwrap_or(usize::MAX),
         max_completed_frameworks: flags.get("max_completed_frameworks")?,
         max_completed_tasks_per_framework: flags.get("max_completed_tasks_per_framework")?,
         max_unreachable_tasks_per_framework: flags.get("max_unreachable_tasks_per_framework")?,

@@ -55,6 +55,26 @@ pub(super) const PROCESS: &[Description] = &[
         "master_messages_dropped_total",
         "Messages that were dropped, for example before the registry was recovered.",
     ),
+    Description::gauge(
+        "master/framework_bytes",
+        "master_framework_bytes",
+        "Estimated memory of frameworks, with their tasks and executors.",
+    ),
+    Description::counter(
+        "master/launches_refused_{reason}",
+        "master_launches_refused_total",
+        "Launches that were refused because of a limit.",
+    ),
+    Description::counter(
+        "master/logins_{result:dropped|refused}",
+        "master_logins_failed_total",
+        "Logins of agents and drivers that were wrong, or dropped in a flood.",
+    ),
+    Description::counter(
+        "master/subscriptions_over_limit",
+        "master_subscriptions_over_limit_total",
+        "New frameworks that were refused because of a limit.",
+    ),
     Description::counter(
         "master/calls_over_limit",
         "master_calls_over_limit_total",

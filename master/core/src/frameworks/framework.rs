@@ -5,18 +5,19 @@ use std::sync::{Arc, OnceLock};
 
 use imbl::{OrdMap, OrdSet, Vector};
 use messages::internal::UpdateFrameworkMessage;
-use messages::v1;
+use messages::{binary, v1};
 use model::ids::{AgentId, ExecutorId, FrameworkId, OfferId, TaskId};
 use model::{Resources, Role};
 use runtime_core::{Pid, Time};
 
-use super::{FrameworkCapabilities, FrameworkMetrics};
+use super::{Client, FrameworkCapabilities, FrameworkMetrics};
 use crate::amounts::{amounts, are_amounts};
 use crate::bounded::Bounded;
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::counts::TaskCounts;
 use crate::executor::Executor;
+use crate::limits::MAX_COMPLETED_BYTES;
 use crate::task::Task;
 
 /// A framework, with its description, connection, tasks and executors.
@@ -30,6 +31,8 @@ pub struct Framework {
     pub(super) capabilities: FrameworkCapabilities,
     pub(super) state: FrameworkState,
     pub(super) connection: Option<Connection>,
+    pub(super) client: Client,
+    pub(super) memory: Memory,
     pub(super) epoch: u64,
     pub(super) registered: Time,
     pub(super) reregistered: Time,
@@ -56,6 +59,23 @@ pub struct Framework {
     /// Cached message that describes the framework to agents. It is sent to each agent that
     /// reregisters.
     pub(super) update: OnceLock<Arc<UpdateFrameworkMessage>>,
+}
+
+/// Approximate sizes of a framework's parts, in bytes.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Memory {
+    description: usize,
+    /// Executors, and tasks that are neither completed nor unreachable.
+    current: usize,
+    completed: usize,
+}
+
+/// Returns the approximate memory of what a framework subscribes with.
+pub(crate) fn description_bytes(
+    info: &v1::FrameworkInfo,
+    offer_constraints: Option<&v1::scheduler::OfferConstraints>,
+) -> usize {
+    binary::size_in_memory(info) + offer_constraints.map_or(0, binary::size_in_memory)
 }
 
 /// The state of a framework's connection.
@@ -88,6 +108,8 @@ impl Framework {
             info,
             state: FrameworkState::Recovered,
             connection: None,
+            client: None,
+            memory: Memory::default(),
             epoch: 0,
             registered: now,
             reregistered: now,
@@ -271,6 +293,19 @@ impl Framework {
         self.epoch
     }
 
+    pub(crate) const fn client(&self) -> Client {
+        self.client
+    }
+
+    /// Returns the approximate memory of the framework, with its tasks and executors.
+    pub(crate) const fn bytes(&self) -> usize {
+        self.memory.description + self.memory.current + self.memory.completed
+    }
+
+    pub(crate) const fn description_bytes(&self) -> usize {
+        self.memory.description
+    }
+
     /// Returns the message that describes the framework to agents.
     pub(crate) fn update_message(&self) -> Arc<UpdateFrameworkMessage> {
         let make = || UpdateFrameworkMessage {
@@ -292,6 +327,7 @@ impl Framework {
         suppressed: BTreeSet<Role>,
         offer_constraints: Option<v1::scheduler::OfferConstraints>,
     ) {
+        self.memory.description = description_bytes(&info, offer_constraints.as_ref());
         self.roles = Arc::new(roles_of(&info));
         self.capabilities = FrameworkCapabilities::from_proto(&info.capabilities);
         self.suppressed = Arc::new(suppressed);
@@ -356,7 +392,10 @@ impl Framework {
     pub(crate) fn add_task(&mut self, task: Arc<Task>) {
         self.counts.add(task.state());
         self.appear(task.agent());
-        self.tasks.insert(task.id().clone(), task);
+        self.memory.current += task.bytes();
+        if let Some(former) = self.tasks.insert(task.id().clone(), task) {
+            self.memory.current -= former.bytes();
+        }
     }
 
     pub(crate) fn task_mut(&mut self, id: &TaskId) -> Option<&mut Task> {
@@ -365,6 +404,7 @@ impl Framework {
 
     pub(crate) fn remove_task(&mut self, id: &TaskId) -> Option<Arc<Task>> {
         let task = self.tasks.remove(id)?;
+        self.memory.current -= task.bytes();
         self.counts.remove(task.state());
         self.disappear(&task.agent().clone());
         Some(task)
@@ -380,10 +420,13 @@ impl Framework {
 
     pub(crate) fn add_completed(&mut self, task: Arc<Task>) {
         *self.completed_ids.entry(task.id().clone()).or_default() += 1;
+        self.memory.completed += task.bytes();
         self.completed_tasks.push_back(task);
-        while self.completed_tasks.len() > self.completed_limit
+        while (self.completed_tasks.len() > self.completed_limit
+            || self.memory.completed > MAX_COMPLETED_BYTES)
             && let Some(oldest) = self.completed_tasks.pop_front()
         {
+            self.memory.completed -= oldest.bytes();
             decrement(&mut self.completed_ids, oldest.id());
         }
     }
@@ -414,6 +457,7 @@ impl Framework {
     pub(crate) fn remove_completed(&mut self, id: &TaskId) {
         if self.completed_ids.remove(id).is_some() {
             self.completed_tasks.retain(|task| task.id() != id);
+            self.memory.completed = self.completed_tasks.iter().map(|it| it.bytes()).sum();
         }
     }
 
@@ -431,8 +475,11 @@ impl Framework {
 
     pub(crate) fn add_executor(&mut self, executor: Arc<Executor>) {
         self.appear(executor.agent());
-        self.executors
-            .insert((executor.agent().clone(), executor.id().clone()), executor);
+        self.memory.current += executor.bytes();
+        let key = (executor.agent().clone(), executor.id().clone());
+        if let Some(former) = self.executors.insert(key, executor) {
+            self.memory.current -= former.bytes();
+        }
     }
 
     pub(crate) fn remove_executor(
@@ -441,6 +488,7 @@ impl Framework {
         id: &ExecutorId,
     ) -> Option<Arc<Executor>> {
         let executor = self.executors.remove(&(agent.clone(), id.clone()))?;
+        self.memory.current -= executor.bytes();
         self.disappear(agent);
         Some(executor)
     }

@@ -5,6 +5,7 @@ mod capabilities;
 mod framework;
 mod metrics;
 mod proto;
+mod shares;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,8 +17,10 @@ use runtime_core::{Pid, Time};
 pub use capabilities::FrameworkCapabilities;
 #[cfg(test)]
 pub(crate) use framework::TASK_LOOKUPS;
+pub(crate) use framework::description_bytes;
 pub use framework::{Framework, FrameworkState};
 pub use metrics::FrameworkMetrics;
+pub(crate) use shares::{Client, Shares};
 
 use crate::bounded::Bounded;
 use crate::connection::{Connection, StreamId};
@@ -73,6 +76,7 @@ pub(crate) struct Frameworks {
     view: FrameworksView,
     by_pid: BTreeMap<Pid, FrameworkId>,
     by_stream: BTreeMap<StreamId, FrameworkId>,
+    shares: Shares,
     /// All removed frameworks in the registry, with the time.
     removed: BTreeMap<FrameworkId, Time>,
     /// Disconnected frameworks in the registry, with the time. This master may not know them
@@ -89,6 +93,7 @@ impl Frameworks {
             },
             by_pid: BTreeMap::new(),
             by_stream: BTreeMap::new(),
+            shares: Shares::default(),
             removed: BTreeMap::new(),
             disconnected: BTreeMap::new(),
         }
@@ -111,6 +116,17 @@ impl Frameworks {
     /// Returns a framework to change it. Copies it first if a snapshot still uses it.
     pub(crate) fn get_mut(&mut self, id: &FrameworkId) -> Option<&mut Framework> {
         self.view.registered.get_mut(id).map(Arc::make_mut)
+    }
+
+    pub(crate) const fn shares(&self) -> &Shares {
+        &self.shares
+    }
+
+    /// Updates the share of a framework's client, after the framework has grown or shrunk.
+    pub(crate) fn recount(&mut self, id: &FrameworkId) {
+        if let Some(framework) = self.view.registered.get(id) {
+            self.shares.set(id, framework.client, framework.bytes());
+        }
     }
 
     pub(crate) fn by_pid(&self, pid: &Pid) -> Option<&Arc<Framework>> {
@@ -164,6 +180,8 @@ impl Frameworks {
 
     pub(crate) fn insert(&mut self, framework: Framework) {
         self.index(framework.connection.as_ref(), &framework.id);
+        self.shares
+            .set(&framework.id, framework.client, framework.bytes());
         self.view
             .registered
             .insert(framework.id.clone(), Arc::new(framework));
@@ -174,11 +192,14 @@ impl Frameworks {
         &mut self,
         id: &FrameworkId,
         connection: Connection,
+        client: Client,
         now: Time,
     ) -> Option<Connection> {
         let framework = self.view.registered.get_mut(id).map(Arc::make_mut)?;
         let old = framework.connection.take();
         framework.connect(connection.clone(), now);
+        framework.client = client;
+        self.recount(id);
         self.unindex(old.as_ref(), id);
         self.index(Some(&connection), id);
         old
@@ -206,6 +227,7 @@ impl Frameworks {
 
     pub(crate) fn remove(&mut self, id: &FrameworkId) -> Option<Arc<Framework>> {
         let framework = self.view.registered.remove(id)?;
+        self.shares.remove(id);
         self.unindex(framework.connection.as_ref(), id);
         Some(framework)
     }

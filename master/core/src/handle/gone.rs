@@ -106,6 +106,7 @@ impl Master {
             };
             if task.has_reported_end() {
                 framework.add_completed(task);
+                self.frameworks.recount(&framework_id);
                 continue;
             }
             let verdict = Verdict {
@@ -116,6 +117,7 @@ impl Master {
             let status = verdict.of_task(&task, turn.env.time);
             std::sync::Arc::make_mut(&mut task).push_status(&status, state);
             framework.add_completed(task);
+            self.frameworks.recount(&framework_id);
             self.tell_status(turn, &framework_id, status);
         }
     }

@@ -74,6 +74,8 @@ impl Master {
             pool,
             copies,
         } = acceptance;
+        self.check_room_for_tasks(framework_id)
+            .map_err(|error| error.to_string())?;
         let (Some(framework), Some(agent)) =
             (self.frameworks.get(framework_id), self.agents.get(agent_id))
         else {

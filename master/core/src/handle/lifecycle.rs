@@ -68,6 +68,7 @@ impl Master {
             framework.use_resources(task.resources());
         }
         framework.add_task(Arc::clone(&task));
+        self.frameworks.recount(task.framework());
         if let Some(agent) = self.agents.get_mut(task.agent()) {
             agent.add_task(task.framework(), task.id());
             if live {
@@ -182,6 +183,7 @@ impl Master {
             History::Completed => framework.add_completed(Arc::clone(&task)),
             History::Unreachable => framework.add_unreachable(Arc::clone(&task)),
         }
+        self.frameworks.recount(framework_id);
         if let Some(agent) = self.agents.get_mut(task.agent()) {
             agent.remove_task(framework_id, task_id);
             if live {
@@ -242,6 +244,7 @@ impl Master {
             agent.use_resources(framework_id, &resources);
         }
         framework.add_executor(Arc::new(executor));
+        self.frameworks.recount(framework_id);
     }
 
     /// Removes an executor and frees its resources. Returns whether it existed.
@@ -260,6 +263,7 @@ impl Master {
         let Some(executor) = removed else {
             return false;
         };
+        self.frameworks.recount(framework_id);
         if let Some(agent) = self.agents.get_mut(agent_id) {
             agent.remove_executor(framework_id, executor_id);
             agent.release(framework_id, executor.resources());

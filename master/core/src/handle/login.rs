@@ -43,7 +43,7 @@ impl Master {
         let message = match message {
             ClientToAuthenticator::Authenticate(message) => {
                 self.metrics_mut().messages_authenticate += 1;
-                self.start_login(turn, &from, &message.pid)
+                self.start_login(turn, &from, peer, &message.pid)
             }
             ClientToAuthenticator::Start(message) => match self.logins.get(&from) {
                 Some(_) if message.mechanism != MECHANISM => {
@@ -68,7 +68,13 @@ impl Master {
         turn.push(Effect::Login { to: from, message });
     }
 
-    fn start_login(&mut self, turn: &mut Turn<'_, '_>, from: &Pid, client: &str) -> Answer {
+    fn start_login(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        from: &Pid,
+        peer: Option<IpAddr>,
+        client: &str,
+    ) -> Answer {
         let is_plain = |pid: &str| pid.len() <= MAX_PID_BYTES && !pid.contains(char::is_control);
         if !is_plain(client) || !is_plain(&from.to_string()) {
             return refusal("the client's pid is too long, or has control characters");
@@ -78,12 +84,14 @@ impl Master {
         let Some(client) = client.filter(|it| it.address.ip() == from.address.ip()) else {
             return refusal("the client is not at the IP address of the sender");
         };
-        self.logins.start(Login {
+        let has_dropped = self.logins.start(Login {
             actor: from.clone(),
+            peer: peer.unwrap_or(from.address.ip()),
             client,
             challenge: format!("<{}@mesos>", turn.env.uuid()),
             deadline: turn.env.now.saturating_add(self.config.login_timeout),
         });
+        self.metrics_mut().logins_dropped += u64::from(has_dropped);
         let mechanisms = vec![MECHANISM.to_owned()];
         Answer::Mechanisms(AuthenticationMechanismsMessage { mechanisms })
     }
@@ -109,6 +117,7 @@ impl Master {
                 Answer::Completed(AuthenticationCompletedMessage {})
             }
             Err(principal) => {
+                self.metrics_mut().logins_refused += 1;
                 warn!(%client, principal, "audit: refused a principal or its secret");
                 Answer::Failed(AuthenticationFailedMessage {})
             }

@@ -31,6 +31,7 @@ mod registry_gc;
 mod removal;
 mod reregister;
 mod roles;
+mod room;
 mod scheduler_call;
 mod status_update;
 mod subscribe;

@@ -6,6 +6,7 @@ use model::ids::{AgentId, FrameworkId};
 use runtime_core::Time;
 
 use crate::input::Timer;
+use crate::limits::MAX_EXCESS_FRAMEWORKS;
 use crate::master::Master;
 use crate::registry::Operation;
 use crate::turn::Turn;
@@ -14,6 +15,20 @@ use crate::writes::Stage;
 impl Master {
     pub(crate) fn clean_registry(&mut self, turn: &mut Turn<'_, '_>) {
         turn.set_timer(Timer::RegistryGc, self.config.registry_gc_interval);
+        self.prune(turn);
+    }
+
+    /// Cleans the registry before its time if a client adds and removes frameworks without end.
+    pub(crate) fn clean_crowded_registry(&mut self, turn: &mut Turn<'_, '_>) {
+        let removed = self.frameworks.removed().len();
+        let excess = removed.saturating_sub(self.config.registry_max_agent_count);
+        // Not for each further one, while the registry is written.
+        if excess > 0 && excess.is_multiple_of(MAX_EXCESS_FRAMEWORKS) {
+            self.prune(turn);
+        }
+    }
+
+    fn prune(&mut self, turn: &mut Turn<'_, '_>) {
         let (age, count) = (
             self.config.registry_max_agent_age,
             self.config.registry_max_agent_count,

@@ -213,7 +213,9 @@ impl Master {
         if let Some(framework) = self.frameworks.get_mut(task.framework()) {
             framework.remove_unreachable(task.id());
             framework.remove_completed(task.id());
-            if !framework.is_connected() {
+            let is_connected = framework.is_connected();
+            self.frameworks.recount(task.framework());
+            if !is_connected {
                 return;
             }
         }
@@ -511,6 +513,7 @@ impl Master {
                 framework.add_completed(task.into());
             }
         }
+        self.frameworks.recount(&id);
     }
 }
 

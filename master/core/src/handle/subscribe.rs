@@ -16,7 +16,7 @@ use super::subscription::Subscription;
 use crate::allocator::messages::{ActivateFramework, AddFramework, UpdateFramework};
 use crate::connection::{Connection, Outcome, StreamId, Token};
 use crate::effect::{DriverDetail, Effect};
-use crate::frameworks::Framework;
+use crate::frameworks::{Client, Framework};
 use crate::input::Timer;
 use crate::limits::HEARTBEAT_INTERVAL;
 use crate::master::Master;
@@ -130,6 +130,9 @@ impl Master {
         from: Connection,
         subscription: Subscription,
     ) {
+        if let Err(error) = self.check_room_for_framework(client_of(turn, &from)) {
+            return refuse(turn, &from, &error.to_string());
+        }
         let id = self.next_framework_id();
         let Subscription {
             info,
@@ -173,6 +176,9 @@ impl Master {
             return;
         }
         if self.frameworks.get(id).is_none() {
+            if let Err(error) = self.check_room_for_framework(client_of(turn, &from)) {
+                return refuse(turn, &from, &error.to_string());
+            }
             self.recover_framework(turn, id, &subscription.info);
         }
         let Some(known) = self.frameworks.get(id) else {
@@ -240,7 +246,8 @@ impl Master {
                 reconnect: false,
             });
         }
-        let old = self.frameworks.connect(id, to, turn.env.time);
+        let client = client_of(turn, &to);
+        let old = self.frameworks.connect(id, to, client, turn.env.time);
         if let Some(framework) = self.frameworks.get_mut(id) {
             framework.metrics_mut().called(Type::Subscribe);
         }
@@ -308,6 +315,7 @@ impl Master {
         if let Some(framework) = self.frameworks.get_mut(id) {
             framework.update(info, suppressed, offer_constraints);
         }
+        self.frameworks.recount(id);
     }
 
     /// Sends a framework's updated description to operators and to the agents that run its tasks or
@@ -374,6 +382,11 @@ impl Master {
     }
 }
 
+/// Returns the client that subscribes. Only the pid tells it if a rate limit has delayed a driver's message.
+fn client_of(turn: &Turn<'_, '_>, from: &Connection) -> Client {
+    turn.client.or_else(|| Some(from.pid()?.address.ip()))
+}
+
 /// Returns the ID in a framework's description. New frameworks have none, or an empty one.
 fn known_id(info: &v1::FrameworkInfo) -> Option<FrameworkId> {
     let id = info.id.as_ref().filter(|id| !id.value.is_empty());
@@ -393,7 +406,7 @@ fn is_asked_for_again(framework: &Framework, info: &v1::FrameworkInfo) -> bool {
 
 /// Refuses a subscription: sends an ERROR event and closes the stream.
 fn refuse(turn: &mut Turn<'_, '_>, from: &Connection, why: &str) {
-    tracing::info!(%from, why, "rejecting a subscription");
+    tracing::warn!(%from, why, "rejecting a subscription");
     turn.event(None, from, events::error(why), DriverDetail::None);
     if let Connection::Http(stream) = from {
         turn.push(Effect::CloseStream(*stream));

@@ -11,7 +11,10 @@ use model::offer_constraints::{self, OfferConstraintsError};
 use model::validation::framework::{self, Admission};
 use tracing::warn;
 
+use super::room::NoRoom;
 use crate::allocator::{FactsError, FrameworkFacts};
+use crate::frameworks::description_bytes;
+use crate::limits::MAX_DESCRIPTION_BYTES;
 use crate::master::Master;
 
 /// A valid subscription.
@@ -31,7 +34,7 @@ impl Subscription {
     }
 }
 
-/// The reason for rejecting a subscription. The error messages are those of Apache Mesos.
+/// The reason for rejecting a subscription. Where Apache Mesos has the same, so is the message.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SubscriptionError {
     #[error(transparent)]
@@ -42,6 +45,13 @@ pub(crate) enum SubscriptionError {
     Facts(#[from] FactsError),
     #[error(transparent)]
     Unauthorized(#[from] Unauthorized),
+    #[error(
+        "The FrameworkInfo and the offer constraints may take {MAX_DESCRIPTION_BYTES} bytes of \
+         memory. Use fewer labels, roles or constraints"
+    )]
+    TooLarge,
+    #[error(transparent)]
+    NoRoom(#[from] NoRoom),
 }
 
 impl Master {
@@ -53,6 +63,16 @@ impl Master {
         offer_constraints: Option<OfferConstraints>,
     ) -> Result<Subscription, SubscriptionError> {
         let id = info.id.as_ref().map(FrameworkId::from);
+        let bytes = description_bytes(&info, offer_constraints.as_ref());
+        if bytes > MAX_DESCRIPTION_BYTES {
+            return Err(SubscriptionError::TooLarge);
+        }
+        if let Some(known) = id.as_ref().and_then(|id| self.frameworks.get(id))
+            && !known.is_recovered()
+            && bytes > known.description_bytes()
+        {
+            self.check_memory(known.client())?;
+        }
         let admission = Admission {
             allowed_roles: self.allowed_roles.as_deref(),
             root_submissions: self.config.root_submissions,

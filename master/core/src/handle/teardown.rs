@@ -158,6 +158,7 @@ impl Master {
                 ..operators::event(operator_event::Type::FrameworkRemoved)
             });
         self.frameworks.complete(framework, since);
+        self.clean_crowded_registry(turn);
     }
 }
 

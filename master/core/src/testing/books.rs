@@ -7,9 +7,27 @@ use super::World;
 use crate::amounts::amounts;
 
 impl World {
+    /// Asserts that the sum of the clients' shares matches the frameworks' records.
+    fn check_shares(&self) {
+        let frameworks = self.master.frameworks.view().registered();
+        let mut bytes = 0;
+        for framework in frameworks.values() {
+            let tasks = framework
+                .tasks()
+                .values()
+                .chain(framework.completed_tasks());
+            let executors = framework.executors().values().map(|it| it.bytes());
+            bytes += tasks.map(|it| it.bytes()).chain(executors).sum::<usize>();
+            bytes += framework.description_bytes();
+        }
+        let total = self.master.frameworks.shares().total();
+        assert_eq!((total.frameworks, total.bytes), (frameworks.len(), bytes));
+    }
+
     /// Asserts that the sums of agents and frameworks match their tasks, executors and offers.
     pub(crate) fn check_books(&self) {
         let snapshot = self.master.snapshot();
+        self.check_shares();
         let mut total = Resources::default();
         for agent in snapshot.agents.registered().values() {
             total += agent.total();

@@ -44,6 +44,8 @@ pub(crate) struct World {
     pub(crate) now: Duration,
     /// Whether registry writes wait until [`World::write`].
     pub(crate) hold_writes: bool,
+    /// The address from which inputs come.
+    pub(crate) client: Option<std::net::IpAddr>,
     held: Vec<(crate::registry::Ticket, Operation)>,
     random: u64,
     token: u64,
@@ -80,6 +82,7 @@ impl World {
             registry,
             now: Duration::ZERO,
             hold_writes: false,
+            client: None,
             held: Vec::new(),
             random: 0,
             token: 0,
@@ -143,7 +146,8 @@ impl World {
             self.random
         };
         let mut env = Env::new(self.now, time, &mut random);
-        self.master.handle(input, &mut env, &mut effects);
+        self.master
+            .handle_from(self.client, input, &mut env, &mut effects);
         for effect in &effects {
             if let Effect::Write { ticket, operation } = effect
                 && self.hold_writes

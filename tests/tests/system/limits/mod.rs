@@ -5,6 +5,7 @@ mod answers;
 mod bodies;
 mod connections;
 mod decoding;
+mod fairness;
 mod messages;
 mod streams;
 

@@ -1,0 +1,152 @@
+use messages::v1::{self, TaskState};
+use model::ids::{AgentId, FrameworkId};
+
+use crate::Config;
+use crate::limits::{MAX_COMPLETED_BYTES, MAX_DESCRIPTION_BYTES, MAX_UNACKNOWLEDGED_TASKS};
+use crate::registry::Registry;
+use crate::testing::*;
+
+const MEGABYTE: usize = 1 << 20;
+
+fn world(max_frameworks: usize, max_framework_bytes: usize) -> World {
+    let config = Config {
+        max_frameworks,
+        max_framework_bytes,
+        ..Config::default()
+    };
+    World::with(config, Registry::default())
+}
+
+fn labels(bytes: usize) -> Option<v1::Labels> {
+    let label = v1::Label {
+        key: "x".repeat(bytes),
+        value: None,
+    };
+    Some(v1::Labels {
+        labels: vec![label],
+    })
+}
+
+/// Subscribes from the address 10.0.0.`host`, and returns the ID or the error.
+fn subscribe(world: &mut World, host: u8, info: v1::FrameworkInfo) -> Result<FrameworkId, String> {
+    world.client = Some([10, 0, 0, host].into());
+    let (_, effects) = world.subscribe_with(info);
+    let event = events(&effects).next().unwrap();
+    match &event.subscribed {
+        Some(subscribed) => Ok(FrameworkId::from(&subscribed.framework_id)),
+        None => Err(event.error.clone().unwrap().message),
+    }
+}
+
+/// Launches a task with labels of `bytes`, and returns the message of its refusal.
+fn refusal(
+    world: &mut World,
+    (framework, agent): (&FrameworkId, &AgentId),
+    id: &str,
+    bytes: usize,
+) -> Option<String> {
+    let offer = world.offer(framework, agent, "cpus:1;mem:32");
+    let task = v1::TaskInfo {
+        labels: labels(bytes),
+        ..task_info(id, agent)
+    };
+    let effects = world.accept(framework, &[&offer], vec![launch(vec![task])]);
+    statuses(&effects).first()?.message.clone()
+}
+
+#[test]
+fn a_client_that_adds_frameworks_without_end_leaves_room_for_others() {
+    let mut world = world(40, usize::MAX);
+    let greedy: Vec<_> = (0..50)
+        .map_while(|_| subscribe(&mut world, 1, framework_info()).ok())
+        .collect();
+    assert_eq!(greedy.len(), 30);
+    let invented = with_id(framework_info(), &"invented".into());
+    let error = subscribe(&mut world, 1, invented).unwrap_err();
+    assert!(error.contains("30 of them from this address"), "{error}");
+    // Known frameworks can still return.
+    subscribe(&mut world, 1, with_id(framework_info(), &greedy[0])).unwrap();
+
+    let others = (2..50).map_while(|host| subscribe(&mut world, host, framework_info()).ok());
+    assert_eq!(others.count(), 10);
+    assert_eq!(world.master.metrics.subscriptions_over_limit, 3);
+
+    world.call(&greedy[1], call(v1::scheduler::call::Type::Teardown));
+    subscribe(&mut world, 60, framework_info()).unwrap();
+    world.check_books();
+}
+
+#[test]
+fn a_client_that_launches_without_end_leaves_memory_for_others() {
+    let mut world = world(100, 8 * MEGABYTE);
+    let agent = world.agent(1, "cpus:100;mem:10000");
+    let greedy = subscribe(&mut world, 1, framework_info()).unwrap();
+    let second = subscribe(&mut world, 1, framework_info()).unwrap();
+    let honest = subscribe(&mut world, 2, framework_info()).unwrap();
+    for id in ["1", "2", "3", "4", "5", "6"] {
+        assert_eq!(refusal(&mut world, (&greedy, &agent), id, MEGABYTE), None);
+    }
+    for framework in [&greedy, &second] {
+        let error = refusal(&mut world, (framework, &agent), "7", 1).unwrap();
+        assert!(error.contains("--max_framework_memory"), "{error}");
+    }
+    assert_eq!(world.master.metrics.launches_refused_no_memory, 2);
+    assert_eq!(refusal(&mut world, (&honest, &agent), "1", 1), None);
+
+    let grown = v1::FrameworkInfo {
+        labels: labels(1000),
+        ..with_id(framework_info(), &second)
+    };
+    let error = subscribe(&mut world, 1, grown).unwrap_err();
+    assert!(error.contains("--max_framework_memory"), "{error}");
+
+    world.call(&greedy, call(v1::scheduler::call::Type::Teardown));
+    assert_eq!(refusal(&mut world, (&second, &agent), "7", 1), None);
+    world.check_books();
+}
+
+#[test]
+fn a_framework_that_never_acknowledges_can_launch_again_when_it_does() {
+    let mut world = World::new();
+    let agent = world.agent(1, "cpus:100;mem:10000");
+    let (framework, _) = world.framework();
+    let task = world.task(&framework, &agent, "ended");
+    world.update(1, &agent, &framework, &task, TaskState::TaskFinished, 1);
+    let record = world.master.frameworks.get_mut(&framework).unwrap();
+    for _ in 1..MAX_UNACKNOWLEDGED_TASKS {
+        record.counts_mut().add(TaskState::TaskFailed);
+    }
+    let error = refusal(&mut world, (&framework, &agent), "next", 1).unwrap();
+    assert!(error.contains("has not acknowledged"), "{error}");
+    assert_eq!(world.master.metrics.launches_refused_unacknowledged, 1);
+    world.acknowledge(&framework, &agent, &task, 1);
+    assert_eq!(refusal(&mut world, (&framework, &agent), "next", 1), None);
+}
+
+#[test]
+fn the_history_of_large_tasks_is_shorter() {
+    let mut world = World::new();
+    let agent = world.agent(1, "cpus:100;mem:10000");
+    let (framework, _) = world.framework();
+    for id in ["1", "2", "3", "4"] {
+        let bytes = MAX_COMPLETED_BYTES / 3;
+        assert_eq!(refusal(&mut world, (&framework, &agent), id, bytes), None);
+        let task = id.into();
+        world.update(1, &agent, &framework, &task, TaskState::TaskFinished, 1);
+        world.acknowledge(&framework, &agent, &task, 1);
+    }
+    let history = world.master.frameworks.get(&framework).unwrap();
+    let ids = history.completed_tasks().iter().map(|it| it.id().as_str());
+    assert_eq!(ids.collect::<Vec<_>>(), ["3", "4"]);
+    world.check_books();
+}
+
+#[test]
+fn a_huge_description_is_refused() {
+    let info = v1::FrameworkInfo {
+        labels: labels(MAX_DESCRIPTION_BYTES),
+        ..framework_info()
+    };
+    let error = subscribe(&mut World::new(), 1, info).unwrap_err();
+    assert!(error.contains("Use fewer labels"), "{error}");
+}
