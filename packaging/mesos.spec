@@ -10,7 +10,7 @@ Summary: Cluster manager that speaks the protocols of Apache Mesos
 License: Apache-2.0
 Requires: bash, glibc >= %{glibc}, systemd
 Recommends: zookeeper, /usr/bin/curl, (docker-ce-cli or docker-cli)
-Suggests: bsdtar
+Suggests: bsdtar, containernetworking-plugins, iptables
 
 %description
 The master offers the resources of many machines to frameworks, and the agents on the machines run

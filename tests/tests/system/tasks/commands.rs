@@ -132,7 +132,7 @@ fn a_task_that_needs_a_missing_feature_fails_with_its_field() {
     framework.launch(&tasks, &[&[task("volumes", volumes)]]);
     for (id, field) in [
         ("hostname", "'container.hostname'"),
-        ("network_infos", "'container.network_infos'"),
+        ("network_infos", "--network_cni_config_dir"),
         ("volumes", "volume/host_path"),
     ] {
         let message = framework.end(id, "TASK_FAILED");
