@@ -25,6 +25,7 @@ mod program;
 mod resources;
 mod takeover;
 mod unimplemented;
+mod usage;
 mod work_dir;
 
 pub use checkpoints::{CheckpointError, Checkpoints, FileCheckpoints, MemoryCheckpoints, Writing};

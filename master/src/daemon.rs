@@ -9,6 +9,7 @@ use daemon::flags::{Program, ZkUrl};
 use daemon::{Authorization, Build, FileRoots, Files, VERSION, publish_flags};
 use master_core::{Master as Core, Snapshot};
 use messages::v1;
+use runtime::http::Access;
 use runtime::{Handle, Limits, Node, NodeConfig, NodeError, Placement, SpawnError, World};
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -161,6 +162,8 @@ pub async fn start(
     let node = Node::start(config).await?;
     node.configure_http(options.http.clone());
     let is_open = options.address.check_access(options.is_open(), &node);
+    let admits_any_framework =
+        options.authentication.is_open(Access::Client) || !options.logins.frameworks;
     // The former name of `daemon/open_to_all`.
     let open_to_all = node.metrics().gauge("master/open_to_all");
     open_to_all.set(f64::from(u8::from(is_open)));
@@ -239,6 +242,7 @@ pub async fn start(
     let about = crate::api::About {
         cluster: options.cluster,
         is_open,
+        admits_any_framework,
         trusts_agents: options.logins.agents,
         flags: surroundings.shown.clone(),
         files: roots,

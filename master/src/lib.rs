@@ -18,6 +18,7 @@ mod rate_limits;
 pub mod registrar;
 mod streams;
 mod unimplemented;
+mod usage;
 mod whitelist;
 
 pub use daemon::{Ports, Running, StartError, Surroundings, start};

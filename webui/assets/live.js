@@ -5,26 +5,58 @@
   const live = document.getElementById("live");
   const every = 2000;
   let failures = 0;
+  let isPressed = false;
+
+  function show(content) {
+    // Replacing the page would lose a click or a selection.
+    const selection = window.getSelection();
+    if (isPressed || (!selection.isCollapsed && page.contains(selection.anchorNode))) return;
+    const all = (selector) => [...page.querySelectorAll(selector)];
+    const scrolled = all("table, .rows, .command").map((it) => [it.scrollLeft, it.scrollTop]);
+    const focused = all("a, button").indexOf(document.activeElement);
+    const label = document.activeElement?.textContent;
+    page.replaceChildren(...content.childNodes);
+    all("table, .rows, .command").forEach((it, index) => it.scrollTo(...(scrolled[index] ?? [0, 0])));
+    const again = all("a, button")[focused];
+    if (again?.textContent === label) again?.focus({ preventScroll: true });
+  }
+
+  async function load() {
+    const address = location.origin + location.pathname + location.search;
+    const answer = await fetch(address, { cache: "no-store", redirect: "manual", signal: AbortSignal.timeout(30000) });
+    // Another daemon leads. Scripts may not read from it, but the browser can go there.
+    if (answer.type === "opaqueredirect") return location.reload();
+    const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
+    const content = fresh.getElementById("page");
+    if (!content) throw new Error(answer.status);
+    // The page of something that was unknown lacks its scripts.
+    if (answer.ok && document.getElementById("unknown") && document.scripts.length < fresh.scripts.length) {
+      return location.reload();
+    }
+    show(content);
+  }
 
   async function renew() {
+    const start = performance.now();
     if (!document.hidden) {
       try {
-        const answer = await fetch(location.pathname + location.search, { cache: "no-store" });
-        if (!answer.ok) throw new Error(answer.status);
-        const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
-        const content = fresh.getElementById("page");
-        if (content && !window.getSelection().toString()) page.replaceChildren(...content.childNodes);
+        await load();
         failures = 0;
         live.textContent = "live";
         live.className = "";
       } catch {
         failures += 1;
-        live.textContent = "the master does not answer; trying again";
+        live.textContent = "no answer; trying again";
         live.className = "lost";
       }
     }
-    setTimeout(renew, every * Math.min(2 ** failures, 16));
+    // Pages that take long to make are renewed less often.
+    const pause = Math.min(5 * (performance.now() - start), 15000);
+    setTimeout(renew, Math.max(pause, every * Math.min(2 ** failures, 4)));
   }
+
+  page.addEventListener("pointerdown", (event) => { isPressed = event.button === 0; });
+  for (const end of ["pointerup", "pointercancel"]) window.addEventListener(end, () => { isPressed = false; });
 
   // Buttons that end something ask first.
   page.addEventListener("click", async (event) => {

@@ -1,15 +1,22 @@
 // Shows the output and the files of a task. The master reads them from the agent.
+import { Terminal } from "./ansi.js";
+
 (() => {
-  const root = new URL("..", document.currentScript.src);
+  const root = new URL("..", import.meta.url);
   const sandbox = document.getElementById("sandbox");
-  const output = document.getElementById("output");
+  const output = new Terminal(document.getElementById("output"));
+  const trail = document.getElementById("folder");
   const files = document.querySelector("#files tbody");
   const { agent, path } = sandbox.dataset;
   const every = 1000;
   const mostCharacters = 200000;
+  const mostFiles = 1000;
   // The reason of a failure is usually in the standard error.
   let file = document.querySelector("#page .state.failed") ? "stderr" : "stdout";
   let position = null;
+  // The names of the folders from the sandbox to the open one.
+  let folder = [];
+  let listed = "";
 
   const address = (kind, wanted, more = "") =>
     `${root}master/files/${kind}?agent_id=${encodeURIComponent(agent)}&path=${encodeURIComponent(wanted)}${more}`;
@@ -26,51 +33,79 @@
     const from = `${path}/${wanted}`;
     if (position === null) {
       const size = (await ask(address("read", from, "&offset=-1"))).offset;
-      if (wanted !== file) return;
+      if (wanted !== file || position !== null) return;
       position = Math.max(0, size - mostCharacters);
-      output.textContent = "";
+      output.clear();
     }
-    const part = await ask(address("read", from, `&offset=${position}`));
-    if (wanted !== file) return;
+    const start = position;
+    const part = await ask(address("read", from, `&offset=${start}`));
+    if (wanted !== file || start !== position) return;
     // The file was rotated.
     if (part.next_offset < position) position = 0;
     if (!part.data) return;
-    const isAtEnd = output.scrollTop + output.clientHeight >= output.scrollHeight - 8;
     position = part.next_offset ?? position + new TextEncoder().encode(part.data).length;
-    output.textContent = (output.textContent + part.data).slice(-mostCharacters);
-    if (isAtEnd) output.scrollTop = output.scrollHeight;
+    output.write(part.data);
     await read();
   }
 
+  function fail(error) {
+    if (position !== null) return;
+    output.clear();
+    output.write(error.message);
+  }
+
+  function link(text, href) {
+    return Object.assign(document.createElement("a"), { textContent: text, href });
+  }
+
+  function folderLink(text, names) {
+    const made = link(text, "#files");
+    made.addEventListener("click", (event) => {
+      event.preventDefault();
+      folder = names;
+      list();
+    });
+    return made;
+  }
+
+  function size(bytes) {
+    const unit = Math.min(Math.floor(Math.log2(bytes || 1) / 10), 4);
+    return `${Number((bytes / 1024 ** unit).toFixed(1))} ${["B", "kB", "MB", "GB", "TB"][unit]}`;
+  }
+
+  function row(...cells) {
+    const made = document.createElement("tr");
+    cells.forEach((content, index) => {
+      Object.assign(made.insertCell(), { className: ["amounts", "n", "n extra"][index] }).append(content);
+    });
+    return made;
+  }
+
   async function list() {
-    const found = await ask(address("browse", path));
-    files.replaceChildren(...found.map((one) => {
-      const row = document.createElement("tr");
-      const cell = (content, name = "") => {
-        const made = document.createElement("td");
-        made.className = name;
-        made.append(content);
-        row.append(made);
-      };
+    const wanted = folder;
+    const found = await ask(address("browse", [path, ...wanted].join("/"))).catch((error) => error.message);
+    const listing = JSON.stringify([wanted, found]);
+    if (wanted !== folder || listing === listed) return;
+    listed = listing;
+    trail.replaceChildren(...["sandbox", ...wanted].flatMap((name, depth) =>
+      [folderLink(name, wanted.slice(0, depth)), " / "]));
+    if (!Array.isArray(found)) return files.replaceChildren(row(found));
+    const isFolder = (one) => one.mode.startsWith("d");
+    found.sort((a, b) => isFolder(b) - isFolder(a) || a.path.localeCompare(b.path));
+    files.replaceChildren(...found.slice(0, mostFiles).map((one) => {
       const name = one.path.slice(one.path.lastIndexOf("/") + 1);
-      if (one.mode.startsWith("d")) {
-        cell(`${name}/`);
-      } else {
-        const link = document.createElement("a");
-        link.href = address("download", one.path);
-        link.textContent = name;
-        cell(link);
-      }
-      cell(`${one.size} B`, "n");
-      cell(new Date(one.mtime * 1000).toLocaleString());
-      return row;
+      const changed = new Date(one.mtime * 1000).toLocaleString();
+      if (isFolder(one)) return row(folderLink(`${name}/`, [...wanted, name]), "", changed);
+      return row(link(name, address("download", one.path)), size(one.size), changed);
     }));
+    if (found.length > mostFiles) files.append(row(`… and ${found.length - mostFiles} more.`));
+    if (found.length === 0) files.append(row("This folder is empty."));
   }
 
   async function renew() {
     if (!document.hidden) {
-      await read().catch((error) => { if (position === null) output.textContent = error.message; });
-      await list().catch(() => {});
+      await read().catch(fail);
+      await list();
     }
     setTimeout(renew, every);
   }
@@ -81,7 +116,7 @@
       tab.classList.add("chosen");
       file = tab.dataset.file;
       position = null;
-      read().catch((error) => { output.textContent = error.message; });
+      read().catch(fail);
     });
   }
   sandbox.querySelector(`[data-file=${file}]`).classList.add("chosen");

@@ -20,6 +20,22 @@ pub fn megabytes(value: f64) -> String {
     format!("{} {unit}", amount((value * 10.0).round() / 10.0))
 }
 
+/// Formats bytes in a suitable unit: `12 kB`, `512 MB`.
+pub fn bytes(value: f64) -> String {
+    match value / 1024.0 {
+        kilobytes if kilobytes < 1000.0 => format!("{} kB", kilobytes.ceil()),
+        kilobytes => megabytes(kilobytes / 1024.0),
+    }
+}
+
+/// Formats a number of processors: `1.25`, `0.004`.
+pub fn cpus(value: f64) -> String {
+    match value < 0.1 {
+        true => amount(value),
+        false => amount((value * 100.0).round() / 100.0),
+    }
+}
+
 /// Formats amounts of resources: `2 cpus, 1.5 GB mem`, or `-` if there are none.
 pub fn amounts<'a>(all: impl IntoIterator<Item = (&'a str, f64)>) -> String {
     let text = |(name, value)| match name {
@@ -97,6 +113,8 @@ mod tests {
             amounts([("cpus", 2.0), ("mem", 1536.0)]),
             "2 cpus, 1.5 GB mem"
         );
+        assert_eq!([bytes(12_000.0), bytes(3e9)], ["12 kB", "2.8 GB"]);
+        assert_eq!([cpus(0.0041), cpus(1.256)], ["0.004", "1.26"]);
         assert_eq!(percent(1.0 / 8.0), "12.5%");
         assert_eq!(utc(86_400.0 + 3660.0), "1970-01-02 01:01 UTC");
         assert_eq!(ago(59.9), "59 s");

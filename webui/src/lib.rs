@@ -2,39 +2,45 @@
 //! to date, and nothing is loaded from other hosts. Links are relative, so that a proxy can serve
 //! the pages below any path.
 
-mod detail;
+mod agents;
+pub mod facts;
 pub mod format;
+mod former_paths;
+mod frameworks;
+mod graphs;
+pub mod links;
 mod maintenance;
-mod overview;
+mod pages;
 mod roles;
+mod table;
+mod tasks;
 
-pub use detail::{AgentPage, FrameworkPage, HistoryEntry, TaskPage};
-pub use maintenance::{MachineRow, MaintenancePage};
-pub use overview::{
-    AgentRow, FrameworkRow, Overview, ResourceRow, TaskRow, Tasks, render as render_overview,
+pub use agents::{ListedAgent, agent_table};
+#[doc(hidden)]
+pub use former_paths::{AgentPage, FrameworkPage, Overview, TaskPage, TaskRow, render_overview};
+pub use frameworks::{FrameworkRow, framework_table};
+pub use graphs::Graphs;
+pub use maintenance::{AgentRow, MachineRow, MaintenancePage};
+pub use pages::{
+    AgentView, ClusterView, FrameworkView, HistoryEntry, ListView, MachineView, ResourceRow,
+    TaskView, Tasks, UnknownView, render,
 };
 pub use roles::{Amounts, RoleRow, RolesPage};
+pub use table::{Frame, Query, Table};
+pub use tasks::{ListedTask, task_table};
 
 /// Returns the media type and content of a file below `/assets/`, or `None` if it doesn't exist.
 pub fn asset(name: &str) -> Option<(&'static str, &'static [u8])> {
-    match name {
-        "style.css" => Some((
-            "text/css; charset=utf-8",
-            include_bytes!("../assets/style.css"),
-        )),
-        "live.js" => Some((
-            "text/javascript; charset=utf-8",
-            include_bytes!("../assets/live.js"),
-        )),
-        "explain.js" => Some((
-            "text/javascript; charset=utf-8",
-            include_bytes!("../assets/explain.js"),
-        )),
-        "sandbox.js" => Some((
-            "text/javascript; charset=utf-8",
-            include_bytes!("../assets/sandbox.js"),
-        )),
-        "icon.svg" => Some(("image/svg+xml", include_bytes!("../assets/icon.svg"))),
-        _ => None,
-    }
+    const SCRIPT: &str = "text/javascript; charset=utf-8";
+    const STYLE: &str = "text/css; charset=utf-8";
+    Some(match name {
+        "style.css" => (STYLE, include_bytes!("../assets/style.css")),
+        "ansi.js" => (SCRIPT, include_bytes!("../assets/ansi.js")),
+        "explain.js" => (SCRIPT, include_bytes!("../assets/explain.js")),
+        "live.js" => (SCRIPT, include_bytes!("../assets/live.js")),
+        "sandbox.js" => (SCRIPT, include_bytes!("../assets/sandbox.js")),
+        "shell.js" => (SCRIPT, include_bytes!("../assets/shell.js")),
+        "icon.svg" => ("image/svg+xml", include_bytes!("../assets/icon.svg")),
+        _ => return None,
+    })
 }

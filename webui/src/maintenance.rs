@@ -2,9 +2,8 @@
 
 use askama::Template;
 
-use crate::AgentRow;
-use crate::detail::render;
 use crate::format::ago;
+use crate::{ResourceRow, render};
 
 /// The page of maintenance.
 #[derive(Debug, Clone)]
@@ -21,6 +20,25 @@ pub struct MaintenancePage {
     pub now: f64,
     /// Address of the master's `/` as seen from this page, such as `../`. All links begin with it.
     pub root: String,
+}
+
+/// An agent that is out of service.
+#[derive(Debug, Clone)]
+pub struct AgentRow {
+    /// Agent ID.
+    pub id: String,
+    /// Host name.
+    pub hostname: String,
+    /// Address: `ip:port`.
+    pub address: String,
+    /// State, such as `drained`.
+    pub state: &'static str,
+    /// Resources of the agent.
+    pub resources: Vec<ResourceRow>,
+    /// Number of running tasks.
+    pub tasks: usize,
+    /// Time of the registration.
+    pub registered: f64,
 }
 
 /// A machine in the schedule.
@@ -44,6 +62,7 @@ pub struct MachineRow {
 #[template(path = "maintenance.html")]
 struct Page<'a> {
     it: &'a MaintenancePage,
+    root: &'a str,
 }
 
 impl Page<'_> {
@@ -59,6 +78,7 @@ impl Page<'_> {
 impl MaintenancePage {
     /// Renders the page.
     pub fn render(&self) -> String {
-        render(&Page { it: self })
+        let root = &self.root;
+        render(&Page { it: self, root })
     }
 }

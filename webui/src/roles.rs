@@ -2,7 +2,7 @@
 
 use askama::Template;
 
-use crate::detail::render;
+use crate::render;
 
 /// Amounts by resource name.
 pub type Amounts = Vec<(String, f64)>;
@@ -49,6 +49,7 @@ impl RoleRow {
 #[template(path = "roles.html")]
 struct Page<'a> {
     it: &'a RolesPage,
+    root: &'a str,
 }
 
 impl Page<'_> {
@@ -60,6 +61,7 @@ impl Page<'_> {
 impl RolesPage {
     /// Renders the page.
     pub fn render(&self) -> String {
-        render(&Page { it: self })
+        let root = &self.root;
+        render(&Page { it: self, root })
     }
 }

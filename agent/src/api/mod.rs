@@ -8,6 +8,7 @@ mod logs;
 mod nested;
 mod operator;
 mod own_containers;
+mod page;
 mod reads;
 mod rights;
 mod sessions;
@@ -15,12 +16,14 @@ mod tail;
 
 use std::collections::BTreeMap;
 
+use daemon::usage::SAMPLER;
 use daemon::{Authorization, Build, FileRoots};
-use runtime::Context;
+use runtime::{Context, Placement, World};
 
 use crate::actor::{Agent, SharedSnapshot};
 use crate::executor_tokens::ExecutorTokens;
 use crate::ports::Ports;
+use crate::usage::Sampler;
 
 /// Information that endpoints show in addition to the snapshot.
 #[derive(Debug, Clone)]
@@ -50,6 +53,13 @@ pub(crate) fn publish(
     executor::publish(published, about, context);
     reads::publish(published, about, context);
     containers::publish(&gauge, context);
+    // A simulated agent has no machine to measure.
+    let (node, sampler) = (context.node(), Sampler::new(published, containerizer));
+    if matches!(node.world(), World::Real)
+        && let Ok(sampler) = node.spawn(SAMPLER, sampler, Placement::OwnThread)
+    {
+        page::publish(published, about, sampler, context);
+    }
     let nested = nested::Nested::new(published, containerizer);
     let tokens = ports.checkpoints.container_tokens().cloned();
     own_containers::publish(published, tokens, nested.clone(), context);

@@ -14,6 +14,9 @@ use uuid::Uuid;
 use crate::encoded::Encoded;
 use crate::limits::{MAX_STATUSES_PER_TASK, RECORD_BYTES};
 
+/// Maximum length of the command line that is kept for a task.
+const MAX_COMMAND_BYTES: usize = 1024;
+
 /// A task of a framework.
 #[derive(Debug, Clone)]
 pub struct Task {
@@ -29,6 +32,9 @@ pub struct Task {
     /// The task's statuses, oldest first, without data. Of consecutive statuses with the same
     /// state, only the latest is kept.
     statuses: Vec<Encoded<v1::TaskStatus>>,
+    /// Time of the latest status, so that lists can be sorted without decoding statuses.
+    changed: Option<f64>,
+    command: Option<Arc<str>>,
     details: Arc<TaskDetails>,
     /// Approximate memory of `details`.
     detail_bytes: usize,
@@ -107,6 +113,8 @@ impl Task {
             resources,
             statuses: Vec::new(),
             detail_bytes: details.bytes(),
+            changed: None,
+            command: commands.into_iter().flatten().next().and_then(command_line),
             details: Arc::new(details),
         }
     }
@@ -142,6 +150,7 @@ impl Task {
                 (Arc::new(details), bytes)
             }
         };
+        let changed = task.statuses.last().and_then(|status| status.timestamp);
         // `collect` would keep the allocation for the decoded statuses, which is 20 times as large.
         let mut statuses = Vec::with_capacity(task.statuses.len());
         statuses.extend(task.statuses.into_iter().map(without_data));
@@ -161,12 +170,15 @@ impl Task {
             statuses,
             details,
             detail_bytes,
+            changed,
+            command: None,
         }
     }
 
     /// Returns the approximate memory of the record, which stays the same when statuses are added.
     pub(crate) fn bytes(&self) -> usize {
-        RECORD_BYTES + self.id.as_str().len() + self.name.len() + self.detail_bytes
+        let texts = self.id.as_str().len() + self.name.len() + self.command().map_or(0, str::len);
+        RECORD_BYTES + texts + self.detail_bytes
     }
 
     /// Returns the task's ID, which is unique among the framework's live tasks.
@@ -258,6 +270,17 @@ impl Task {
         self.statuses.last().map(Encoded::decode)
     }
 
+    /// Returns the time of the latest status, in seconds since 1970.
+    pub const fn changed(&self) -> Option<f64> {
+        self.changed
+    }
+
+    /// Returns the command line of the task or its executor, shortened if it is long. Agents don't
+    /// report it, so only the master that launched the task knows it.
+    pub fn command(&self) -> Option<&str> {
+        self.command.as_deref()
+    }
+
     /// Returns labels, container and other properties.
     pub fn details(&self) -> &TaskDetails {
         &self.details
@@ -304,6 +327,7 @@ impl Task {
             self.statuses.remove(0);
         }
         self.statuses.push(without_data(status.clone()));
+        self.changed = status.timestamp;
         is_new
     }
 
@@ -318,6 +342,26 @@ impl Task {
     }
 }
 
+/// Returns a command as text, or `None` if it is the default of an image.
+fn command_line(command: &v1::CommandInfo) -> Option<Arc<str>> {
+    let mut line = command.value().to_owned();
+    if !command.shell() {
+        // The first argument is usually the program's name.
+        let repeats = |first: &String| line.rsplit('/').next() == first.rsplit('/').next();
+        let skipped = usize::from(command.arguments.first().is_some_and(repeats));
+        for argument in command.arguments.iter().skip(skipped) {
+            let needs_quotes = argument.is_empty() || argument.contains(char::is_whitespace);
+            let quote = if needs_quotes { "'" } else { "" };
+            line.extend([" ", quote, argument, quote]);
+        }
+    }
+    if line.len() > MAX_COMMAND_BYTES {
+        line.truncate(line.floor_char_boundary(MAX_COMMAND_BYTES));
+        line.push('…');
+    }
+    (!line.is_empty()).then(|| line.trim_start().into())
+}
+
 fn without_data(status: v1::TaskStatus) -> Encoded<v1::TaskStatus> {
     Encoded::new(&v1::TaskStatus {
         data: None,
@@ -330,5 +374,30 @@ fn shared<T: PartialEq>(value: T, before: Option<&Arc<T>>) -> Arc<T> {
     match before {
         Some(before) if **before == value => Arc::clone(before),
         _ => Arc::new(value),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn command_lines_are_readable_and_short() {
+        let line = |shell, value: Option<&str>, arguments: &[&str]| {
+            let line = command_line(&v1::CommandInfo {
+                shell: Some(shell),
+                value: value.map(str::to_owned),
+                arguments: arguments.iter().map(ToString::to_string).collect(),
+                ..Default::default()
+            });
+            line.map(|line| line.to_string())
+        };
+        assert_eq!(line(true, Some("a; b"), &["x"]).unwrap(), "a; b");
+        let program = line(false, Some("/bin/sh"), &["sh", "-c", "a b"]);
+        assert_eq!(program.unwrap(), "/bin/sh -c 'a b'");
+        assert_eq!(line(false, None, &["--port", "1"]).unwrap(), "--port 1");
+        assert_eq!(line(false, None, &[]), None);
+        let long = line(true, Some(&"€".repeat(1000)), &[]).unwrap();
+        assert_eq!(long, "€".repeat(341) + "…");
     }
 }

@@ -63,15 +63,7 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
                     let reason = "Too many files are being read from agents. Try again";
                     return responder.answer(Response::text(503, reason));
                 };
-                // Agents may see the credentials of the master's clients, but not if everybody can register one.
-                let trusts_agents =
-                    needs_logins && published.load().acls.restricts(Action::RegisterAgents);
-                let credentials = request.header("authorization").filter(|_| trusts_agents);
-                let credentials = credentials.and_then(|text| HeaderValue::from_str(text).ok());
-                let mut request = http::Request::new(Bytes::new());
-                request
-                    .headers_mut()
-                    .extend(credentials.map(|credentials| (AUTHORIZATION, credentials)));
+                let request = forwarded(&published.load(), needs_logins, &request);
                 let node = node.clone();
                 tokio::task::spawn_local(async move {
                     if path == "files/download" {
@@ -84,6 +76,23 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
         );
         context.publish(path, endpoint);
     }
+}
+
+/// Returns an empty request for an agent, with the client's credentials if agents may see them.
+/// They may not if everybody can register an agent.
+pub(super) fn forwarded(
+    snapshot: &Snapshot,
+    needs_logins: bool,
+    request: &Request,
+) -> http::Request<Bytes> {
+    let trusts_agents = needs_logins && snapshot.acls.restricts(Action::RegisterAgents);
+    let credentials = request.header("authorization").filter(|_| trusts_agents);
+    let credentials = credentials.and_then(|text| HeaderValue::from_str(text).ok());
+    let mut request = http::Request::new(Bytes::new());
+    request
+        .headers_mut()
+        .extend(credentials.map(|credentials| (AUTHORIZATION, credentials)));
+    request
 }
 
 /// Returns the address of the requested file, or the error response.
@@ -200,12 +209,12 @@ fn header<B>(response: &http::Response<B>, name: http::HeaderName) -> Option<&st
 }
 
 /// Returns the response if the agent does not accept the client. Another login at the master would not help.
-fn unauthorized() -> Response {
+pub(super) fn unauthorized() -> Response {
     let text = "The agent asks for credentials. The master passes on those of its clients only with \
                 --authenticate_agents and a rule for register_agents, and the agent has to know them.\n";
     Response::text(403, text)
 }
 
-fn unreachable(error: &FetchError) -> Response {
+pub(super) fn unreachable(error: &FetchError) -> Response {
     Response::text(502, format!("Can't read from the agent: {error}\n"))
 }

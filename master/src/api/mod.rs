@@ -4,12 +4,14 @@
 mod agent_files;
 mod body;
 pub(crate) mod explain;
-mod links;
 mod operator;
 mod pages;
 mod reads;
 pub(crate) mod redirect;
 mod scheduler;
+mod seen;
+mod shell;
+mod usage;
 mod writes;
 
 use std::collections::BTreeMap;
@@ -22,6 +24,7 @@ use runtime::Context;
 use runtime::http::Request;
 
 use crate::actor::{Master, SharedSnapshot};
+use crate::usage::Usage;
 
 pub(crate) use operator::subscribed;
 
@@ -32,6 +35,8 @@ pub(crate) struct About {
     pub(crate) cluster: Option<String>,
     /// Whether anybody can run tasks without credentials.
     pub(crate) is_open: bool,
+    /// Whether a framework can subscribe without credentials.
+    pub(crate) admits_any_framework: bool,
     /// Whether agents have to log in.
     pub(crate) trusts_agents: bool,
     /// All flags, without secrets.
@@ -63,5 +68,8 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
     reads::publish(published, about, context);
     writes::publish(published, context);
     agent_files::publish(published, about, context);
-    pages::publish(published, about, context);
+    shell::publish(published, about, context);
+    let usage = Usage::start(published, context.node());
+    usage::publish(published, &usage, context);
+    pages::publish(published, about, &usage, context);
 }

@@ -10,12 +10,14 @@ use tests::http;
 use tests::process::program;
 
 /// Endpoints that need no credentials.
-const OPEN: [&str; 6] = [
+const OPEN: [&str; 8] = [
     "/master/assets",
     "/master/health",
     "/master/redirect",
+    "/slave(1)/assets",
     "/slave(1)/health",
     "/slave(1)/api/v1/executor",
+    "/slave(1)/api/v1/executor/containers",
     "/version",
 ];
 

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use master_core::agents::Agent;
 use master_core::maintenance::Machine;
 use master_core::{Snapshot, views};
-use webui::{MachineRow, MaintenancePage};
+use webui::{AgentRow, MachineRow, MaintenancePage, facts};
 
-use super::{MAX_ROWS, agent_row};
+use super::MAX_ROWS;
+use crate::api::seen::agent_state;
 
 const NANOS_PER_SECOND: f64 = 1e9;
 
@@ -36,6 +38,18 @@ pub(super) fn render(
         root,
     };
     page.render()
+}
+
+fn agent_row(agent: &Agent) -> AgentRow {
+    AgentRow {
+        id: agent.id().to_string(),
+        hostname: agent.hostname().to_owned(),
+        address: agent.pid().address.to_string(),
+        state: agent_state(agent),
+        resources: facts::resources(agent.total(), &agent.total_used(), agent.offered()),
+        tasks: agent.tasks().len(),
+        registered: agent.registered().seconds(),
+    }
 }
 
 /// Returns the scheduled machines that a principal may see, the earliest first.

@@ -1,13 +1,11 @@
 //! The beginning of the links in web pages, which a reverse proxy may serve below a path.
 
-use runtime::http::Request;
-
-/// Returns the address of the master's `/` as seen from the requested page.
-pub(super) fn root(request: &Request) -> String {
-    let prefix = request.header("x-forwarded-prefix");
+/// Returns the address of a daemon's `/` as seen from the page at `target`. `prefix` is the header
+/// `X-Forwarded-Prefix`.
+pub fn root(target: &str, prefix: Option<&str>) -> String {
     prefix
         .and_then(prefixed_root)
-        .unwrap_or_else(|| relative_root(request.target()))
+        .unwrap_or_else(|| relative_root(target))
 }
 
 /// Returns the root below the path that a proxy names. Relative links would leave that path if the

@@ -1,0 +1,139 @@
+//! The pages of one agent, framework or task.
+
+use std::sync::Arc;
+
+use daemon::usage::History;
+use master_core::Snapshot;
+use master_core::agents::Agent;
+use messages::v1::TaskState;
+use model::acls::Action;
+use model::ids::{AgentId, FrameworkId, TaskId};
+use model::task_state::TaskStateExt as _;
+use model::{sandbox, task_reason};
+use webui::format::ago;
+use webui::{
+    AgentView, FrameworkView, Graphs, HistoryEntry, ListedAgent as _, ListedTask as _, TaskView,
+    facts, task_table,
+};
+
+use super::lists::framework_row;
+use super::{Visit, ids};
+use crate::api::shell;
+use crate::usage::TaskKey;
+
+/// An agent, and one of its tasks or `None` for its machine.
+type Measured = (Arc<Agent>, Option<TaskKey>);
+
+/// Returns the subject of a page's graphs, if it has any and their agent is connected.
+pub(super) fn measured(snapshot: &Snapshot, kind: &str, ids: &str) -> Option<Measured> {
+    let (agent, task) = match (kind, ids.split_once('/')) {
+        ("agent", None) => (AgentId::from(ids), None),
+        ("task", Some((framework, id))) => {
+            let (framework, id) = (FrameworkId::from(framework), TaskId::from(id));
+            let found = snapshot.all_frameworks().find(|it| *it.id() == framework)?;
+            let mut former = found.completed_tasks().iter().rev();
+            let task = found
+                .task(&id)
+                .or_else(|| former.find(|it| *it.id() == id))?;
+            (task.agent().clone(), Some((framework, id)))
+        }
+        _ => return None,
+    };
+    let agent = snapshot.agents.get(&agent).filter(|it| it.is_connected())?;
+    Some((Arc::clone(agent), task))
+}
+
+/// Draws the history that a connected agent has sent.
+fn graphs(visit: &Visit<'_>, draw: impl FnOnce(&History) -> Graphs) -> Graphs {
+    let silent = "The agent does not report its usage. Those of Apache Mesos never do.";
+    visit.history.as_ref().map_or(Graphs::missing(silent), draw)
+}
+
+pub(super) fn agent(visit: &Visit<'_>) -> Option<String> {
+    let id = ids(visit.request);
+    let agent = visit.seen.agents().find(|it| it.id.as_str() == id)?;
+    let since = agent
+        .since()
+        .map(|it| format!("{} ago", ago(visit.now - it)));
+    let own = [
+        ("Address", agent.address()),
+        (
+            "Version",
+            agent.registered.map(|it| it.version().to_owned()),
+        ),
+        ("Since", since),
+    ];
+    let own = own.into_iter();
+    let own = own.filter_map(|(name, value)| Some((name.to_owned(), value?)));
+    let info = agent.registered.map(Agent::info).into_iter();
+    let placement = info.flat_map(|it| facts::placement(it.domain(), it.attributes()));
+    let resources = |it: &Agent| facts::resources(it.total(), &it.total_used(), it.offered());
+    let tasks = visit.seen.tasks_on(agent.id);
+    Some(webui::render(&AgentView {
+        id: id.to_owned(),
+        hostname: agent.agent()[1].to_owned(),
+        state: agent.state().to_owned(),
+        absence: agent.absence(),
+        facts: own.chain(placement).collect(),
+        resources: agent.registered.map(resources).unwrap_or_default(),
+        usage: graphs(visit, |it| Graphs::of_machine(it, &agent.requested())),
+        table: task_table(tasks, &visit.query(), &visit.frame()),
+        root: visit.root.clone(),
+    }))
+}
+
+pub(super) fn framework(visit: &Visit<'_>) -> Option<String> {
+    let seen = &visit.seen;
+    let framework = seen.framework(ids(visit.request))?;
+    Some(webui::render(&FrameworkView {
+        row: framework_row(&seen.snapshot, framework),
+        offers: framework.offers().len(),
+        has_ended: seen.snapshot.frameworks.get(framework.id()).is_none(),
+        table: task_table(seen.tasks_of(framework), &visit.query(), &visit.frame()),
+        now: visit.now,
+        root: visit.root.clone(),
+    }))
+}
+
+pub(super) fn task(visit: &Visit<'_>) -> Option<String> {
+    let (framework, id) = ids(visit.request).split_once('/')?;
+    let task = visit.seen.task(framework, id)?;
+    let [id, name] = task.task().map(str::to_owned);
+    let [framework_id, framework] = task.framework().map(str::to_owned);
+    let [agent_id, host] = task.agent().map(str::to_owned);
+    let proto = task.task.to_proto();
+    let is_connected = task.connected_agent().is_some();
+    // A client that needs no login to read may still have one for a shell.
+    let may_exec = visit.seen.principal.is_none()
+        || shell::authorize(&visit.seen, &visit.site.about, &task).is_ok();
+    // Like the output, a command line can contain secrets.
+    let command = task.task.command();
+    let command = command.filter(|_| task.authorize(Action::AccessSandboxes).is_ok());
+    let history = proto.statuses.iter().map(|status| HistoryEntry {
+        time: status.timestamp.unwrap_or(visit.now),
+        text: task_reason::describe(status),
+    });
+    Some(webui::render(&TaskView {
+        id,
+        name,
+        framework_id,
+        framework,
+        agent_id,
+        host,
+        state: task.state(),
+        status: task.status(),
+        is_active: !task.task.state().is_terminal(),
+        has_shell: may_exec && is_connected && task.state() == TaskState::TaskRunning,
+        command: command.map(str::to_owned),
+        facts: facts::task(&proto),
+        usage: match task.authorize(Action::ViewContainers) {
+            Err(_) => Graphs::missing("The rules for view_containers hide it from you."),
+            Ok(()) if !is_connected => Graphs::missing("Its agent is not connected."),
+            Ok(()) => graphs(visit, |it| Graphs::of_task(it, &task.requested())),
+        },
+        history: history.collect(),
+        sandbox: sandbox::path(&proto),
+        now: visit.now,
+        root: visit.root.clone(),
+    }))
+}

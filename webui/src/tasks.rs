@@ -1,0 +1,183 @@
+//! The table of tasks.
+
+use daemon::usage::{Amounts, Sample};
+use messages::v1::{TaskState, TaskStatus};
+use model::task_reason;
+
+use crate::format::{bytes, cpus, percent};
+use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};
+
+/// A task in a table. Sorting calls one method for all tasks, and the others only for those that are
+/// shown.
+pub trait ListedTask {
+    /// Returns its ID and its name.
+    fn task(&self) -> [&str; 2];
+    /// Returns the ID and the name of its framework.
+    fn framework(&self) -> [&str; 2];
+    /// Returns the ID and the host name of its agent.
+    fn agent(&self) -> [&str; 2];
+    /// Returns its state.
+    fn state(&self) -> TaskState;
+    /// Returns its latest status.
+    fn status(&self) -> Option<TaskStatus>;
+    /// Returns the time of its latest status, in seconds since 1970.
+    fn changed(&self) -> Option<f64>;
+    /// Returns its resources.
+    fn requested(&self) -> Amounts;
+    /// Returns its latest sample, which has no figures if there is none.
+    fn used(&self) -> Sample;
+}
+
+/// Returns the part of a table of tasks that a query asks for.
+pub fn task_table<T: ListedTask>(
+    tasks: impl Iterator<Item = T>,
+    query: &Query,
+    frame: &Frame<'_>,
+) -> Table {
+    let listing: Listing<T> = Listing {
+        noun: "tasks",
+        columns: columns(),
+        default_sort: "since",
+        state: |it| word(it.state()),
+        groups: &[("active", is_active), ("completed", |it| !is_active(it))],
+        texts: T::task,
+    };
+    listing.table(tasks, query, frame)
+}
+
+fn columns<T: ListedTask>() -> Vec<Column<T>> {
+    vec![
+        Column {
+            name: "name",
+            title: "Task",
+            class: "name",
+            key: |it| Key::Text(it.task()[1]),
+            cell: name,
+        },
+        Column {
+            name: "state",
+            title: "State",
+            class: "",
+            key: |it| Key::Text(word(it.state())),
+            cell: |it, _| state(it.state(), it.status().as_ref()),
+        },
+        Column {
+            name: "cpu",
+            title: "CPUs used",
+            class: "n",
+            key: |it| Key::Number(it.used().cpus),
+            cell: |it, _| Cell::meter(it.used().cpus, it.requested().cpus, cpus),
+        },
+        Column {
+            name: "mem",
+            title: "Memory used",
+            class: "n",
+            key: |it| Key::Number(float(it.used().mem_bytes)),
+            cell: |it, _| {
+                let requested = it.requested().mem_bytes as f64;
+                Cell::meter(float(it.used().mem_bytes), requested, bytes)
+            },
+        },
+        Column {
+            name: "disk",
+            title: "Disk used",
+            class: "n extra",
+            key: |it| Key::Number(float(it.used().disk_bytes)),
+            cell: |it, _| {
+                let requested = it.requested().disk_bytes as f64;
+                Cell::meter(float(it.used().disk_bytes), requested, bytes)
+            },
+        },
+        Column {
+            name: "throttled",
+            title: "Throttled",
+            class: "n extra",
+            key: |it| Key::Number(it.used().throttled),
+            cell: |it, _| Cell::meter(it.used().throttled, 0.0, percent),
+        },
+        Column {
+            name: "framework",
+            title: "Framework",
+            class: "name extra",
+            key: |it| Key::Text(it.framework()[1]),
+            cell: |it, frame| {
+                let [id, name] = it.framework();
+                Cell::link(or_id(name, id), frame.link("framework", &[id]))
+            },
+        },
+        Column {
+            name: "host",
+            title: "Host",
+            class: "name extra",
+            key: |it| Key::Text(it.agent()[1]),
+            cell: |it, frame| {
+                let [id, host] = it.agent();
+                Cell::link(host, frame.link("agent", &[id]))
+            },
+        },
+        Column {
+            name: "since",
+            title: "Since",
+            class: "n extra",
+            // A task without a status was just launched.
+            key: |it| Key::Number(Some(it.changed().unwrap_or(f64::MAX))),
+            cell: |it, frame| Cell::age(it.changed(), frame),
+        },
+    ]
+}
+
+fn name<T: ListedTask>(task: &T, frame: &Frame<'_>) -> Cell {
+    let ([id, name], [framework, _]) = (task.task(), task.framework());
+    let name = or_id(name, id);
+    Cell {
+        note: if id == name { "" } else { id }.to_owned(),
+        tooltip: id.to_owned(),
+        ..Cell::link(name, frame.link("task", &[framework, id]))
+    }
+}
+
+/// Returns a name, or the ID if the name is empty and so can't be clicked.
+pub(crate) fn or_id<'a>(name: &'a str, id: &'a str) -> &'a str {
+    if name.is_empty() { id } else { name }
+}
+
+/// Returns the badge of a task's state.
+pub(crate) fn state(state: TaskState, status: Option<&TaskStatus>) -> Cell {
+    let mut cell = Cell::state(word(state));
+    cell.tooltip = status.map(task_reason::describe).unwrap_or_default();
+    if state == TaskState::TaskRunning && status.is_some_and(|it| it.healthy == Some(false)) {
+        cell.text.push_str(", unhealthy");
+        cell.class.push_str(" unhealthy");
+    }
+    cell
+}
+
+pub(crate) fn float(bytes: Option<u64>) -> Option<f64> {
+    bytes.map(|bytes| bytes as f64)
+}
+
+fn is_active(word: &str) -> bool {
+    matches!(
+        word,
+        "staging" | "starting" | "running" | "killing" | "unreachable"
+    )
+}
+
+const fn word(state: TaskState) -> &'static str {
+    match state {
+        TaskState::TaskStaging => "staging",
+        TaskState::TaskStarting => "starting",
+        TaskState::TaskRunning => "running",
+        TaskState::TaskKilling => "killing",
+        TaskState::TaskFinished => "finished",
+        TaskState::TaskFailed => "failed",
+        TaskState::TaskKilled => "killed",
+        TaskState::TaskError => "error",
+        TaskState::TaskLost => "lost",
+        TaskState::TaskDropped => "dropped",
+        TaskState::TaskUnreachable => "unreachable",
+        TaskState::TaskGone => "gone",
+        TaskState::TaskGoneByOperator => "gone_by_operator",
+        TaskState::TaskUnknown => "unknown",
+    }
+}
