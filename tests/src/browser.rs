@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Chromium reads commands from descriptor 3, and writes to descriptor 4.
 const WITH_PIPES: &str = r#"exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1"#;
-const FLAGS: [&str; 10] = [
+const FLAGS: [&str; 11] = [
     "--headless",
     "--remote-debugging-pipe",
     "--disable-gpu",
@@ -33,6 +33,7 @@ const FLAGS: [&str; 10] = [
     "--disable-sync",
     "--disable-background-networking",
     "--disable-component-update",
+    "--hide-scrollbars",
     "--no-first-run",
     "--no-proxy-server",
     "--ignore-certificate-errors",
@@ -175,6 +176,7 @@ impl Browser {
         let Some(folder) = env::var_os("SCREENSHOTS").map(PathBuf::from) else {
             return;
         };
+        self.eval("scrollTo(0, 0)");
         let size = &self.call("Page.getLayoutMetrics", json!({}))["cssContentSize"];
         let (width, height) = (&size["width"], &size["height"]);
         let clip = json!({"x": 0, "y": 0, "width": width, "height": height, "scale": 1});

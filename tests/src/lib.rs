@@ -2,6 +2,7 @@
 //! that uses the v1 API directly.
 
 pub mod agent;
+pub mod browser;
 pub mod cluster;
 pub mod cni;
 pub mod docker;

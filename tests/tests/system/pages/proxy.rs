@@ -4,20 +4,15 @@ use std::process::Command;
 
 use regex::Regex;
 use serde_json::{Value, json};
+use tests::browser::{Browser, PROXY_HOST};
 use tests::cluster::{Cluster, address};
 use tests::masters::Masters;
-use tests::process::Process;
+use tests::process::{Process, program};
 use tests::skip;
 use tests::zookeeper::ZooKeeperServer;
 
 use crate::pages::nginx::Nginx;
-use crate::pages::{PROXY_HOST, Task, browse};
-
-/// Directives that make the browser press a page's button, and confirm.
-const PRESS_BUTTON: &str = r#"
-    proxy_set_header Accept-Encoding "";
-    sub_filter '</body>' '<script>confirm = () => true;
-        onload = () => document.querySelector("[data-call]").click()</script></body>';"#;
+use crate::pages::{Task, run_in_shell};
 
 fn has_tools() -> bool {
     Nginx::is_installed() && skip::has("chromium") && skip::has("curl")
@@ -82,7 +77,6 @@ fn pages_work_below_a_path_with_the_defaults_of_nginx() {
         "server {{
             listen @LISTEN@;
             location /site/mesos/ {{ proxy_pass http://{master}/; }}
-            location /pressing/ {{ proxy_pass http://{master}/; {PRESS_BUTTON} }}
             location /bare {{
                 proxy_pass http://{master}/;
                 proxy_set_header X-Forwarded-Prefix /bare;
@@ -95,19 +89,25 @@ fn pages_work_below_a_path_with_the_defaults_of_nginx() {
     for page in [
         "",
         "master/",
+        "ui/tasks",
         &task.page,
         &task.framework_page,
         &task.agent_page,
     ] {
         assert_links_work(&nginx, &format!("{root}{page}"));
     }
-    let page = browse(&format!("{root}{}", task.page));
-    let download = format!("{root}master/files/download?");
-    for part in ["output of the task", &download, ">live</span>"] {
+    let mut browser = Browser::start().unwrap();
+    browser.open(&format!("{root}{}", task.framework_page));
+    browser.wait_for_text("no: ");
+    browser.click("#tasks a", "<b>web");
+    browser.wait_for_text("output of the task");
+    browser
+        .wait_until("document.querySelector('.graph svg') && document.querySelector('#files a')");
+    let page = browser.html();
+    for part in [&format!("{root}master/files/download?"), ">live</span>"] {
         assert!(page.contains(part), "{part}: {page}");
     }
-    let page = browse(&format!("{root}{}", task.framework_page));
-    assert!(page.contains("<td>no: "), "{page}");
+    run_in_shell(&mut browser, "echo $((6 * 7)) by proxy", "42 by proxy");
     let (_, page) = fetch(&mut curl(&nginx, &format!("{proxy}/bare")));
     assert!(page.contains(r#""/bare/assets/style.css""#), "{page}");
     let (_, state) = fetch(&mut curl(&nginx, &format!("{root}state")));
@@ -115,7 +115,7 @@ fn pages_work_below_a_path_with_the_defaults_of_nginx() {
     assert_eq!(state["activated_slaves"], 1.0);
 
     assert_events_arrive(&nginx, &root);
-    browse(&format!("{proxy}/pressing/{}", task.page));
+    browser.click("button", "Kill");
     task.execute.wait_for_line("TASK_KILLED");
 }
 
@@ -157,7 +157,7 @@ fn refusals_name_the_flag_that_admits_a_proxy() {
 }
 
 #[test]
-fn the_documented_configuration_follows_the_leader() {
+fn the_documented_configuration_and_open_pages_follow_the_leader() {
     let Some(zookeeper) = has_tools().then(ZooKeeperServer::start).flatten() else {
         return;
     };
@@ -179,16 +179,33 @@ fn the_documented_configuration_follows_the_leader() {
         .replace_all(documented, &follower)
         .replace("listen 443", "listen @LISTEN@")
         .replace("/etc/nginx/", "")
-        .replace("resolver 10.0.0.53;", "")
-        .replace(
-            "proxy_http_version",
-            &format!("{PRESS_BUTTON} proxy_http_version"),
-        );
+        .replace("resolver 10.0.0.53;", "");
     let nginx = Nginx::start(&configuration);
     let root = format!("https://{PROXY_HOST}:{}/mesos/", nginx.port);
     assert_links_work(&nginx, &root);
     assert_events_arrive(&nginx, &root);
-    let page = browse(&format!("{root}{}", task.page));
-    assert!(page.contains("output of the task"), "{page}");
+    let mut browser = Browser::start().unwrap();
+    browser.open(&format!("{root}{}", task.page));
+    browser.wait_for_text("output of the task");
+    browser.click("button", "Kill");
     task.execute.wait_for_line("TASK_KILLED");
+
+    // Without a proxy, the former leader sends the page on when its supervisor has started it again.
+    let former = address(&masters.processes[0]);
+    browser.open(&format!("http://{former}/ui/agents?sort=mem"));
+    masters.replace_leader();
+    browser.wait_for_text("no answer");
+    let _restarted = Process::start(
+        Command::new(program("mesos-master"))
+            .args(["--ip=127.0.0.1", &format!("--port={}", former.port())])
+            .arg(format!("--zk={}", zookeeper.url("/mesos")))
+            .arg(format!(
+                "--work_dir={}",
+                masters.folder().join("again").display()
+            )),
+    );
+    browser.wait_until(&format!(
+        "location.href == 'http://{follower}/ui/agents?sort=mem'"
+    ));
+    browser.wait_until("document.querySelector('.state.active')");
 }

@@ -1,48 +1,43 @@
-//! The pages of roles and maintenance.
+//! The pages of roles and maintenance, and the buttons of an agent.
 
 use std::process::Command;
 
+use tests::browser::Browser;
 use tests::cluster::Cluster;
 use tests::process::program;
-use tests::skip;
 
-use super::browse;
+/// Drains the agent on `node1`, offers it again, and schedules its maintenance.
+pub(super) fn check(browser: &mut Browser, cluster: &Cluster) {
+    browser.click("nav a", "Agents");
+    browser.click("td.name a", "node1");
+    browser.click("button", "Drain");
+    browser.wait_until("document.querySelector('dd .state.drained')");
+    assert_eq!(cluster.metric("master/slaves_deactivated"), 1.0);
 
-#[test]
-fn pages_show_roles_and_maintenance() {
-    if !skip::has("chromium") {
-        return;
-    }
-    let mut cluster = Cluster::master(&[]);
-    cluster.add_agent(&["--hostname=node1"]);
-    cluster.add_agent(&["--hostname=node2"]);
+    browser.click("nav a", "Maintenance");
+    browser.wait_until("document.querySelector('td .state.drained')");
+    browser.check_looks("maintenance");
+    browser.click("td.name a", "node1");
+    browser.click("button", "Reactivate");
+    browser.wait_until("document.querySelector('dd .state.active')");
+    assert_eq!(cluster.metric("master/slaves_deactivated"), 0.0);
+
     for line in [
         "roles weight <b>eng 2.5",
         "quota set <b>eng/web --limit=mem:2048",
-        "drain node1",
-        "maintenance schedule node2 --at=4000000000 --duration=2hrs",
+        "maintenance schedule node1 --at=4000000000 --duration=2hrs",
     ] {
         let mut mesos = Command::new(program("mesos"));
         mesos.env("MESOS_MASTER", cluster.address.to_string());
         let output = mesos.args(line.split(' ')).output().unwrap();
         assert!(output.status.success(), "{output:?}");
     }
-    let agent = &cluster.get("/slaves")["slaves"][0]["id"];
-    let agent = format!("agent/{}", agent.as_str().unwrap());
-    for (path, parts) in [
-        (
-            "ui/roles",
-            &["&lt;b&gt;eng/web", ">2.5<", "2 GB mem", "../ui/maintenance"][..],
-        ),
-        (
-            "ui/maintenance",
-            &[&agent, ">Drained<", "node2", "2096-10-02 07:06 UTC (in "],
-        ),
-        (&agent, &["REACTIVATE_AGENT"]),
-    ] {
-        let page = browse(&format!("http://{}/{path}", cluster.address));
-        for part in parts {
-            assert!(page.contains(part), "{part}: {page}");
-        }
+    browser.click("nav a", "Roles");
+    for text in ["<b>eng/web", "2.5", "2 GB mem"] {
+        browser.wait_for_text(text);
     }
+    browser.check_looks("roles");
+    browser.click("nav a", "Maintenance");
+    browser.wait_for_text("2096-10-02 07:06 UTC (in ");
+    browser.check_looks("schedule");
 }
