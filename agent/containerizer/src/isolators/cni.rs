@@ -30,7 +30,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::IsolatorOptions;
 use crate::blocking;
-use crate::container::Container;
+use crate::container::{Container, Kind};
 use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 use crate::process_table::Entry;
 use attachments::Attachments;
@@ -108,11 +108,11 @@ impl Cni {
         let (id, info) = (&new.container.id, new.config.container_info.as_ref());
         let requests = info.iter().flat_map(|it| &it.network_infos);
         let requests: Vec<_> = requests.filter(|it| it.name.is_some()).cloned().collect();
-        if requests.is_empty() {
-            return Ok(Additions::default());
-        }
-        if id.parent().is_some() {
-            return Err(IsolatorError::Nested("network_infos"));
+        match (new.container.kind, requests.is_empty()) {
+            (Kind::Plain, false) => {}
+            (Kind::Nested, false) => return Err(IsolatorError::Nested("network_infos")),
+            (Kind::Nested, true) => return Ok(self.0.inherit(new)),
+            _ => return Ok(Additions::default()),
         }
         let hostname = info.map(|it| it.hostname()).filter(|it| !it.is_empty());
         let hostname = hostname.unwrap_or(id.leaf());
@@ -258,6 +258,17 @@ impl Shared {
         self.root.join(id.as_str())
     }
 
+    /// Shows the files of the outermost container in the image of a nested one, which is in the same namespaces.
+    fn inherit(&self, new: NewContainer<'_>) -> Additions {
+        let folder = self.folder(&new.container.id.root());
+        let volumes =
+            (new.launch.root.is_some() && folder.exists()).then(|| files::volumes(&folder, true));
+        Additions {
+            volumes: volumes.unwrap_or_default(),
+            ..Additions::default()
+        }
+    }
+
     /// Reads the configurations of the requested networks, or tells why a container can't join them.
     fn find(&self, requests: &[NetworkInfo]) -> Result<Vec<Network>, IsolatorError> {
         let mut names = BTreeSet::new();
@@ -331,11 +342,7 @@ async fn wait(leaving: impl IntoIterator<Item = Left>) -> Result<(), IsolatorErr
         match timeout_at(deadline, left).await {
             Ok(Ok(Ok(()))) => {}
             Ok(Ok(Err(error))) => result = Err(error),
-            _ => {
-                result = Err(invalid(
-                    "a CNI plugin is slow; the agent keeps waiting for it",
-                ))
-            }
+            _ => tracing::warn!("a CNI plugin is slow to take a container out of its network"),
         }
     }
     result
