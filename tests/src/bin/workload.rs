@@ -2,7 +2,7 @@
 //! and each status, which [`tests::workload::Workload`] checks.
 //!
 //! Each task adds a line to a file of its name. Some tasks then wait for a file named `finish`. With the variable
-//! `MIXED`, some of the others run in Docker or in groups.
+//! `MIXED`, the others take turns among all [`KINDS`]. They need the image `busybox` and the network `apps`.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -13,8 +13,9 @@ use actors::messages::v1::framework_info::{Capability, capability};
 use actors::messages::v1::offer::{Operation, operation};
 use actors::messages::v1::task_status::Reason;
 use actors::messages::v1::{
-    ContainerInfo, ExecutorId, ExecutorInfo, FrameworkId, FrameworkInfo, Offer, OfferId,
-    TaskGroupInfo, TaskInfo, TaskState, TaskStatus, Volume, container_info, executor_info, volume,
+    ContainerInfo, ExecutorId, ExecutorInfo, FrameworkId, FrameworkInfo, Image, NetworkInfo, Offer,
+    OfferId, TaskGroupInfo, TaskInfo, TaskState, TaskStatus, Volume, container_info, executor_info,
+    image, volume,
 };
 use actors::model::{Resources, Role, task_state::TaskStateExt as _};
 use tests::workload::{DRAINED, LONG_TASKS};
@@ -23,6 +24,26 @@ use tests::workload::{DRAINED, LONG_TASKS};
 const MAX_SHORT_TASKS: usize = 3;
 /// The same for tasks of several kinds.
 const MAX_MIXED_TASKS: usize = 12;
+
+/// The container in which a task runs.
+#[derive(Clone, Copy)]
+enum Kind {
+    Command,
+    Docker,
+    Group,
+    /// A command in an image and a named network.
+    Image,
+    /// A group in a named network, whose tasks have images.
+    Pod,
+}
+
+const KINDS: [Kind; 5] = [
+    Kind::Command,
+    Kind::Docker,
+    Kind::Group,
+    Kind::Image,
+    Kind::Pod,
+];
 
 struct Workload {
     folder: PathBuf,
@@ -50,7 +71,7 @@ impl Workload {
         is_wanted.then(|| (format!("short-{launched}"), "sleep 0.2".to_owned()))
     }
 
-    /// Launches tasks of one kind: commands, Docker containers or a group.
+    /// Launches tasks of one kind.
     fn launch(
         &mut self,
         offer: OfferId,
@@ -61,19 +82,28 @@ impl Workload {
             // Long tasks come first. They must not share the fate of others.
             Some(launches) if self.launched >= LONG_TASKS => {
                 *launches += 1;
-                *launches % 3
+                KINDS[*launches % KINDS.len()]
             }
-            _ => 0,
+            _ => Kind::Command,
         };
-        if kind == 2 {
-            let group = group(self.launched, tasks, driver.framework_info().id.clone());
-            return driver.accept(vec![offer], vec![group], None).is_ok();
+        let folder = self.folder.display().to_string();
+        for task in &mut tasks {
+            task.container = match kind {
+                Kind::Command | Kind::Group => None,
+                Kind::Docker => Some(in_docker(&folder)),
+                Kind::Image => Some(in_network(in_image(&folder))),
+                Kind::Pod => Some(in_image(&folder)),
+            };
         }
-        if kind == 1 {
-            let folder = self.folder.display().to_string();
-            tasks
-                .iter_mut()
-                .for_each(|task| task.container = Some(container(&folder)));
+        if matches!(kind, Kind::Group | Kind::Pod) {
+            let container = matches!(kind, Kind::Pod).then(|| in_network(ContainerInfo::default()));
+            let group = group(
+                self.launched,
+                tasks,
+                container,
+                driver.framework_info().id.clone(),
+            );
+            return driver.accept(vec![offer], vec![group], None).is_ok();
         }
         driver.launch(vec![offer], tasks, None).is_ok()
     }
@@ -132,7 +162,7 @@ impl Scheduler for Workload {
 }
 
 /// Returns a Docker container that sees the folder.
-fn container(folder: &str) -> ContainerInfo {
+fn in_docker(folder: &str) -> ContainerInfo {
     ContainerInfo {
         r#type: container_info::Type::Docker.into(),
         docker: Some(container_info::DockerInfo {
@@ -149,7 +179,41 @@ fn container(folder: &str) -> ContainerInfo {
     }
 }
 
-fn group(number: usize, tasks: Vec<TaskInfo>, framework_id: Option<FrameworkId>) -> Operation {
+/// Returns a container with an image of the Mesos containerizer that sees the folder.
+fn in_image(folder: &str) -> ContainerInfo {
+    let image = Image {
+        r#type: image::Type::Docker.into(),
+        docker: Some(image::Docker {
+            name: "busybox".to_owned(),
+            ..Default::default()
+        }),
+        ..Image::default()
+    };
+    ContainerInfo {
+        r#type: container_info::Type::Mesos.into(),
+        mesos: Some(container_info::MesosInfo { image: Some(image) }),
+        docker: None,
+        ..in_docker(folder)
+    }
+}
+
+fn in_network(container: ContainerInfo) -> ContainerInfo {
+    ContainerInfo {
+        r#type: container_info::Type::Mesos.into(),
+        network_infos: vec![NetworkInfo {
+            name: Some("apps".to_owned()),
+            ..NetworkInfo::default()
+        }],
+        ..container
+    }
+}
+
+fn group(
+    number: usize,
+    tasks: Vec<TaskInfo>,
+    container: Option<ContainerInfo>,
+    framework_id: Option<FrameworkId>,
+) -> Operation {
     let resources = Resources::parse("cpus:0.1;mem:32;disk:1", &Role::any());
     let executor = ExecutorInfo {
         r#type: Some(executor_info::Type::Default.into()),
@@ -157,6 +221,7 @@ fn group(number: usize, tasks: Vec<TaskInfo>, framework_id: Option<FrameworkId>)
             value: format!("group-{number}"),
         },
         resources: resources.unwrap_or_default().to_proto(),
+        container,
         framework_id,
         ..ExecutorInfo::default()
     };

@@ -2,7 +2,10 @@
 
 use std::process::Command;
 
+use tests::cni::Networks;
 use tests::docker::DockerCluster;
+use tests::images::TestImage;
+use tests::leftovers;
 use tests::workload::{Workload, framework};
 
 /// Number of tasks in ordinary test runs.
@@ -12,7 +15,20 @@ const KILLS: usize = 20;
 
 #[test]
 fn each_task_ends_once_and_nothing_is_left() {
-    let Some(mut cluster) = DockerCluster::start(&["--docker_remove_delay=0secs"]) else {
+    let Some(networks) = Networks::create() else {
+        return;
+    };
+    networks.add_bridge("apps", 1);
+    let ([configs, plugins], images) = (networks.flags(), tempfile::tempdir().unwrap());
+    TestImage::busybox().save(images.path(), "busybox");
+    let Some(mut cluster) = DockerCluster::start(&[
+        "--docker_remove_delay=0secs",
+        "--isolation=posix/cpu,posix/mem,filesystem/linux,docker/runtime",
+        "--image_providers=docker",
+        &format!("--docker_registry={}", images.path().display()),
+        &configs,
+        &plugins,
+    ]) else {
         return;
     };
     let tasks = std::env::var("SOAK_TASKS")
@@ -29,4 +45,6 @@ fn each_task_ends_once_and_nothing_is_left() {
     }
     workload.finish();
     cluster.engine.wait_for_containers(0, &["--all"]);
+    leftovers::wait_for_none(|| leftovers::of_agent(&cluster.engine.folder.path().join("agent")));
+    leftovers::wait_for_none(|| networks.leftovers(cluster.host()));
 }

@@ -57,7 +57,7 @@ impl Site {
         }
     }
 
-    /// Waits until no address, interface or rule is left. The records of containers that were slow to leave stay.
+    /// Waits until no address, interface or rule is left. The records of containers whose first attempt to leave has failed stay.
     #[track_caller]
     fn assert_networks_are_left(&self) {
         leftovers::wait_for_none(|| {
@@ -161,7 +161,7 @@ fn the_address_is_given_back_when_the_agent_or_the_machine_dies() {
     assert!(shell.status().unwrap().success());
     assert_eq!(site.networks.addresses().len(), 1);
     site.restart_agent();
-    assert_has(&site.end_of("rebooted"), "TASK_");
+    assert!(!site.end_of("rebooted").contains("TASK_FINISHED"));
     site.assert_nothing_is_left();
     let input = fs::read(site.networks.path("plugins/input-DEL")).unwrap();
     let input: Value = serde_json::from_slice(&input).unwrap();

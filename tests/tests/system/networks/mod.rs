@@ -56,9 +56,8 @@ impl Site {
             .args(flags);
         let agent = Agent::start(&mut agent, &folder.path().join("agent"));
         agent.wait_for_line("Registered with master");
-        let info = json!({"user": "root", "name": "networks", "checkpoint": true});
         Some(Self {
-            scheduler: Scheduler::subscribe((ip, MASTER_PORT).into(), &info),
+            scheduler: Scheduler::subscribe((ip, MASTER_PORT).into(), &framework_info()),
             agent,
             _master: master,
             networks,
@@ -77,13 +76,10 @@ impl Site {
 
     /// Launches a command with further fields of its `TaskInfo`.
     fn launch(&mut self, id: &str, command: &str, fields: &Value) {
-        // Offers that came meanwhile are lost with a restart of the agent, or else still valid.
-        let is_offer = |event: &Value| event["type"] == "OFFERS";
-        for event in std::mem::take(&mut self.scheduler.passed) {
-            if is_offer(&event) {
-                self.scheduler.decline(&event["offers"]["offers"][0], 0.0);
-            }
-        }
+        // A new subscription has no offers that a restart of the agent has rescinded.
+        let mut info = framework_info();
+        info["id"] = json!({"value": self.scheduler.framework});
+        self.scheduler = Scheduler::subscribe(self.address(MASTER_PORT), &info);
         let offer = self.scheduler.offer();
         let mut task = command_task(id, &offer, command);
         for (name, value) in fields.as_object().unwrap() {
@@ -134,6 +130,10 @@ impl Site {
         leftovers::wait_for_none(|| leftovers::of_agent(&self.work_dir()));
         leftovers::wait_for_none(|| self.networks.leftovers(&self.machine.hosts[0]));
     }
+}
+
+fn framework_info() -> Value {
+    json!({"user": "root", "name": "networks", "checkpoint": true, "failover_timeout": 60})
 }
 
 /// Returns the fields of a task in these networks.
