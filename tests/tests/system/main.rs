@@ -18,6 +18,7 @@ mod limits;
 mod long_run;
 mod lost_tasks;
 mod mesos;
+mod monitoring;
 mod networks;
 mod packages;
 mod pages;

@@ -1,0 +1,224 @@
+//! `/metrics`, and the alert rules and the dashboard that use it.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::Write as _;
+use std::net::{SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use actors::runtime::metrics::{Description, Metrics};
+use regex::Regex;
+use serde_json::{Value, json};
+use tests::cluster::{Cluster, address};
+use tests::encryption::{self, Certificates};
+use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::scheduler::{Scheduler, command_task};
+use tests::{http, skip};
+
+fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+fn read(file: &str) -> String {
+    fs::read_to_string(repository().join(file)).unwrap()
+}
+
+/// Runs `promtool` beside the alert rules, and asserts that it succeeds.
+#[track_caller]
+fn promtool(arguments: &[&str], input: &str) {
+    let path = repository().join("target/clients/bin/promtool");
+    if !path.exists() {
+        return skip::because("promtool is missing: run tests/install-tools");
+    }
+    let mut child = Command::new(path)
+        .args(arguments)
+        .current_dir(repository().join("packaging/monitoring"))
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let written = child.stdin.take().unwrap().write_all(input.as_bytes());
+    let output = child.wait_with_output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(output.status.success(), "promtool {arguments:?}: {text}");
+    written.unwrap();
+}
+
+/// Waits until a daemon's metrics contain each of `wanted`, checks their form, and returns them.
+#[track_caller]
+fn scrape(daemon: SocketAddr, wanted: &[&str]) -> String {
+    let deadline = Instant::now() + EVENT_TIMEOUT;
+    let text = loop {
+        let text = http::get(daemon, "/metrics").text();
+        match wanted.iter().find(|line| !text.contains(**line)) {
+            Some(line) => assert!(Instant::now() < deadline, "no {line} in\n{text}"),
+            None => break text,
+        }
+    };
+    let mut series = BTreeSet::new();
+    for line in text.lines().filter(|line| !line.starts_with('#')) {
+        assert!(line.starts_with("mesos_"), "{line}");
+        assert!(!line.starts_with("mesos_undescribed"), "{line}");
+        assert!(series.insert(line.rsplit_once(' ').unwrap().0), "{line}");
+    }
+    promtool(&["check", "metrics"], &text);
+    text
+}
+
+/// Returns the metrics of a master that has a framework, roles and quota, and those of its agent.
+fn scrape_busy_cluster(cluster: &Cluster) -> String {
+    let limits = json!({"mem": {"value": 1024}, "cpus": {"value": 2}});
+    let quotas = ["a-b", "a/b"].map(|role| json!({"role": role, "limits": limits}));
+    let call = json!({"type": "UPDATE_QUOTA", "update_quota": {"quota_configs": quotas}});
+    assert_eq!(http::post(cluster.address, "/api/v1", &call).status, 200);
+    let info = json!({"user": "root", "name": "my \"app\"/ü", "roles": ["a/b"],
+        "capabilities": [{"type": "MULTI_ROLE"}]});
+    let mut framework = Scheduler::subscribe(cluster.address, &info);
+    let offer = framework.offer();
+    let tasks = [("stays", "sleep 600"), ("fails", "false")];
+    let tasks = tasks.map(|(id, command)| command_task(id, &offer, command));
+    framework.launch(&offer, &tasks, 0.0);
+    framework.wait_for_state("fails", "TASK_FAILED");
+    let id = &framework.framework;
+    let labels = format!(r#"framework="my \"app\"/ü",framework_id="{id}""#);
+    let master = [
+        &format!("mesos_framework_tasks{{{labels},state=\"running\"}} 1\n"),
+        &format!("mesos_framework_tasks_ended_total{{{labels},state=\"failed\"}} 1\n"),
+        "# TYPE mesos_master_tasks_ended_total counter\n",
+        "mesos_role_quota_limit{resource=\"mem\",role=\"a-b\"} 1073741824\n",
+        "mesos_role_quota_limit{resource=\"cpus\",role=\"a/b\"} 2\n",
+        "mesos_role_dominant_share{role=\"a/b\"}",
+        "# TYPE mesos_allocator_run_duration_seconds histogram\n",
+        "mesos_system_disk_free_bytes",
+    ];
+    let agent = [
+        "mesos_agent_resources{resource=\"mem\",revocable=\"false\"} 4294967296\n",
+        "mesos_agent_tasks_ended_total{state=\"failed\"} 1\n",
+        "mesos_system_disk_free_bytes",
+    ];
+    let text = scrape(cluster.address, &master) + &scrape(cluster.agents[0].1, &agent);
+    framework.teardown();
+    text
+}
+
+/// Returns the metrics of a master with a certificate and ACLs, whose ZooKeeper doesn't respond.
+fn scrape_waiting_master(folder: &Path) -> String {
+    let certificates = Certificates::create();
+    let zookeeper = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (acls, work_dir) = (folder.join("acls.json"), folder.join("waiting"));
+    fs::write(&acls, "{}").unwrap();
+    let settings = certificates.settings(&["SUPPORT_DOWNGRADE=true"]);
+    let master = Process::start(
+        encryption::command(&settings, "mesos-master")
+            .args(["--ip=127.0.0.1", "--port=0", "--quorum=1"])
+            .arg(format!("--zk=zk://{}/m", zookeeper.local_addr().unwrap()))
+            .arg(format!("--acls=file://{}", acls.display()))
+            .arg(format!("--work_dir={}", work_dir.display())),
+    );
+    let wanted = [
+        "mesos_master_zookeeper_connected 0\n",
+        "mesos_daemon_file_damaged{file=\"acls\"} 0\n",
+    ];
+    scrape(address(&master), &wanted)
+}
+
+#[test]
+fn daemons_serve_all_that_alerts_dashboard_and_docs_use() {
+    let cluster = Cluster::start();
+    let folder = cluster.folder.path();
+    let mut served = scrape_busy_cluster(&cluster) + &scrape_waiting_master(folder);
+    let scheduler = Process::start(
+        Command::new(program("mesos-scheduler"))
+            .args(["--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=0"])
+            .arg(format!("--master={}", cluster.address))
+            .arg(format!("--work_dir={}", folder.join("scheduler").display())),
+    );
+    served += &scrape(address(&scheduler), &["mesos_scheduler_subscribed 1\n"]);
+    assert_eq!(http::get(cluster.address, "/metrics/other").status, 404);
+
+    let name = Regex::new(r"\bmesos_[a-z_]*[a-z]\b").unwrap();
+    let served: BTreeSet<_> = name.find_iter(&served).map(|it| it.as_str()).collect();
+    for file in [
+        "packaging/monitoring/alerts.yml",
+        "packaging/monitoring/dashboard.json",
+        "docs/monitoring.md",
+    ] {
+        let text = read(file);
+        let used: BTreeSet<_> = name.find_iter(&text).map(|it| it.as_str()).collect();
+        assert!(!used.is_empty(), "{file}");
+        assert_eq!(&used - &served, BTreeSet::new(), "{file}");
+    }
+}
+
+#[test]
+fn alert_rules_pass_their_tests_and_queries_are_valid() {
+    let cases = read("packaging/monitoring/alerts.test.yml");
+    for line in read("packaging/monitoring/alerts.yml").lines() {
+        if let Some((_, name)) = line.split_once("- alert: ") {
+            assert!(cases.contains(&format!("alertname: {name}\n")), "{name}");
+        }
+    }
+    promtool(&["test", "rules", "alerts.test.yml"], "");
+    promtool(&["check", "config", "prometheus.yml"], "");
+
+    let dashboard = read("packaging/monitoring/dashboard.json").replace("$__rate_interval", "1m");
+    let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
+    let panels = dashboard["panels"].as_array().unwrap().iter();
+    let targets = panels.filter_map(|it| it["targets"].as_array()).flatten();
+    let rules = targets.enumerate();
+    let rules = rules.map(|(n, it)| json!({"record": format!("query{n}"), "expr": it["expr"]}));
+    let rules = json!({"groups": [{"name": "dashboard", "rules": Vec::from_iter(rules)}]});
+    promtool(&["check", "rules", "/dev/stdin"], &rules.to_string());
+}
+
+/// Appends the product's source code below a folder, without its tests.
+fn read_sources(folder: &Path, code: &mut String) {
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        let name = path.file_name().unwrap().to_str().unwrap();
+        if name.starts_with("test") {
+            continue;
+        } else if path.is_dir() {
+            read_sources(&path, code);
+        } else if name.ends_with(".rs") {
+            let text = fs::read_to_string(&path).unwrap();
+            code.push_str(text.split("#[cfg(test)]\nmod tests {").next().unwrap());
+        }
+    }
+}
+
+/// Also finds the metrics that exist only with certain flags or hardware.
+#[test]
+fn each_metric_in_the_source_has_a_description() {
+    let mut code = String::new();
+    for folder in ["agent", "daemon", "master", "runtime", "scheduler"] {
+        read_sources(&repository().join(folder), &mut code);
+    }
+    let code: &'static str = code.leak();
+    let keys = |pattern: &str| -> Vec<&'static str> {
+        let pattern = Regex::new(pattern).unwrap();
+        let found = pattern.captures_iter(code);
+        found.map(|it| it.get(1).unwrap().as_str()).collect()
+    };
+    let metrics = Metrics::new();
+    let described = keys(r#"(?:Description::\w+|\bresources)\(\s*"([^"]+)""#).into_iter();
+    metrics.describe(&Vec::from_iter(described.map(Description::omitted)));
+    let timers = keys(r#"\.timer\(\s*"([^"]+)""#);
+    for key in keys(
+        r#""((?:allocator|containerizer|daemon|gc|master|registrar|runtime|scheduler|slave|system)/[\w/]*\w)""#,
+    ) {
+        match timers.contains(&key) {
+            true => drop(metrics.timer(key)),
+            false => drop(metrics.gauge(key)),
+        }
+    }
+    assert!(metrics.snapshot().len() > 100, "the sources are not here");
+    assert_eq!(
+        metrics.exposition(),
+        "",
+        "see runtime::metrics::Description"
+    );
+}
