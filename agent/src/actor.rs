@@ -14,7 +14,7 @@ use daemon::v1_api::{Calls, Media};
 use messages::protocol::{AuthenticatorToClient, ExecutorToAgent, MasterToAgent};
 use messages::v1;
 use runtime::http::Responder;
-use runtime::{Actor, Context, Declaration, Pid};
+use runtime::{Actor, Causes, Context, Declaration, Pid};
 use runtime_core::libprocess::Peer;
 use tokio::sync::oneshot;
 use tracing::error;
@@ -22,6 +22,7 @@ use tracing::error;
 use crate::api::About;
 use crate::daemon::Ended;
 use crate::effects::Streams;
+use crate::launch_trace;
 use crate::leader;
 use crate::login::Login;
 use crate::ports::Ports;
@@ -38,8 +39,10 @@ pub(crate) struct Agent {
     pub(crate) work_dir: PathBuf,
     published: SharedSnapshot,
     effects: Vec<Effect>,
+    /// The traces to which the effects belong.
+    causes: Causes,
     /// Effects that wait until the agent's state is written.
-    held: Vec<Effect>,
+    held: (Vec<Effect>, Causes),
     /// Whether the agent's state is being written.
     is_writing: bool,
     pub(crate) ports: Ports,
@@ -80,7 +83,8 @@ impl Agent {
             core,
             published,
             effects: Vec::new(),
-            held: Vec::new(),
+            causes: Causes::default(),
+            held: Default::default(),
             is_writing: false,
             ports,
             files,
@@ -97,7 +101,10 @@ impl Agent {
     /// Passes an input to the core. Its effects are carried out at the end of the batch, when the
     /// new state is published: whoever is told about a change can then also read it.
     pub(crate) fn input(&mut self, input: Input, context: &mut Context<'_, Self>) {
+        let before = self.effects.len();
+        launch_trace::input(&input, &mut context.trace());
         context.with_env(|env| self.core.handle(input, env, &mut self.effects));
+        self.causes.add(before..self.effects.len());
     }
 
     /// Handles an executor's HTTP call.
@@ -148,21 +155,28 @@ impl Agent {
         while !self.is_writing {
             let changes = self.core.take_changes();
             let effects = std::mem::take(&mut self.effects);
+            let causes = std::mem::take(&mut self.causes);
             if changes.is_empty() && effects.is_empty() {
                 return;
             }
             self.published.store(Arc::new(self.core.snapshot()));
             if !changes.is_empty() {
-                self.held = effects;
-                return self.write(changes, context);
+                causes.within_last(|| self.write(changes, context));
+                self.held = (effects, causes);
+                return;
             }
-            self.perform_all(effects, context);
+            self.perform_all(effects, &causes, context);
         }
     }
 
-    fn perform_all(&mut self, effects: Vec<Effect>, context: &mut Context<'_, Self>) {
-        for effect in effects {
-            self.perform(effect, context);
+    fn perform_all(
+        &mut self,
+        effects: Vec<Effect>,
+        causes: &Causes,
+        context: &mut Context<'_, Self>,
+    ) {
+        for (at, effect) in effects.into_iter().enumerate() {
+            causes.within(at, || self.perform(effect, context));
         }
     }
 
@@ -170,19 +184,24 @@ impl Agent {
     fn write(&mut self, changes: Changes, context: &mut Context<'_, Self>) {
         self.is_writing = true;
         let writing = self.ports.checkpoints.write(changes.clone());
-        context.run(writing, |agent, result, context| match result {
-            Ok(()) => {
-                agent.is_writing = false;
-                let held = std::mem::take(&mut agent.held);
-                agent.perform_all(held, context);
-            }
-            Err(error) => {
-                error!("cannot write the agent's state, trying again: {error}");
-                context.after(WRITE_RETRY_DELAY, |agent, context| {
-                    agent.write(changes, context)
-                });
-            }
-        });
+        context.run_as(
+            "write checkpoint",
+            writing,
+            |agent, result, context| match result {
+                Ok(()) => {
+                    agent.is_writing = false;
+                    let (effects, mut causes) = std::mem::take(&mut agent.held);
+                    causes.release();
+                    agent.perform_all(effects, &causes, context);
+                }
+                Err(error) => {
+                    error!("cannot write the agent's state, trying again: {error}");
+                    context.after(WRITE_RETRY_DELAY, |agent, context| {
+                        agent.write(changes, context)
+                    });
+                }
+            },
+        );
     }
 }
 

@@ -18,6 +18,7 @@ use tracing::warn;
 use crate::actor::Agent;
 use crate::daemon::Ended;
 use crate::executor_tokens::Claims;
+use crate::launch_trace;
 
 const MEGABYTE: f64 = (1_u64 << 20) as f64;
 
@@ -45,10 +46,17 @@ impl Agent {
             let variable = tokens.map(|it| (name.to_owned(), it.issue(&claims)));
             launch.environment.extend(variable);
         }
+        let executor = launch.executor_id.clone();
         let launching = self.ports.containerizer.launch(config(launch));
-        context.run(launching, move |agent, result, context| {
-            agent.container_launched(id, result, context);
-        });
+        context.run_as(
+            "launch container",
+            launching,
+            move |agent, result, context| {
+                let stages = || agent.ports.containerizer.stage_times(&id);
+                launch_trace::container_launched(&executor, stages, &mut context.trace());
+                agent.container_launched(id, result, context);
+            },
+        );
     }
 
     fn container_launched(
@@ -113,35 +121,39 @@ impl Agent {
         context: &mut Context<'_, Self>,
     ) {
         let recovering = self.ports.containerizer.recover(known.clone());
-        context.run(recovering, move |agent, result, context| {
-            let running = match result {
-                Ok(running) => running,
-                // Tasks that may still run must not be reported as lost.
-                Err(error) => {
-                    let reason = format!("cannot recover containers: {error}");
-                    return agent.stop(
-                        Ended {
-                            reason,
-                            exit_code: 1,
-                        },
-                        context,
-                    );
+        context.run_as(
+            "recover containers",
+            recovering,
+            move |agent, result, context| {
+                let running = match result {
+                    Ok(running) => running,
+                    // Tasks that may still run must not be reported as lost.
+                    Err(error) => {
+                        let reason = format!("cannot recover containers: {error}");
+                        return agent.stop(
+                            Ended {
+                                reason,
+                                exit_code: 1,
+                            },
+                            context,
+                        );
+                    }
+                };
+                // Executors are about to report the tasks that have failed meanwhile.
+                for id in known {
+                    agent.report_limitation(id, context);
                 }
-            };
-            // Executors are about to report the tasks that have failed meanwhile.
-            for id in known {
-                agent.report_limitation(id, context);
-            }
-            for id in &running {
-                agent.watch_container(id, context);
-            }
-            let statuses = running.into_iter().map(|id| {
-                let status = agent.ports.containerizer.status(&id).unwrap_or_default();
-                (id, status)
-            });
-            let statuses = statuses.collect();
-            agent.input(Input::ContainersRecovered(statuses), context);
-        });
+                for id in &running {
+                    agent.watch_container(id, context);
+                }
+                let statuses = running.into_iter().map(|id| {
+                    let status = agent.ports.containerizer.status(&id).unwrap_or_default();
+                    (id, status)
+                });
+                let statuses = statuses.collect();
+                agent.input(Input::ContainersRecovered(statuses), context);
+            },
+        );
     }
 
     /// Looks for an exceeded limit if an executor reports a task's end. The agent may not have noticed yet that
@@ -185,20 +197,24 @@ impl Agent {
     ) {
         let resources = self::resources(resources, limits);
         let updating = self.ports.containerizer.update(&container_id, resources);
-        context.run(updating, move |agent, result, context| {
-            let input = Input::ContainerUpdated {
-                container_id,
-                sequence,
-                result: result.map_err(|error| error.to_string()),
-            };
-            agent.input(input, context);
-        });
+        context.run_as(
+            "update container",
+            updating,
+            move |agent, result, context| {
+                let input = Input::ContainerUpdated {
+                    container_id,
+                    sequence,
+                    result: result.map_err(|error| error.to_string()),
+                };
+                agent.input(input, context);
+            },
+        );
     }
 
     pub(crate) fn destroy_container(&mut self, id: &ContainerId, context: &mut Context<'_, Self>) {
         let destroying = self.ports.containerizer.destroy(id);
         // `container_launched` already waits for the container's end.
-        context.run(destroying, |_, result, _| {
+        context.run_as("destroy container", destroying, |_, result, _| {
             if let Err(error) = result {
                 warn!("{error}");
             }

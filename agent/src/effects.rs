@@ -8,6 +8,7 @@ use tracing::{error, info};
 
 use crate::actor::{Agent, Waiting};
 use crate::daemon::Ended;
+use crate::launch_trace;
 
 /// The executors' event streams.
 pub(crate) type Streams = daemon::v1_api::Streams<StreamNumber>;
@@ -24,6 +25,7 @@ impl std::fmt::Display for StreamNumber {
 
 impl Agent {
     pub(crate) fn perform(&mut self, effect: Effect, context: &mut Context<'_, Self>) {
+        launch_trace::effect(&effect, &context.trace());
         match effect {
             Effect::Link(pid) => context.link(&pid),
             Effect::Relink(pid) => context.relink(&pid),
@@ -35,7 +37,7 @@ impl Agent {
             Effect::SetTimer { timer, after } => {
                 self.cancel_timer(&timer, context);
                 let name = timer.clone();
-                let set = context.after(after, move |agent, context| {
+                let set = context.after_as(timer.name(), after, move |agent, context| {
                     agent.timers.remove(&name);
                     agent.input(Input::Timer(name), context);
                 });
@@ -62,7 +64,7 @@ impl Agent {
             Effect::DetachFile { virtual_path } => self.files.detach(&virtual_path),
             Effect::CheckDisk => {
                 let usage = self.ports.disk.usage(&self.work_dir);
-                context.run(usage, |agent, usage, context| {
+                context.run_as("measure disk", usage, |agent, usage, context| {
                     agent.input(Input::DiskUsage(usage), context);
                 });
             }
@@ -71,38 +73,46 @@ impl Agent {
                     .ports
                     .disk
                     .former(agent_core::paths::agents(&self.work_dir));
-                context.run(finding, |agent, found, context| match found {
-                    Ok(found) => agent.input(Input::FormerAgents(found), context),
-                    Err(error) => error!("cannot look for folders of former agents: {error}"),
-                });
+                context.run_as(
+                    "find former agents",
+                    finding,
+                    |agent, found, context| match found {
+                        Ok(found) => agent.input(Input::FormerAgents(found), context),
+                        Err(error) => error!("cannot look for folders of former agents: {error}"),
+                    },
+                );
             }
             Effect::FindSandboxes(id) => {
                 let folder = agent_core::paths::agent(&self.work_dir, &id);
                 let finding = self.ports.disk.sandboxes(folder);
-                context.run(finding, |agent, found, context| match found {
-                    Ok(found) => agent.input(Input::Sandboxes(found), context),
-                    Err(error) => error!("cannot look for old sandboxes: {error}"),
-                });
+                context.run_as(
+                    "find sandboxes",
+                    finding,
+                    |agent, found, context| match found {
+                        Ok(found) => agent.input(Input::Sandboxes(found), context),
+                        Err(error) => error!("cannot look for old sandboxes: {error}"),
+                    },
+                );
             }
             Effect::RemovePath(path) => {
                 let removing = self.ports.disk.remove(path.clone());
-                context.run(removing, move |agent, result, context| {
+                context.run_as("remove folder", removing, move |agent, result, context| {
                     agent.input(Input::PathRemoved { path, result }, context);
                 });
             }
             Effect::CreateVolumes(folders) => {
                 let creating = self.ports.disk.create_volumes(folders);
-                context.run(creating, Self::volumes_changed);
+                context.run_as("create volumes", creating, Self::volumes_changed);
             }
             Effect::EraseVolumes(folders) => {
                 let erasing = self.ports.disk.erase_volumes(folders);
-                context.run(erasing, Self::volumes_changed);
+                context.run_as("erase volumes", erasing, Self::volumes_changed);
             }
             Effect::CheckLoad => self.input(Input::Load(load()), context),
             Effect::AgentRegistered(id) => {
                 let folder = agent_core::paths::agent(&self.work_dir, &id);
                 let creating = self.ports.disk.create(folder.clone());
-                context.run(creating, move |_, result, _| {
+                context.run_as("create folder", creating, move |_, result, _| {
                     if let Err(error) = result {
                         error!("cannot create '{}': {error}", folder.display());
                     }
@@ -149,6 +159,7 @@ impl Agent {
     }
 
     fn send_event(&mut self, stream: CallId, event: &Event, context: &mut Context<'_, Self>) {
+        context.count_sent(launch_trace::EXECUTORS);
         if !self.streams.send(StreamNumber(stream), event) {
             self.input(Input::StreamClosed(stream), context);
         }

@@ -14,12 +14,13 @@ use messages::internal::FrameworkErrorMessage;
 use messages::protocol::{AgentToMaster, ClientToAuthenticator, FrameworkToMaster};
 use messages::v1;
 use model::acls::Acls;
-use runtime::{Actor, Context, Declaration, Pid};
+use runtime::{Actor, Causes, Context, Declaration, Pid};
 use tracing::{error, info, warn};
 
 use crate::api::About;
 use crate::calls::Calls;
 use crate::election::{Election, Leader};
+use crate::launch_trace;
 use crate::rate_limits::{Admission, Throttle};
 use crate::registrar::messages::{Applied, Failed, Recovered};
 use crate::streams::Streams;
@@ -35,6 +36,8 @@ pub(crate) struct Master {
     core: Core,
     published: SharedSnapshot,
     pub(crate) effects: Vec<Effect>,
+    /// The traces to which the effects belong.
+    causes: Causes,
     pub(crate) calls: Calls,
     pub(crate) streams: Streams,
     /// The last event sent to operators in this batch. Kept so that it is encoded only once.
@@ -80,6 +83,7 @@ impl Master {
             core,
             published,
             effects: Vec::new(),
+            causes: Causes::default(),
             calls: Calls::default(),
             streams: Streams::default(),
             operator_event: None,
@@ -122,7 +126,11 @@ impl Master {
         context: &mut Context<'_, Self>,
     ) {
         let before = self.effects.len();
+        launch_trace::input(&input, &mut context.trace());
         context.with_env(|env| self.core.handle_from(client, input, env, &mut self.effects));
+        if self.effects.len() > before {
+            self.causes.add(before..self.effects.len());
+        }
         let is_subscription = |effect: &Effect| matches!(effect, Effect::OperatorSubscribed { .. });
         let added = self.effects.get(before..).unwrap_or_default();
         // An operator's stream starts with the current state, so the batch must end here.
@@ -154,8 +162,9 @@ impl Master {
     fn finish_batch(&mut self, context: &mut Context<'_, Self>) {
         let snapshot = Arc::new(self.core.snapshot());
         self.published.store(Arc::clone(&snapshot));
-        for effect in std::mem::take(&mut self.effects) {
-            self.perform(effect, &snapshot, context);
+        let causes = std::mem::take(&mut self.causes);
+        for (at, effect) in std::mem::take(&mut self.effects).into_iter().enumerate() {
+            causes.within(at, || self.perform(effect, &snapshot, context));
         }
         self.operator_event = None;
     }
@@ -191,7 +200,7 @@ impl Master {
         match self.throttle.admit(principal.as_deref(), input, now) {
             Admission::Now(input) => self.receive(input, context),
             Admission::After(delay) => {
-                context.after(delay, move |master, context| {
+                context.after_as("rate limit", delay, move |master, context| {
                     if let Some(input) = master.throttle.next(principal.as_deref()) {
                         master.receive(input, context);
                     }
@@ -279,6 +288,7 @@ impl Actor for Master {
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         crate::api::publish(&self.published, &self.about, context);
+        context.trace().offer(launch_trace::TOPIC);
         self.stand_for_election(context);
     }
 

@@ -146,10 +146,12 @@ impl Allocator {
         let now = self.elapsed(context);
         if let Some(deadline) = self.core.deadline() {
             let wait = deadline.saturating_sub(now);
-            self.wake = Some(context.after(wait, |allocator, context| {
-                allocator.wake = None;
-                allocator.run(context);
-            }));
+            self.wake = Some(
+                context.after_as("end of a filter", wait, |allocator, context| {
+                    allocator.wake = None;
+                    allocator.run(context);
+                }),
+            );
         }
     }
 }
@@ -207,10 +209,14 @@ impl Actor for Allocator {
             self.run(context);
         } else {
             self.paced = true;
-            context.after(MIN_RUN_INTERVAL - rested, |allocator, context| {
-                allocator.paced = false;
-                allocator.run(context);
-            });
+            context.after_as(
+                "next run",
+                MIN_RUN_INTERVAL - rested,
+                |allocator, context| {
+                    allocator.paced = false;
+                    allocator.run(context);
+                },
+            );
         }
     }
 }

@@ -10,6 +10,7 @@ use runtime::http::StreamHead;
 
 use crate::actor::Master;
 use crate::calls::Audience;
+use crate::launch_trace;
 use crate::logins::check_secret;
 use crate::registrar::messages::Apply;
 
@@ -56,7 +57,7 @@ impl Master {
                 context.send_local(&self.registrar, Apply { ticket, operation });
             }
             Effect::SetTimer { timer, after } => {
-                context.after(after, move |master, context| {
+                context.after_as(timer.name(), after, move |master, context| {
                     master.input(Input::Timer(timer), context);
                 });
             }
@@ -93,8 +94,10 @@ impl Master {
     }
 
     fn tell_framework(&mut self, event: ToFramework, context: &mut Context<'_, Self>) {
+        launch_trace::event(&event.event, &context.trace());
         match &event.to {
             Connection::Http(stream) => {
+                context.count_sent(launch_trace::SCHEDULERS);
                 if !self.streams.send(*stream, &event.event) {
                     self.input(Input::StreamClosed(*stream), context);
                 }
@@ -142,6 +145,7 @@ impl Master {
             Some(operator_event) if operator_event.is(&event) => operator_event,
             operator_event => operator_event.insert(SharedEvent::new(event)),
         };
+        context.count_sent("operators");
         if !self.streams.send_shared(to, operator_event) {
             self.input(Input::OperatorClosed(to), context);
         }

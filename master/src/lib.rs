@@ -10,6 +10,7 @@ mod driver;
 mod effects;
 mod election;
 mod flags;
+mod launch_trace;
 mod logins;
 mod media;
 mod metrics;

@@ -4,6 +4,7 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
 
 use model::ids::ContainerId;
 use serde::Serialize;
@@ -63,6 +64,8 @@ pub(crate) struct Container {
     /// The resources that the isolators have applied, locked while they work. `None` before the container is
     /// isolated, and after their cleanup.
     pub(crate) applied: tokio::sync::Mutex<Option<ContainerResources>>,
+    /// The stages of its launch with their times. Set when all have succeeded.
+    pub(crate) stage_times: OnceLock<Vec<(String, Duration)>>,
     /// The latest resources from the agent.
     requested: Mutex<ContainerResources>,
     phase: watch::Sender<Phase>,
@@ -90,6 +93,7 @@ impl Container {
             process: OnceLock::new(),
             limitation: OnceLock::new(),
             applied: tokio::sync::Mutex::default(),
+            stage_times: OnceLock::new(),
             requested: Mutex::default(),
             phase: watch::Sender::new(Phase::Launching),
         }

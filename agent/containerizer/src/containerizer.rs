@@ -6,6 +6,7 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::process::ExitStatus;
+use std::time::Duration;
 
 use messages::v1;
 use model::ids::ContainerId;
@@ -101,6 +102,11 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
 
     /// Returns the process and networks of a container, or `None` if it doesn't run.
     fn status(&self, container: &ContainerId) -> Option<v1::ContainerStatus>;
+
+    /// Returns the stages of the launch of a running container with their times, if they are known.
+    fn stage_times(&self, _container: &ContainerId) -> Vec<(String, Duration)> {
+        Vec::new()
+    }
 
     /// Returns the counters.
     fn counters(&self) -> Counters;

@@ -472,6 +472,10 @@ impl Containerizer for DockerContainerizer {
         self.mesos.status(container)
     }
 
+    fn stage_times(&self, container: &ContainerId) -> Vec<(String, Duration)> {
+        self.mesos.stage_times(container)
+    }
+
     fn counters(&self) -> Counters {
         self.mesos.counters()
     }

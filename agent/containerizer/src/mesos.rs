@@ -348,6 +348,13 @@ impl Containerizer for MesosContainerizer {
         Some(status)
     }
 
+    fn stage_times(&self, id: &ContainerId) -> Vec<(String, Duration)> {
+        let times = self
+            .running(id)
+            .and_then(|it| it.stage_times.get().cloned());
+        times.unwrap_or_default()
+    }
+
     fn counters(&self) -> Counters {
         Counters {
             destroy_errors: self.shared.destroy_errors.load(Ordering::Relaxed),

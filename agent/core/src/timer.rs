@@ -32,3 +32,24 @@ pub enum Timer {
     /// The next removal of a scheduled folder.
     Gc,
 }
+
+impl Timer {
+    /// Returns the name that introspection shows.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Registration => "registration",
+            Self::Ping => "ping timeout",
+            Self::ExecutorRegistration(_) => "executor registration timeout",
+            Self::ExecutorReregistration => "executor reregistration timeout",
+            Self::ExecutorShutdown(_) => "executor shutdown timeout",
+            Self::TaskKill(_) => "kill timeout",
+            Self::ExecutorHeartbeat(_) => "executor heartbeat",
+            Self::StatusRetry => "status update retry",
+            Self::OperationRetry => "operation update retry",
+            Self::Oversubscription => "oversubscription check",
+            Self::LoadCheck => "load check",
+            Self::DiskWatch => "disk check",
+            Self::Gc => "garbage collection",
+        }
+    }
+}

@@ -13,6 +13,7 @@ use runtime::http::{Access, Help, Published as Endpoint, Request, Responder, Res
 use super::About;
 use crate::actor::{Agent, SharedSnapshot, Waiting};
 use crate::executor_tokens::{Claims, refusal};
+use crate::launch_trace::EXECUTORS;
 
 pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Context<'_, Agent>) {
     let agent = context.handle();
@@ -32,7 +33,8 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
         });
         match read {
             Ok((call, media)) => {
-                agent.call_as(call.r#type().as_str_name(), move |agent, context| {
+                let name = call.r#type().as_str_name();
+                agent.call_from(EXECUTORS, name, move |agent, context| {
                     agent.executor_call(Waiting { responder, media }, Box::new(call), context);
                 });
             }

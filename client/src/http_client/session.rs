@@ -87,7 +87,14 @@ impl Session {
             config,
             stream_id: OnceCell::new(),
             tell: move |news| {
-                handle.call(move |actor, context| notice(actor, id, news, context));
+                let name = match &news {
+                    SessionEvent::Opened => "subscribed",
+                    SessionEvent::Events(_) => "events",
+                    SessionEvent::Answered(_) => "response",
+                };
+                handle.call_from("subscription", name, move |actor, context| {
+                    notice(actor, id, news, context);
+                });
             },
             waiting: Arc::clone(&waiting),
         };

@@ -223,6 +223,25 @@ pub enum Timer {
     },
 }
 
+impl Timer {
+    /// Returns the name that introspection shows.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Pings => "pings",
+            Self::AgentReturn { .. } => "return of an agent",
+            Self::AgentRemoval { .. } => "removal of an agent",
+            Self::RecoveredAgents => "return of all agents",
+            Self::RegistryGc => "registry cleanup",
+            Self::FrameworkFailover { .. } => "framework failover",
+            Self::Heartbeat { .. } => "scheduler heartbeat",
+            Self::OperatorHeartbeat { .. } => "operator heartbeat",
+            Self::Offer { .. } => "offer timeout",
+            Self::InverseOffer { .. } => "inverse offer timeout",
+            Self::InverseOfferFilter { .. } => "inverse offer filter",
+        }
+    }
+}
+
 /// The part of a RECONCILE or RECONCILE_OPERATIONS call that has no response yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Unanswered {

@@ -6,7 +6,8 @@ use runtime::http::Response;
 use crate::election::Leader;
 
 /// Paths that concern this process rather than the cluster. Every master answers them itself.
-const LOCAL_PATHS: [&str; 10] = [
+const LOCAL_PATHS: [&str; 11] = [
+    "__actors__",
     "__dropped__",
     "__peers__",
     "__processes__",

@@ -8,6 +8,7 @@ use runtime::{Context, Handle};
 
 use crate::actor::{Master, SharedSnapshot};
 use crate::calls::{self, Audience};
+use crate::launch_trace::SCHEDULERS;
 use crate::media::{Media, accepted, read_body};
 
 /// Maximum size of a call that gets its response before the master has handled it.
@@ -38,10 +39,10 @@ pub(crate) fn publish(published: &SharedSnapshot, context: &Context<'_, Master>)
             let stream = request.header("mesos-stream-id").map(str::to_owned);
             let frameworks = &published.load().frameworks;
             let is_known = frameworks.caller(stream.as_deref(), None, &call).is_ok();
-            let call = Box::new(call);
+            let (name, call) = (call.r#type().as_str_name(), Box::new(call));
             if is_known && is_always_accepted(call.r#type()) && is_small(&request, &master) {
                 responder.answer(Response::empty(202));
-                return master.call_as(call.r#type().as_str_name(), move |master, context| {
+                return master.call_from(SCHEDULERS, name, move |master, context| {
                     let input = Input::SchedulerCall {
                         token: Token::ANSWERED,
                         stream,
@@ -56,7 +57,7 @@ pub(crate) fn publish(published: &SharedSnapshot, context: &Context<'_, Master>)
                 media,
                 audience: Audience::Scheduler,
             };
-            master.call_as(call.r#type().as_str_name(), move |master, context| {
+            master.call_from(SCHEDULERS, name, move |master, context| {
                 master.call(
                     waiting,
                     |token| Input::SchedulerCall {

@@ -131,7 +131,7 @@ impl Registrar {
         context: &mut Context<'_, Self>,
     ) {
         let limit = self.timeouts.store;
-        let timeout = context.after(limit, move |registrar, context| {
+        let timeout = context.after_as("write timeout", limit, move |registrar, context| {
             registrar.fail_late("store", limit, context);
         });
         self.writes.current = Some(Write {
@@ -139,7 +139,7 @@ impl Registrar {
             timeout,
             purpose,
         });
-        context.run(write, Self::written);
+        context.run_as("write registry", write, Self::written);
     }
 
     fn written(

@@ -9,6 +9,7 @@ mod nested;
 use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use launch::{Credentials, Input, LaunchInfo};
 use messages::v1::{self, DeviceAccess, RLimitInfo};
@@ -56,6 +57,20 @@ enum Stage {
     Fetch,
     /// Lets the helper mount, drop its privileges and become the command.
     Execute,
+}
+
+impl Stage {
+    /// Returns the name in lower-case words, such as `create namespaces`.
+    fn name(self) -> String {
+        let mut name = String::new();
+        for letter in format!("{self:?}").chars() {
+            if letter.is_ascii_uppercase() && !name.is_empty() {
+                name.push(' ');
+            }
+            name.push(letter.to_ascii_lowercase());
+        }
+        name
+    }
 }
 
 /// Returns the stages of a kind of container. As in Apache Mesos, files for Docker are fetched before its volumes are
@@ -141,14 +156,18 @@ impl Pipeline {
     /// Returns the container's first process.
     async fn run_stages(&mut self) -> Result<Arc<Process>, LaunchError> {
         let container = Arc::clone(&self.container);
+        let mut times = Vec::new();
         for &stage in stages(container.kind) {
+            let started = Instant::now();
             tracing::debug!(container = %container.id, ?stage, "launching");
             tokio::select! {
                 biased;
                 () = container.destroyed() => return Err(LaunchError::Destroyed),
                 result = self.run_stage(stage) => result?,
             }
+            times.push((stage.name(), started.elapsed()));
         }
+        container.stage_times.get_or_init(|| times);
         Ok(Arc::clone(&earlier(self.helper.as_ref())?.process))
     }
 

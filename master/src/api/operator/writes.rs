@@ -128,7 +128,7 @@ pub(crate) fn pass_to_master(
         principal,
         call,
     };
-    master.call_as("operator call", move |master, context| {
+    master.call_from("operators", "operator call", move |master, context| {
         master.call(waiting, input, context);
     });
 }
