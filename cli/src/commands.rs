@@ -6,6 +6,7 @@ mod doctor;
 mod drain;
 mod exec;
 mod inspect;
+mod introspection;
 mod inventory;
 mod lists;
 mod logs;
@@ -97,6 +98,10 @@ enum Command {
     Inspect(inspect::Inspect),
     /// Explains why a task, service or job fails, or why a framework gets no offers.
     Why(why::Why),
+    /// Shows the actors of a daemon: their mailboxes, their work, and who sends to whom.
+    Actors(introspection::Actors),
+    /// Follows the launch of a task through the cluster, and shows where the time went.
+    Trace(introspection::Trace),
     /// Kills a task, and waits until it has ended.
     Kill(stop::Kill),
     /// Removes a framework with all its tasks.
@@ -206,6 +211,8 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         Command::Logs(command) => command.run(&cluster).await,
         Command::Inspect(command) => command.run(&cluster).await,
         Command::Why(command) => command.run(&cluster).await,
+        Command::Actors(command) => command.run(&cluster).await,
+        Command::Trace(command) => command.run(&cluster, master).await,
         Command::Kill(command) => command.run(&cluster).await,
         Command::Teardown(command) => command.run(&cluster).await,
         Command::Roles(command) => command.run(&cluster).await,

@@ -11,6 +11,7 @@ mod encryption;
 mod failover;
 mod frameworks;
 mod inside_containers;
+mod introspection;
 mod isolation;
 mod java;
 mod kit;

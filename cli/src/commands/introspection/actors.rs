@@ -1,0 +1,307 @@
+//! `mesos actors`: the actors of a daemon, and their messages.
+
+use std::error::Error;
+use std::fmt::Write as _;
+use std::io::{self, IsTerminal as _};
+use std::time::Duration;
+
+use clap::Args;
+use client::cluster::Cluster;
+use http::Method;
+use runtime::inspect::{ActorView, EventView, NodeView, Party, PeerView, WaitKind, WaitView};
+
+use super::node_client::NodeClient;
+use super::time;
+use crate::commands::{print, print_text};
+use crate::table::table;
+
+/// Time between the two samples from which rates are calculated.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum number of rows in each table but that of the actors.
+const MAX_ROWS: usize = 10;
+/// Moves the cursor to the top of the terminal, and clears it.
+const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J";
+
+#[derive(Debug, Args)]
+pub(crate) struct Actors {
+    /// The daemon, as HOST:PORT, or an agent's host name or ID. By default the leading master.
+    address: Option<String>,
+    /// Show all events of this actor, and all that it waits for.
+    #[arg(long, value_name = "NAME")]
+    actor: Option<String>,
+    /// Show it again each second.
+    #[arg(short, long)]
+    watch: bool,
+    /// Print the totals as JSON.
+    #[arg(long, conflicts_with_all = ["actor", "watch"])]
+    json: bool,
+}
+
+impl Actors {
+    pub(crate) async fn run(self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        let node = match &self.address {
+            None => NodeClient::leader(cluster).await?,
+            Some(address) if address.contains(':') => NodeClient::at(address, cluster),
+            Some(agent) => NodeClient::agent(agent, cluster).await?,
+        };
+        if self.json {
+            print(&node.request(Method::GET, "data").await?)?;
+            return print(b"\n");
+        }
+        let mut before: NodeView = node.get("data").await?;
+        loop {
+            tokio::time::sleep(SAMPLE_INTERVAL).await;
+            let now: NodeView = node.get("data").await?;
+            let samples = Samples {
+                before: &before,
+                now: &now,
+            };
+            let text = match &self.actor {
+                Some(name) => samples.one_actor(name)?,
+                None => samples.overview(),
+            };
+            if !self.watch {
+                return print_text(&text);
+            }
+            if io::stdout().is_terminal() {
+                print(CLEAR_SCREEN)?;
+            }
+            // Unlike `print_text`, this ends when the reader has gone.
+            let text = crate::commands::printable(&text);
+            if io::Write::write_all(&mut io::stdout(), text.as_bytes()).is_err() {
+                return Ok(());
+            }
+            before = now;
+        }
+    }
+}
+
+/// Two views of a node.
+struct Samples<'a> {
+    before: &'a NodeView,
+    now: &'a NodeView,
+}
+
+/// The events of one kind between two samples.
+struct Rate<'a> {
+    actor: &'a str,
+    event: &'a EventView,
+    per_second: f64,
+    /// The share of the time for which they were handled.
+    busy: f64,
+}
+
+impl<'a> Samples<'a> {
+    fn millis(&self) -> f64 {
+        (self.now.now_ms - self.before.now_ms).max(1.0)
+    }
+
+    fn per_second(&self, count: u64, before: Option<u64>) -> f64 {
+        count.saturating_sub(before.unwrap_or(0)) as f64 * 1e3 / self.millis()
+    }
+
+    fn rates(&self, actor: &'a ActorView) -> Vec<Rate<'a>> {
+        let before = self.before.actors.iter().find(|it| it.id == actor.id);
+        let rate = |event: &'a EventView| {
+            let is_same = |it: &&EventView| it.kind == event.kind && it.name == event.name;
+            let before = before.and_then(|it| it.events.iter().find(is_same));
+            let took = event.total_ms - before.map_or(0.0, |it| it.total_ms);
+            Rate {
+                actor: &actor.id,
+                event,
+                per_second: self.per_second(event.count, before.map(|it| it.count)),
+                busy: took.max(0.0) / self.millis(),
+            }
+        };
+        actor.events.iter().map(rate).collect()
+    }
+
+    fn overview(&self) -> String {
+        let now = self.now;
+        let mut text = format!("Actors of {}\n{}\n", now.address, troubles(now));
+        let rows: Vec<_> = now.actors.iter().map(|it| self.actor_row(it)).collect();
+        let titles = ["ACTOR", "MAILBOX", "OLDEST", "EVENTS/S", "BUSY", "NOW"];
+        text += &table(titles, &rows);
+        text += &omitted(rows.len(), now.actor_count);
+        let rates = now.actors.iter().flat_map(|it| self.rates(it));
+        text += &event_table(rates.collect(), MAX_ROWS);
+        text += &self.flow_table();
+        let peers: Vec<_> = now.peers.iter().map(peer_row).collect();
+        let titles = ["PEER", "STATE", "SENT", "WAITING", "DROPPED"];
+        text += &section(titles, &peers, MAX_ROWS, now.peer_count);
+        let dropped = now.dropped.iter().map(|it| {
+            let (from, count) = (it.from.to_string(), it.count.to_string());
+            [
+                it.name.clone(),
+                from,
+                it.to.clone(),
+                count,
+                it.reason.clone(),
+            ]
+        });
+        let titles = ["DROPPED MESSAGE", "FROM", "TO", "COUNT", "REASON"];
+        text + &section(
+            titles,
+            &dropped.collect::<Vec<_>>(),
+            MAX_ROWS,
+            now.dropped.len(),
+        )
+    }
+
+    fn actor_row(&self, actor: &'a ActorView) -> [String; 6] {
+        let rates = self.rates(actor);
+        let events = rates.iter().filter(|it| it.event.kind != "batch");
+        let present = actor.handling.as_ref().map_or(0.0, |it| it.1) / self.millis();
+        let busy = rates.iter().fold(present, |sum, it| sum + it.busy);
+        [
+            actor.id.clone(),
+            actor.mailbox.to_string(),
+            match actor.mailbox {
+                0 => "-".to_owned(),
+                _ => time(actor.mailbox_age_ms),
+            },
+            format!("{:.0}", events.fold(0.0, |sum, it| sum + it.per_second)),
+            format!("{:.1}%", busy.min(1.0) * 100.0),
+            state(actor),
+        ]
+    }
+
+    fn flow_table(&self) -> String {
+        let name = |party: &Party| match party.node {
+            Some(node) => format!("{}@{node}", party.name),
+            None => party.name.clone(),
+        };
+        let is_same = |a: &Party, b: &Party| a.name == b.name && a.is_here == b.is_here;
+        let rates = self.now.flows.iter().map(|flow| {
+            let mut flows = self.before.flows.iter();
+            let before =
+                flows.find(|it| is_same(&it.from, &flow.from) && is_same(&it.to, &flow.to));
+            (self.per_second(flow.count, before.map(|it| it.count)), flow)
+        });
+        let mut rates: Vec<_> = rates.collect();
+        rates.sort_by(|a, b| b.0.total_cmp(&a.0).then(b.1.count.cmp(&a.1.count)));
+        let rows = rates.iter().map(|(rate, it)| {
+            [
+                name(&it.from),
+                name(&it.to),
+                it.count.to_string(),
+                format!("{rate:.0}"),
+            ]
+        });
+        let titles = ["FROM", "TO", "MESSAGES", "PER S"];
+        section(titles, &rows.collect::<Vec<_>>(), MAX_ROWS, rates.len())
+    }
+
+    fn one_actor(&self, name: &str) -> Result<String, String> {
+        let NodeView {
+            actors, address, ..
+        } = self.now;
+        let Some(actor) = actors.iter().find(|it| it.id == name) else {
+            let names: Vec<_> = actors.iter().map(|it| it.id.as_str()).collect();
+            return Err(format!(
+                "{address} has no actor '{name}'. It has {}",
+                names.join(", ")
+            ));
+        };
+        let mut text = format!("{name}@{address}: {}\n", state(actor));
+        for wait in &actor.waits {
+            let _ = writeln!(text, "  waits for {}", describe(wait));
+        }
+        Ok(text + &event_table(self.rates(actor), usize::MAX))
+    }
+}
+
+/// Returns a line for each actor that is stuck, behind, or waits long for work.
+pub(super) fn troubles(node: &NodeView) -> String {
+    let line = |it: &ActorView| Some(format!("! {} {}\n", it.id, it.trouble.as_ref()?));
+    node.actors.iter().filter_map(line).collect()
+}
+
+/// Says what an actor does, or else the work that it waits for.
+fn state(actor: &ActorView) -> String {
+    if let Some((event, ms)) = &actor.handling {
+        return format!("handles {event} for {}", time(*ms));
+    }
+    let work = actor.waits.iter().filter(|it| it.kind == WaitKind::Work);
+    match work.map(describe).collect::<Vec<_>>().join(", ") {
+        work if work.is_empty() => "idle".to_owned(),
+        work => format!("waits for {work}"),
+    }
+}
+
+fn describe(wait: &WaitView) -> String {
+    let (name, time) = (&wait.name, time(wait.ms));
+    let times = match wait.count {
+        1 => String::new(),
+        count => format!(" ×{count}"),
+    };
+    match wait.kind {
+        WaitKind::Timer => format!("timer {name}{times} in {time}"),
+        WaitKind::Work | WaitKind::Watch => format!("{name}{times} for {time}"),
+    }
+}
+
+/// Lists events, those that take most time first.
+fn event_table(mut rates: Vec<Rate<'_>>, limit: usize) -> String {
+    let by_total = |a: &Rate<'_>, b: &Rate<'_>| b.event.total_ms.total_cmp(&a.event.total_ms);
+    rates.sort_by(|a, b| b.busy.total_cmp(&a.busy).then_with(|| by_total(a, b)));
+    let rows = rates.iter().map(|rate| {
+        let event = rate.event;
+        let mean = |total: f64| time(total / event.count.max(1) as f64);
+        [
+            rate.actor.to_owned(),
+            format!("{} {}", event.kind, event.name),
+            event.count.to_string(),
+            format!("{:.0}", rate.per_second),
+            mean(event.total_ms),
+            time(event.slowest_ms),
+            mean(event.waited_ms),
+        ]
+    });
+    let titles = [
+        "ACTOR",
+        "EVENT",
+        "COUNT",
+        "PER S",
+        "MEAN",
+        "SLOWEST",
+        "MEAN WAIT",
+    ];
+    section(titles, &rows.collect::<Vec<_>>(), limit, rates.len())
+}
+
+fn peer_row(peer: &PeerView) -> [String; 5] {
+    let state = match peer.unanswered_ms {
+        _ if peer.is_full => "reads too slowly".to_owned(),
+        _ if !peer.is_connected => "connecting".to_owned(),
+        Some(silence @ 1e3..) => format!("silent for {}", time(silence)),
+        _ => "connected".to_owned(),
+    };
+    [
+        peer.address.to_string(),
+        state,
+        peer.messages_sent.to_string(),
+        peer.waiting_messages.to_string(),
+        peer.messages_dropped.to_string(),
+    ]
+}
+
+/// Formats the first `limit` of `all` rows after an empty line. Returns nothing if there are none.
+fn section<const N: usize>(
+    titles: [&str; N],
+    rows: &[[String; N]],
+    limit: usize,
+    all: usize,
+) -> String {
+    match rows.get(..limit).unwrap_or(rows) {
+        [] => String::new(),
+        rows => format!("\n{}{}", table(titles, rows), omitted(rows.len(), all)),
+    }
+}
+
+fn omitted(shown: usize, all: usize) -> String {
+    match all.saturating_sub(shown) {
+        0 => String::new(),
+        more => format!("and {more} more\n"),
+    }
+}

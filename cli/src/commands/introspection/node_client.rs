@@ -1,0 +1,117 @@
+//! A client of `/__actors__/` on one daemon. Unlike other requests, these are not for the leading master only.
+
+use std::error::Error;
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::cluster::Cluster;
+use client::http_client::{Authorization, Endpoint, fetch};
+use http::header::AUTHORIZATION;
+use http::{Method, Request, StatusCode};
+use messages::v1::master::{Call, call::Type};
+use runtime::{Node, World};
+use serde::de::DeserializeOwned;
+
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+
+pub(super) struct NodeClient {
+    /// The daemon's `host:port`.
+    pub(super) address: String,
+    node: Node,
+    authorization: Option<Authorization>,
+}
+
+impl NodeClient {
+    /// Creates a client of the daemon at `host:port`, with the cluster's credentials.
+    pub(super) fn at(address: &str, cluster: &Cluster) -> Self {
+        let address = address.rsplit_once('@').map_or(address, |pid| pid.1);
+        let address = address.trim_start_matches("http://").trim_end_matches('/');
+        Self {
+            address: address.to_owned(),
+            node: Node::offline(World::Real),
+            authorization: cluster.authorization.clone(),
+        }
+    }
+
+    /// Creates a client of the leading master.
+    pub(super) async fn leader(cluster: &Cluster) -> Result<Self, Box<dyn Error>> {
+        let call = Call {
+            r#type: Some(Type::GetMaster.into()),
+            ..Call::default()
+        };
+        let master = cluster.call(call).await?.get_master;
+        let pid = master.and_then(|it| it.master_info?.pid);
+        Ok(Self::at(
+            &pid.ok_or("The master does not tell its address")?,
+            cluster,
+        ))
+    }
+
+    /// Creates a client of the agent with this host name or ID.
+    pub(super) async fn agent(name: &str, cluster: &Cluster) -> Result<Self, Box<dyn Error>> {
+        let agents = cluster.agents().await?.agents;
+        let found = agents.iter().filter(|agent| {
+            let info = &agent.agent_info;
+            info.hostname == name || info.id.as_ref().is_some_and(|id| id.value == name)
+        });
+        let pids: Vec<_> = found.filter_map(|agent| agent.pid.as_deref()).collect();
+        match pids[..] {
+            [pid] => Ok(Self::at(pid, cluster)),
+            [] => {
+                Err(format!("'{name}' is neither HOST:PORT nor an agent. See mesos agents").into())
+            }
+            _ => Err(format!(
+                "'{name}' has several agents. Give one of {}",
+                pids.join(", ")
+            )
+            .into()),
+        }
+    }
+
+    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Box<dyn Error>> {
+        self.json(Method::GET, path).await
+    }
+
+    pub(super) async fn json<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+    ) -> Result<T, Box<dyn Error>> {
+        let body = self.request(method, path).await?;
+        let unreadable = |error| format!("Can't read the response of {}: {error}", self.address);
+        Ok(serde_json::from_slice(&body).map_err(unreadable)?)
+    }
+
+    /// Makes a request below `/__actors__/`, and returns the body of the response.
+    pub(super) async fn request(
+        &self,
+        method: Method,
+        path: &str,
+    ) -> Result<Bytes, Box<dyn Error>> {
+        let endpoint = Endpoint::at(&self.address, format!("/__actors__/{path}"))?;
+        let mut request = Request::new(Bytes::new());
+        *request.method_mut() = method;
+        if let Some(authorization) = &self.authorization {
+            let value = authorization.header().clone();
+            request.headers_mut().insert(AUTHORIZATION, value);
+        }
+        let (time, size) = (RESPONSE_TIMEOUT, MAX_RESPONSE_BYTES);
+        let response = fetch::fetch(&self.node, &endpoint, request, time, size).await?;
+        let (address, status) = (&self.address, response.status());
+        Err(match status {
+            StatusCode::OK => return Ok(response.into_body()),
+            StatusCode::UNAUTHORIZED => format!(
+                "{address} needs a principal and its secret: set MESOS_PRINCIPAL and MESOS_SECRET, or correct them"
+            ),
+            StatusCode::NOT_FOUND if !path.starts_with("traces/") => {
+                format!("{address} does not show its actors. Is it a daemon of Apache Mesos, or an older one?")
+            }
+            _ => {
+                let text = String::from_utf8_lossy(response.body());
+                format!("{address} answered {}: {}", status.as_u16(), text.trim())
+            }
+        }
+        .into())
+    }
+}

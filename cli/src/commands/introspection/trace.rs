@@ -1,0 +1,246 @@
+//! `mesos trace`: follows one launch, and shows where its time went.
+
+use std::collections::BTreeSet;
+use std::error::Error;
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+use std::process::Child;
+use std::time::Duration;
+use std::{env, fs};
+
+use clap::Args;
+use client::cluster::Cluster;
+use http::Method;
+use runtime::inspect::{NodeView, TraceList, Waterfall};
+use runtime::units::{DurationText, parse_duration};
+use runtime::{Node, World};
+use runtime_core::percent;
+use serde::Deserialize;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::{Instant, sleep};
+
+use super::node_client::NodeClient;
+use super::{actors, waterfall};
+use crate::commands::print_text;
+
+/// Time between two requests for the state of the trace.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Time for the last events to reach the master after the command has ended.
+const REPORT_TIME: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Args)]
+#[command(after_help = "Without a command, it traces the next launch of any framework.")]
+pub(crate) struct Trace {
+    /// A shell command to run as a task, as with `mesos run`.
+    #[arg(conflicts_with = "program", group = "command")]
+    shell_command: Vec<String>,
+    /// A program to run as a task, with its arguments.
+    #[arg(last = true, group = "command")]
+    program: Vec<String>,
+    /// The command's resources, such as 'cpus:1;mem:512'.
+    #[arg(long, requires = "command")]
+    resources: Option<String>,
+    /// The Docker image in which the command runs.
+    #[arg(long, requires = "command")]
+    image: Option<String>,
+    /// The role whose resources the command uses.
+    #[arg(long, requires = "command")]
+    role: Option<String>,
+    /// Wait for the launch of a task whose ID contains this text.
+    #[arg(long, value_name = "TEXT", conflicts_with = "command")]
+    task: Option<String>,
+    /// Time after which to stop waiting, and to show what has happened so far.
+    #[arg(long, default_value = "10mins", value_parser = parse_duration)]
+    timeout: Duration,
+    /// Also show the events that the launch did not wait for.
+    #[arg(long)]
+    all: bool,
+    /// Save the trace for Perfetto, as JSON.
+    #[arg(long, value_name = "FILE")]
+    perfetto: Option<PathBuf>,
+    /// Save the trace for an OpenTelemetry collector, as OTLP/JSON.
+    #[arg(long, value_name = "FILE")]
+    otlp: Option<PathBuf>,
+}
+
+/// The master's search for a launch.
+#[derive(Deserialize)]
+struct Search {
+    recording: u64,
+    /// The trace as far as it has got, once the launch has begun.
+    #[serde(skip)]
+    waterfall: Option<Waterfall>,
+}
+
+impl Trace {
+    /// Traces a launch. `address` is the master as the user has given it.
+    pub(crate) async fn run(self, cluster: &Cluster, address: &str) -> Result<(), Box<dyn Error>> {
+        let master = NodeClient::leader(cluster).await?;
+        let has_command = !self.shell_command.is_empty() || !self.program.is_empty();
+        let name = has_command.then(|| {
+            let random = Node::offline(World::Real).uuid().as_fields().0;
+            format!("trace-{random:08x}")
+        });
+        let about = name.as_ref().or(self.task.as_ref());
+        let path = format!(
+            "traces?topic=launch&about={}&duration={}",
+            percent::encode(about.map_or("", String::as_str)),
+            DurationText(self.timeout),
+        );
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut search: Search = master.json(Method::POST, &path).await?;
+        let mut command = match &name {
+            Some(name) => Some(self.start_command(name, address)?),
+            None => {
+                let _ = writeln!(io::stderr(), "Waiting for the next launch");
+                None
+            }
+        };
+        let followed = tokio::select! {
+            result = search.follow(&master, command.as_mut()) => result,
+            () = sleep(self.timeout) => Ok(()),
+            _ = interrupt.recv() => Ok(()),
+        };
+        let is_complete = search.waterfall.as_ref().is_some_and(|it| it.is_complete);
+        let hints = match &search.waterfall {
+            Some(waterfall) if !is_complete => hints(waterfall, cluster).await,
+            _ => String::new(),
+        };
+        let saved = self.save(&master, search.waterfall.as_ref()).await;
+        search.stop(&master).await;
+        if let Some(waterfall) = &search.waterfall {
+            print_text(&format!(
+                "{}{hints}\n",
+                waterfall::format(waterfall, self.all)
+            ))?;
+        }
+        let succeeded = match command {
+            Some(command) => finish(command, is_complete, interrupt.recv()).await?,
+            None => true,
+        };
+        followed?;
+        saved?;
+        match (is_complete, succeeded) {
+            _ if search.waterfall.is_none() => Err("No launch has begun".into()),
+            (false, _) => Err("The launch has not finished".into()),
+            (true, false) => Err("The command has failed".into()),
+            (true, true) => Ok(()),
+        }
+    }
+
+    /// Starts `mesos run`, which names its task after `name`.
+    fn start_command(&self, name: &str, master: &str) -> io::Result<Child> {
+        let mut run = std::process::Command::new(env::current_exe()?);
+        std::os::unix::process::CommandExt::arg0(&mut run, "mesos");
+        run.env("MESOS_MASTER", master);
+        run.arg("run").arg(format!("--name={name}"));
+        let options = [
+            ("resources", &self.resources),
+            ("image", &self.image),
+            ("role", &self.role),
+        ];
+        for (flag, value) in options {
+            run.args(value.as_ref().map(|value| format!("--{flag}={value}")));
+        }
+        match self.program.is_empty() {
+            true => run.args(&self.shell_command),
+            false => run.arg("--").args(&self.program),
+        };
+        run.spawn()
+    }
+
+    async fn save(
+        &self,
+        master: &NodeClient,
+        waterfall: Option<&Waterfall>,
+    ) -> Result<(), Box<dyn Error>> {
+        for (format, file) in [("perfetto", &self.perfetto), ("otlp", &self.otlp)] {
+            if let (Some(waterfall), Some(file)) = (waterfall, file) {
+                let path = format!("traces/{}?format={format}", waterfall.trace);
+                let content = master.request(Method::GET, &path).await?;
+                let unwritable = |error| format!("Can't write '{}': {error}", file.display());
+                fs::write(file, content).map_err(unwritable)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Search {
+    /// Reads the trace until it is complete, or the command has ended without that.
+    async fn follow(
+        &mut self,
+        master: &NodeClient,
+        mut command: Option<&mut Child>,
+    ) -> Result<(), Box<dyn Error>> {
+        let mut ended = None;
+        loop {
+            let list: TraceList = master.get("traces").await?;
+            let own = Some(self.recording);
+            if let Some(found) = list.traces.iter().find(|it| it.recording == own) {
+                let waterfall = master.get(&format!("traces/{}", found.trace)).await?;
+                if self.waterfall.insert(waterfall).is_complete {
+                    return Ok(());
+                }
+            } else if list.recording != self.recording {
+                return Err("Somebody has started another trace, which has ended this one".into());
+            }
+            if let Some(command) = &mut command
+                && command.try_wait()?.is_some()
+                && ended.get_or_insert_with(Instant::now).elapsed() > REPORT_TIME
+            {
+                return Ok(());
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Ends the search if it still runs. If that fails, it ends by itself.
+    async fn stop(&self, master: &NodeClient) {
+        let list = master.get::<TraceList>("traces").await;
+        if list.is_ok_and(|list| list.is_on && list.recording == self.recording) {
+            let _ = master.request(Method::DELETE, "traces").await;
+        }
+    }
+}
+
+/// Waits for the end of `mesos run`, which is asked to end unless its task was launched, or when the user interrupts.
+/// Returns whether it has succeeded.
+async fn finish(mut command: Child, is_launched: bool, interrupt: impl Future) -> io::Result<bool> {
+    if is_launched {
+        tokio::select! {
+            result = wait(&mut command) => return result,
+            _ = interrupt => {}
+        }
+    }
+    if command.try_wait()?.is_none() {
+        let pid = rustix::process::Pid::from_child(&command);
+        rustix::process::kill_process(pid, rustix::process::Signal::TERM)?;
+    }
+    wait(&mut command).await
+}
+
+async fn wait(command: &mut Child) -> io::Result<bool> {
+    loop {
+        if let Some(status) = command.try_wait()? {
+            return Ok(status.success());
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Names the actors that are in trouble on the nodes of an unfinished trace.
+async fn hints(waterfall: &Waterfall, cluster: &Cluster) -> String {
+    let nodes: BTreeSet<_> = waterfall.rows.iter().map(|row| row.node).collect();
+    let mut text = String::new();
+    for node in nodes {
+        let view = NodeClient::at(&node.to_string(), cluster)
+            .get::<NodeView>("data")
+            .await;
+        let troubles = view.map(|view| actors::troubles(&view)).unwrap_or_default();
+        if !troubles.is_empty() {
+            text += &format!("\nAt {node}:\n{troubles}");
+        }
+    }
+    text
+}
