@@ -53,7 +53,7 @@ fn prepare(
     fs::write(at(name), archive)
 }
 
-fn names(folder: &Path) -> Vec<String> {
+pub(crate) fn names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut names: Vec<_> = entries
         .map(|entry| entry.file_name().to_string_lossy().into_owned())
@@ -63,7 +63,7 @@ fn names(folder: &Path) -> Vec<String> {
 }
 
 /// Returns a tar header with its padded content.
-fn tar_entry(name: &str, kind: u8, link: &str, content: &[u8]) -> Vec<u8> {
+pub(crate) fn tar_entry(name: &str, kind: u8, link: &str, content: &[u8]) -> Vec<u8> {
     let mut header = [b' '; 512];
     let mut put = |at: usize, width: usize, text: &[u8]| {
         let field = header.iter_mut().skip(at).take(width);

@@ -13,6 +13,7 @@ mod boundary;
 mod encodings;
 mod files;
 mod flags;
+mod image;
 mod internal;
 mod locators;
 mod message_reader;
@@ -74,6 +75,7 @@ targets! {
     registry: registry::run, registry::seeds;
     archive: archive::run, archive::seeds;
     payload: payload::run, payload::seeds;
+    image: image::run, image::seeds;
 }
 
 fn owned(seeds: &[&[u8]]) -> Vec<Vec<u8>> {

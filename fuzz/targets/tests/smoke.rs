@@ -110,7 +110,7 @@ fn smoke(target: &Target) {
     seeds.iter().for_each(|seed| run(seed));
     let mut numbers = Numbers(0x9e37_79b9_7f4a_7c15);
     let rounds = match target.name {
-        "archive" | "files" => ROUNDS_ON_DISK,
+        "archive" | "files" | "image" => ROUNDS_ON_DISK,
         _ => ROUNDS,
     };
     for _ in 0..rounds {
@@ -138,5 +138,5 @@ macro_rules! smoke_tests {
 smoke_tests! {
     http_boundary message_reader recordio percent pid
     scheduler_api executor_api master_api agent_api task_info internal_messages
-    resources attributes roles units locators flags files registry archive payload
+    resources attributes roles units locators flags files registry archive payload image
 }
