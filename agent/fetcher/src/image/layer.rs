@@ -217,7 +217,7 @@ fn replace_by_folder(path: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use tests::images::Layer;
+    use ::tests::images::Layer;
 
     use super::*;
 

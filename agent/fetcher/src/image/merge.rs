@@ -11,7 +11,9 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use images::whiteouts;
-use rustix::fs::{FileType, Timespec, lgetxattr, llistxattr, lremovexattr};
+use rustix::fs::{
+    FileType, Timespec, lgetxattr, lgetxattr_query, llistxattr, llistxattr_query, lremovexattr,
+};
 use rustix::io::Errno;
 
 use super::about;
@@ -94,7 +96,8 @@ fn entry(path: &Path, file: &Metadata) -> io::Result<Entry> {
     };
     let mut attributes = Vec::new();
     for name in attribute_names(path)? {
-        let value = read_sized(|buffer| lgetxattr(path, name.as_os_str(), buffer))?;
+        let mut value = vec![0; lgetxattr_query(path, name.as_os_str())?];
+        lgetxattr(path, name.as_os_str(), value.as_mut_slice())?;
         attributes.push((name, value));
     }
     Ok(Entry {
@@ -115,20 +118,12 @@ fn entry(path: &Path, file: &Metadata) -> io::Result<Entry> {
 
 /// Returns the names of a file's extended attributes that belong to the image.
 fn attribute_names(path: &Path) -> io::Result<Vec<OsString>> {
-    let list = match read_sized(|buffer| llistxattr(path, buffer)) {
-        Err(Errno::NOTSUP) => Vec::new(),
-        list => list?,
+    let mut list = match llistxattr_query(path) {
+        Ok(0) | Err(Errno::NOTSUP) => return Ok(Vec::new()),
+        length => vec![0; length?],
     };
+    llistxattr(path, list.as_mut_slice())?;
     let names = list.split(|byte| *byte == 0).map(OsStr::from_bytes);
     let names = names.filter(|name| !name.is_empty() && files::is_portable(name));
     Ok(names.map(OsStr::to_owned).collect())
-}
-
-/// Makes a system call that returns the necessary size if its buffer is empty.
-fn read_sized(call: impl Fn(&mut [u8]) -> Result<usize, Errno>) -> Result<Vec<u8>, Errno> {
-    let mut buffer = vec![0; call(&mut [])?];
-    if !buffer.is_empty() {
-        call(&mut buffer)?;
-    }
-    Ok(buffer)
 }

@@ -6,6 +6,7 @@
     reason = "a test fails by panicking"
 )]
 
+mod image_store;
 mod makers;
 mod sources;
 

@@ -1,0 +1,112 @@
+//! A registry whose answers a test can replace.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::thread;
+
+use tests::images::{TestImage, digest};
+
+/// A request, and the connection for its response.
+pub(super) struct Exchange {
+    pub(super) target: String,
+    pub(super) authorization: Option<String>,
+    pub(super) form: String,
+    /// The right response, if the request is for a part of the image.
+    pub(super) content: Vec<u8>,
+    stream: TcpStream,
+}
+
+impl Exchange {
+    /// Sends a response. `head` is its status, and maybe further lines.
+    pub(super) fn respond(&mut self, head: &str, body: &[u8]) {
+        self.begin(head, body.len());
+        self.send(body);
+    }
+
+    pub(super) fn serve(&mut self) {
+        self.respond("200 OK", &self.content.clone());
+    }
+
+    /// Sends the first half of the right response. Returns the other one.
+    pub(super) fn serve_half(&mut self) -> Vec<u8> {
+        let mut first = self.content.clone();
+        self.begin("200 OK", first.len());
+        let second = first.split_off(first.len() / 2);
+        self.send(&first);
+        second
+    }
+
+    fn begin(&mut self, head: &str, length: usize) {
+        self.send(format!("HTTP/1.1 {head}\r\nContent-Length: {length}\r\n\r\n").as_bytes());
+    }
+
+    pub(super) fn send(&mut self, bytes: &[u8]) {
+        let _ = self.stream.write_all(bytes);
+    }
+
+    /// Sends nothing until the client leaves.
+    pub(super) fn stall(&mut self) {
+        let _ = self.stream.read(&mut [0]);
+    }
+
+    /// Returns whether the request is for a layer with [`noise`](super::noise).
+    pub(super) fn is_for_large_layer(&self) -> bool {
+        self.content.len() > 10_000
+    }
+}
+
+/// A server that has one image under all names.
+pub(super) struct Mock {
+    pub(super) url: String,
+    targets: Arc<Mutex<Vec<String>>>,
+}
+
+impl Mock {
+    pub(super) fn start(
+        image: &TestImage,
+        answer: impl Fn(&mut Exchange) + Send + Sync + 'static,
+    ) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let (targets, answer) = (Arc::new(Mutex::new(Vec::new())), Arc::new(answer));
+        let (log, (manifest, blobs)) = (Arc::clone(&targets), image.parts());
+        thread::spawn(move || {
+            for stream in listener.incoming() {
+                let Some(mut exchange) = read(stream.unwrap()) else {
+                    continue;
+                };
+                let blob = blobs
+                    .iter()
+                    .find(|it| exchange.target.contains(&digest(it)));
+                exchange.content.clone_from(blob.unwrap_or(&manifest));
+                log.lock().unwrap().push(exchange.target.clone());
+                let answer = Arc::clone(&answer);
+                thread::spawn(move || answer(&mut exchange));
+            }
+        });
+        Self { url, targets }
+    }
+
+    /// Returns the number of requests whose target contains these words.
+    pub(super) fn count(&self, words: &str) -> usize {
+        let targets = self.targets.lock().unwrap();
+        targets.iter().filter(|it| it.contains(words)).count()
+    }
+}
+
+fn read(stream: TcpStream) -> Option<Exchange> {
+    let mut reader = BufReader::new(&stream);
+    let lines = (&mut reader).lines().map_while(Result::ok);
+    let lines: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+    let header = |name| lines.iter().find_map(|line| line.strip_prefix(name));
+    let length = header("Content-Length: ").map_or(0, |it| it.parse().unwrap());
+    let form = std::io::read_to_string(reader.take(length)).ok()?;
+    Some(Exchange {
+        target: lines.first()?.split(' ').nth(1)?.to_owned(),
+        authorization: header("Authorization: ").map(str::to_owned),
+        form,
+        content: Vec::new(),
+        stream,
+    })
+}
