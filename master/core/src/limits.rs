@@ -76,8 +76,8 @@ pub const MAX_AUDITED_BYTES: usize = 4096;
 /// Maximum number of a framework's ended tasks whose last status it has not acknowledged. Then it can't launch more.
 pub const MAX_UNACKNOWLEDGED_TASKS: u32 = 100_000;
 
-/// Maximum memory, in bytes, of a framework's description and offer constraints.
-pub const MAX_DESCRIPTION_BYTES: usize = 1 << 20;
+/// Maximum memory, in bytes, of a framework's offer constraints.
+pub const MAX_CONSTRAINT_BYTES: usize = 1 << 20;
 
 /// Maximum memory, in bytes, of a framework's completed tasks. The oldest are dropped first.
 pub const MAX_COMPLETED_BYTES: usize = 32 << 20;

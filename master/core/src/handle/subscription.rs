@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use messages::binary::size_in_memory;
 use messages::v1;
 use messages::v1::scheduler::OfferConstraints;
 use model::Role;
@@ -14,7 +15,7 @@ use tracing::warn;
 use super::room::NoRoom;
 use crate::allocator::{FactsError, FrameworkFacts};
 use crate::frameworks::description_bytes;
-use crate::limits::MAX_DESCRIPTION_BYTES;
+use crate::limits::MAX_CONSTRAINT_BYTES;
 use crate::master::Master;
 
 /// A valid subscription.
@@ -46,8 +47,7 @@ pub(crate) enum SubscriptionError {
     #[error(transparent)]
     Unauthorized(#[from] Unauthorized),
     #[error(
-        "The FrameworkInfo and the offer constraints may take {MAX_DESCRIPTION_BYTES} bytes of \
-         memory. Use fewer labels, roles or constraints"
+        "Offer constraints may take {MAX_CONSTRAINT_BYTES} bytes. Use fewer or shorter constraints"
     )]
     TooLarge,
     #[error(transparent)]
@@ -63,22 +63,21 @@ impl Master {
         offer_constraints: Option<OfferConstraints>,
     ) -> Result<Subscription, SubscriptionError> {
         let id = info.id.as_ref().map(FrameworkId::from);
-        let bytes = description_bytes(&info, offer_constraints.as_ref());
-        if bytes > MAX_DESCRIPTION_BYTES {
+        let admission = Admission {
+            allowed_roles: self.allowed_roles.as_deref(),
+            root_submissions: self.config.root_submissions,
+            is_completed: id.as_ref().is_some_and(|id| self.frameworks.is_removed(id)),
+        };
+        framework::validate_subscription(&info, admission)?;
+        if offer_constraints.as_ref().map_or(0, size_in_memory) > MAX_CONSTRAINT_BYTES {
             return Err(SubscriptionError::TooLarge);
         }
         if let Some(known) = id.as_ref().and_then(|id| self.frameworks.get(id))
             && !known.is_recovered()
-            && bytes > known.description_bytes()
+            && description_bytes(&info, offer_constraints.as_ref()) > known.description_bytes()
         {
             self.check_memory(known.client())?;
         }
-        let admission = Admission {
-            allowed_roles: self.allowed_roles.as_deref(),
-            root_submissions: self.config.root_submissions,
-            is_completed: id.is_some_and(|id| self.frameworks.is_removed(&id)),
-        };
-        framework::validate_subscription(&info, admission)?;
         let facts = FrameworkFacts::new(&info, BTreeSet::new())?;
         let roles: BTreeSet<&str> = facts.roles.iter().map(Role::as_str).collect();
         let acls = &self.config.acls;

@@ -67,7 +67,7 @@ fn endless_frameworks_and_reads_are_refused() {
     let script = "ulimit -d 1500000; exec \"$0\" \"$@\"";
     let flags = ["--max_framework_memory=12MB"];
     let mut cluster = Cluster::wrapped_master(&["sh", "-c", script], &flags);
-    let mut events = (0..20).map(|_| subscribe_greedy(cluster.address, 900_000));
+    let mut events = (0..200).map(|_| subscribe_greedy(cluster.address, 60_000));
     let refusal = events.find(|event| event["type"] == "ERROR").unwrap();
     let message = refusal["error"]["message"].as_str().unwrap();
     assert!(message.contains("--max_framework_memory"), "{message}");

@@ -51,7 +51,10 @@ fn launch(cluster: &Cluster, tasks: &[(&str, &str)]) -> Scheduler {
         framework.launch(&offer, &[command_task(name, &offer, command)], 0.0);
         framework.wait_for_state(name, "TASK_RUNNING");
         // The offer of the remaining resources may have come before the status.
-        let early = framework.passed.drain(..).filter(|it| it["type"] == "OFFERS");
+        let early = framework
+            .passed
+            .drain(..)
+            .filter(|it| it["type"] == "OFFERS");
         for event in Vec::from_iter(early) {
             framework.decline(&event["offers"]["offers"][0], 0.0);
         }
@@ -69,14 +72,26 @@ fn use_is_shown_beside_requests_and_typos_get_suggestions() {
     loop {
         let usage: Value = serde_json::from_str(&run(cluster.address, "top --json").1).unwrap();
         let memory = |row: usize| usage["tasks"][row]["used"]["mem_bytes"].as_u64();
-        if memory(0).zip(memory(1)).is_some_and(|(a, b)| a > b + 10_000_000) {
+        if memory(0)
+            .zip(memory(1))
+            .is_some_and(|(a, b)| a > b + 10_000_000)
+        {
             break;
         }
         assert!(Instant::now() < deadline, "{usage:#}");
         sleep(Duration::from_millis(200));
     }
-    let first = ["MEMORY HISTORY ID\nhungry node1", "MB of 32 MB", "These are 1 of 2"];
-    assert_prints(&cluster, "top -n 1 --framework=shop --host=node1", 0, &first);
+    let first = [
+        "MEMORY HISTORY ID\nhungry node1",
+        "MB of 32 MB",
+        "These are 1 of 2",
+    ];
+    assert_prints(
+        &cluster,
+        "top -n 1 --framework=shop --host=node1",
+        0,
+        &first,
+    );
     assert_prints(&cluster, "top --agents", 0, &["\nnode1 ", " of 4 GB "]);
     let task = ["Command sleep 600", "USED REQUESTED PEAK", " MB 32 MB "];
     assert_prints(&cluster, "inspect modest", 0, &task);
@@ -126,7 +141,12 @@ fn a_hoarding_framework_and_an_unreachable_agent_are_reported() {
     let reason = format!("node1 at {agent} is unreachable: health check timed out.");
     let listed = ["\nnode1 unreachable ", &reason, "Its tasks: web"];
     assert_prints(&cluster, "agents", 0, &listed);
-    assert_prints(&cluster, "agents --missing", 0, &[" 1 health check timed out "]);
+    assert_prints(
+        &cluster,
+        "agents --missing",
+        0,
+        &[" 1 health check timed out "],
+    );
     assert_prints(&cluster, "ps", 0, &["web unreachable", " shop node1 "]);
     assert_prints(&cluster, "inspect web", 0, &[&reason]);
     assert_prints(&cluster, "drain node1", 1, &[&reason]);
@@ -153,7 +173,12 @@ fn logs_and_lists_hold_up_after_a_failover() {
     cluster.agents[0].0.signal(Signal::STOP);
     cluster.restart_master();
     follow.wait_for_line("Waiting to go on");
-    assert_prints(&cluster, "ps", 0, &["incomplete: 1 of 1 agents have not returned"]);
+    assert_prints(
+        &cluster,
+        "ps",
+        0,
+        &["incomplete: 1 of 1 agents have not returned"],
+    );
     assert_prints(&cluster, "agents", 0, &["\nnode1 recovering "]);
     assert_prints(&cluster, "logs done", 1, &["could not be asked"]);
 
@@ -177,9 +202,21 @@ fn a_missing_master_takes_two_lines() {
     let closed = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
     bind(&closed, &SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
     let address = SocketAddr::try_from(getsockname(&closed).unwrap()).unwrap();
-    for line in ["ps", "agents", "top", "doctor", "logs -f x", "why x", "status"] {
+    for line in [
+        "ps",
+        "agents",
+        "top",
+        "doctor",
+        "logs -f x",
+        "why x",
+        "status",
+    ] {
         let (status, printed) = run(address, line);
-        assert_eq!((status, printed.lines().count()), (1, 2), "{line}: {printed}");
+        assert_eq!(
+            (status, printed.lines().count()),
+            (1, 2),
+            "{line}: {printed}"
+        );
         assert!(printed.contains("Is a master running there?"), "{printed}");
     }
     let url = format!("zk://{address}/mesos");

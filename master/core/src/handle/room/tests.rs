@@ -1,12 +1,13 @@
 use messages::v1::{self, TaskState};
 use model::ids::{AgentId, FrameworkId};
 
-use crate::Config;
-use crate::limits::{MAX_COMPLETED_BYTES, MAX_DESCRIPTION_BYTES, MAX_UNACKNOWLEDGED_TASKS};
+use crate::limits::{MAX_COMPLETED_BYTES, MAX_UNACKNOWLEDGED_TASKS};
 use crate::registry::Registry;
 use crate::testing::*;
+use crate::{Config, Connection};
 
-const MEGABYTE: usize = 1 << 20;
+/// Size of a large task, which the master still takes.
+const LARGE: usize = 900_000;
 
 fn world(max_frameworks: usize, max_framework_bytes: usize) -> World {
     let config = Config {
@@ -30,8 +31,8 @@ fn labels(bytes: usize) -> Option<v1::Labels> {
 /// Subscribes from the address 10.0.0.`host`, and returns the ID or the error.
 fn subscribe(world: &mut World, host: u8, info: v1::FrameworkInfo) -> Result<FrameworkId, String> {
     world.client = Some([10, 0, 0, host].into());
-    let (_, effects) = world.subscribe_with(info);
-    let event = events(&effects).next().unwrap();
+    let (stream, effects) = world.subscribe_with(info);
+    let event = events_to(&effects, &Connection::Http(stream))[0];
     match &event.subscribed {
         Some(subscribed) => Ok(FrameworkId::from(&subscribed.framework_id)),
         None => Err(event.error.clone().unwrap().message),
@@ -78,13 +79,13 @@ fn a_client_that_adds_frameworks_without_end_leaves_room_for_others() {
 
 #[test]
 fn a_client_that_launches_without_end_leaves_memory_for_others() {
-    let mut world = world(100, 8 * MEGABYTE);
+    let mut world = world(100, 8 * LARGE);
     let agent = world.agent(1, "cpus:100;mem:10000");
     let greedy = subscribe(&mut world, 1, framework_info()).unwrap();
     let second = subscribe(&mut world, 1, framework_info()).unwrap();
     let honest = subscribe(&mut world, 2, framework_info()).unwrap();
     for id in ["1", "2", "3", "4", "5", "6"] {
-        assert_eq!(refusal(&mut world, (&greedy, &agent), id, MEGABYTE), None);
+        assert_eq!(refusal(&mut world, (&greedy, &agent), id, LARGE), None);
     }
     for framework in [&greedy, &second] {
         let error = refusal(&mut world, (framework, &agent), "7", 1).unwrap();
@@ -128,25 +129,29 @@ fn the_history_of_large_tasks_is_shorter() {
     let mut world = World::new();
     let agent = world.agent(1, "cpus:100;mem:10000");
     let (framework, _) = world.framework();
-    for id in ["1", "2", "3", "4"] {
-        let bytes = MAX_COMPLETED_BYTES / 3;
-        assert_eq!(refusal(&mut world, (&framework, &agent), id, bytes), None);
-        let task = id.into();
+    for id in (0..50).map(|number| number.to_string()) {
+        assert_eq!(refusal(&mut world, (&framework, &agent), &id, LARGE), None);
+        let task = id.as_str().into();
         world.update(1, &agent, &framework, &task, TaskState::TaskFinished, 1);
         world.acknowledge(&framework, &agent, &task, 1);
     }
     let history = world.master.frameworks.get(&framework).unwrap();
-    let ids = history.completed_tasks().iter().map(|it| it.id().as_str());
-    assert_eq!(ids.collect::<Vec<_>>(), ["3", "4"]);
+    let tasks = history.completed_tasks();
+    assert_eq!(tasks.len(), MAX_COMPLETED_BYTES / LARGE);
+    assert_eq!(tasks.last().unwrap().id().as_str(), "49");
     world.check_books();
 }
 
 #[test]
-fn a_huge_description_is_refused() {
-    let info = v1::FrameworkInfo {
-        labels: labels(MAX_DESCRIPTION_BYTES),
-        ..framework_info()
+fn huge_offer_constraints_are_refused() {
+    let world = World::new();
+    let role = "x".repeat(2 * LARGE);
+    let constraints = v1::scheduler::OfferConstraints {
+        role_constraints: [(role, Default::default())].into(),
     };
-    let error = subscribe(&mut World::new(), 1, info).unwrap_err();
-    assert!(error.contains("Use fewer labels"), "{error}");
+    let checked = world
+        .master
+        .check_subscription(framework_info(), &[], Some(constraints));
+    let error = checked.unwrap_err().to_string();
+    assert!(error.contains("shorter constraints"), "{error}");
 }
