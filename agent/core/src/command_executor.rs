@@ -9,6 +9,7 @@ use model::ids::FrameworkId;
 use model::resources::{Resource, Resources, Scalar};
 
 use crate::config::Config;
+use crate::docker_executor::is_docker;
 use crate::limits::{COMMAND_EXECUTOR_MILLICPUS, COMMAND_EXECUTOR_MILLIMEM, MAX_REAP_INTERVAL};
 
 /// File name of the command executor.
@@ -41,7 +42,7 @@ pub(crate) fn executor_info(
             shown(command)
         )),
         source: Some(id.clone()),
-        command: Some(executor_command(config, command)),
+        command: Some(executor_command(config, task, command)),
         labels: task.labels.clone(),
         discovery: task.discovery.clone(),
         shutdown_grace_period: shutdown_grace_period(task),
@@ -73,11 +74,25 @@ fn shortened(text: &str) -> String {
     format!("{}...", text.get(..end.unwrap_or(0)).unwrap_or_default())
 }
 
-fn executor_command(config: &Config, command: &v1::CommandInfo) -> v1::CommandInfo {
-    let (shell, value, arguments) = match &config.command_executor {
+/// Returns the executor's flag with a command that has no program. The containerizer completes it from the image.
+fn incomplete_command(command: &v1::CommandInfo) -> Option<String> {
+    let incomplete = serde_json::json!({"shell": false, "arguments": command.arguments});
+    let lacks_program = !command.shell() && command.value().is_empty();
+    lacks_program.then(|| format!("--task_command={incomplete}"))
+}
+
+fn executor_command(
+    config: &Config,
+    task: &v1::TaskInfo,
+    command: &v1::CommandInfo,
+) -> v1::CommandInfo {
+    let (shell, value, mut arguments) = match &config.command_executor {
         Ok(path) => (false, path.display().to_string(), arguments(config)),
         Err(error) => (true, format!("echo '{error}'; exit 1"), Vec::new()),
     };
+    if !is_docker(task.container.as_ref()) {
+        arguments.extend(incomplete_command(command));
+    }
     // Secrets are for the task alone, which gets them from its own command.
     let mut environment = command.environment.clone();
     if let Some(v1::Environment { variables }) = &mut environment {

@@ -59,6 +59,10 @@ pub(crate) fn check_launch(
     if executor.container.is_none() {
         let checked = match is_docker(default) && runs_groups {
             true => refuse("container.type", "groups of tasks can't run in Docker"),
+            false if runs_groups && default.is_some_and(has_root_image) => refuse(
+                "container.mesos.image",
+                "the executor for groups can't run in an image; give the image to the tasks",
+            ),
             false => default.map_or(Ok(()), check_container),
         };
         checked.map_err(|it| it.of("--default_container_info"))?;
@@ -89,6 +93,20 @@ pub(crate) fn check_launch(
         checked.map_err(|it| it.of_task(task))?;
     }
     Ok(())
+}
+
+fn has_root_image(container: &v1::ContainerInfo) -> bool {
+    container.mesos.iter().any(|it| it.image.is_some())
+}
+
+/// Returns whether the launch of an executor's container includes pulling images.
+pub(crate) fn pulls_images(config: &Config, executor: &v1::ExecutorInfo) -> bool {
+    let default = config.default_container_info.as_ref();
+    let container = executor.container.as_ref().or(default);
+    let has_image = |it: &v1::ContainerInfo| {
+        has_root_image(it) || it.volumes.iter().any(|volume| volume.image.is_some())
+    };
+    !is_docker(container) && container.is_some_and(has_image)
 }
 
 /// Checks a task for one of the agent's own executors.
@@ -149,10 +167,6 @@ fn check_gpus(config: &Config, resources: &[v1::Resource]) -> Result<(), Unsuppo
 pub fn check_container(container: &v1::ContainerInfo) -> Result<(), Unsupported> {
     if container.r#type() != container_info::Type::Mesos {
         return Ok(());
-    }
-    if container.mesos.iter().any(|it| it.image.is_some()) {
-        let reason = "container images are not supported yet; use a container of the type DOCKER";
-        return refuse("container.mesos.image", reason);
     }
     if container.docker.iter().any(|it| !it.image.is_empty()) {
         return refuse(

@@ -8,8 +8,6 @@ use thiserror::Error;
 
 /// Flags that only one containerizer knows.
 const FLAGS: &[(&str, &str)] = &[
-    ("docker_image", "docker"),
-    ("networks", "docker"),
     ("rlimits", "mesos"),
     ("effective_capabilities", "mesos"),
     ("bounding_capabilities", "mesos"),
@@ -63,18 +61,25 @@ pub(crate) fn read(flags: &Flags) -> Result<Option<ContainerInfo>, ContainerErro
     if !linux.is_empty() {
         info.insert("linux_info".to_owned(), linux.into());
     }
+    let image: Option<String> = flags.get("docker_image")?;
+    let networks: Option<String> = flags.get("networks")?;
+    if let Some(networks) = &networks {
+        let named = networks.split(',').map(|name| json!({ "name": name }));
+        info.insert("network_infos".to_owned(), named.collect());
+    }
     if containerizer == "docker" {
-        let image: Option<String> = flags.get("docker_image")?;
         let image = image.ok_or(ContainerError::NoImage)?;
         let mut docker = json!({ "image": image });
-        if let Some(network) = flags.get::<Option<String>>("networks")? {
+        if let Some(network) = networks {
             if network.contains(',') {
                 return Err(ContainerError::SeveralNetworks);
             }
             docker = json!({"image": image, "network": "USER"});
-            info.insert("network_infos".to_owned(), json!([{ "name": network }]));
         }
         info.insert("docker".to_owned(), docker);
+    } else if let Some(name) = image {
+        let image = json!({"type": "DOCKER", "docker": {"name": name}});
+        info.insert("mesos".to_owned(), json!({ "image": image }));
     }
     if info.is_empty() {
         return Ok(None);
@@ -116,6 +121,18 @@ mod tests {
     }
 
     #[test]
+    fn an_image_runs_its_own_command_without_docker() {
+        let flags = ["--name=n", "--no-shell", "--docker_image=nginx", "--networks=a,b"];
+        let task = &read(&flags).unwrap().tasks[0];
+        assert_eq!(task.command.as_ref().unwrap().value, None);
+        let container = task.container.as_ref().unwrap();
+        assert_eq!(container.r#type(), Type::Mesos);
+        let image = container.mesos.as_ref().unwrap().image.as_ref().unwrap();
+        assert_eq!(image.docker.as_ref().unwrap().name, "nginx");
+        assert_eq!(container.network_infos[1].name(), "b");
+    }
+
+    #[test]
     fn limits_and_capabilities_need_no_image() {
         let flags = [
             r#"--rlimits={"rlimits": [{"type": "RLMT_NOFILE", "soft": 9, "hard": 9}]}"#,
@@ -134,8 +151,8 @@ mod tests {
     fn flags_that_do_not_fit_are_reported() {
         assert!(refusal(&["--containerizer=docker"]).contains("--docker_image"));
         assert_eq!(
-            refusal(&["--docker_image=busybox"]),
-            "'--docker_image' needs '--containerizer=docker'"
+            refusal(&["--containerizer=docker", "--rlimits={}"]),
+            "'--rlimits' needs '--containerizer=mesos'"
         );
         assert!(refusal(&["--containerizer=lxc"]).contains("lxc"));
         assert!(refusal(&["--volumes=[1]"]).contains("container"));

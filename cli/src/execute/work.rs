@@ -168,9 +168,12 @@ fn fill_agent_in(task: &mut Value) {
 
 fn command_task(flags: &Flags) -> Result<TaskInfo, WorkError> {
     let name: String = flags.get::<Option<_>>("name")?.ok_or(WorkError::NoName)?;
-    let command: String = flags
-        .get::<Option<_>>("command")?
-        .ok_or(WorkError::NoCommand)?;
+    let command: Option<String> = flags.get("command")?;
+    let runs_entry_point = command.is_none() && flags.is_given("docker_image");
+    if command.is_none() && !runs_entry_point {
+        return Err(WorkError::NoCommand);
+    }
+    let command = command.unwrap_or_default();
     let text: String = flags.get("resources")?;
     if let Some(advice) = advice(&text) {
         return Err(WorkError::MistakenResources { text, advice });
@@ -181,7 +184,9 @@ fn command_task(flags: &Flags) -> Result<TaskInfo, WorkError> {
         environment: environment(flags)?,
         ..CommandInfo::default()
     };
-    if flags.get("shell")? {
+    if runs_entry_point {
+        info.shell = Some(false);
+    } else if flags.get("shell")? {
         info.shell = Some(true);
         info.value = Some(command);
     } else {

@@ -13,6 +13,7 @@ use crate::input::Termination;
 use crate::state::{
     Executor, ExecutorConnection, ExecutorPhase, FrameworkPhase, PendingTermination, Phase,
 };
+use crate::support::pulls_images;
 use crate::timer::Timer;
 use crate::turn::Turn;
 
@@ -37,6 +38,14 @@ impl Agent {
         if terminating || executor.phase == ExecutorPhase::Terminating {
             tracing::warn!(executor = %executor_id, "Killing an executor: it is terminating");
             turn.push(Effect::DestroyContainer(container_id.clone()));
+        }
+        if let Some(executor) = self.executor(&framework_id, &executor_id)
+            && executor.phase == ExecutorPhase::Registering
+            && pulls_images(&self.config, &executor.info)
+        {
+            // Its time begins now that it has its images.
+            let timer = Timer::ExecutorRegistration(container_id.clone());
+            turn.set_timer(timer, self.config.executor_registration_timeout);
         }
         self.take_early_updates(turn, &framework_id, &executor_id);
     }
@@ -187,6 +196,13 @@ impl Agent {
         let Some((framework_id, executor_id)) = self.owner_of(container_id) else {
             return;
         };
+        // A pull takes as long as it makes progress.
+        if let Some(executor) = self.executor(&framework_id, &executor_id)
+            && executor.container_status.is_none()
+            && pulls_images(&self.config, &executor.info)
+        {
+            return;
+        }
         let limit = self.config.executor_registration_timeout;
         let terminating = self
             .framework(&framework_id)
@@ -431,6 +447,26 @@ mod tests {
             v1::task_status::Reason::ExecutorRegistrationTimeout
         );
         assert_eq!(status.message(), "Executor did not register within 1mins");
+    }
+
+    #[test]
+    fn the_time_to_subscribe_begins_when_the_image_is_pulled() {
+        let mut world = World::registered();
+        let image = serde_json::json!({"type": "DOCKER", "docker": {"name": "large"}});
+        let container = serde_json::json!({"type": "MESOS", "mesos": {"image": image}});
+        world.run(v1::TaskInfo {
+            container: Some(messages::json::from_value(&container).unwrap()),
+            ..command_task("t", "true")
+        });
+        let container_id = world.launches()[0].container_id.clone();
+        let timer = Timer::ExecutorRegistration(container_id.clone());
+        world.timer(timer.clone());
+        assert!(!world.destroyed(&container_id));
+        world.take();
+        world.launched("t");
+        assert_eq!(world.timer_set(&timer), Some(Duration::from_secs(60)));
+        world.timer(timer);
+        assert!(world.destroyed(&container_id));
     }
 
     #[test]

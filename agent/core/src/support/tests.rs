@@ -55,12 +55,10 @@ fn assert_names(failure: Option<String>, words: &str) {
 #[test]
 fn a_field_of_a_container_is_refused_wherever_it_is_set() {
     let mapping = json!([{"host_port": 31000, "container_port": 80}]);
-    let image = json!({"type": "DOCKER", "docker": {"name": "busybox"}});
     for (field, fields) in [
         ("hostname", json!({"hostname": "web"})),
         ("tty_info", json!({"tty_info": {}})),
         ("docker", json!({"docker": {"image": "busybox"}})),
-        ("mesos.image", json!({"mesos": {"image": image}})),
         (
             "network_infos.port_mappings",
             json!({"network_infos": [{"port_mappings": mapping}]}),
@@ -101,6 +99,19 @@ fn a_named_network_is_for_whole_executors() {
     assert_eq!(failure(config(), |it| it.run(task.clone())), None);
     let in_group = failure(config(), |it| it.run_group(group_executor(), vec![task]));
     assert_names(in_group, "'container.network_infos' of task 't'");
+}
+
+#[test]
+fn a_default_image_is_for_all_executors_but_that_for_groups() {
+    let image = json!({"type": "DOCKER", "docker": {"name": "busybox"}});
+    let config = Config {
+        default_container_info: container(json!({"mesos": {"image": image}})),
+        ..config()
+    };
+    let task = command_task("t", "true");
+    assert_eq!(failure(config.clone(), |it| it.run(task.clone())), None);
+    let in_group = failure(config, |it| it.run_group(group_executor(), vec![task]));
+    assert_names(in_group, "'container.mesos.image' of --default_container_info");
 }
 
 #[test]
