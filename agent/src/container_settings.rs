@@ -31,6 +31,10 @@ const ACCEPTED: &[(&str, &str)] = &[
     ("default_container_shm_size", FOR_NEW),
     ("disallow_sharing_agent_ipc_namespace", FOR_NEW),
     ("disallow_sharing_agent_pid_namespace", FOR_NEW),
+    (
+        "docker_store_dir",
+        "running containers use the former store: remove it only after they have ended",
+    ),
     ("effective_capabilities", FOR_NEW),
     ("enforce_container_disk_quota", FOR_ALL),
     (

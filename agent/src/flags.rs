@@ -2,7 +2,7 @@
 
 use daemon::flags::{Flag, Program, Secret};
 
-use crate::options::{containers, docker, isolation, modules, networks, oversubscription};
+use crate::options::{containers, docker, images, isolation, modules, networks, oversubscription};
 use crate::{resources, unimplemented};
 
 const FLAGS: &[Flag] = &[
@@ -209,6 +209,7 @@ pub const PROGRAM: Program = Program {
         FLAGS,
         containers::FLAGS,
         docker::FLAGS,
+        images::FLAGS,
         isolation::FLAGS,
         modules::FLAGS,
         networks::FLAGS,

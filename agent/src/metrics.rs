@@ -5,10 +5,13 @@ mod descriptions;
 use std::sync::Arc;
 
 use agent_core::views;
-use containerizer::Containerizer;
+use containerizer::{Containerizer, Provisioner};
 use runtime::Node;
 
 use crate::actor::SharedSnapshot;
+
+/// The start of the keys for images.
+const PROVISIONER: &str = "containerizer/mesos/provisioner";
 
 /// Adds the agent's metrics to those of the node.
 pub(crate) fn publish(
@@ -21,6 +24,17 @@ pub(crate) fn publish(
     let clock = node.clone();
     node.metrics().pull_many(move || {
         let counters = containerizer.counters();
+        let images = containerizer.provisioner().map(Provisioner::counters);
+        let images = images.unwrap_or_default();
+        let of_images = [
+            ("docker_store/pulls_active", images.store.pulls_active),
+            ("docker_store/pulls_succeeded", images.store.pulls_succeeded),
+            ("docker_store/pulls_failed", images.store.pulls_failed),
+            ("docker_store/layers_pruned", images.store.layers_pruned),
+            ("remove_container_errors", images.remove_errors),
+        ];
+        let of_images =
+            of_images.map(|(name, count)| (format!("{PROVISIONER}/{name}"), count as f64));
         let counted = [
             (
                 "containerizer/mesos/container_destroy_errors",
@@ -40,6 +54,7 @@ pub(crate) fn publish(
         views::metrics(&published.load(), clock.world().wall_time().into())
             .into_iter()
             .chain(counted.map(|(name, count)| (name.to_owned(), count as f64)))
+            .chain(of_images)
             .collect()
     });
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod containers;
 pub(crate) mod docker;
+pub(crate) mod images;
 pub(crate) mod isolation;
 pub(crate) mod modules;
 pub(crate) mod networks;
@@ -14,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use agent_core::{COMMAND_EXECUTOR_PROGRAM, Config, LoginTimeout, ReconfigurationPolicy};
-use containerizer::{DockerOptions, IsolationError, LauncherError};
+use containerizer::{DockerOptions, ImageOptions, IsolationError, LauncherError};
 use daemon::flags::{FlagError, Flags, LocatorError, MasterLocator};
 use daemon::{
     Address, AddressError, Authentication, AuthenticationError, Authorization, AuthorizationError,
@@ -60,6 +61,14 @@ pub enum OptionError {
         value: String,
         /// The expected value.
         expected: &'static str,
+    },
+    /// The value can't be parsed. The error doesn't show it, since it may contain a password.
+    #[error("--{flag}: {reason}")]
+    Invalid {
+        /// The flag.
+        flag: &'static str,
+        /// The mistake.
+        reason: String,
     },
     /// `--master` is invalid.
     #[error("--master: {0}")]
@@ -132,6 +141,8 @@ pub struct Options {
     pub zk_session_timeout: Duration,
     /// Options of the containerizer.
     pub containers: containerizer::Options,
+    /// Options for images without Docker. `None` if the agent provides none.
+    pub images: Option<ImageOptions>,
     /// Options for Docker. `None` if it isn't used.
     pub docker: Option<DockerOptions>,
     /// Settings of the core. Its pid is set when the agent listens.
@@ -183,6 +194,7 @@ impl Options {
             authenticates_executors: authenticates_executors(flags)?,
             executor_tokens: executor_tokens(flags)?,
             docker: docker.transpose()?,
+            images: None,
             master: master.parse()?,
             zk_session_timeout: flags.get("zk_session_timeout")?,
             cleans_up: cleans_up(flags)?,
@@ -192,6 +204,7 @@ impl Options {
             core,
             address,
         };
+        options.images = images::read(flags, &options.core, &options.containers)?;
         modules::warn_of_others(flags)?;
         options.core.container_settings = container_settings(flags, &options);
         Ok(options)

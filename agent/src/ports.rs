@@ -82,7 +82,8 @@ impl Ports {
 
 /// Creates the containerizer that the options ask for.
 pub(crate) fn containerizer(options: &Options) -> Result<Arc<dyn Containerizer>, CreateError> {
-    let mesos = MesosContainerizer::new(options.containers.clone())?;
+    let mesos =
+        MesosContainerizer::with_images(options.containers.clone(), options.images.clone())?;
     Ok(match &options.docker {
         Some(docker) => Arc::new(DockerContainerizer::new(mesos, docker.clone())),
         None => Arc::new(mesos),

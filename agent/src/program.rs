@@ -67,6 +67,7 @@ pub fn advise(flags: &Flags, options: &Options) {
         .address
         .warn_if_unreachable(&options.master.to_string());
     options::docker::advise(flags);
+    options::images::advise(flags);
     let work_dir = &options.core.work_dir;
     if mount::is_noexec(work_dir).unwrap_or(false) {
         warn!(

@@ -2,14 +2,14 @@
 //! the containerizer.
 
 use daemon::flags::Flag;
-use daemon::flags::Kind::{Bool, Bytes, Duration, Integer, Json, Text};
+use daemon::flags::Kind::{Bool, Bytes, Duration, Integer, Text};
 use daemon::unimplemented::{
     ONLY_CRAM_MD5, ONLY_LOCAL, missing_feature, missing_protection, needless,
 };
 
 const SYSTEMD: &str = "Containers leave the agent's unit by --cgroups_root.";
 
-const IMAGES: &str = "Only Docker can run images. Tasks with an image in a MESOS container fail.";
+const APPC: &str = "Only Docker and OCI images are supported. Tasks with an appc image fail.";
 const GPUS: &str = "GPUs are not detected or assigned to tasks.";
 const STORAGE: &str = "There are no resource providers or CSI plugins. Their disks are not offered, \
                        and tasks with CSI volumes fail.";
@@ -65,14 +65,8 @@ pub(crate) const FLAGS: &[Flag] = &[
     ),
     needless("systemd_enable_support", Bool, SYSTEMD),
     needless("systemd_runtime_directory", Text, SYSTEMD),
-    missing_feature("appc_simple_discovery_uri_prefix", Text, IMAGES),
-    missing_feature("appc_store_dir", Text, IMAGES),
-    missing_feature("docker_ignore_runtime", Bool, IMAGES),
-    missing_feature("docker_registry", Text, IMAGES),
-    missing_feature("docker_store_dir", Text, IMAGES),
-    missing_feature("image_gc_config", Json, IMAGES),
-    missing_feature("image_providers", Text, IMAGES),
-    missing_feature("image_provisioner_backend", Text, IMAGES),
+    missing_feature("appc_simple_discovery_uri_prefix", Text, APPC),
+    missing_feature("appc_store_dir", Text, APPC),
     missing_feature("nvidia_gpu_devices", Text, GPUS),
     missing_feature("csi_plugin_config_dir", Text, STORAGE),
     missing_feature("disk_profile_adaptor", Text, STORAGE),

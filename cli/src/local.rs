@@ -185,6 +185,10 @@ async fn start_agent(
     {
         set.push("--registration_backoff_factor=10ms".to_owned());
     }
+    let names_providers = rest.iter().any(|it| it.starts_with("--image_providers="));
+    if !names_providers && rustix::process::geteuid().is_root() {
+        set.push("--image_providers=docker".to_owned());
+    }
     let flags = load(&agent::PROGRAM, rest, set)?;
     let machine = agent::Machine::probe(&work_dir);
     let options = agent::Options::read(&flags, |_| None, &machine)?;

@@ -74,6 +74,11 @@ impl Setting {
             .ok_or(CommandError::Missing)?;
         let mut variables = self.variables.clone();
         add(&mut variables, self.task_environment.as_ref())?;
+        // A command from the agent is on the command line, so it has none of the task's secrets.
+        if info.environment.is_none() {
+            let own = task.command.as_ref();
+            add(&mut variables, own.and_then(|it| it.environment.as_ref()))?;
+        }
         let mut command = Command::new(info, variables)?;
         if let Some(role) = allocation_role(task) {
             command
@@ -189,6 +194,22 @@ mod tests {
         assert_eq!(variable("B"), Some("agent".into()));
         assert_eq!(variable("C"), Some("command".into()));
         assert_eq!(variable(ALLOCATION_ROLE), Some("ads".into()));
+    }
+
+    #[test]
+    fn a_command_from_the_agent_keeps_the_variables_of_the_task() {
+        let task = task(CommandInfo {
+            environment: Some(environment(&[("C", "command")])),
+            ..CommandInfo::default()
+        });
+        let mut setting = setting();
+        setting.task_command = Some(CommandInfo {
+            value: Some("entry".to_owned()),
+            ..CommandInfo::default()
+        });
+        let command = setting.command_of(&task).unwrap();
+        assert_eq!(command.arguments[2], "entry");
+        assert_eq!(command.variables[OsStr::new("C")], "command");
     }
 
     #[test]

@@ -4,6 +4,7 @@ mod adopt;
 mod controller;
 mod nested;
 mod setup;
+mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

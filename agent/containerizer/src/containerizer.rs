@@ -16,6 +16,7 @@ use crate::command::CommandError;
 use crate::fetch::FetchError;
 use crate::isolator::IsolatorError;
 use crate::process::KillError;
+use crate::provisioner::{ImageError, Provisioner};
 use crate::records::RecordError;
 use crate::remove_tree::RemoveError;
 use crate::resources::ContainerResources;
@@ -110,6 +111,11 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
 
     /// Returns the counters.
     fn counters(&self) -> Counters;
+
+    /// Returns the keeper of images, if this containerizer has one.
+    fn provisioner(&self) -> Option<&Provisioner> {
+        None
+    }
 }
 
 /// Measurements by container.
@@ -135,6 +141,13 @@ pub struct ContainerConfig {
     pub user: Option<String>,
     /// The container's resources.
     pub resources: ContainerResources,
+}
+
+impl ContainerConfig {
+    /// Returns the image in which the container runs.
+    pub(crate) fn image(&self) -> Option<&v1::Image> {
+        self.container_info.as_ref()?.mesos.as_ref()?.image.as_ref()
+    }
 }
 
 /// A container that was launched.
@@ -200,6 +213,9 @@ pub enum LaunchError {
     /// The command is invalid.
     #[error(transparent)]
     Command(#[from] CommandError),
+    /// An image can't be used.
+    #[error(transparent)]
+    Image(#[from] ImageError),
     /// An isolator refuses the container.
     #[error(transparent)]
     Isolator(#[from] IsolatorError),

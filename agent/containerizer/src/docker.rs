@@ -31,6 +31,7 @@ use crate::containerizer::{
 use crate::docker_session::DockerSession;
 use crate::isolator::IsolatorError;
 use crate::mesos::MesosContainerizer;
+use crate::provisioner::Provisioner;
 use crate::remove_tree::RemoveError;
 use crate::resources::ContainerResources;
 use crate::session::{Session, WindowSize};
@@ -478,5 +479,9 @@ impl Containerizer for DockerContainerizer {
 
     fn counters(&self) -> Counters {
         self.mesos.counters()
+    }
+
+    fn provisioner(&self) -> Option<&Provisioner> {
+        self.mesos.provisioner()
     }
 }

@@ -27,6 +27,7 @@ mod mesos;
 pub mod mount;
 mod process;
 mod process_table;
+mod provisioner;
 mod records;
 mod remove_tree;
 mod resources;
@@ -52,6 +53,9 @@ pub use launcher::{Launcher, LauncherError};
 pub use logs::{Logrotate, ParameterError};
 pub use mesos::{CreateError, MesosContainerizer, Options};
 pub use process::KillError;
+pub use provisioner::{
+    Backend, BackendError, ImageCounters, ImageError, ImageOptions, Provisioner,
+};
 pub use records::{RecordError, boot_id};
 pub use remove_tree::{RemoveError, remove_tree};
 pub use resources::ContainerResources;

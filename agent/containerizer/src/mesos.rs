@@ -36,6 +36,7 @@ use crate::logs::Logrotate;
 use crate::machine;
 use crate::process::ProcessId;
 use crate::process_table::ProcessTable;
+use crate::provisioner::{ImageError, ImageOptions, Provisioner};
 use crate::records::{RecordError, Records};
 use crate::remove_tree::RemoveError;
 use crate::resources::ContainerResources;
@@ -94,6 +95,9 @@ pub enum CreateError {
     /// The isolators can't be used.
     #[error(transparent)]
     Isolators(#[from] IsolatorsError),
+    /// Images can't be provided.
+    #[error(transparent)]
+    Images(#[from] ImageError),
     /// The records of containers can't be used.
     #[error(transparent)]
     Records(#[from] RecordError),
@@ -110,6 +114,7 @@ struct Shared {
     fetcher: Fetcher,
     processes: Processes,
     isolators: Isolators,
+    provisioner: Provisioner,
     records: Records,
     exits: Exits,
     open_files: Rlimit,
@@ -126,20 +131,33 @@ struct Shared {
 }
 
 impl MesosContainerizer {
-    /// Creates a containerizer.
+    /// Creates a containerizer that provides no images.
     ///
     /// # Errors
     ///
     /// Fails if `/proc` or the launch helper is missing, or an isolator can't be used.
     pub fn new(options: Options) -> Result<Self, CreateError> {
+        Self::with_images(options, None)
+    }
+
+    /// Creates a containerizer, which provides images if it has settings for them.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`new`](Self::new), or if the store or the backend for images can't be used.
+    pub fn with_images(
+        options: Options,
+        images: Option<ImageOptions>,
+    ) -> Result<Self, CreateError> {
         machine::check(&options)?;
         let processes = Processes::open(&options.isolators)?;
         let isolators = Isolators::open(&options.isolators, processes.cgroups())?;
-        Self::with(options, processes, isolators)
+        Self::with(options, images, processes, isolators)
     }
 
     fn with(
         options: Options,
+        images: Option<ImageOptions>,
         processes: Processes,
         isolators: Isolators,
     ) -> Result<Self, CreateError> {
@@ -155,6 +173,7 @@ impl MesosContainerizer {
             },
             processes,
             isolators,
+            provisioner: Provisioner::open(&options.isolators.work_dir, images)?,
             exits: Exits::new(options.runtime_dir.clone()),
             records: Records::open(options.runtime_dir)?,
             open_files: Rlimit {
@@ -353,6 +372,10 @@ impl Containerizer for MesosContainerizer {
             .running(id)
             .and_then(|it| it.stage_times.get().cloned());
         times.unwrap_or_default()
+    }
+
+    fn provisioner(&self) -> Option<&Provisioner> {
+        Some(&self.shared.provisioner)
     }
 
     fn counters(&self) -> Counters {

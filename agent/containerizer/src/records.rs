@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::container::Kind;
 use crate::logs::Rotation;
 use crate::process::ProcessId;
+use crate::provisioner::ImageRecord;
 
 const SUFFIX: &str = "json";
 
@@ -53,6 +54,8 @@ pub(crate) struct ContainerRecord {
     /// The limits of its logs, if it has asked for its own.
     #[serde(default)]
     pub(crate) log_rotation: Option<Rotation>,
+    #[serde(default)]
+    pub(crate) images: ImageRecord,
     /// The states of isolators, by their names.
     #[serde(default)]
     pub(crate) isolators: BTreeMap<String, serde_json::Value>,

@@ -48,6 +48,7 @@ pub(super) fn authorize(
         }
         Type::GetFlags => may(Action::ViewFlags, None),
         Type::GetMetrics => may(Action::GetEndpoints, Some("/metrics/snapshot")),
+        Type::PruneImages => may(Action::PruneImages, None),
         Type::SetLoggingLevel => may(Action::SetLogLevel, None),
         Type::ReadLog => {
             call.read_log
@@ -84,6 +85,7 @@ pub(super) const fn is_change(kind: Type) -> bool {
             | Type::RemoveContainer
             | Type::RemoveNestedContainer
             | Type::UpdateContainerMemoryLimit
+            | Type::PruneImages
             | Type::SetLoggingLevel
     )
 }

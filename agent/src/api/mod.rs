@@ -4,6 +4,7 @@
 mod authorization;
 mod containers;
 mod executor;
+mod images;
 mod logs;
 mod nested;
 mod operator;

@@ -21,10 +21,10 @@ use tracing::info;
 use super::About;
 use super::authorization::{authorize, authorize_input, container, is_change};
 use super::containers::Gauge;
-use super::logs;
 use super::nested::{Nested, check_recovered};
 use super::own_containers;
 use super::sessions::Sessions;
+use super::{images, logs};
 use crate::actor::{Agent, SharedSnapshot};
 use crate::executor_tokens::Claims;
 
@@ -188,6 +188,12 @@ impl Api {
                         Ok(message) => media.answer(&message),
                         Err(response) => response,
                     });
+                });
+            }
+            call::Type::PruneImages => {
+                let containerizer = Arc::clone(&self.nested.containerizer);
+                tokio::spawn(async move {
+                    responder.answer(images::prune(call, &*containerizer).await);
                 });
             }
             call::Type::AttachContainerOutput => {

@@ -125,6 +125,26 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "agent_fetches_total",
         "Runs of the fetcher for the URIs of a task.",
     ),
+    Description::gauge(
+        "containerizer/mesos/provisioner/docker_store/pulls_active",
+        "agent_image_pulls_active",
+        "Pulls of images that run or wait for their turn.",
+    ),
+    Description::counter(
+        "containerizer/mesos/provisioner/docker_store/pulls_{result:succeeded|failed}",
+        "agent_image_pulls_total",
+        "Pulls of images that have ended.",
+    ),
+    Description::counter(
+        "containerizer/mesos/provisioner/docker_store/layers_pruned",
+        "agent_image_layers_pruned_total",
+        "Layers of unused images that were removed.",
+    ),
+    Description::counter(
+        "containerizer/mesos/provisioner/remove_container_errors",
+        "agent_image_root_remove_errors_total",
+        "Containers whose copy of an image, or changes to it, could not be removed.",
+    ),
     Description::omitted("containerizer/mesos/template_failures"),
     Description::gauge(
         "slave/executor_directory_max_allowed_age_secs",

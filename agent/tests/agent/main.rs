@@ -399,9 +399,16 @@ fn invalid_operator_calls_get_clear_errors() {
         let text = "Failed to validate agent::Call: Expecting 'type' to be present";
         assert_eq!((answer.status, answer.text().as_str()), (400, text));
         let prune = json!({"type": "PRUNE_IMAGES"});
-        let answer = post(to, "/api/v1", &prune).await;
+        assert_eq!(post(to, "/api/v1", &prune).await.status, 200);
+        let gone = json!({"resource_provider_id": {"value": "p"}});
+        let gone =
+            json!({"type": "MARK_RESOURCE_PROVIDER_GONE", "mark_resource_provider_gone": gone});
+        let answer = post(to, "/api/v1", &gone).await;
         assert_eq!(answer.status, 501);
-        assert_eq!(answer.text(), "PRUNE_IMAGES is not supported yet");
+        assert_eq!(
+            answer.text(),
+            "MARK_RESOURCE_PROVIDER_GONE is not supported yet"
+        );
         let read = json!({"type": "READ_FILE", "read_file": {"path": "/etc/passwd", "offset": 0}});
         assert_eq!(post(to, "/api/v1", &read).await.status, 404);
         let recordio = [("Content-Type", "application/recordio")];

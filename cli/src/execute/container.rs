@@ -122,7 +122,12 @@ mod tests {
 
     #[test]
     fn an_image_runs_its_own_command_without_docker() {
-        let flags = ["--name=n", "--no-shell", "--docker_image=nginx", "--networks=a,b"];
+        let flags = [
+            "--name=n",
+            "--no-shell",
+            "--docker_image=nginx",
+            "--networks=a,b",
+        ];
         let task = &read(&flags).unwrap().tasks[0];
         assert_eq!(task.command.as_ref().unwrap().value, None);
         let container = task.container.as_ref().unwrap();

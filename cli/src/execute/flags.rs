@@ -130,8 +130,14 @@ const CONTAINER_FLAGS: &[Flag] = &[
         "Containerizer to use: 'mesos' or 'docker'.",
     )
     .default("mesos"),
-    Flag::text("docker_image", "Docker image, such as busybox:latest. Without --command, its own command runs."),
-    Flag::text("networks", "Comma-separated networks that the container joins. Docker allows one."),
+    Flag::text(
+        "docker_image",
+        "Docker image, such as busybox:latest. Without --command, its own command runs.",
+    ),
+    Flag::text(
+        "networks",
+        "Comma-separated networks that the container joins. Docker allows one.",
+    ),
     Flag::json(
         "volumes",
         "A list of `Volume` as JSON, or the path of a file that holds one. Example:\n\

@@ -10,6 +10,7 @@ mod domain_socket;
 mod encryption;
 mod failover;
 mod frameworks;
+mod image_tasks;
 mod inside_containers;
 mod introspection;
 mod isolation;

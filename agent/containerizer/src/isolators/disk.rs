@@ -89,7 +89,12 @@ impl Disk {
             sleep(self.interval).await;
             let _permit = self.walks.acquire().await;
             let folders = self.quotas(&container).into_keys();
-            let walking = spawn_blocking(|| folders.map(|it| (it.clone(), size(&it))).collect());
+            let own = Arc::clone(&container);
+            let measure = move |folder: PathBuf| {
+                let size = size_with_changes(&own, &folder);
+                (folder, size)
+            };
+            let walking = spawn_blocking(|| folders.map(measure).collect());
             let sizes: BTreeMap<_, _> = walking.await.unwrap_or_default();
             // The quotas may have changed during the walk.
             let mut quotas = self.quotas(&container).into_iter();
@@ -157,6 +162,15 @@ fn excess(quota: &DiskStatistics, used: u64) -> Option<Limitation> {
         limit,
         message,
     })
+}
+
+/// Returns the size of a container's folder. Its changes to its images count for the sandbox.
+fn size_with_changes(container: &Container, folder: &Path) -> u64 {
+    let mut folders = vec![folder.to_owned()];
+    if folder == container.directory {
+        folders.extend_from_slice(&container.record.get().images.changes);
+    }
+    folders.iter().map(|folder| size(folder)).sum()
 }
 
 /// Returns the disk space that the content of a folder uses, without mounts in it.

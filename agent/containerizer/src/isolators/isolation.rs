@@ -176,10 +176,10 @@ mod tests {
             cgroups/all cgroups/blkio cgroups/cpu cgroups/cpuset cgroups/devices cgroups/hugetlb cgroups/mem \
             cgroups/net_prio cgroups/pids linux/devices linux/capabilities linux/nnp linux/seccomp \
             namespaces/ipc namespaces/pid volume/sandbox_path volume/host_path volume/secret disk/du \
-            network/cni environment_secret";
+            network/cni environment_secret docker/runtime volume/image";
         assert_eq!(parse(supported).warnings(), [""; 0]);
-        let lacking = "cgroups/net_cls cgroups/perf_event appc/runtime docker/runtime docker/volume \
-            volume/image volume/csi disk/xfs gpu/nvidia network/port_mapping network/ports";
+        let lacking = "cgroups/net_cls cgroups/perf_event appc/runtime docker/volume \
+            volume/csi disk/xfs gpu/nvidia network/port_mapping network/ports";
         for name in lacking.split(' ') {
             let warnings = parse(name).warnings();
             assert!(

@@ -114,6 +114,7 @@ const fn lacking(name: &'static str, consequence: &'static str) -> Known {
 }
 
 const VOLUMES: &[&str] = &["volume/host_path", "volume/sandbox_path"];
+const LINUX_VOLUMES: &[&str] = &["volume/host_path", "volume/sandbox_path", "volume/image"];
 const CGROUPS: &[&str] = &[
     "cgroups/blkio",
     "cgroups/cpu",
@@ -124,7 +125,6 @@ const CGROUPS: &[&str] = &[
     "cgroups/net_prio",
     "cgroups/pids",
 ];
-const NO_IMAGES: &str = "containers of type MESOS with an image fail";
 
 /// All isolators, in the order in which they prepare a container.
 pub(super) const KNOWN: &[Known] = &[
@@ -132,7 +132,7 @@ pub(super) const KNOWN: &[Known] = &[
         Box::new(persistent_volumes::PersistentVolumes::new(options))
     })
     .always_on(),
-    Known::new("filesystem/linux", Support::Others(VOLUMES)),
+    Known::new("filesystem/linux", Support::Others(LINUX_VOLUMES)),
     Known::new("filesystem/shared", Support::Others(VOLUMES)),
     // Before the volumes, so that a task's own /etc/hosts hides the one of its network.
     alone(cni::NAME, |options| Box::new(cni::Cni::new(options))).always_on(),
@@ -214,12 +214,12 @@ pub(super) const KNOWN: &[Known] = &[
     })
     .provides("linux_info.seccomp.profile_name", seccomp::is_requested),
     alone("linux/nnp", |_| Box::new(capabilities::NoNewPrivileges)),
-    lacking("docker/runtime", NO_IMAGES),
-    lacking("appc/runtime", NO_IMAGES),
-    lacking("volume/image", "tasks with an image as a volume fail")
-        .provides("a volume with an image", |info| {
-            origins(info).any(|origin| matches!(origin, Origin::Image))
-        }),
+    // The stage that provisions images does the work of these two.
+    Known::new("docker/runtime", Support::Needless),
+    Known::new("volume/image", Support::Needless).provides("a volume with an image", |info| {
+        origins(info).any(|origin| matches!(origin, Origin::Image))
+    }),
+    lacking("appc/runtime", "tasks with an appc image fail"),
     lacking(
         "docker/volume",
         "containers of type MESOS with a Docker volume fail",

@@ -1,6 +1,6 @@
 //! Persistent volumes: each one in a container's resources appears in its sandbox, for as long as it is among them.
 //!
-//! As in Apache Mesos, a volume is mounted with `filesystem/linux` and for Docker, and is a symbolic link otherwise.
+//! As in Apache Mesos, a volume is mounted with `filesystem/linux` and in images, and is a symbolic link otherwise.
 //! Mounts are made in the agent's namespace, so that volumes can come and go while an executor runs. They outlive
 //! the agent, so each is stored before it is made. Nothing here removes a file in a volume.
 
@@ -213,10 +213,11 @@ impl PersistentVolumes {
         moment: Moment,
     ) -> io::Result<()> {
         let sandbox = container.open_sandbox()?;
+        let is_in_image = container.record.get().images.inside.is_some();
         self.give_to_owner(&container.id, &sandbox, volume)?;
         if container.kind == Kind::BesideDocker {
             check_docker(moment)?;
-        } else if !self.mounts {
+        } else if !self.mounts && !is_in_image {
             if volume.is_read_only {
                 tracing::warn!(
                     container = %container.id,
@@ -230,7 +231,7 @@ impl PersistentVolumes {
             return Ok(());
         }
         detach(container, name)?;
-        if volume.is_read_only {
+        if volume.is_read_only || is_in_image {
             return Err(io::Error::other(
                 "the running executor has a mount namespace that new mounts don't reach; put --work_dir on \
                  a shared mount (mount --make-shared)",
@@ -340,7 +341,9 @@ fn bind(source: &Path, sandbox: &OwnedFd, name: &str) -> io::Result<()> {
 fn is_hidden(container: &Container, name: &str, volume: &Volume) -> io::Result<bool> {
     let first = container.process.get().ok_or(io::ErrorKind::NotFound)?;
     let mut seen = PathBuf::from(format!("/proc/{}/root", inner_process(first.id())?.pid));
-    seen.extend(fs::canonicalize(&container.directory)?.iter().skip(1));
+    let inside = container.record.get().images.inside.clone();
+    let sandbox = inside.map_or_else(|| container.directory.canonicalize(), |it| Ok(it.sandbox))?;
+    seen.extend(sandbox.iter().skip(1));
     Ok(!leads_to(&seen.join(name), volume)?)
 }
 

@@ -30,11 +30,12 @@ impl SandboxPaths {
 /// Returns the sandbox from which a volume comes.
 fn sandbox<'a>(new: NewContainer<'a>, kind: Type, target: &Path) -> Result<&'a Path, &'static str> {
     let own = new.launch.directory.as_path();
+    let seen = new.launch.root.as_ref().map_or(own, |root| &root.sandbox);
     match kind {
         Type::Self_ if target.is_relative() => Err(
             "a relative host_path, or a sandbox_path of type SELF, needs an absolute container_path",
         ),
-        Type::Self_ if own.starts_with(target) => {
+        Type::Self_ if seen.starts_with(target) => {
             Err("it would hide the sandbox; choose another container_path, or another --work_dir")
         }
         Type::Self_ => Ok(own),

@@ -77,7 +77,9 @@ pub(super) fn check(config: &ContainerConfig) -> Result<(), IsolatorError> {
         let target = Path::new(&volume.container_path);
         let text = if Origin::of(volume).is_none() {
             "it needs either a host_path, an image, or a source with a type and the field of that type"
-        } else if target.is_absolute() && !target.exists() {
+        } else if target.is_absolute() && target.file_name().is_none() {
+            "container_path must name a place below /"
+        } else if target.is_absolute() && config.image().is_none() && !target.exists() {
             "container_path must exist on this agent, or be relative to the sandbox"
         } else if target.is_relative() && (!stays_inside(target) || target.file_name().is_none()) {
             "container_path must name a place in the sandbox, without '..'"
@@ -104,6 +106,7 @@ pub(super) fn mounts(
         mount.read_only |= volume.mode() == Mode::Ro;
         // Its files can replace those that setuid programs trust, such as /etc/passwd.
         let is_trusted = mount.target.is_absolute()
+            && new.launch.root.is_none()
             && !UNTRUSTED_FOLDERS
                 .iter()
                 .any(|folder| mount.target == Path::new(folder));

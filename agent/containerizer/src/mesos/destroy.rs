@@ -93,7 +93,7 @@ impl Shared {
         tracing::error!(container = %id, "cannot destroy all of the container: {error}");
     }
 
-    /// Removes the isolation, the cgroups and the record of a container without processes. If an isolator fails,
+    /// Removes the isolation, cgroups, images and record of a container without processes. If an isolator fails,
     /// the record stays, so that the next agent tries again. Blocks.
     pub(super) async fn clean_up(&self, container: &Container) {
         // An update that is under way finishes first, and later ones do nothing.
@@ -107,6 +107,9 @@ impl Shared {
             }
         }
         self.processes.remove(&container.id);
+        if let Err(error) = self.provisioner.remove(&container.id) {
+            self.count_destroy_error(&container.id, &error);
+        }
         if container.id.parent().is_none() {
             self.exits.remove(&container.id);
         }

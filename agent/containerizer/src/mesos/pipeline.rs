@@ -4,6 +4,7 @@
 //! fails or is cancelled is undone in reverse order, by the same code that ends a running container
 //! ([`Shared::tear_down`]). Stages may block and wait, see [`blocking`](crate::blocking).
 
+mod image;
 mod nested;
 
 use std::fs::File;
@@ -43,8 +44,12 @@ enum Stage {
     ProvisionNested,
     /// Takes over the sandbox and the variables of the parent.
     ProvisionSession,
+    /// Pulls the images of the container and its volumes, and takes over their command, variables and user.
+    ProvisionImages,
     /// Collects what the isolators add: mounts, devices, variables, namespaces and restrictions.
     Prepare,
+    /// Adds the files of the host that a container needs in its image.
+    ArrangeRoot,
     /// Starts the launch helper, which enters new cgroups and namespaces and then pauses.
     CreateNamespaces,
     /// Starts the launch helper in the namespaces of the parent, with the parent's restrictions.
@@ -79,10 +84,14 @@ impl Stage {
 const fn stages(kind: Kind) -> &'static [Stage] {
     use Stage::*;
     match kind {
-        Kind::Plain        => &[Check,        Provision,        Prepare, CreateNamespaces, Isolate, Fetch, Execute],
-        Kind::BesideDocker => &[CheckCommand, Provision,                 CreateNamespaces, Fetch, Isolate, Execute],
-        Kind::Nested       => &[CheckNested,  ProvisionNested,  Prepare, JoinNamespaces,   Limit,   Fetch, Execute],
-        Kind::Session      => &[Check,        ProvisionSession, Prepare, JoinNamespaces,            Fetch, Execute],
+        Kind::Plain        => &[Check,        Provision,        ProvisionImages, Prepare, ArrangeRoot,
+                                CreateNamespaces, Isolate, Fetch, Execute],
+        Kind::BesideDocker => &[CheckCommand, Provision,
+                                CreateNamespaces, Fetch, Isolate, Execute],
+        Kind::Nested       => &[CheckNested,  ProvisionNested,  ProvisionImages, Prepare, ArrangeRoot,
+                                JoinNamespaces,   Limit,   Fetch, Execute],
+        Kind::Session      => &[Check,        ProvisionSession, ProvisionImages, Prepare,
+                                JoinNamespaces,            Fetch, Execute],
     }
 }
 
@@ -179,7 +188,12 @@ impl Pipeline {
             Stage::Provision => self.provision(),
             Stage::ProvisionNested => self.provision_nested(),
             Stage::ProvisionSession => self.provision_session(),
+            Stage::ProvisionImages => self.provision_images().await,
             Stage::Prepare => self.prepare().await,
+            Stage::ArrangeRoot => {
+                self.arrange_root();
+                Ok(())
+            }
             Stage::CreateNamespaces => self.start_helper().await,
             Stage::JoinNamespaces => self.join_namespaces().await,
             Stage::Isolate => self.isolate().await,
@@ -211,6 +225,7 @@ impl Pipeline {
         }
         self.check_command()?;
         self.info.user.clone_from(&self.owner);
+        self.check_images()?;
         Ok(self.shared.isolators.check(&self.config)?)
     }
 
@@ -221,14 +236,21 @@ impl Pipeline {
             let own = module.overridden_by(&self.config.command);
             self.log_rotation = own.map_err(|error| LaunchError::Start(error.to_string()))?;
         }
-        self.set_command()
+        // The image may have the program.
+        match self.config.image() {
+            Some(_) if !self.config.command.shell() => Ok(()),
+            _ => self.set_command(),
+        }
     }
 
     /// Derives the program, its arguments and its environment from `config`.
     fn set_command(&mut self) -> Result<(), LaunchError> {
         let (config, info) = (&self.config, &mut self.info);
         info.environment = command::environment(&config.environment, &config.command)?;
-        let program = command::program(&config.command, &config.directory, &info.environment)?;
+        let record = self.container.record.get();
+        let inside = record.images.inside.as_ref();
+        let sandbox = inside.map_or(&config.directory, |inside| &inside.sandbox);
+        let program = command::program(&config.command, sandbox, &info.environment)?;
         (info.programs, info.arguments) = (program.files, program.arguments);
         Ok(())
     }
@@ -368,7 +390,9 @@ impl Pipeline {
     /// files count as its memory, and could exceed the other one's limit.
     fn start_fetcher(&mut self) -> Result<(Arc<Container>, Arc<Process>), LaunchError> {
         let (shared, output) = (&self.shared, earlier(self.output.as_ref())?);
-        let (sandbox, owner) = (&self.info.directory, self.owner.as_ref());
+        // The helper's path of the sandbox may be one in an image.
+        let sandbox = &sandbox::real_path(&self.container.root_sandbox, &self.container.directory)?;
+        let owner = self.owner.as_ref();
         let started = shared.fetcher.start(&self.config, sandbox, owner, output);
         let process = Arc::new(started.map_err(|reason| self.not_fetched(reason))?);
         // No other container has a space in its ID.
@@ -404,12 +428,6 @@ fn outlives_agent(container: &Container) -> bool {
 fn check_type(info: &v1::ContainerInfo) -> Result<(), &'static str> {
     if info.r#type() != v1::container_info::Type::Mesos {
         return Err("containers of type DOCKER need an agent with --containerizers=docker,mesos");
-    }
-    if info.mesos.as_ref().is_some_and(|it| it.image.is_some()) {
-        return Err(
-            "container images are not supported yet: mesos.image needs the isolator docker/runtime or \
-             appc/runtime; use a container of type DOCKER",
-        );
     }
     Ok(())
 }

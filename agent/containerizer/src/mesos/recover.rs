@@ -43,6 +43,11 @@ impl Shared {
         for container in leftovers.iter().rev() {
             self.destroy_leftovers(container).await;
         }
+        let adopted: Vec<_> = running
+            .iter()
+            .filter_map(|id| self.table().living(id))
+            .collect();
+        self.provisioner.recover(&adopted);
         // The agent doesn't know nested ones.
         running.retain(|id| id.parent().is_none());
         Ok(running)

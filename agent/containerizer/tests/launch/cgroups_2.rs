@@ -1,4 +1,4 @@
-//! The tests in `limits` and `cgroups`, repeated with version 2 of cgroups. Machines that mount version 1 can't
+//! The tests in `limits`, `cgroups` and `images`, repeated with version 2 of cgroups. Machines that mount version 1 can't
 //! have both, so this boots a virtual machine, in which this program runs again.
 
 use std::os::unix::fs::symlink;
@@ -15,7 +15,7 @@ mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
 mkdir /dev/shm
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
-/tests limits:: cgroups:: --skip hybrid --test-threads 1
+/tests limits:: cgroups:: images:: --skip hybrid --test-threads 1
 poweroff -f
 "#;
 
@@ -43,7 +43,7 @@ fn run(command: &str, folder: &Path) {
     assert!(status.unwrap().success(), "{command}");
 }
 
-/// Creates the files of the virtual machine: this program, the launch helper, their libraries and busybox.
+/// Creates the files of the virtual machine: this program, the helper programs, their libraries and busybox.
 fn create_root(root: &Path) {
     for folder in ["bin", "proc", "sys", "dev", "tmp"] {
         fs::create_dir(root.join(folder)).unwrap();
@@ -55,13 +55,23 @@ fn create_root(root: &Path) {
         launcher_dir().join("mesos-containerizer"),
     );
     copy(&helper, root);
+    // The fetcher, which unpacks images, is a thin name of `mesos`.
+    let programs = ["mesos", "mesos-fetcher"].map(|name| launcher_dir().join(name));
+    for program in &programs {
+        copy(program, root);
+        run(&format!("strip .{}", program.display()), root);
+    }
     // It looks for the helper relative to its own path.
     copy(&test, root);
     run(
         &format!("strip .{0} && ln -s {0} tests", test.display()),
         root,
     );
-    let libraries = Command::new("ldd").args([&test, &helper]).output().unwrap();
+    let libraries = Command::new("ldd")
+        .args([&test, &helper])
+        .args(programs)
+        .output()
+        .unwrap();
     for word in String::from_utf8(libraries.stdout)
         .unwrap()
         .split_whitespace()

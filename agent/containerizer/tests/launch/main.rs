@@ -12,6 +12,7 @@ mod cgroups_2;
 mod ending;
 mod fetching;
 mod folders;
+mod images;
 mod isolators;
 mod limits;
 mod linux_info;

@@ -194,7 +194,7 @@ async fn a_volume_that_cannot_take_effect_fails_with_its_name() {
         ),
         (
             json!({"image": {"type": "DOCKER"}, "container_path": "a", "mode": "RO"}),
-            "volume/image",
+            "an image needs docker.name",
         ),
         (
             from(json!({"type": "SECRET"}), "a", "RO"),

@@ -111,7 +111,10 @@ fn a_default_image_is_for_all_executors_but_that_for_groups() {
     let task = command_task("t", "true");
     assert_eq!(failure(config.clone(), |it| it.run(task.clone())), None);
     let in_group = failure(config, |it| it.run_group(group_executor(), vec![task]));
-    assert_names(in_group, "'container.mesos.image' of --default_container_info");
+    assert_names(
+        in_group,
+        "'container.mesos.image' of --default_container_info",
+    );
 }
 
 #[test]

@@ -110,7 +110,7 @@ fn an_agent_reads_untidy_files_and_reports_what_has_no_effect() {
         ("etc/default/mesos", "MESOS_AUTHENTICATE_HTTP=true"),
         (
             "etc/default/mesos-slave",
-            "MASTER=`cat ROOT/etc/mesos/zk`\nMESOS_IMAGE_PROVIDERS=docker\n",
+            "MASTER=`cat ROOT/etc/mesos/zk`\nMESOS_APPC_STORE_DIR=/tmp/appc\n",
         ),
         (
             "etc/mesos-slave/resources",
@@ -131,7 +131,7 @@ fn an_agent_reads_untidy_files_and_reports_what_has_no_effect() {
     ]);
     let agent = site.start("slave");
     for words in [
-        "Ignoring --image_providers: Only Docker can run images",
+        "Ignoring --appc_store_dir: Only Docker and OCI images",
         "have no effect: --systemd_enable_support",
         "Ignoring the empty file",
         "did you mean 'mem'",

@@ -107,7 +107,7 @@ fn agent(
         };
         isolators.push(name, Box::new(probe));
     }
-    let containerizer = MesosContainerizer::with(options, Processes::BySession, isolators);
+    let containerizer = MesosContainerizer::with(options, None, Processes::BySession, isolators);
     (containerizer.unwrap(), reports)
 }
 

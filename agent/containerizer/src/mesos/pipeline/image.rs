@@ -1,0 +1,240 @@
+//! The stages of a launch that put a container into an image. Apache Mesos does this in its provisioner and in the
+//! isolators `filesystem/linux`, `docker/runtime` and `volume/image`.
+
+mod executor;
+
+use std::io::Write as _;
+use std::os::unix::fs::{chown, fchown};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use images::{Config, Lease};
+use launch::{Credentials, Root, Volume};
+use messages::v1::linux_info::IpcMode;
+use messages::v1::{self, volume::Mode};
+
+use super::{Pipeline, earlier};
+use crate::container::{Container, Kind};
+use crate::containerizer::LaunchError;
+use crate::isolator::linux_info;
+use crate::provisioner::user::Accounts;
+use crate::provisioner::{Inside, Provisioned, command, failed};
+use crate::sandbox::folder_path;
+
+/// The files by which programs find hosts.
+const NETWORK_FILES: [&str; 3] = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
+const SHARED_MEMORY: &str = "/dev/shm";
+
+/// The starts of the names of the variables by which an executor finds its agent. An image can't replace them.
+const AGENT_PREFIXES: [&str; 2] = ["MESOS_", "LIBPROCESS_"];
+
+impl Pipeline {
+    /// Refuses images that this agent can't provide. A container that shares the image of its parent takes that
+    /// image's user here, before its sandbox is created.
+    pub(super) fn check_images(&mut self) -> Result<(), LaunchError> {
+        let of_volumes = self.image_volumes().map(|(_, image)| image);
+        for image in of_volumes.chain(self.config.image()) {
+            if self.container.kind == Kind::Session {
+                let text = "a session shares the files of its parent, and can't have images";
+                return Err(LaunchError::Unsupported(text.to_owned()));
+            }
+            self.shared.provisioner.check(image)?;
+        }
+        let is_own = self.config.image().is_some();
+        let Some((_, inside)) = self.parent_in_image().filter(|_| !is_own) else {
+            return Ok(());
+        };
+        let mut infos = self.config.container_info.iter();
+        let has_volumes = !self.links.is_empty() || infos.any(|it| !it.volumes.is_empty());
+        if has_volumes || !self.config.command.uris.is_empty() {
+            let text = "a container that shares the image of its parent can't have volumes or uris; give it an image";
+            return Err(LaunchError::Unsupported(text.to_owned()));
+        }
+        if self.takes_user_of_image() {
+            self.info.user.clone_from(&inside.user);
+            self.owner = inside.user;
+        }
+        Ok(())
+    }
+
+    fn image_volumes(&self) -> impl Iterator<Item = (&v1::Volume, &v1::Image)> {
+        let volumes = self.config.container_info.iter().flat_map(|it| &it.volumes);
+        volumes.filter_map(|volume| Some((volume, volume.image.as_ref()?)))
+    }
+
+    /// Returns the container in which this one is nested, if that runs in an image.
+    fn parent_in_image(&self) -> Option<(Arc<Container>, Inside)> {
+        let parent = self.container.parent.clone()?;
+        let inside = parent.record.get().images.inside.clone()?;
+        Some((parent, inside))
+    }
+
+    /// Returns whether the image chooses the user. Only root gives way, so an image never adds to a task's rights.
+    fn takes_user_of_image(&self) -> bool {
+        self.owner.is_none() && self.config.command.user.is_none()
+    }
+
+    /// Pulls the images of the container and of its volumes, and takes over the settings of the first.
+    pub(super) async fn provision_images(&mut self) -> Result<(), LaunchError> {
+        let mut volumes = Vec::new();
+        for (volume, image) in self.image_volumes().collect::<Vec<_>>() {
+            let files = self.pull(image).await?.files;
+            let mut mount = Volume::of_image(files, volume.container_path.clone().into());
+            mount.read_only = volume.mode() == Mode::Ro;
+            volumes.push(mount);
+        }
+        let brings_files = !volumes.is_empty() || self.config.image().is_some();
+        // The framework's own setuid programs must not make its user root.
+        self.info.no_new_privileges |= brings_files && self.owner.is_some();
+        self.info.volumes.extend(volumes);
+        let inside = if let Some(image) = self.config.image() {
+            let provisioned = self.pull(image).await?;
+            self.use_own_image(provisioned)?
+        } else if let Some((parent, inside)) = self.parent_in_image() {
+            self.use_image_of(&parent, inside)
+        } else {
+            return Ok(());
+        };
+        let sandbox = inside.sandbox.display().to_string();
+        self.config
+            .environment
+            .push(("MESOS_SANDBOX".to_owned(), sandbox));
+        self.info.folder = inside.folder.clone().unwrap_or_default();
+        let record = &self.container.record;
+        record.change(|record| record.images.inside = Some(inside))?;
+        self.set_command()
+    }
+
+    /// Provisions an image, and writes the progress of its pull to the container's `stderr`.
+    async fn pull(&self, image: &v1::Image) -> Result<Provisioned, LaunchError> {
+        let mut log = &earlier(self.output.as_ref())?.stderr;
+        let report = move |name: &str, progress: images::Progress| {
+            // The pull doesn't depend on the log.
+            let _ = log.write_all(format!("Pulling {name}: {progress}\n").as_bytes());
+        };
+        let provisioner = &self.shared.provisioner;
+        Ok(provisioner
+            .provision(&self.container, image, report)
+            .await?)
+    }
+
+    fn use_own_image(&mut self, provisioned: Provisioned) -> Result<Inside, LaunchError> {
+        let shared = Arc::clone(&self.shared);
+        let provider = shared.provisioner.provider()?;
+        let settings = match provider.options.ignores_runtime {
+            true => Config::default(),
+            false => provisioned.lease.image().config.clone(),
+        };
+        let (user, home) = self.find_user(&provisioned.lease, &settings)?;
+        let mut environment = vec![("HOME".to_owned(), home)];
+        environment.extend(command::variables(&settings));
+        let given = std::mem::replace(&mut self.config.environment, environment.clone());
+        let is_kept = |name: &String| {
+            AGENT_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+                || environment.iter().all(|(own, _)| own != name)
+        };
+        let given = given.into_iter().filter(|(name, _)| is_kept(name));
+        self.config.environment.extend(given);
+        let launcher_dir = &shared.fetcher.launcher_dir;
+        let mounts =
+            executor::move_into_image(&mut self.config, launcher_dir, provider, &settings)?;
+        self.info.volumes.extend(mounts);
+        command::complete(&mut self.config.command, &settings)?;
+        let sandbox = provider.options.sandbox_directory.clone();
+        self.info.root = Some(Root {
+            files: provisioned.files,
+            mount_point: provisioned.mount_point,
+            sandbox: sandbox.clone(),
+            is_in_other_image: self.parent_in_image().is_some(),
+        });
+        let folder = Some(&settings.working_dir).filter(|folder| !folder.is_empty());
+        Ok(Inside {
+            sandbox,
+            folder: folder.map(|folder| Path::new("/").join(folder)),
+            user,
+            environment,
+        })
+    }
+
+    /// Switches to the image's user if that one applies, and gives it the sandbox. Returns that user, and the home
+    /// folder of whoever runs the command.
+    fn find_user(
+        &mut self,
+        image: &Lease,
+        settings: &Config,
+    ) -> Result<(Option<Credentials>, String), LaunchError> {
+        let accounts = Accounts::read(image)?;
+        let applies = self.takes_user_of_image() && !settings.user.is_empty();
+        let user = applies.then(|| accounts.credentials(&settings.user));
+        let user = user.transpose()?;
+        if let Some(Credentials { uid, gid, .. }) = user {
+            let output = earlier(self.output.as_ref())?;
+            let give = || {
+                fchown(&output.stdout, Some(uid), Some(gid))?;
+                fchown(&output.stderr, Some(uid), Some(gid))?;
+                let sandbox = self.container.open_sandbox()?;
+                chown(folder_path(&sandbox), Some(uid), Some(gid))
+            };
+            give().map_err(failed("change the owner of", &self.container.directory))?;
+            // The fetcher keeps its user: it looks users up on the host.
+            self.info.user.clone_from(&user);
+        }
+        let uid = self.info.user.as_ref().map_or(0, |user| user.uid);
+        Ok((user, accounts.home(uid).to_owned()))
+    }
+
+    fn use_image_of(&mut self, parent: &Container, mut inside: Inside) -> Inside {
+        let below = self.container.directory.strip_prefix(&parent.directory);
+        inside.sandbox.extend(below.unwrap_or(Path::new("")));
+        self.info.directory.clone_from(&inside.sandbox);
+        if self.container.kind == Kind::Session {
+            // The image may have links on the way to the sandbox, which only the command's user may follow.
+            self.info.directory = PathBuf::from("/");
+            inside.folder.get_or_insert_with(|| inside.sandbox.clone());
+        }
+        let given = std::mem::replace(&mut self.config.environment, inside.environment.clone());
+        self.config.environment.extend(given);
+        inside
+    }
+
+    /// Adds what an image needs of the host, unless a volume takes its place, and puts all mounts into their order.
+    pub(super) fn arrange_root(&mut self) {
+        let Some(sandbox) = self.info.root.as_ref().map(|root| root.sandbox.clone()) else {
+            return;
+        };
+        let mut needed = self.mounts_of_host();
+        let volumes = &mut self.info.volumes;
+        needed.retain(|it| !volumes.iter().any(|own| it.target.starts_with(&own.target)));
+        volumes.extend(needed);
+        for volume in &mut *volumes {
+            // The helper mounts the sandbox last, together with the volumes in it.
+            if let Ok(inner) = volume.target.strip_prefix(&sandbox) {
+                volume.target = inner.to_owned();
+            }
+        }
+        volumes.sort_by_key(|volume| volume.target.components().count());
+    }
+
+    fn mounts_of_host(&self) -> Vec<Volume> {
+        let same_path = |path: &str| Volume::of_host(path.into(), path.into());
+        let files = NETWORK_FILES
+            .into_iter()
+            .filter(|it| Path::new(it).exists());
+        let mut mounts: Vec<_> = files.map(|it| same_path(it).read_only()).collect();
+        let devices = self
+            .devices
+            .iter()
+            .filter_map(|it| it.device.path.as_deref());
+        mounts.extend(devices.map(same_path));
+        let mode = linux_info(&self.config).map(v1::LinuxInfo::ipc_mode);
+        let shares_ipc = mode == Some(IpcMode::ShareParent) || self.container.kind == Kind::Nested;
+        if shares_ipc && !self.info.namespaces.ipc {
+            mounts.push(same_path(SHARED_MEMORY));
+        }
+        if let Some(cgroups) = self.shared.processes.cgroups() {
+            let view = cgroups.view(&self.container.id).into_iter();
+            mounts.extend(view.map(|(path, own)| Volume::of_host(own, path).read_only()));
+        }
+        mounts
+    }
+}
