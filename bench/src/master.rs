@@ -111,9 +111,15 @@ pub fn start_candidate(folder: &Path, zookeeper: &str) -> Result<(SocketAddr, Da
 /// Starts an agent of this project with 64 CPUs. `master` is the address of its master or of
 /// ZooKeeper.
 pub fn start_agent(folder: &Path, master: &str) -> Result<Daemon> {
+    start_agent_with(folder, master, &[])
+}
+
+/// Like [`start_agent`], with further flags.
+pub fn start_agent_with(folder: &Path, master: &str, flags: &[&str]) -> Result<Daemon> {
     let port = free_address()?.port();
     let mut command = program("mesos-agent", port)?;
     command
+        .args(flags)
         .arg(format!("--master={master}"))
         .arg("--resources=cpus:64;mem:65536;disk:65536");
     let mut agent = Daemon::start(command, folder, port)?;

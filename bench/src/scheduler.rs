@@ -32,6 +32,8 @@ pub struct Scheduler {
     unanswered: usize,
     /// Unused offers.
     pub offers: Vec<v1::Offer>,
+    /// The container of the tasks that it launches.
+    pub container: Option<v1::ContainerInfo>,
     launched: usize,
     last_update: Instant,
 }
@@ -81,6 +83,7 @@ impl Scheduler {
             outgoing: Vec::new(),
             unanswered: 0,
             offers: Vec::new(),
+            container: None,
             launched: 0,
             last_update: Instant::now(),
         })
@@ -144,6 +147,7 @@ impl Scheduler {
             },
             agent_id: offer.agent_id.clone(),
             resources: vec![scalar("cpus", TASK_CPUS), scalar("mem", TASK_MEM)],
+            container: self.container.clone(),
             command: Some(v1::CommandInfo {
                 value: Some(command.to_owned()),
                 ..Default::default()

@@ -5,6 +5,7 @@ mod agent_recover;
 mod allocate;
 mod failover;
 mod failover_mttr;
+mod image_start;
 mod mem_master;
 mod scheduler_deploy;
 mod state_read;
@@ -57,6 +58,12 @@ pub const CASES: &[Case] = &[
         about: "time until a restarted agent has found its containers again",
         has_reference: false,
         run: agent_recover::run,
+    },
+    Case {
+        name: "image.start",
+        about: "time from a request to the end of `true` in a stored image, beside `docker run`",
+        has_reference: false,
+        run: image_start::run,
     },
     Case {
         name: "failover.mttr",
