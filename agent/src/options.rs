@@ -76,6 +76,9 @@ pub enum OptionError {
     /// `--isolation` contains an unknown isolator.
     #[error(transparent)]
     Isolation(#[from] IsolationError),
+    /// The flags about GPUs don't fit the machine.
+    #[error("{0}")]
+    Gpus(String),
     /// `--launcher` is unknown.
     #[error(transparent)]
     Launcher(#[from] LauncherError),
@@ -180,6 +183,8 @@ impl Options {
             .get::<Option<String>>("ip")?
             .or_else(|| variable("LIBPROCESS_IP"));
         let mut core = core(flags, &address, &launcher_dir, given_ip, machine)?;
+        let gpus = isolators.gpus.count();
+        crate::resources::add_gpus(&mut core.resources, gpus, &default_role(flags)?)?;
         core.cpu_limits = isolators.isolation.limits_cpus();
         core.mem_limits = isolators.isolation.limits_mem();
         let docker = core.docker.as_ref();

@@ -72,6 +72,26 @@ pub(crate) fn resources(
     Ok(resources)
 }
 
+/// Returns the number of GPUs in `given` (`--resources`), if it names them.
+pub(crate) fn given_gpus(given: &str) -> Result<Option<usize>, ResourceError> {
+    let gpus = Resources::parse(given, &Role::any())?.gpus();
+    Ok(names(given)
+        .contains("gpus")
+        .then(|| gpus.to_f64() as usize))
+}
+
+/// Adds the GPUs that were found to resources that have none.
+pub(crate) fn add_gpus(
+    resources: &mut Resources,
+    found: usize,
+    default_role: &Role,
+) -> Result<(), ResourceError> {
+    if found > 0 && resources.gpus().is_zero() {
+        *resources += &Resources::parse(&format!("gpus:{found}"), default_role)?;
+    }
+    Ok(())
+}
+
 /// Checks the text of `--resources`.
 pub(crate) fn check(given: &str) -> Result<(), String> {
     if given.starts_with('[') {

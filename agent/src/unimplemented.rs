@@ -10,11 +10,8 @@ use daemon::unimplemented::{
 const SYSTEMD: &str = "Containers leave the agent's unit by --cgroups_root.";
 
 const APPC: &str = "Only Docker and OCI images are supported. Tasks with an appc image fail.";
-const GPUS: &str = "GPUs are not detected or assigned to tasks.";
 const STORAGE: &str = "There are no resource providers or CSI plugins. Their disks are not offered, \
                        and tasks with CSI volumes fail.";
-const DOCKER_VOLUMES: &str = "Only Docker can use volume plugins. Tasks with such a volume in a MESOS \
-                              container fail.";
 const PORT_MAPPING: &str = "Containers get no network of their own. They share the agent's ports \
                             and bandwidth.";
 const PORTS: &str = "Tasks can listen on ports that they were not given.";
@@ -59,6 +56,11 @@ pub(crate) const FLAGS: &[Flag] = &[
         "The time between heartbeats is fixed.",
     ),
     needless(
+        "docker_volume_checkpoint_dir",
+        Text,
+        "The volumes of containers are noted in --runtime_dir.",
+    ),
+    needless(
         "network_cni_root_dir_persist",
         Bool,
         "Addresses are always given back after a reboot.",
@@ -67,12 +69,9 @@ pub(crate) const FLAGS: &[Flag] = &[
     needless("systemd_runtime_directory", Text, SYSTEMD),
     missing_feature("appc_simple_discovery_uri_prefix", Text, APPC),
     missing_feature("appc_store_dir", Text, APPC),
-    missing_feature("nvidia_gpu_devices", Text, GPUS),
     missing_feature("csi_plugin_config_dir", Text, STORAGE),
     missing_feature("disk_profile_adaptor", Text, STORAGE),
     missing_feature("resource_provider_config_dir", Text, STORAGE),
-    missing_feature("docker_volume_checkpoint_dir", Text, DOCKER_VOLUMES),
-    missing_feature("docker_volume_chown", Bool, DOCKER_VOLUMES),
     missing_feature("egress_flow_classifier_parent", Text, PORT_MAPPING),
     missing_feature("egress_rate_limit_per_container", Bytes, PORT_MAPPING),
     missing_feature("egress_unique_flow_per_container", Bool, PORT_MAPPING),

@@ -47,7 +47,8 @@ pub use docker::{DockerContainerizer, DockerOptions};
 pub use fetch::FetchError;
 pub use isolator::IsolatorError;
 pub use isolators::{
-    Isolation, IsolationError, IsolatorOptions, IsolatorsError, NetworkDns, NetworkOptions,
+    DockerVolumeOptions, Gpus, Isolation, IsolationError, IsolatorOptions, IsolatorsError,
+    NetworkDns, NetworkOptions,
 };
 pub use launcher::{Launcher, LauncherError};
 pub use logs::{Logrotate, ParameterError};

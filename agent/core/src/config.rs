@@ -158,11 +158,3 @@ pub struct Config {
     /// All flags as text, for `/state`.
     pub flags: BTreeMap<String, String>,
 }
-
-impl Config {
-    /// Returns whether `--isolation` names an isolator, even one that this agent lacks.
-    pub(crate) fn names_isolator(&self, name: &str) -> bool {
-        let names = self.flags.get("isolation");
-        names.is_some_and(|names| names.split([',', ' ']).any(|it| it.trim() == name))
-    }
-}

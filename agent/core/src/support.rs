@@ -9,7 +9,6 @@ mod group;
 use std::fmt::Display;
 
 use messages::v1::{self, container_info, executor_info};
-use model::resources::Resources;
 use model::secrets;
 
 use crate::config::Config;
@@ -55,7 +54,6 @@ pub(crate) fn check_launch(
 ) -> Result<(), Unsupported> {
     let runs_groups = executor.r#type() == executor_info::Type::Default;
     let default = config.default_container_info.as_ref();
-    let container = executor.container.as_ref().or(default);
     if executor.container.is_none() {
         let checked = match is_docker(default) && runs_groups {
             true => refuse("container.type", "groups of tasks can't run in Docker"),
@@ -67,22 +65,17 @@ pub(crate) fn check_launch(
         };
         checked.map_err(|it| it.of("--default_container_info"))?;
     }
-    let check_gpus = |resources| match is_docker(container) {
-        true => Ok(()),
-        false => check_gpus(config, resources),
-    };
     if !is_generated {
         let checked = check_secrets("command.environment", executor.command.as_ref())
-            .and(executor.container.iter().try_for_each(check_container))
-            .and(check_gpus(&executor.resources));
+            .and(executor.container.iter().try_for_each(check_container));
         checked.map_err(|it| it.of("the executor"))?;
     }
     for task in tasks {
-        let mut checked = check_gpus(&task.resources);
-        // A framework's own executor decides what the other fields of its tasks mean.
-        if is_generated || runs_groups {
-            checked = checked.and(check_task(task));
-        }
+        let mut checked = match is_generated || runs_groups {
+            true => check_task(task),
+            // A framework's own executor decides what the other fields of its tasks mean.
+            false => Ok(()),
+        };
         if runs_groups && task.container.as_ref().is_some_and(has_named_network) {
             let reason = "the tasks of a group share the network of their executor; name it there";
             checked = checked.and(refuse("container.network_infos", reason));
@@ -139,24 +132,6 @@ fn check_secrets(
     let mut variables = environment.iter().flat_map(|it| &it.variables);
     let unresolved = variables.find_map(|it| secrets::value_of(it).err());
     unresolved.map_or(Ok(()), |error| refuse(field, error))
-}
-
-/// Refuses GPUs if the operator expects them to be isolated. Otherwise they are only counted, as in Apache Mesos.
-fn check_gpus(config: &Config, resources: &[v1::Resource]) -> Result<(), Unsupported> {
-    if !config.names_isolator("gpu/nvidia") {
-        return Ok(());
-    }
-    match Resources::from_proto_lossy(resources)
-        .scalar("gpus")
-        .is_zero()
-    {
-        true => Ok(()),
-        false => refuse(
-            "gpus",
-            "the isolator gpu/nvidia is not supported yet; \
-             without it in --isolation, tasks can use all GPUs of the agent",
-        ),
-    }
 }
 
 /// Checks a container of the type `MESOS` that is not a session's. Accepts those of other types.

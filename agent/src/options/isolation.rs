@@ -1,6 +1,8 @@
 //! The flags of the isolators.
 
-use containerizer::{Isolation, IsolatorOptions};
+use std::path::Path;
+
+use containerizer::{DockerVolumeOptions, Gpus, Isolation, IsolatorOptions};
 use daemon::flags::{Flag, Flags};
 use messages::json;
 use messages::v1::CapabilityInfo;
@@ -8,6 +10,7 @@ use runtime::units::Bytes;
 use serde_json::Value;
 
 use super::{OptionError, message};
+use crate::resources::given_gpus;
 
 pub(crate) const FLAGS: &[Flag] = &[
     Flag::json(
@@ -67,6 +70,12 @@ pub(crate) const FLAGS: &[Flag] = &[
         "Fail tasks that ask to see the processes of the host. Needs the isolator namespaces/pid.",
     )
     .default("false"),
+    Flag::bool(
+        "docker_volume_chown",
+        "Give the top directory of a plugin's volume to the user of each container that mounts it.\n\
+         Needs the isolator docker/volume.",
+    )
+    .default("false"),
     Flag::json(
         "effective_capabilities",
         "JSON of a CapabilityInfo: the Linux capabilities of tasks that request none.\n\
@@ -95,6 +104,12 @@ pub(crate) const FLAGS: &[Flag] = &[
          sessions and parents. auto selects linux if the agent runs as root and cgroups are available.",
     )
     .default("auto"),
+    Flag::text(
+        "nvidia_gpu_devices",
+        "Comma-separated indexes of the GPUs to offer, as nvidia-smi lists them. By default, all.\n\
+         Needs the isolator gpu/nvidia.",
+    )
+    .checked(|text| gpu_indexes(text).map(drop)),
     Flag::bool(
         "revocable_cpu_low_priority",
         "Give containers with revocable CPUs about a hundredth of the usual CPU share. Needs the isolator cgroups/cpu.",
@@ -119,6 +134,11 @@ pub(super) fn read(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
     let creation: Option<String> = flags.get("host_path_volume_force_creation")?;
     let creation = creation.iter().flat_map(|list| list.split(':'));
     Ok(IsolatorOptions {
+        gpus: gpus(flags, &isolation)?,
+        docker_volumes: DockerVolumeOptions {
+            changes_owner: flags.get("docker_volume_chown")?,
+            ..DockerVolumeOptions::default()
+        },
         isolation,
         work_dir: super::work_dir(flags)?,
         launcher: launcher.map(|launcher| launcher.parse()).transpose()?,
@@ -144,6 +164,29 @@ pub(super) fn read(flags: &Flags) -> Result<IsolatorOptions, OptionError> {
             .map(Into::into)
             .collect(),
     })
+}
+
+/// Finds the GPUs that the agent offers.
+fn gpus(flags: &Flags, isolation: &Isolation) -> Result<Gpus, OptionError> {
+    let indexes: Option<String> = flags.get("nvidia_gpu_devices")?;
+    if !isolation.assigns_gpus() {
+        if indexes.is_some() {
+            tracing::warn!("--nvidia_gpu_devices has no effect without gpu/nvidia in --isolation");
+        }
+        return Ok(Gpus::default());
+    }
+    let indexes = indexes.as_deref().map(gpu_indexes).transpose();
+    let indexes = indexes.map_err(OptionError::Gpus)?;
+    let given: Option<String> = flags.get("resources")?;
+    let count = given_gpus(given.as_deref().unwrap_or_default())?;
+    let found = Gpus::find(Path::new("/"), indexes.as_deref(), count);
+    found.map_err(|error| OptionError::Gpus(error.to_string()))
+}
+
+fn gpu_indexes(text: &str) -> Result<Vec<usize>, String> {
+    let words = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+    let indexes = words.map(str::parse).collect::<Result<_, _>>();
+    indexes.map_err(|_| "expected indexes such as 0,1".to_owned())
 }
 
 /// Reads a set of capabilities. A misspelled one is an error, since tasks would silently lack it.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::fs;
 use std::io;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use messages::v1::{DeviceAccess, DeviceWhitelist};
@@ -94,11 +94,21 @@ impl Rule {
         }
     }
 
-    /// Allows access to the device at a path.
+    /// Allows the access that an operator has listed.
     fn of(device: &DeviceAccess) -> Result<Self, IsolatorError> {
+        let access = Access {
+            read: device.access.read(),
+            write: device.access.write(),
+            create: device.access.mknod(),
+        };
         let path = Path::new(device.device.path());
+        Self::at(path, access, "read the device of --allowed_devices")
+    }
+
+    /// Allows access to the device at a path. `action` is for the error.
+    fn at(path: &Path, access: Access, action: &'static str) -> Result<Self, IsolatorError> {
         let failed = |reason| IsolatorError::File {
-            action: "read the device of --allowed_devices",
+            action,
             path: path.to_owned(),
             reason,
         };
@@ -107,11 +117,6 @@ impl Rule {
             kind if kind.is_block_device() => Kind::Block,
             kind if kind.is_char_device() => Kind::Character,
             _ => return Err(failed(io::Error::other("this is no device"))),
-        };
-        let access = Access {
-            read: device.access.read(),
-            write: device.access.write(),
-            create: device.access.mknod(),
         };
         let number = found.rdev();
         Ok(Self::new(
@@ -210,15 +215,42 @@ impl Devices {
                 let mut rules = rules.iter();
                 rules.try_for_each(|rule| write(&file("devices.allow"), rule))
             }
+            Version::V2 => attach(&file(""), &rules),
+        }
+    }
+
+    /// Changes the devices that a restricted container has besides those of the flags. `granted` are all of them.
+    pub(super) fn replace(
+        &self,
+        id: &ContainerId,
+        revoked: impl Iterator<Item = PathBuf>,
+        granted: impl Iterator<Item = PathBuf>,
+    ) -> Result<(), IsolatorError> {
+        let rule = |path: PathBuf| Rule::at(&path, Access::ALL, "read the device");
+        let file = |name| self.cgroups.file(Controller::Devices, id, name);
+        let mut granted = granted.map(rule);
+        match self.cgroups.version() {
+            Version::V1 => {
+                let mut revoked = revoked.map(rule);
+                revoked.try_for_each(|rule| write(&file("devices.deny"), rule?))?;
+                granted.try_for_each(|rule| write(&file("devices.allow"), rule?))
+            }
             Version::V2 => {
-                device_program::attach(&file(""), &rules).map_err(|reason| IsolatorError::File {
-                    action: "limit the devices of the cgroup",
-                    path: file(""),
-                    reason,
-                })
+                let mut rules = rules(self.allowed.allowed_devices.iter())?;
+                rules.extend(granted.collect::<Result<Vec<_>, _>>()?);
+                attach(&file(""), &rules)
             }
         }
     }
+}
+
+/// Sets the rules of a cgroup of version 2. They replace its former ones.
+fn attach(cgroup: &Path, rules: &[Rule]) -> Result<(), IsolatorError> {
+    device_program::attach(cgroup, rules).map_err(|reason| IsolatorError::File {
+        action: "limit the devices of the cgroup",
+        path: cgroup.to_owned(),
+        reason,
+    })
 }
 
 #[cfg(test)]

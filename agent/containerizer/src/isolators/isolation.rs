@@ -104,6 +104,11 @@ impl Isolation {
         self.contains("cgroups/mem")
     }
 
+    /// Returns whether an isolator assigns GPUs to containers.
+    pub fn assigns_gpus(&self) -> bool {
+        self.contains(super::gpu::NAME)
+    }
+
     /// Returns a warning with the consequence for each selected isolator that this agent lacks.
     pub fn warnings(&self) -> Vec<String> {
         let warnings = self.selected().filter_map(|known| match known.support {
@@ -176,10 +181,10 @@ mod tests {
             cgroups/all cgroups/blkio cgroups/cpu cgroups/cpuset cgroups/devices cgroups/hugetlb cgroups/mem \
             cgroups/net_prio cgroups/pids linux/devices linux/capabilities linux/nnp linux/seccomp \
             namespaces/ipc namespaces/pid volume/sandbox_path volume/host_path volume/secret disk/du \
-            network/cni environment_secret docker/runtime volume/image";
+            network/cni environment_secret docker/runtime volume/image docker/volume gpu/nvidia";
         assert_eq!(parse(supported).warnings(), [""; 0]);
-        let lacking = "cgroups/net_cls cgroups/perf_event appc/runtime docker/volume \
-            volume/csi disk/xfs gpu/nvidia network/port_mapping network/ports";
+        let lacking = "cgroups/net_cls cgroups/perf_event appc/runtime \
+            volume/csi disk/xfs network/port_mapping network/ports";
         for name in lacking.split(' ') {
             let warnings = parse(name).warnings();
             assert!(

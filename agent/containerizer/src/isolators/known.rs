@@ -6,8 +6,9 @@ use messages::v1::ContainerInfo;
 
 use super::volumes::{Origin, origins};
 use super::{
-    IsolatorOptions, block_io, capabilities, cni, cpu, devices, disk, host_path, memory,
-    namespaces, persistent_volumes, pids, posix, rlimits, sandbox_path, seccomp, secret,
+    IsolatorOptions, block_io, capabilities, cni, cpu, devices, disk, docker_volume, gpu,
+    host_path, memory, namespaces, persistent_volumes, pids, posix, rlimits, sandbox_path, seccomp,
+    secret,
 };
 use crate::cgroups::{Cgroups, Controller};
 use crate::isolator::Isolator;
@@ -220,10 +221,10 @@ pub(super) const KNOWN: &[Known] = &[
         origins(info).any(|origin| matches!(origin, Origin::Image))
     }),
     lacking("appc/runtime", "tasks with an appc image fail"),
-    lacking(
-        "docker/volume",
-        "containers of type MESOS with a Docker volume fail",
-    )
+    alone(docker_volume::NAME, |options| {
+        Box::new(docker_volume::DockerVolumes::new(options))
+    })
+    .for_root()
     .provides("a volume with a docker_volume", |info| {
         origins(info).any(|origin| matches!(origin, Origin::Docker))
     }),
@@ -231,10 +232,11 @@ pub(super) const KNOWN: &[Known] = &[
         .provides("a volume with a csi_volume", |info| {
             origins(info).any(|origin| matches!(origin, Origin::Csi))
         }),
-    lacking(
-        "gpu/nvidia",
-        "the agent detects no GPUs, and containers of type MESOS with gpus fail",
-    ),
+    // After `cgroups/devices`, whose rules it extends.
+    in_cgroups(gpu::NAME, &[Controller::Devices], |options, cgroups| {
+        Box::new(gpu::Nvidia::new(options, cgroups))
+    })
+    .optional(),
     lacking(
         "disk/xfs",
         "it sets no quotas; use disk/du with --enforce_container_disk_quota",

@@ -7,6 +7,8 @@ mod cpu;
 mod device_program;
 mod devices;
 mod disk;
+mod docker_volume;
+mod gpu;
 mod host_path;
 mod isolation;
 mod known;
@@ -35,6 +37,8 @@ use crate::isolator::{Isolator, IsolatorError};
 use known::{KNOWN, Known, Support};
 
 pub use cni::{NetworkDns, NetworkOptions};
+pub use docker_volume::DockerVolumeOptions;
+pub use gpu::Gpus;
 pub use isolation::{Isolation, IsolationError};
 pub use options::IsolatorOptions;
 pub(crate) use rlimits::{nest_rlimits, set_rlimits};

@@ -6,6 +6,8 @@ use std::time::Duration;
 use messages::v1::{CapabilityInfo, DeviceWhitelist};
 
 use super::cni::NetworkOptions;
+use super::docker_volume::DockerVolumeOptions;
+use super::gpu::Gpus;
 use super::isolation::Isolation;
 use crate::launcher::Launcher;
 
@@ -55,6 +57,10 @@ pub struct IsolatorOptions {
     pub host_path_creation: Vec<PathBuf>,
     /// The settings of named networks.
     pub networks: NetworkOptions,
+    /// The GPUs that `gpu/nvidia` assigns.
+    pub gpus: Gpus,
+    /// The settings of `docker/volume`.
+    pub docker_volumes: DockerVolumeOptions,
 }
 
 impl IsolatorOptions {
@@ -91,6 +97,11 @@ impl IsolatorOptions {
                 "seccomp_profile_name",
                 "linux/seccomp",
                 self.seccomp_profile_name.is_some(),
+            ),
+            (
+                "docker_volume_chown",
+                "docker/volume",
+                self.docker_volumes.changes_owner,
             ),
             ("cgroups_limit_swap", "cgroups/mem", self.cgroups_limit_swap),
             (

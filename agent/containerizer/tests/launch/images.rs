@@ -33,7 +33,7 @@ impl Drop for SmallDisk {
 
 impl Fixture {
     /// Replaces the containerizer by one that provides images.
-    fn provide_images(&mut self, backend: Option<Backend>) {
+    pub(crate) fn provide_images(&mut self, backend: Option<Backend>) {
         let registry = self.path("registry");
         fs::create_dir_all(&registry).unwrap();
         let store = ::images::Options {
@@ -70,7 +70,7 @@ impl Fixture {
     }
 
     /// Runs a container whose command must succeed, and returns its output.
-    async fn output(&self, config: ContainerConfig) -> String {
+    async fn output_of(&self, config: ContainerConfig) -> String {
         let log = config.directory.join("stderr");
         let (status, output) = self.run(config).await;
         assert_eq!(
@@ -118,7 +118,7 @@ async fn a_container_sees_its_hundred_layers_and_little_of_the_host() {
         // The second one must not see the changes of the first.
         for id in ["first", "second"] {
             let output = fixture
-                .output(fixture.in_image(id, command, json!([])))
+                .output_of(fixture.in_image(id, command, json!([])))
                 .await;
             let sandbox = "/mnt/mesos/sandbox";
             assert_eq!(
@@ -150,12 +150,12 @@ async fn the_image_gives_command_variables_folder_and_user_but_no_rights() {
             ..fixture.in_image(id, "", json!([]))
         }
     };
-    let output = fixture.output(config("plain", "root", json!({}))).await;
+    let output = fixture.output_of(config("plain", "root", json!({}))).await;
     let expected = "default image image /home/app /new/folder 1234 1234 2345 NoNewPrivs: 0\n";
     assert_eq!(output, expected);
     let variables = json!({"variables": [{"name": "B", "value": "task"}]});
     let command = json!({"arguments": ["own"], "environment": variables, "user": "root"});
-    let output = fixture.output(config("root", "root", command)).await;
+    let output = fixture.output_of(config("root", "root", command)).await;
     assert!(
         output.starts_with("own image task /root /new/folder 0 "),
         "{output}"
@@ -170,7 +170,9 @@ async fn the_image_gives_command_variables_folder_and_user_but_no_rights() {
 
     // The virtual machine has no users.
     if Path::new("/etc/passwd").exists() {
-        let output = fixture.output(config("other", "nobody", json!({}))).await;
+        let output = fixture
+            .output_of(config("other", "nobody", json!({})))
+            .await;
         assert!(output.ends_with(" 65534 65534 NoNewPrivs: 1\n"), "{output}");
     }
 }
@@ -205,7 +207,7 @@ async fn volumes_of_all_kinds_are_inside_and_no_link_leads_them_out() {
     let command = "cat /absolute/data/file near/file /magic/key /opt/tools/tool && touch /tmp/new && \
                    ! touch /absolute/data/new && ! touch /opt/tools/new";
     let output = fixture
-        .output(fixture.in_image("all", command, volumes))
+        .output_of(fixture.in_image("all", command, volumes))
         .await;
     assert_eq!(output, "host\nhost\nsecret\nimage\n");
     assert!(fixture.sandbox("all").join("private/new").exists());
@@ -215,7 +217,7 @@ async fn volumes_of_all_kinds_are_inside_and_no_link_leads_them_out() {
         json!({"volumes": [{"image": image("tools"), "container_path": "tools", "mode": "RW"}]});
     let config =
         fixture.with_container("beside", "echo more >> tools/tool; cat tools/tool", volumes);
-    assert_eq!(fixture.output(config).await, "image\nmore\n");
+    assert_eq!(fixture.output_of(config).await, "image\nmore\n");
     fixture.assert_no_roots();
 }
 
@@ -246,7 +248,7 @@ async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
             resources: ContainerResources::default(),
             ..fixture.with_container(&format!("parent.{name}"), "cat /name; pwd", fields)
         };
-        assert_eq!(fixture.output(config).await, expected);
+        assert_eq!(fixture.output_of(config).await, expected);
     }
     fixture
         .containerizer
@@ -281,7 +283,7 @@ async fn a_full_disk_fails_the_launch_and_leaves_nothing() {
         let volumes =
             json!({"volumes": [{"image": image("small"), "container_path": "v", "mode": "RO"}]});
         fixture
-            .output(fixture.with_container("d", "test -s v/file", volumes))
+            .output_of(fixture.with_container("d", "test -s v/file", volumes))
             .await;
         drop(disk);
     }

@@ -9,9 +9,11 @@
 mod attacks;
 mod cgroups;
 mod cgroups_2;
+mod docker_volumes;
 mod ending;
 mod fetching;
 mod folders;
+mod gpus;
 mod images;
 mod isolators;
 mod limits;
@@ -75,6 +77,11 @@ fn isolators(isolation: &str) -> IsolatorOptions {
         default_shm_bytes: None,
         host_path_creation: Vec::new(),
         networks: containerizer::NetworkOptions::default(),
+        gpus: containerizer::Gpus::default(),
+        docker_volumes: containerizer::DockerVolumeOptions {
+            plugin_dirs: Vec::new(),
+            changes_owner: false,
+        },
     }
 }
 

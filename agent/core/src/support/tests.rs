@@ -2,7 +2,7 @@ use messages::json::from_value;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::testing::{World, command_task, config, custom_executor, executor_task, resources};
+use crate::testing::{World, command_task, config, custom_executor, executor_task};
 
 fn container(mut fields: Value) -> Option<v1::ContainerInfo> {
     fields["type"] = json!("MESOS");
@@ -22,12 +22,6 @@ fn group_executor() -> v1::ExecutorInfo {
         command: None,
         ..custom_executor("e")
     }
-}
-
-fn isolating(isolation: &str) -> Config {
-    let mut config = config();
-    config.flags.insert("isolation".into(), isolation.into());
-    config
 }
 
 /// Returns the message with which the launched task has failed, or `None` if it is being started.
@@ -123,19 +117,6 @@ fn a_network_without_a_name_is_the_agents() {
     let network = json!({"ip_addresses": [{"protocol": "IPv4"}], "port_mappings": mapping});
     let task = task_in(json!({"network_infos": [network], "mesos": {}, "hostname": ""}));
     assert_eq!(failure(config(), |it| it.run(task)), None);
-}
-
-#[test]
-fn gpus_are_refused_only_if_they_should_be_isolated() {
-    let mut task = command_task("t", "true");
-    task.resources = resources("cpus:1;mem:64;gpus:1").to_proto();
-    assert_eq!(failure(config(), |it| it.run(task.clone())), None);
-    let config = isolating("cgroups/devices,gpu/nvidia");
-    assert_names(failure(config.clone(), |it| it.run(task)), "gpu/nvidia");
-    assert_eq!(
-        failure(config, |it| it.run(command_task("t", "true"))),
-        None
-    );
 }
 
 #[test]
