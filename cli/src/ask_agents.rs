@@ -57,6 +57,25 @@ pub(crate) fn login_for_agents(
     cluster.authorization.clone().filter(|_| are_trusted)
 }
 
+/// Returns the agents that first registered with an earlier master. An agent's ID starts with the
+/// ID of that master.
+pub(crate) async fn inherited<'a>(
+    cluster: &Cluster,
+    agents: &'a [Agent],
+) -> Result<Vec<&'a Agent>, ClusterError> {
+    let call = master::Call {
+        r#type: Some(master::call::Type::GetMaster.into()),
+        ..master::Call::default()
+    };
+    let leader = cluster.call(call).await?.get_master;
+    let leader = leader.and_then(|it| it.master_info).unwrap_or_default();
+    let inherited = agents.iter().filter(|agent| {
+        let id = agent.agent_info.id.as_ref();
+        id.is_some_and(|id| !id.value.starts_with(&leader.id))
+    });
+    Ok(inherited.collect())
+}
+
 /// The tasks that agents remember.
 #[derive(Debug, Default)]
 pub(crate) struct EndedTasks {
@@ -66,14 +85,10 @@ pub(crate) struct EndedTasks {
 }
 
 /// Asks agents for their ended tasks. A new master doesn't know those of frameworks that are still
-/// active. Only agents that have reregistered can have such tasks.
+/// active.
 pub(crate) async fn ended_tasks(cluster: &Cluster) -> Result<EndedTasks, ClusterError> {
     let all = cluster.agents().await?;
-    let returned = all
-        .agents
-        .iter()
-        .filter(|it| it.reregistered_time.is_some());
-    let returned: Vec<_> = returned.collect();
+    let returned = inherited(cluster, &all.agents).await?;
     let login = match returned.is_empty() {
         true => None,
         false => login_for_agents(cluster, &master_flags(cluster).await),

@@ -17,6 +17,7 @@ use crate::ask_agents::address_of;
 use crate::commands::lists::{now, print_json, state_word};
 use crate::commands::operator::{id_of, is_named};
 use crate::commands::usage::{self, Measure, agent_query, task_query};
+use crate::commands::workloads::by_name;
 use crate::commands::{agents, drain, print_text};
 use crate::suggest::did_you_mean;
 use crate::table::table;
@@ -26,7 +27,7 @@ const GRAPH_WIDTH: usize = 36;
 
 /// Shows a task or an agent.
 #[derive(Debug, Args)]
-#[command(mut_arg("task", |it| it.help("A task's name, the start or end of its ID, or an agent's host name or ID")))]
+#[command(mut_arg("task", |it| it.help("The name or ID of a task, service, job or agent")))]
 pub(crate) struct Inspect {
     #[command(flatten)]
     task: TaskArguments,
@@ -38,7 +39,7 @@ pub(crate) struct Inspect {
 impl Inspect {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let agents = cluster.agents().await?.agents;
-        let error = match self.task.find(cluster).await {
+        let error = match by_name::one_task(cluster, &self.task).await {
             Ok(task) if self.json => return print_json(&task),
             Ok(task) => return print_text(&show_task(cluster, &task, &agents).await?),
             Err(error) => error,

@@ -4,11 +4,12 @@ use std::collections::HashMap;
 use std::error::Error;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use crate::ask_agents::inherited;
 use crate::find::{self, last_time};
 use crate::suggest::did_you_mean;
 use crate::table::table;
 use clap::Args;
-use client::cluster::Cluster;
+use client::cluster::{Cluster, ClusterError};
 use daemon::flags::MasterLocator;
 use messages::json;
 use messages::v1::master::response::GetAgents;
@@ -101,7 +102,7 @@ impl Tasks {
             note(&format!("No agent has the host name '{host}'.{suggestion}"));
         }
         let includes_ended = self.all || self.state.is_some();
-        if let Some(gap) = incompleteness(&agents, includes_ended) {
+        if let Some(gap) = incompleteness(cluster, &agents, includes_ended).await? {
             note(&gap);
         }
         let ended = match includes_ended {
@@ -160,22 +161,23 @@ impl Tasks {
 }
 
 /// Returns a note if the master's list of tasks is incomplete because of a failover.
-fn incompleteness(agents: &GetAgents, includes_ended: bool) -> Option<String> {
+async fn incompleteness(
+    cluster: &Cluster,
+    agents: &GetAgents,
+    includes_ended: bool,
+) -> Result<Option<String>, ClusterError> {
     let awaited = agents.recovered_agents.len();
     if awaited > 0 {
-        return Some(format!(
+        return Ok(Some(format!(
             "This list is incomplete: {awaited} of {} agents have not returned since the master's failover.",
             awaited + agents.agents.len()
-        ));
+        )));
     }
-    // An agent that comes from an earlier master registers and reregisters at the same time.
-    let mut all = agents.agents.iter();
-    let has_failed_over =
-        all.any(|it| it.reregistered_time.is_some() && it.reregistered_time == it.registered_time);
-    (includes_ended && has_failed_over).then(|| {
+    let lacks_ended = includes_ended && !inherited(cluster, &agents.agents).await?.is_empty();
+    Ok(lacks_ended.then(|| {
         "This list may lack tasks that ended under an earlier master. `mesos logs` and `mesos inspect` find them."
             .to_owned()
-    })
+    }))
 }
 
 /// Returns the word for a state that is given as `running` or `TASK_RUNNING`.

@@ -284,7 +284,7 @@ fn election(facts: &Facts) -> Vec<Finding> {
         _ => {}
     }
     if servers < 3 && masters > Some(1) {
-        let text = format!("The cluster has no leader if 1 of {servers} servers fails");
+        let text = "No master can lead if one server fails";
         check.add(
             Level::Warn,
             text,
