@@ -216,9 +216,7 @@ fn each_metric_in_the_source_has_a_description() {
         }
     }
     assert!(metrics.snapshot().len() > 100, "the sources are not here");
-    assert_eq!(
-        metrics.exposition(),
-        "",
-        "see runtime::metrics::Description"
-    );
+    let text = metrics.exposition();
+    let missing = Vec::from_iter(text.lines().filter(|it| it.starts_with("undescribed")));
+    assert!(missing.is_empty(), "add a Description for {missing:?}");
 }
