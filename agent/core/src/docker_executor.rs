@@ -19,6 +19,21 @@ pub(crate) fn is_docker(container: Option<&v1::ContainerInfo>) -> bool {
     kind == Some(v1::container_info::Type::Docker)
 }
 
+/// Hands a task's Docker container to the Mesos containerizer if the agent has no Docker, and the task has an image
+/// for both. Offers don't tell a framework which containerizers an agent has.
+pub(crate) fn choose_containerizer(config: &Config, task: &mut v1::TaskInfo) {
+    let has_both = is_docker(task.container.as_ref())
+        && (task.container.iter().flat_map(|it| &it.mesos)).any(|it| it.image.is_some());
+    if let Some(container) = task
+        .container
+        .as_mut()
+        .filter(|_| has_both && config.docker.is_none())
+    {
+        container.set_type(v1::container_info::Type::Mesos);
+        container.docker = None;
+    }
+}
+
 /// Returns the command that runs the work of `executor` in Docker, and adds variables for it. Returns `None` if
 /// the executor needs no Docker. `is_generated` tells whether it is the agent's own for a single task.
 pub(crate) fn command(
@@ -98,6 +113,26 @@ mod tests {
                 ..Default::default()
             }),
             ..custom_executor("e")
+        }
+    }
+
+    #[test]
+    fn a_task_with_an_image_for_both_containerizers_gets_the_agents() {
+        use v1::container_info::MesosInfo;
+        use v1::container_info::Type::{Docker, Mesos};
+        let image = Some(v1::Image::default());
+        for (config, image, expected) in [
+            (docker(), image.clone(), Docker),
+            (config(), image, Mesos),
+            (config(), None, Docker),
+        ] {
+            let mut task = v1::TaskInfo {
+                container: executor(Docker).container,
+                ..Default::default()
+            };
+            task.container.as_mut().unwrap().mesos = Some(MesosInfo { image });
+            choose_containerizer(&config, &mut task);
+            assert_eq!(task.container.unwrap().r#type(), expected);
         }
     }
 

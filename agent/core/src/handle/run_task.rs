@@ -11,6 +11,7 @@ use runtime_core::Pid;
 
 use crate::agent::Agent;
 use crate::command_executor;
+use crate::docker_executor::choose_containerizer;
 use crate::gc::SandboxPath;
 use crate::handle::admission::Refusal;
 use crate::limits::MAX_PENDING_LAUNCHES_PER_FRAMEWORK;
@@ -41,6 +42,7 @@ impl Agent {
         };
         let mut task = message.task;
         add_allocation(&mut task.resources, &message.framework);
+        choose_containerizer(&self.config, &mut task);
         let generated = task.executor.is_none();
         let executor = match &mut task.executor {
             Some(executor) => {

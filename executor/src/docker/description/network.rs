@@ -45,7 +45,10 @@ impl Description {
         if let Some(hostname) = &container.hostname {
             self.add("hostname", hostname);
         }
-        warn_about_ignored(&container.network_infos, docker);
+        // Beside an image for the Mesos containerizer, these fields are meant for that.
+        if container.mesos.is_none() {
+            warn_about_ignored(&container.network_infos, docker);
+        }
         self.add_ports(task, docker)
     }
 
