@@ -22,10 +22,15 @@ pub(super) struct Output {
 impl Output {
     pub(super) fn new(task: &Task, is_merged: bool) -> Self {
         let id = &task.task_id.value;
-        let short = id
-            .split_once(".instance-")
-            .and_then(|(_, rest)| rest.get(..MARK_CHARS));
-        let mark = is_merged.then(|| short.unwrap_or(id).to_owned());
+        let short = id.split_once(".instance-").and_then(|(_, rest)| {
+            let instance = rest.get(..MARK_CHARS)?;
+            // A pod's task has its container's name in the place of `_app`.
+            Some(match rest.split('.').nth(1) {
+                None | Some("_app") => instance.to_owned(),
+                Some(container) => format!("{instance} {container}"),
+            })
+        });
+        let mark = is_merged.then(|| short.unwrap_or_else(|| id.clone()));
         Self {
             mark,
             unfinished: String::new(),

@@ -1,5 +1,6 @@
 //! A request with the snapshot that it is answered from.
 
+use std::cell::RefCell;
 use std::str::FromStr;
 
 use runtime::http::{Request, Response};
@@ -8,7 +9,7 @@ use scheduler_core::backend::Backend;
 use scheduler_core::request::{self, Change};
 use scheduler_core::state::State;
 use scheduler_core::{Name, Timestamp};
-use scheduler_formats::Document;
+use scheduler_formats::{Document, Finding};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -23,6 +24,8 @@ pub(crate) struct Call<'a> {
     pub(crate) backend: &'a dyn Backend,
     pub(crate) state: &'a State,
     pub(crate) now: Timestamp,
+    /// The warnings about the body's syntax, once it is parsed.
+    pub(crate) warnings: RefCell<Vec<Finding>>,
 }
 
 impl Call<'_> {
@@ -54,10 +57,10 @@ impl Call<'_> {
 
     /// Parses the body, which is JSON or YAML.
     pub(crate) fn body(&self) -> Result<Value, Error> {
-        let document = Document::parse(self.request.body());
-        Ok(document
-            .map_err(|error| Error::new(400, format!("Invalid body, {error}")))?
-            .value)
+        let document = Document::parse(self.request.body())
+            .map_err(|error| Error::new(400, format!("Invalid body, {error}")))?;
+        self.warnings.replace(document.warnings);
+        Ok(document.value)
     }
 
     /// Returns the request that makes these changes, with the caller's `force`.

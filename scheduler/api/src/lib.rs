@@ -18,10 +18,12 @@ mod native;
 mod pages;
 mod submission;
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use runtime::World;
 use runtime::http::{Help, Request, Responder};
+use runtime::metrics::Metrics;
 use scheduler_core::backend::Backend;
 
 use call::{Call, Handled};
@@ -78,11 +80,7 @@ const ROUTES: &[(&str, Handler, &str)] = &[
         marathon::info::leader,
         "Names the leader, or makes it resign.",
     ),
-    (
-        "v2/pods",
-        marathon::info::pods,
-        "Refuses pods, which are not supported.",
-    ),
+    ("v2/pods", marathon::pods::serve, "Lists and changes pods."),
     (
         "v2/queue",
         marathon::deployments::queue,
@@ -99,7 +97,12 @@ const DETAILS: &str = "See docs/deploying.md and docs/marathon-and-chronos.md.";
 
 /// Returns all routes.
 pub fn routes(backend: Arc<dyn Backend>) -> Vec<Route> {
-    let subscribers = Subscribers::new(Arc::clone(&backend));
+    routes_with_metrics(backend, &Metrics::new())
+}
+
+/// Returns all routes, and publishes their metrics.
+pub fn routes_with_metrics(backend: Arc<dyn Backend>, metrics: &Metrics) -> Vec<Route> {
+    let subscribers = Subscribers::new(Arc::clone(&backend), metrics);
     let events = Route {
         path: "v2/events",
         help: Help::new("Streams Marathon's events.", DETAILS),
@@ -139,10 +142,11 @@ fn serve(
         backend,
         state: &backend.snapshot(),
         now: now(),
+        warnings: RefCell::default(),
     };
     match handler(&call, &segments).and_then(|reply| call.check_dry_run(reply)) {
         Ok(Reply::Now(response)) => responder.answer(response),
-        Ok(Reply::Later(submission)) => submission.submit(backend, dialect, responder),
+        Ok(Reply::Later(submission)) => submission.submit(&call, dialect, responder),
         Err(error) => responder.answer(error.response(dialect)),
     }
 }

@@ -8,7 +8,7 @@ use scheduler_core::spec::{Count, Spec};
 use scheduler_core::state::{Outcome, State, Workload};
 use scheduler_core::{Name, Version};
 use scheduler_formats::status::{DeploymentStatus, Evacuation, Receipt, Status};
-use scheduler_formats::{Definition, differences};
+use scheduler_formats::{Definition, differences, similar_name};
 use serde_json::json;
 
 use crate::call::{Call, Handled, name, ok};
@@ -81,7 +81,12 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
 /// Finds a workload, also one that is being removed.
 pub(crate) fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, Error> {
     let name = name(path)?;
-    let unknown = || Error::new(404, format!("No service or job is called '{name}'"));
+    let unknown = || {
+        let advice = similar_name(&name, state.workloads.keys());
+        let advice = advice.map(|it| format!(". Did you mean '{it}'?"));
+        let advice = advice.unwrap_or_default();
+        Error::new(404, format!("No service or job is called '{name}'{advice}"))
+    };
     Ok(state.workloads.get(&name).ok_or_else(unknown)?)
 }
 
@@ -163,11 +168,11 @@ fn evacuate(agent: String) -> Reply {
 
 fn deploy(call: &Call<'_>) -> Handled {
     let found = scheduler_formats::read(&call.body()?)?;
-    let changes = found
-        .workloads
-        .iter()
-        .map(|it| describe(it, call.state))
-        .collect();
+    // The command finds all other warnings by itself.
+    let warnings = found.unknown_dependencies(call.state).into_iter();
+    let warnings = warnings.map(|it| format!("warning: {} {}", it.path, it.message));
+    let changes = found.workloads.iter().map(|it| describe(it, call.state));
+    let changes = warnings.chain(changes).collect();
     Ok(receipt(call.deploy(found.changes(Expect::Anything))?, changes).about(found))
 }
 
@@ -175,6 +180,8 @@ fn deploy(call: &Call<'_>) -> Handled {
 fn describe(Definition { name, spec, .. }: &Definition, state: &State) -> String {
     let kind = if spec.job().is_some() {
         "job"
+    } else if spec.is_pod() {
+        "pod"
     } else {
         "service"
     };

@@ -1,15 +1,15 @@
 //! Requests for the scheduler's actor, and their answers.
 
 use runtime::http::{Responder, Response};
-use scheduler_core::backend::Backend;
 use scheduler_core::request::{Accepted, Answer, Refusal, Request};
 use scheduler_core::state::State;
 use scheduler_formats::Definitions;
 use tracing::warn;
 
+use crate::call::Call;
 use crate::error::{Dialect, Error};
 
-/// Maximum number of `Warning` headers, and of the characters in each. Proxies limit headers.
+/// Maximum number of a request's warnings in headers and in the log, and of the characters in each.
 const MAX_WARNINGS: usize = 10;
 const MAX_WARNING_CHARS: usize = 200;
 
@@ -64,12 +64,15 @@ impl Reply {
 }
 
 impl Submission {
-    pub(crate) fn submit(self, backend: &dyn Backend, dialect: Dialect, responder: Responder) {
+    pub(crate) fn submit(self, call: &Call<'_>, dialect: Dialect, responder: Responder) {
         let Self {
             request,
-            source,
+            mut source,
             respond,
         } = self;
+        source.warnings.extend(call.warnings.take());
+        let unknown = source.unknown_dependencies(call.state);
+        source.warnings.extend(unknown);
         let finish = move |answer: Answer, state: &State| match answer {
             Ok(accepted) => with_warnings(respond(&accepted, state), &source),
             Err(refusal) => {
@@ -79,10 +82,33 @@ impl Submission {
                 Error::refused(refusal, wrong.map(|it| &it.origins)).response(dialect)
             }
         };
-        backend.submit(
+        let mut owed = OwedResponse(Some(responder), dialect);
+        call.backend.submit(
             request,
-            Box::new(move |answer, state| responder.answer(finish(answer, state))),
+            Box::new(move |answer, state| owed.send(finish(answer, state))),
         );
+    }
+}
+
+/// The response to a submitted request. A leader that fails while it stores the request drops it.
+/// A bare responder would then answer 503, after which clients repeat a request.
+struct OwedResponse(Option<Responder>, Dialect);
+
+impl OwedResponse {
+    fn send(&mut self, response: Response) {
+        if let Some(responder) = self.0.take() {
+            responder.answer(response);
+        }
+    }
+}
+
+impl Drop for OwedResponse {
+    fn drop(&mut self) {
+        if self.0.is_some() {
+            let message =
+                "The scheduler has failed, and may have made the change. See `mesos status`";
+            self.send(Error::new(500, message).response(self.1));
+        }
     }
 }
 
@@ -90,7 +116,7 @@ impl Submission {
 /// because clients fail on keys that they don't know.
 fn with_warnings(mut response: Response, source: &Definitions) -> Response {
     let name = source.workloads.first().map_or("", |it| it.name.as_str());
-    for (index, warning) in source.warnings.iter().enumerate() {
+    for warning in source.warnings.iter().take(MAX_WARNINGS) {
         let is_plain = |it: &char| matches!(it, ' '..='~') && !matches!(it, '"' | '\\');
         let text = format!("{} {}", warning.path, warning.message);
         let text: String = text
@@ -99,9 +125,10 @@ fn with_warnings(mut response: Response, source: &Definitions) -> Response {
             .take(MAX_WARNING_CHARS)
             .collect();
         warn!("in the request for '{name}', {text}");
-        if index < MAX_WARNINGS {
-            response = response.with("Warning", format!("299 - \"{text}\""));
-        }
+        response = response.with("Warning", format!("299 - \"{text}\""));
+    }
+    if source.warnings.len() > MAX_WARNINGS {
+        warn!("the request for '{name}' has more warnings; `mesos deploy --dry-run` shows them");
     }
     response
 }

@@ -22,6 +22,7 @@ mod time;
 
 pub use name::{BadName, Name};
 pub use scheduler::{
-    CheckId, CheckRef, Config, Effect, Input, ProbeRequest, ProbeResult, Scheduler, TaskRef,
+    CheckId, CheckRef, Config, Effect, Input, MAX_PAST_DEPLOYMENTS, MAX_REVISIONS, ProbeRequest,
+    ProbeResult, Scheduler, TaskRef,
 };
 pub use time::{Timestamp, Version};

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// Maximum length of a name. A task ID adds up to 55 bytes to it, and must fit into a file name.
-const MAX_NAME_BYTES: usize = 200;
+pub(crate) const MAX_NAME_BYTES: usize = 200;
 
 /// A path such as `web` or `shop/web`, without a leading slash. Services and jobs share one
 /// namespace.

@@ -27,7 +27,8 @@ use crate::state::{
 use crate::{Name, Timestamp, Version};
 
 /// Version of the records. Increase it with each change that an older scheduler would misread.
-const FORMAT: u32 = 1;
+/// Format 2 has added pods, logins for registries and the choice of either containerizer.
+const FORMAT: u32 = 2;
 
 const HEADER_KEY: &str = "scheduler";
 

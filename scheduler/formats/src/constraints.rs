@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use crate::field::Field;
 
-/// Reads a list whose items are `["rack", "MAX_PER", "2"]` or `rack MAX_PER 2`.
+/// Reads a list whose items are `["rack", "MAX_PER", "2"]`, `rack MAX_PER 2`, or a pod's objects.
 pub(crate) fn read(workload: &Field<'_>) -> Vec<Constraint> {
     let list = workload.get("constraints").gives("constraints");
     list.items().filter_map(|it| read_one(&it)).collect()
@@ -14,6 +14,10 @@ pub(crate) fn read(workload: &Field<'_>) -> Vec<Constraint> {
 fn read_one(item: &Field<'_>) -> Option<Constraint> {
     let words = match item.value.as_str() {
         Some(text) => text.trim().splitn(3, ' ').map(str::to_owned).collect(),
+        None if item.value.is_object() => {
+            let words = ["fieldName", "operator", "value"].map(|key| item.get(key).text());
+            words.into_iter().flatten().collect()
+        }
         None => item.texts(),
     };
     let constraint = match &words[..] {
@@ -60,4 +64,15 @@ pub(crate) fn write(constraints: &[Constraint], equals: &str) -> Value {
         Operator::Unlike(pattern) => json!([field, "UNLIKE", pattern]),
     };
     constraints.iter().map(write).collect()
+}
+
+/// Writes constraints in the form of pods.
+pub(crate) fn write_objects(constraints: &[Constraint]) -> Value {
+    let lists = write(constraints, "IS");
+    let lists = lists.as_array().into_iter().flatten();
+    let object = |words: &Vec<Value>| {
+        let keys = ["fieldName", "operator", "value"].into_iter();
+        Value::from_iter(keys.zip(words.iter().cloned()))
+    };
+    lists.filter_map(Value::as_array).map(object).collect()
 }

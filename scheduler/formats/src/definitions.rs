@@ -1,13 +1,14 @@
 //! The result of reading a document.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use scheduler_core::Name;
 use scheduler_core::request::{Change, Expect};
 use scheduler_core::spec::{Problem, Spec};
+use scheduler_core::state::State;
 use serde_json::Value;
 
-use crate::field::{Field, Reader};
+use crate::field::{Field, MAX_FINDINGS, Reader};
 
 /// A remark about one field of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,6 +96,40 @@ impl Definitions {
             origins,
         });
         self.workloads.extend(definition);
+    }
+
+    /// Returns a warning for each dependency of a service that is neither here nor in `state`.
+    pub fn unknown_dependencies(&self, state: &State) -> Vec<Finding> {
+        let services = self.workloads.iter();
+        let services = services.filter_map(|it| Some((it, it.spec.service()?)));
+        if services.clone().all(|(_, it)| it.dependencies.is_empty()) {
+            return Vec::new();
+        }
+        let here = services.clone().map(|(it, _)| &it.name);
+        let groups = self
+            .groups
+            .iter()
+            .map(|it| &it.0)
+            .chain(state.groups.keys());
+        let names = here
+            .chain(groups)
+            .chain(state.services().map(|it| &it.name));
+        let known = BTreeSet::from_iter(names.flat_map(|it| it.groups().chain([it.clone()])));
+        let mut warnings = Vec::new();
+        for (definition, service) in services {
+            let unknown = service
+                .dependencies
+                .iter()
+                .filter(|it| !known.contains(*it));
+            warnings.extend(unknown.map(|name| {
+                definition.origins.locate(&Problem {
+                    path: "dependencies".to_owned(),
+                    message: format!("names '{name}', which is not a service or group"),
+                })
+            }));
+        }
+        warnings.truncate(MAX_FINDINGS);
+        warnings
     }
 
     /// Returns the changes that store all definitions.

@@ -6,6 +6,9 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 use serde_json::{Map, Value};
 use thiserror::Error;
 
+use crate::Finding;
+use crate::field::MAX_FINDINGS;
+
 /// Maximum size of a document.
 pub const MAX_DOCUMENT_BYTES: usize = 16 << 20;
 
@@ -35,6 +38,9 @@ pub struct Document {
     /// The content. Several YAML documents are a list. YAML's scalars are all texts, so that `1.10`
     /// and `no` stay as they were written; the field that reads one decides its type.
     pub value: Value,
+    /// The keys that a JSON object has more than once. The last value counts, as in Marathon. In
+    /// YAML that is a mistake.
+    pub warnings: Vec<Finding>,
     lines: HashMap<String, usize>,
 }
 
@@ -52,7 +58,7 @@ impl Document {
     pub fn parse(bytes: &[u8]) -> Result<Self, SyntaxError> {
         let text = decode(bytes)?;
         if !text.trim_start().starts_with(['{', '[', '/']) {
-            return parse_yaml(&text);
+            return parse_yaml(&text, None);
         }
         let value = serde_json::from_str(&text).or_else(|cause| {
             let message = cause.to_string();
@@ -60,9 +66,13 @@ impl Document {
             error(cause.line(), format!("invalid JSON: {message}"))
         })?;
         // Only the YAML parser tells lines. It reads nearly all JSON.
-        let lines = parse_yaml(&text.replace('\t', " ")).map(|it| it.lines);
-        let lines = lines.unwrap_or_default();
-        Ok(Self { value, lines })
+        let yaml = parse_yaml(&text.replace('\t', " "), Some(Vec::new()));
+        let (lines, warnings) = yaml.map(|it| (it.lines, it.warnings)).unwrap_or_default();
+        Ok(Self {
+            value,
+            warnings,
+            lines,
+        })
     }
 
     /// Returns the line of a field, or that of the nearest one around it if it is missing.
@@ -96,7 +106,7 @@ fn decode(bytes: &[u8]) -> Result<String, SyntaxError> {
     }
 }
 
-fn parse_yaml(text: &str) -> Result<Document, SyntaxError> {
+fn parse_yaml(text: &str, repeated: Option<Vec<String>>) -> Result<Document, SyntaxError> {
     let mut yaml = Yaml {
         events: Box::new(Parser::new_from_str(text).map(|next| match next {
             Ok((event, span)) => Ok((event, span.start.line())),
@@ -108,6 +118,7 @@ fn parse_yaml(text: &str) -> Result<Document, SyntaxError> {
         lines: HashMap::new(),
         anchors: HashMap::new(),
         bytes: 0,
+        repeated,
     };
     let mut documents = Vec::new();
     loop {
@@ -133,7 +144,15 @@ fn parse_yaml(text: &str) -> Result<Document, SyntaxError> {
         }
         Err(all) => Value::Array(all),
     };
-    Ok(Document { value, lines })
+    let warning = |path: &String| Finding {
+        path: path.strip_prefix("(0)").unwrap_or(path).to_owned(),
+        message: "is set twice: the last value counts".to_owned(),
+    };
+    Ok(Document {
+        value,
+        warnings: yaml.repeated.iter().flatten().map(warning).collect(),
+        lines,
+    })
 }
 
 /// Returns the number of levels below a value.
@@ -155,6 +174,8 @@ struct Yaml<'a> {
     anchors: HashMap<usize, (Value, usize)>,
     /// Size of all values so far.
     bytes: usize,
+    /// The paths of repeated keys. `None` if they are mistakes.
+    repeated: Option<Vec<String>>,
 }
 
 impl<'a> Yaml<'a> {
@@ -226,7 +247,11 @@ impl<'a> Yaml<'a> {
             let (path, (event, start)) = (format!("{path}/{key}"), self.next()?);
             match self.value(event, start, &path, depth + 1)? {
                 Value::Object(inherited) if key == "<<" => merged.extend(inherited),
-                _ if map.contains_key(&key) => return error(line, format!("'{key}' is set twice")),
+                _ if map.contains_key(&key) => match &mut self.repeated {
+                    Some(paths) if paths.len() < MAX_FINDINGS => paths.push(path.clone()),
+                    Some(_) => {}
+                    None => return error(line, format!("'{key}' is set twice")),
+                },
                 value => _ = map.insert(key, value),
             }
             self.lines.insert(path, line);

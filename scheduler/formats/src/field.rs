@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::{Finding, Origins};
 
 /// Maximum number of mistakes, and of warnings, that are reported.
-const MAX_FINDINGS: usize = 100;
+pub(crate) const MAX_FINDINGS: usize = 100;
 
 /// Similarity from which a known key is suggested for an unknown one.
 const MIN_SIMILARITY: f64 = 0.8;

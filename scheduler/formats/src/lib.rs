@@ -23,6 +23,7 @@ pub use difference::differences;
 pub use document::{Document, MAX_DOCUMENT_BYTES, SyntaxError};
 
 use field::Field;
+use scheduler_core::Name;
 use serde_json::Value;
 
 /// Reads a file in any of the three formats: one definition, a list of them, or an export of
@@ -43,14 +44,23 @@ pub fn read(value: &Value) -> Result<Definitions, Vec<Finding>> {
     })
 }
 
+/// Returns the name that is most similar to an unknown one, if any is similar.
+pub fn similar_name<'a>(unknown: &Name, known: impl Iterator<Item = &'a Name>) -> Option<&'a Name> {
+    let rate = |it: &Name| strsim::normalized_damerau_levenshtein(it.as_str(), unknown.as_str());
+    let similar = known.map(|it| (rate(it), it)).filter(|it| it.0 >= 0.6);
+    Some(similar.max_by(|a, b| a.0.total_cmp(&b.0))?.1)
+}
+
 fn read_one(field: &Field<'_>, found: &mut Definitions) {
     let has = |keys: &[&str]| keys.iter().any(|key| field.has(key));
     if has(&["service", "job"]) {
         short::read(field, found);
     } else if has(&["app"]) {
         marathon::add_app(&field.get("app"), "", found);
-    } else if has(&["apps", "groups"]) {
+    } else if has(&["apps", "groups", "pods"]) {
         marathon::add_group(field, "", found);
+    } else if has(&["containers"]) {
+        marathon::add_pod(field, "", found);
     } else if has(&["id"]) {
         marathon::add_app(field, "", found);
     } else if has(&["name"]) && has(&["schedule", "parents"]) {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use scheduler_core::Timestamp;
-use scheduler_core::spec::{Command, Job, Trigger};
+use scheduler_core::spec::{Command, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
-    Deployment, Failure, FinishedRun, Instance, Outcome, Phase, RunResult, Shortage, State,
-    Waiting, Workload,
+    ContainerTask, Deployment, Failure, FinishedRun, Instance, Outcome, Phase, RunResult, Shortage,
+    State, Waiting, Workload,
 };
 use serde::{Deserialize, Serialize};
 
@@ -61,7 +61,7 @@ pub struct FailureStatus {
     pub message: String,
 }
 
-/// The state of an instance.
+/// The state of an instance, or of one container of a pod's instance.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct InstanceStatus {
     /// ID of its task.
@@ -147,17 +147,6 @@ impl Status {
     /// Summarizes a workload, without the lists.
     pub fn brief(workload: &Workload, now: Timestamp) -> Self {
         let spec = workload.spec();
-        let command = match &spec.task.command {
-            Command::OfImage => None,
-            Command::Shell(text) | Command::Program { program: text, .. } => Some(text.clone()),
-            Command::Arguments(words) => Some(words.join(" ")),
-        };
-        let command: Vec<_> = spec
-            .task
-            .image()
-            .into_iter()
-            .chain(command.as_deref())
-            .collect();
         let (mut summary, is_failing) = match spec.job() {
             Some(job) => job_summary(workload, job, now),
             None => service_summary(workload, now),
@@ -174,7 +163,7 @@ impl Status {
             deployment: workload.deployment.clone(),
             has_volumes: spec.task.has_persistent_volumes(),
             version: workload.current.version.to_string(),
-            command: command.join(": "),
+            command: command(&spec.task),
             trigger: spec.job().map(trigger),
             next_run: workload.runs.next.map(|it| it.to_string()),
             last_failure: workload.last_failure.as_ref().map(failure),
@@ -188,7 +177,7 @@ impl Status {
             instances: workload
                 .instances
                 .values()
-                .map(|it| instance(it, now))
+                .flat_map(|it| tasks(workload, it, now))
                 .collect(),
             versions: workload
                 .revisions
@@ -200,6 +189,20 @@ impl Status {
             ..Self::brief(workload, now)
         }
     }
+}
+
+/// Describes a task's image and command, or those of a pod's containers.
+fn command(task: &Task) -> String {
+    if task.pod.is_some() {
+        let describe = |it: &PodContainer| format!("{} ({})", it.name, command(&it.task));
+        return Vec::from_iter(task.containers().iter().map(describe)).join(", ");
+    }
+    let text = match &task.command {
+        Command::OfImage => None,
+        Command::Shell(text) | Command::Program { program: text, .. } => Some(text.clone()),
+        Command::Arguments(words) => Some(words.join(" ")),
+    };
+    Vec::from_iter(task.image().into_iter().chain(text.as_deref())).join(": ")
 }
 
 /// Returns the parts of a service's summary, and whether it is failing.
@@ -312,6 +315,42 @@ fn trigger(job: &Job) -> String {
         }
         _ => "on request".to_owned(),
     }
+}
+
+/// Describes an instance, or each container of a pod's instance.
+fn tasks(workload: &Workload, whole: &Instance, now: Timestamp) -> Vec<InstanceStatus> {
+    if whole.containers.is_empty() {
+        return vec![instance(whole, now)];
+    }
+    let describe = |(container, task): (&PodContainer, &ContainerTask)| {
+        let ports = container.ports.iter().filter_map(|it| whole.ports.get(*it));
+        let health = container.health_check.and_then(|it| whole.health.get(it));
+        let part = Instance {
+            task_id: task.task_id.clone(),
+            phase: match whole.phase {
+                Phase::Staging | Phase::Starting => task.phase,
+                phase => phase,
+            },
+            ports: ports.copied().collect(),
+            health: health.into_iter().cloned().collect(),
+            agent: whole.agent.clone(),
+            version: whole.version,
+            staged: whole.staged,
+            ..Instance::default()
+        };
+        let mut status = instance(&part, now);
+        if task.end.is_some() && whole.phase != Phase::Idle {
+            status.state = if task.is_broken() {
+                "failed"
+            } else {
+                "finished"
+            }
+            .to_owned();
+        }
+        status
+    };
+    let containers = workload.spec_of(whole).task.containers().iter();
+    containers.zip(&whole.containers).map(describe).collect()
 }
 
 fn instance(instance: &Instance, now: Timestamp) -> InstanceStatus {

@@ -1,7 +1,9 @@
+mod pods;
+
 use std::sync::Arc;
 
 use scheduler_core::Timestamp;
-use scheduler_core::spec::{Count, HostPort, Network};
+use scheduler_core::spec::{Count, Engine, HostPort, Network};
 use scheduler_core::state::{Delay, Revision, Workload};
 use serde_json::json;
 
@@ -196,7 +198,7 @@ fn mistakes_have_a_line_and_a_path() {
         ),
         (
             r#"{"id": "a", "containers": []}"#,
-            "1  pods are not supported",
+            "1 /containers must be a list of 1 to 100",
         ),
     ];
     for (text, start) in cases {
@@ -205,6 +207,59 @@ fn mistakes_have_a_line_and_a_path() {
             "{text}\n{}",
             mistakes(text)
         );
+    }
+}
+
+#[test]
+fn a_repeated_json_key_is_reported_with_its_line() {
+    let text = "{\"id\": \"a\", \"env\": {\"A\": 1,\n\"A\": 2}}";
+    let document = Document::parse(text.as_bytes()).unwrap();
+    assert_eq!(document.value["env"]["A"], 2);
+    let paths = Vec::from_iter(document.warnings.iter().map(|it| it.path.as_str()));
+    assert_eq!((paths, document.line("/env/A")), (vec!["/env/A"], Some(2)));
+}
+
+#[test]
+fn an_unknown_name_in_after_is_reported() {
+    let found = definitions(
+        "- {service: a, command: x, after: [db, bd]}\n- {service: db/main, command: x}",
+    );
+    let expected = Finding {
+        path: "(0)/after".to_owned(),
+        message: "names 'bd', which is not a service or group".to_owned(),
+    };
+    assert_eq!(found.unknown_dependencies(&Default::default()), [expected]);
+}
+
+#[test]
+fn an_image_needs_a_certain_containerizer_only_for_its_features() {
+    let private = r#"{"id": "a", "secrets": {"s": {"source": "/login"}},
+        "container": {"type": "MESOS", "docker": {"image": "x", "pullConfig": {"secret": "s"}}}}"#;
+    for (text, engine, secrets) in [
+        ("service: a\nimage: x", Engine::Any, 0),
+        (
+            "service: a\nimage: x\ncontainerizer: docker",
+            Engine::Docker,
+            0,
+        ),
+        ("service: a\nimage: x\npull_secret: login", Engine::Mesos, 1),
+        (
+            "service: a\nimage: x\nvolumes: [{path: k, secret: k}]",
+            Engine::Mesos,
+            1,
+        ),
+        ("service: a\ncommand: x\nnetwork: apps", Engine::Mesos, 0),
+        (private, Engine::Mesos, 1),
+    ] {
+        let old = workload(text);
+        let task = &old.spec().task;
+        assert_eq!(
+            (task.engine(), task.secrets().count()),
+            (engine, secrets),
+            "{text}"
+        );
+        let scaled = marathon::read_update(&old, &json!({"instances": 2})).unwrap();
+        assert_eq!(scaled.workloads[0].spec.task, *task, "{text}");
     }
 }
 

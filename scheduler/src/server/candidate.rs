@@ -5,7 +5,7 @@ use std::sync::Arc;
 use messages::v1::MasterInfo;
 use runtime::http::{Access, Help, Published, Request, Responder, Response};
 use runtime::{Actor, Context, Declaration, Node, Placement};
-use scheduler_api::{Route, routes};
+use scheduler_api::{Route, routes_with_metrics};
 use scheduler_core::backend::Backend;
 use scheduler_core::records::{self, Records};
 use tracing::info;
@@ -163,7 +163,7 @@ impl Actor for Candidate {
             "health",
             Published::new(help, |_| Response::empty(200)).gives(Access::Open),
         );
-        for route in routes(self.shared.clone()) {
+        for route in routes_with_metrics(self.shared.clone(), context.metrics()) {
             self.publish(route, context);
         }
         let Some(candidacy) = self.candidacy() else {

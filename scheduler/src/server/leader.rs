@@ -218,8 +218,10 @@ impl Leader {
         context: &mut Context<'_, Self>,
     ) {
         let launches = operations.iter().flat_map(|it| &it.launch);
+        let groups = operations.iter().flat_map(|it| &it.launch_group);
         let tasks: Vec<_> = launches
             .flat_map(|it| &it.task_infos)
+            .chain(groups.flat_map(|it| &it.task_group.tasks))
             .map(|it| it.task_id.clone())
             .collect();
         // The offer may have been rescinded while its tasks were stored.

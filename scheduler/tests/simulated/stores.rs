@@ -1,8 +1,17 @@
 //! Tests the stores of `mesos-scheduler`.
 
+use std::future::ready;
+use std::net::TcpListener;
 use std::sync::Arc;
+use std::time::Duration;
 
-use frameworks::server::store::{RedbStore, SealedStore, Store, StoreError, ZooKeeperStore};
+use client::http_client::{Endpoint, fetch};
+use daemon::flags::Loaded;
+use frameworks::server::store::{
+    Pending, RedbStore, SealedStore, Store, StoreError, ZooKeeperStore,
+};
+use frameworks::server::{self, Options, Ports, Surroundings};
+use runtime::{Limits, World};
 use scheduler_core::records::{Records, Write};
 use zookeeper::ZooKeeper as _;
 use zookeeper::model::{Ensemble, Loss};
@@ -79,4 +88,60 @@ async fn a_file_keeps_records_and_its_secrets_need_the_key() {
 
     let _first = open(None);
     assert!(RedbStore::open(folder.path()).is_err());
+}
+
+/// A store that fails at its first write, and leaves open whether that is stored.
+struct FailingStore;
+
+impl Store for FailingStore {
+    fn take_over(&self) -> Pending<Records> {
+        Box::pin(ready(Ok(Records::new())))
+    }
+
+    fn commit(&self, _: Vec<Write>) -> Pending<()> {
+        Box::pin(ready(Err(StoreError::LeaseExpired)))
+    }
+}
+
+#[test]
+fn a_leader_that_fails_in_a_write_does_not_ask_for_the_request_again() {
+    let silent_master = TcpListener::bind("127.0.0.1:0").unwrap();
+    let master = format!("--master={}", silent_master.local_addr().unwrap());
+    let arguments = [
+        "--ip=127.0.0.1",
+        "--hostname=127.0.0.1",
+        "--port=0",
+        &master,
+    ];
+    let Ok(Loaded::Run(flags)) = server::PROGRAM.load(arguments.map(str::to_owned), []) else {
+        panic!("the flags are wrong");
+    };
+    let ports = Ports {
+        store: Arc::new(FailingStore),
+        zookeeper: None,
+    };
+    let surroundings = Surroundings {
+        world: World::Real,
+        shown: flags.shown(),
+        limits: Limits::default(),
+    };
+    let response = runtime::run(async {
+        let options = Options::read(&flags, |_| None).unwrap();
+        let running = server::start(options, ports, surroundings).await.unwrap();
+        let endpoint = Endpoint::at(&running.node.address().to_string(), "/v1/workloads").unwrap();
+        loop {
+            let request = http::Request::post("/").body("job: a\ncommand: x".into());
+            let timeout = Duration::from_secs(60);
+            let response = fetch::fetch(&running.node, &endpoint, request.unwrap(), timeout, 1000);
+            let response = response
+                .await
+                .unwrap()
+                .map(|it| String::from_utf8_lossy(&it).into_owned());
+            if response.status() != 404 && !response.body().contains("no scheduler leads yet") {
+                return response;
+            }
+        }
+    });
+    assert_eq!(response.status(), 500, "{}", response.body());
+    assert!(response.body().contains("may have made the change"));
 }

@@ -59,7 +59,7 @@ impl Deploy {
                     .collect(),
             )
         })?;
-        for warning in &found.warnings {
+        for warning in document.warnings.iter().chain(&found.warnings) {
             note(&format!(
                 "warning: {}",
                 describe(&warning.path, &warning.message)

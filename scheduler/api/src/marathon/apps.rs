@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 
 use super::selector::Selector;
 use super::{
-    DEPLOYMENT_HEADER, deployed, deployment_id, embed, find_app, has_only, service, set, tasks,
+    AppView, DEPLOYMENT_HEADER, all_apps, deployed, deployment_id, find_app, has_only, service,
+    set, tasks,
 };
 use crate::call::{Call, Handled, name, ok};
 use crate::error::Error;
@@ -44,7 +45,9 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             call.deploy(vec![Change::Restart(find(id)?.name.clone())])?,
         )),
         ("GET", id) => {
-            ok(&json!({"app": app_with_state(find(id)?, Embed { tasks: true, ..embed(call) })}))
+            let mut view = AppView::of(call);
+            view.embed.tasks = true;
+            ok(&json!({"app": view.show(find(id)?)}))
         }
         ("PUT" | "PATCH", id) => {
             let name = name(id)?;
@@ -74,7 +77,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
 
 fn list(call: &Call<'_>, group: Option<&Name>) -> Handled {
     let filter = |key| call.request.query(key).unwrap_or_default().to_lowercase();
-    let (id, cmd, embed) = (filter("id"), filter("cmd"), embed(call));
+    let (id, cmd, view) = (filter("id"), filter("cmd"), AppView::of(call));
     let selector = Selector::parse(call.request.query("label").unwrap_or_default())?;
     let is_wanted = |app: &&Workload| {
         let task = &app.spec().task;
@@ -87,11 +90,9 @@ fn list(call: &Call<'_>, group: Option<&Name>) -> Handled {
             && command.to_lowercase().contains(&cmd)
             && selector.matches(&task.labels)
     };
-    let apps = call
-        .state
-        .services()
+    let apps = all_apps(call.state)
         .filter(is_wanted)
-        .map(|it| app_with_state(it, embed));
+        .map(|it| view.show(it));
     ok(&Value::from_iter([("apps", Value::from_iter(apps))]))
 }
 

@@ -5,8 +5,8 @@ use scheduler_core::request::Request;
 use scheduler_formats::marathon;
 use serde_json::{Value, json};
 
-use super::{deployed, find_app};
-use crate::call::{Call, Handled, ok};
+use super::deployed;
+use crate::call::{Call, Handled, name, ok};
 use crate::submission::Reply;
 
 pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
@@ -41,9 +41,7 @@ pub(crate) fn queue(call: &Call<'_>, path: &[&str]) -> Handled {
                 .filter_map(|it| marathon::queue_item(it, call.now));
             ok(&json!({"queue": Value::from_iter(items)}))
         }
-        ("DELETE", [id @ .., "delay"]) => Ok(Reply::empty_after(Request::ResetDelay(
-            find_app(call.state, id)?.name.clone(),
-        ))),
+        ("DELETE", [id @ .., "delay"]) => Ok(Reply::empty_after(Request::ResetDelay(name(id)?))),
         _ => call.unknown(),
     }
 }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 
 use bytes::Bytes;
 use runtime::http::{Request, Responder, StreamHead, StreamWriter};
+use runtime::metrics::{Counter, Metrics};
 use scheduler_core::Name;
 use scheduler_core::backend::Backend;
 use scheduler_core::event::Event;
@@ -26,6 +27,7 @@ pub(crate) struct Subscribers {
     listen: Once,
     next_id: AtomicU64,
     streams: Arc<Streams>,
+    refused: Counter,
 }
 
 #[derive(Default)]
@@ -38,17 +40,24 @@ struct Stream {
 }
 
 impl Subscribers {
-    pub(crate) fn new(backend: Arc<dyn Backend>) -> Self {
+    pub(crate) fn new(backend: Arc<dyn Backend>, metrics: &Metrics) -> Self {
+        let streams = Arc::<Streams>::default();
+        let open = Arc::downgrade(&streams);
+        metrics.pull_gauge("scheduler/event_streams", move || {
+            open.upgrade().map_or(0, |it| it.lock().len()) as f64
+        });
         Self {
             backend,
             listen: Once::new(),
             next_id: AtomicU64::new(0),
-            streams: Arc::default(),
+            streams,
+            refused: metrics.counter("scheduler/event_streams_refused"),
         }
     }
 
     pub(crate) fn add(&self, request: &Request, responder: Responder) {
         if self.streams.lock().len() >= MAX_SUBSCRIBERS {
+            self.refused.increment();
             let error = Error::new(
                 503,
                 format!("{MAX_SUBSCRIBERS} clients follow the events already"),
@@ -137,6 +146,16 @@ fn translate(event: &Event, state: &State) -> Option<(&'static str, Value)> {
         )
     };
     Some(match event {
+        Event::Defined(name, revision) if revision.spec.is_pod() => {
+            let kind = match app(name)?.revisions.len() {
+                1 => "pod_created_event",
+                _ => "pod_updated_event",
+            };
+            (
+                kind,
+                json!({"clientIp": "", "uri": format!("/v2/pods/{name}")}),
+            )
+        }
         Event::Defined(name, revision) => {
             let definition = marathon::app(app(name)?, revision);
             (
@@ -180,11 +199,13 @@ fn translate(event: &Event, state: &State) -> Option<(&'static str, Value)> {
                 about(name, instance, reason),
             )
         }
-        Event::StepStarted(deployment) => ("deployment_info", progress(deployment)),
-        Event::StepSucceeded(deployment) => ("deployment_step_success", progress(deployment)),
+        Event::StepStarted(deployment) => ("deployment_info", progress(deployment, state)),
+        Event::StepSucceeded(deployment) => {
+            ("deployment_step_success", progress(deployment, state))
+        }
         Event::DeploymentEnded(deployment) => match deployment.end {
-            Some((_, Outcome::Succeeded)) => ("deployment_success", progress(deployment)),
-            _ => ("deployment_failed", progress(deployment)),
+            Some((_, Outcome::Succeeded)) => ("deployment_success", progress(deployment, state)),
+            _ => ("deployment_failed", progress(deployment, state)),
         },
         Event::TaskChanged { .. } | Event::RunEnded(..) => return None,
     })
@@ -207,8 +228,11 @@ fn about(name: &Name, instance: &Instance, mut data: Value) -> Value {
     data
 }
 
-fn progress(deployment: &Deployment) -> Value {
-    let (steps, version) = (marathon::steps(deployment), deployment.version.to_string());
+fn progress(deployment: &Deployment, state: &State) -> Value {
+    let (steps, version) = (
+        marathon::steps_in(deployment, state),
+        deployment.version.to_string(),
+    );
     // PyPI's `marathon` needs the groups before and after, which Marathon 1.11 leaves out.
     let group =
         json!({"id": "/", "apps": [], "groups": [], "dependencies": [], "version": version});

@@ -3,41 +3,41 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-use scheduler_core::Name;
 use scheduler_core::request::{Change, Expect};
 use scheduler_core::spec::Count;
 use scheduler_core::state::{State, Workload};
+use scheduler_core::{Name, Version};
 use scheduler_formats::Definitions;
-use scheduler_formats::marathon::{self, Embed, app_with_state};
+use scheduler_formats::marathon;
 use serde_json::{Value, json};
 
-use super::{deployed, embed, has_only, set};
+use super::{AppView, deployed, group_versions, has_only, is_app, pods, set};
 use crate::call::{Call, Handled, ok};
 use crate::error::Error;
-
-const NO_VERSIONS: &str = "groups keep no versions: restore each app's, or deploy the group again";
 
 pub(crate) fn serve(call: &Call<'_>, segments: &[&str]) -> Handled {
     let (state, path) = (call.state, segments.join("/"));
     match (call.method(), segments) {
-        ("GET", [.., "versions"] | [.., "versions", _]) => Err(Error::new(404, NO_VERSIONS)),
-        ("GET", [group @ .., "apps"]) if !exists(state, &path) => {
-            let group = group.join("/");
-            let apps = apps_in(state, existing(state, &group)?);
-            ok(&Value::from_iter(
-                apps.map(|it| app_with_state(it, embed(call))),
+        ("GET", [group @ .., "versions"]) => {
+            let versions = group_versions::list(state, existing(state, &group.join("/"))?);
+            ok(&Vec::from_iter(
+                versions.iter().rev().map(ToString::to_string),
             ))
         }
-        ("GET", _) => ok(&render(
-            state,
-            &all_groups(state),
-            existing(state, &path)?,
-            embed(call),
-        )),
+        ("GET", [group @ .., "versions", version]) => {
+            show_version(state, existing(state, &group.join("/"))?, version)
+        }
+        ("GET", [group @ .., "apps"]) if !exists(state, &path) => {
+            let group = group.join("/");
+            let apps = services_in(state, existing(state, &group)?).filter(|it| is_app(it));
+            let view = AppView::of(call);
+            ok(&Value::from_iter(apps.map(|it| view.show(it))))
+        }
+        ("GET", _) => show_current(call, existing(state, &path)?),
         ("POST" | "PUT", _) => store(call, &path),
         ("DELETE", _) => {
-            let apps =
-                apps_in(state, existing(state, &path)?).map(|it| Change::Remove(it.name.clone()));
+            let apps = services_in(state, existing(state, &path)?)
+                .map(|it| Change::Remove(it.name.clone()));
             let groups = state
                 .groups
                 .keys()
@@ -50,7 +50,7 @@ pub(crate) fn serve(call: &Call<'_>, segments: &[&str]) -> Handled {
 }
 
 /// Returns the rest of a name that is below the group at `path`. The root's path is empty.
-fn below<'a>(name: &'a Name, path: &str) -> Option<&'a str> {
+pub(super) fn below<'a>(name: &'a Name, path: &str) -> Option<&'a str> {
     match path {
         "" => Some(name.as_str()),
         _ => name.as_str().strip_prefix(path)?.strip_prefix('/'),
@@ -62,7 +62,10 @@ fn is_child(name: &Name, path: &str) -> bool {
 }
 
 /// Iterates over the services below a group, at any depth.
-fn apps_in<'a>(state: &'a State, path: &'a str) -> impl Iterator<Item = &'a Workload> {
+pub(super) fn services_in<'a>(
+    state: &'a State,
+    path: &'a str,
+) -> impl Iterator<Item = &'a Workload> {
     // Names with the same beginning are neighbours, so the others are not visited.
     let first = path
         .parse::<Name>()
@@ -102,44 +105,77 @@ fn existing<'a>(state: &State, path: &'a str) -> Result<&'a str, Error> {
     }
 }
 
-fn render(state: &State, groups: &BTreeSet<Name>, path: &str, embed: Embed) -> Value {
+/// Writes a group at a version. `show` writes a service, or leaves it out.
+fn render(
+    state: &State,
+    groups: &BTreeSet<Name>,
+    path: &str,
+    version: Version,
+    show: &dyn Fn(&Workload) -> Option<Value>,
+) -> Value {
     let name = path.parse::<Name>().ok();
     let stored = name.as_ref().and_then(|it| state.groups.get(it));
     let dependencies = stored
         .into_iter()
         .flat_map(|it| &it.dependencies)
         .map(marathon::id);
-    let apps = apps_in(state, path).filter(|it| is_child(&it.name, path));
+    let members = |pods: bool| {
+        let own = services_in(state, path).filter(|it| is_child(&it.name, path));
+        Value::from_iter(own.filter(|it| it.spec().is_pod() == pods).filter_map(show))
+    };
     let near = groups.range((
         name.map_or(Bound::Unbounded, Bound::Excluded),
         Bound::Unbounded,
     ));
     let inner = near
         .take_while(|it| it.as_str().starts_with(path))
-        .filter(|it| is_child(it, path));
-    let mut group = json!({
-        "id": format!("/{path}"),
-        "dependencies": Value::from_iter(dependencies),
-        "pods": [],
-        "version": state.version.to_string(),
-    });
-    set(
-        &mut group,
-        "apps",
-        Value::from_iter(apps.map(|it| app_with_state(it, embed))),
-    );
-    set(
-        &mut group,
-        "groups",
-        Value::from_iter(inner.map(|it| render(state, groups, it.as_str(), embed))),
-    );
-    group
+        .filter(|it| is_child(it, path))
+        .map(|it| render(state, groups, it.as_str(), version, show));
+    Value::from_iter([
+        ("id", json!(format!("/{path}"))),
+        ("dependencies", dependencies.collect()),
+        ("version", json!(version.to_string())),
+        ("apps", members(false)),
+        ("pods", members(true)),
+        ("groups", inner.collect()),
+    ])
+}
+
+fn show_current(call: &Call<'_>, path: &str) -> Handled {
+    let (state, view) = (call.state, AppView::of(call));
+    let show = |it: &Workload| match it.spec().is_pod() {
+        true => Some(pods::current(it)),
+        false => Some(view.show(it)),
+    };
+    ok(&render(
+        state,
+        &all_groups(state),
+        path,
+        state.version,
+        &show,
+    ))
+}
+
+fn show_version(state: &State, path: &str, version: &str) -> Handled {
+    let version = group_versions::parse(state, path, version)?;
+    let show = |it: &Workload| {
+        let revision = group_versions::revision_at(it, version)?;
+        Some(match it.spec().is_pod() {
+            true => marathon::pod(it, revision),
+            false => marathon::app(it, revision),
+        })
+    };
+    ok(&render(state, &all_groups(state), path, version, &show))
 }
 
 fn store(call: &Call<'_>, base: &str) -> Handled {
     let (state, mut body, is_new) = (call.state, call.body()?, call.method() == "POST");
     if has_only(&body, "version") {
-        return Err(Error::field("/version", NO_VERSIONS));
+        let text = body.get("version").and_then(Value::as_str);
+        let version =
+            group_versions::parse(state, existing(state, base)?, text.unwrap_or_default())?;
+        let changes = group_versions::restore(state, base, version);
+        return Ok(deployed(200, call.deploy(changes)?));
     }
     if body.get("scaleBy").is_some_and(|it| !it.is_null()) {
         return scale(call, existing(state, base)?, &body);
@@ -165,7 +201,7 @@ fn store(call: &Call<'_>, base: &str) -> Handled {
 }
 
 /// Returns the removals of what an update leaves out. As in Marathon, `apps` and `groups` each
-/// replace the present list if they are there.
+/// replace the present list if they are there, and a pod only goes with its group.
 fn removals(state: &State, path: &str, body: &Value, found: &Definitions) -> Vec<Change> {
     let has = |key| body.get(key).is_some_and(|it| !it.is_null());
     let named = found
@@ -176,15 +212,17 @@ fn removals(state: &State, path: &str, body: &Value, found: &Definitions) -> Vec
     let kept: BTreeSet<_> = named
         .flat_map(|it| it.groups().chain([it.clone()]))
         .collect();
-    let apps = apps_in(state, path).map(|it| &it.name);
-    let apps = apps.filter(|it| {
-        !kept.contains(*it) && has(if is_child(it, path) { "apps" } else { "groups" })
-    });
+    let is_left_out = |it: &&Workload| match (is_child(&it.name, path), it.spec().is_pod()) {
+        _ if kept.contains(&it.name) => false,
+        (true, is_pod) => has("apps") && !is_pod,
+        (false, false) => has("groups"),
+        (false, true) => has("groups") && it.name.groups().any(|it| !kept.contains(&it)),
+    };
+    let apps = services_in(state, path).filter(is_left_out);
     let groups = state.groups.keys();
     let groups =
         groups.filter(|it| has("groups") && below(it, path).is_some() && !kept.contains(*it));
-    apps.cloned()
-        .map(Change::Remove)
+    apps.map(|it| Change::Remove(it.name.clone()))
         .chain(groups.cloned().map(Change::RemoveGroup))
         .collect()
 }
@@ -203,6 +241,11 @@ fn scale(call: &Call<'_>, path: &str, body: &Value) -> Handled {
     };
     Ok(deployed(
         200,
-        call.deploy(apps_in(call.state, path).filter_map(change).collect())?,
+        call.deploy(
+            services_in(call.state, path)
+                .filter(|it| is_app(it))
+                .filter_map(change)
+                .collect(),
+        )?,
     ))
 }

@@ -1,7 +1,6 @@
-//! `/ping`, `/v2/info`, `/v2/leader` and `/v2/pods`.
+//! `/ping`, `/v2/info` and `/v2/leader`.
 
 use runtime::http::Response;
-use scheduler_formats::marathon::NO_PODS;
 use serde_json::json;
 
 use crate::call::{Call, Handled, ok};
@@ -60,14 +59,5 @@ pub(crate) fn leader(call: &Call<'_>, path: &[&str]) -> Handled {
             ok(&json!({"message": "Leadership abdicated"}))
         }
         _ => call.unknown(),
-    }
-}
-
-/// Lists no pods, so that tools which list everything work, and refuses all else.
-pub(crate) fn pods(call: &Call<'_>, path: &[&str]) -> Handled {
-    match (call.method(), path) {
-        ("GET", [] | ["::status"]) => ok(&json!([])),
-        ("GET", _) => Err(Error::new(404, NO_PODS)),
-        _ => Err(Error::new(422, NO_PODS)),
     }
 }

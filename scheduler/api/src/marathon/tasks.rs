@@ -8,14 +8,14 @@ use scheduler_core::state::{Instance, Phase, Workload};
 use scheduler_formats::marathon;
 use serde_json::{Value, json};
 
-use super::deployed;
+use super::{all_apps, deployed};
 use crate::call::{Call, Handled, ok, parameters};
 use crate::error::Error;
 use crate::submission::Reply;
 
 pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
     match (call.method(), path) {
-        ("GET", []) => list(call, call.state.services()),
+        ("GET", []) => list(call, all_apps(call.state)),
         ("POST", ["delete"]) => kill_listed(call),
         _ => call.unknown(),
     }
@@ -87,7 +87,7 @@ pub(super) fn kill_of_app(call: &Call<'_>, app: &Workload, id: Option<&str>) -> 
 }
 
 /// Kills tasks. Answers with `body`, unless that starts a deployment.
-fn kill(call: &Call<'_>, ids: Vec<String>, body: Value) -> Handled {
+pub(super) fn kill(call: &Call<'_>, ids: Vec<String>, body: Value) -> Handled {
     let then = match (call.flag("scale", false)?, call.flag("wipe", false)?) {
         (true, true) => return Err(Error::new(400, "'scale' and 'wipe' can't be combined")),
         (true, false) => AfterKill::Scale,

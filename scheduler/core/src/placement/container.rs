@@ -22,11 +22,16 @@ pub(super) fn container_info(parts: &TaskParts<'_>) -> Option<ContainerInfo> {
         return None;
     }
     let mappings = port_mappings(task, &parts.instance.ports);
-    let info = match &task.container {
-        Some(container) if container.engine == Engine::Docker => {
-            docker(container, &task.network, mappings)
-        }
-        container => mesos(container.as_ref(), &task.network, mappings),
+    let in_mesos = mesos(parts, task, mappings.clone());
+    let info = match task.container.as_ref().map(|it| (it, it.engine)) {
+        Some((container, Engine::Docker)) => docker(container, &task.network, mappings),
+        // An agent without the Docker containerizer runs such a task by its other fields.
+        Some((container, Engine::Any)) => ContainerInfo {
+            mesos: in_mesos.mesos,
+            network_infos: in_mesos.network_infos,
+            ..docker(container, &task.network, mappings)
+        },
+        Some((_, Engine::Mesos)) | None => in_mesos,
     };
     Some(ContainerInfo { volumes, ..info })
 }
@@ -66,24 +71,26 @@ fn docker(
     }
 }
 
-fn mesos(
-    container: Option<&Container>,
-    network: &Network,
+/// Returns a container of the Mesos containerizer, without volumes.
+pub(super) fn mesos(
+    parts: &TaskParts<'_>,
+    task: &Task,
     mappings: Vec<network_info::PortMapping>,
 ) -> ContainerInfo {
-    let image = container.and_then(|container| {
+    let image = task.container.as_ref().and_then(|container| {
         let name = container.image.clone()?;
         Some(v1::Image {
             r#type: image::Type::Docker.into(),
             docker: Some(image::Docker {
                 name,
+                config: container.pull_config.as_ref().map(|it| parts.secret(it)),
                 ..image::Docker::default()
             }),
             cached: Some(!container.force_pull),
             appc: None,
         })
     });
-    let name = match network {
+    let name = match &task.network {
         Network::Host => None,
         Network::Bridge => Some(MESOS_BRIDGE),
         Network::Named(name) => Some(name.as_str()),
@@ -108,7 +115,10 @@ fn network_infos(
     name.map(info).into_iter().collect()
 }
 
-fn port_mappings(task: &Task, numbers: &[Option<u16>]) -> Vec<network_info::PortMapping> {
+pub(super) fn port_mappings(
+    task: &Task,
+    numbers: &[Option<u16>],
+) -> Vec<network_info::PortMapping> {
     let mut mappings = Vec::new();
     for (port, number) in task.ports.iter().zip(numbers) {
         if let (Some(host), Some(inner)) = (*number, inner_port(task, port, *number))
@@ -135,7 +145,7 @@ pub(super) fn mount(volume: &Volume) -> v1::Volume {
 }
 
 /// Returns a volume of the container. A persistent one is a resource instead.
-fn volume(volume: &Volume, parts: &TaskParts<'_>) -> Option<v1::Volume> {
+pub(super) fn volume(volume: &Volume, parts: &TaskParts<'_>) -> Option<v1::Volume> {
     let source = match &volume.source {
         VolumeSource::Persistent { .. } => return None,
         VolumeSource::Host(path) => {

@@ -2,10 +2,12 @@
 
 mod constraints;
 mod container;
+mod pod;
 mod room;
 mod task_info;
 
 pub(crate) use constraints::{Constraints, whole_match};
+pub(crate) use pod::task_group;
 pub(crate) use room::{Allotment, Room, shortage_on_idle_agent};
 pub(crate) use task_info::{TaskParts, inner_port, task_info};
 

@@ -10,7 +10,7 @@ use model::resources::{Reservation, ReservationKind, Resource, Scalar, Value, Va
 use model::{Resources, Role};
 use runtime_core::Env;
 
-use crate::spec::{HostPort, Port, Task, Volume};
+use crate::spec::{self, HostPort, Port, Task, Volume};
 use crate::state::{Agent, Shortage};
 
 /// Key of the label on a reservation for a persistent volume. Its value is the volume's ID.
@@ -34,6 +34,8 @@ pub(crate) struct Room {
 #[derive(Debug, Default)]
 pub(crate) struct Allotment {
     pub(crate) resources: Vec<v1::Resource>,
+    /// For a pod, the resources of each container. The others are its executor's.
+    pub(crate) containers: Vec<Vec<v1::Resource>>,
     /// The agent's port for each of the task's.
     pub(crate) ports: Vec<Option<u16>>,
     /// The ID of each persistent volume, by its path.
@@ -80,16 +82,19 @@ impl Room {
         env: &mut Env<'_>,
     ) -> Result<Allotment, Shortage> {
         let mut usable = self.free.filter(|resource| is_accepted(task, resource));
-        let mut taken = Resources::new();
-        for (name, amount, shortage) in scalars(task) {
-            taken += take_scalar(&mut usable, name, amount).ok_or(shortage)?;
-        }
+        let mut taken = take_scalars(&mut usable, task.resources)?;
         let ports = take_ports(task, &mut usable, &mut taken, env).ok_or(Shortage::Ports)?;
         let mut allotment = Allotment {
             resources: taken.to_proto(),
+            containers: Vec::new(),
             ports,
             volumes: volumes.clone(),
         };
+        for container in task.containers() {
+            let part = take_scalars(&mut usable, container.task.resources)?;
+            allotment.containers.push(part.to_proto());
+            taken += part;
+        }
         for id in volumes.values() {
             let volume = self.volumes.get(id).filter(|it| it.is_persistent_volume());
             allotment
@@ -204,6 +209,14 @@ impl Room {
         self.tasks.push(task);
     }
 
+    /// Adds a group of tasks whose resources were taken.
+    pub(crate) fn launch_group(&mut self, group: operation::LaunchGroup) {
+        self.operations.push(Operation {
+            launch_group: Some(group),
+            ..of(operation::Type::LaunchGroup)
+        });
+    }
+
     /// Returns the operations for the offer. Without any, it is declined.
     pub(crate) fn into_operations(mut self) -> Vec<Operation> {
         if !self.tasks.is_empty() {
@@ -238,14 +251,21 @@ fn is_accepted(task: &Task, resource: &Resource) -> bool {
     task.accepted_roles.is_empty() || task.accepted_roles.iter().any(|it| it == role)
 }
 
-fn scalars(task: &Task) -> [(&'static str, f64, Shortage); 4] {
-    let resources = task.resources;
+fn scalars(resources: spec::Resources) -> [(&'static str, f64, Shortage); 4] {
     [
         ("cpus", resources.cpus, Shortage::Cpus),
         ("mem", resources.mem, Shortage::Mem),
         ("disk", resources.disk, Shortage::Disk),
         ("gpus", resources.gpus.into(), Shortage::Gpus),
     ]
+}
+
+fn take_scalars(usable: &mut Resources, wanted: spec::Resources) -> Result<Resources, Shortage> {
+    let mut taken = Resources::new();
+    for (name, amount, shortage) in scalars(wanted) {
+        taken += take_scalar(usable, name, amount).ok_or(shortage)?;
+    }
+    Ok(taken)
 }
 
 /// Takes an amount of a resource, the reserved part first.
@@ -335,7 +355,7 @@ fn random_port(usable: &Resources, env: &mut Env<'_>) -> Option<u16> {
 pub(crate) fn shortage_on_idle_agent(task: &Task, total: &Resources) -> Option<Shortage> {
     let usable = total.filter(|resource| is_accepted(task, resource));
     let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
-    for (name, amount, shortage) in scalars(task) {
+    for (name, amount, shortage) in scalars(task.total_resources()) {
         let more = if shortage == Shortage::Disk {
             volumes as f64
         } else {

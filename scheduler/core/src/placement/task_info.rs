@@ -10,8 +10,13 @@ use messages::v1::{self, CommandInfo, DiscoveryInfo, TaskInfo, command_info, dis
 
 use super::container::container_info;
 use crate::Name;
-use crate::spec::{Checker, Command, EnvValue, Fetch, Network, Port, PortRef, Probe, Task};
+use crate::spec::{
+    Checker, Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task,
+};
 use crate::state::{Instance, Revision, Run, Secret};
+
+/// The variables that the scheduler sets, by their names.
+pub(super) type Variables = BTreeMap<String, String>;
 
 /// Everything that a task is made of, except its resources.
 pub(crate) struct TaskParts<'a> {
@@ -25,35 +30,23 @@ pub(crate) struct TaskParts<'a> {
 
 /// Returns the task to launch.
 pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> TaskInfo {
-    let (spec, instance) = (&parts.revision.spec, parts.instance);
-    let limit = |(name, limit): (&String, &Option<f64>)| {
-        (
-            name.clone(),
-            v1::value::Scalar {
-                value: limit.unwrap_or(f64::INFINITY),
-            },
-        )
-    };
+    let (spec, mut variables) = (&parts.revision.spec, Variables::new());
+    let mut set = |name: &str, value: String| drop(variables.insert(name.to_owned(), value));
+    parts.port_variables(&mut set);
+    match parts.run {
+        Some(run) => parts.job_variables(run, &mut set),
+        None => parts.service_variables(&mut set),
+    }
+    let mut checks = spec.service().into_iter().flat_map(|it| &it.health_checks);
+    let check = checks.find(|it| it.checker == Checker::Agent);
     TaskInfo {
         name: parts.name.task_name(),
-        task_id: v1::TaskId {
-            value: instance.task_id.clone(),
-        },
-        agent_id: v1::AgentId {
-            value: instance.agent.id.clone(),
-        },
         resources,
-        command: Some(parts.command()),
         container: container_info(parts),
-        health_check: parts.health_check(),
-        kill_policy: spec.task.kill_grace.map(|grace| v1::KillPolicy {
-            grace_period: Some(duration(grace)),
-        }),
-        labels: labels(&spec.task.labels),
-        discovery: spec.service().map(|_| parts.discovery()),
+        health_check: check.and_then(|it| parts.health_check(it)),
+        discovery: spec.service().map(|_| parts.discovery(parts.ports())),
         max_completion_time: spec.job().and_then(|job| job.time_limit).map(duration),
-        limits: spec.task.limits.iter().map(limit).collect(),
-        ..TaskInfo::default()
+        ..parts.basic_info(&spec.task, &parts.instance.task_id, variables)
     }
 }
 
@@ -66,12 +59,12 @@ pub(crate) fn inner_port(task: &Task, port: &Port, on_host: Option<u16>) -> Opti
 }
 
 impl TaskParts<'_> {
-    fn task(&self) -> &Task {
+    pub(super) fn task(&self) -> &Task {
         &self.revision.spec.task
     }
 
     /// Iterates over the task's ports with their numbers on the agent.
-    fn ports(&self) -> impl Iterator<Item = (&Port, Option<u16>)> {
+    pub(super) fn ports(&self) -> impl Iterator<Item = (&Port, Option<u16>)> {
         self.task()
             .ports
             .iter()
@@ -90,8 +83,32 @@ impl TaskParts<'_> {
         }
     }
 
-    fn command(&self) -> CommandInfo {
-        let task = self.task();
+    /// Returns the parts of a `TaskInfo` that a pod's container has as any other task does.
+    /// `variables` are the scheduler's, which those of `task` override.
+    pub(super) fn basic_info(&self, task: &Task, id: &str, variables: Variables) -> TaskInfo {
+        let limit = |(name, limit): (&String, &Option<f64>)| {
+            let value = limit.unwrap_or(f64::INFINITY);
+            (name.clone(), v1::value::Scalar { value })
+        };
+        let environment = self.environment(task, id, variables);
+        TaskInfo {
+            task_id: v1::TaskId {
+                value: id.to_owned(),
+            },
+            agent_id: v1::AgentId {
+                value: self.instance.agent.id.clone(),
+            },
+            command: Some(self.command(task, environment)),
+            kill_policy: task.kill_grace.map(|grace| v1::KillPolicy {
+                grace_period: Some(duration(grace)),
+            }),
+            labels: labels(&task.labels),
+            limits: task.limits.iter().map(limit).collect(),
+            ..TaskInfo::default()
+        }
+    }
+
+    fn command(&self, task: &Task, environment: v1::Environment) -> CommandInfo {
         let (is_shell, mut value, mut arguments) = match task.command.clone() {
             Command::OfImage => (false, None, Vec::new()),
             Command::Shell(text) => (true, Some(text), Vec::new()),
@@ -114,7 +131,7 @@ impl TaskParts<'_> {
         };
         CommandInfo {
             uris: task.fetch.iter().map(uri).collect(),
-            environment: Some(self.environment()),
+            environment: Some(environment),
             shell: Some(is_shell),
             value,
             arguments,
@@ -122,21 +139,14 @@ impl TaskParts<'_> {
         }
     }
 
-    fn environment(&self) -> v1::Environment {
-        let mut texts = BTreeMap::new();
-        let mut set = |name: &str, value: String| drop(texts.insert(name.to_owned(), value));
-        set("HOST", self.instance.agent.host.clone());
-        set("MESOS_TASK_ID", self.instance.task_id.clone());
-        self.port_variables(&mut set);
-        match self.run {
-            Some(run) => self.job_variables(run, &mut set),
-            None => self.service_variables(&mut set),
-        }
+    fn environment(&self, task: &Task, id: &str, mut texts: Variables) -> v1::Environment {
+        texts.insert("HOST".to_owned(), self.instance.agent.host.clone());
+        texts.insert("MESOS_TASK_ID".to_owned(), id.to_owned());
         let mut all: BTreeMap<_, _> = texts
             .into_iter()
             .map(|(name, text)| (name, EnvValue::Text(text)))
             .collect();
-        all.extend(self.task().env.clone());
+        all.extend(task.env.clone());
         let variable = |(name, value)| match value {
             EnvValue::Text(text) => Variable {
                 name,
@@ -197,11 +207,7 @@ impl TaskParts<'_> {
         if let Some(image) = task.image() {
             set("MARATHON_APP_DOCKER_IMAGE", image.to_owned());
         }
-        let names: Vec<_> = task.labels.keys().map(|key| variable_name(key)).collect();
-        for (name, value) in names.iter().zip(task.labels.values()) {
-            set(&format!("MARATHON_APP_LABEL_{name}"), value.clone());
-        }
-        set("MARATHON_APP_LABELS", names.join(" "));
+        label_variables(&task.labels, set);
     }
 
     fn job_variables(&self, run: &Run, set: &mut impl FnMut(&str, String)) {
@@ -219,10 +225,8 @@ impl TaskParts<'_> {
         set("CHRONOS_RESOURCE_DISK", format!("{:?}", resources.disk));
     }
 
-    /// Returns the check that the executor runs, in the container's network.
-    fn health_check(&self) -> Option<v1::HealthCheck> {
-        let checks = &self.revision.spec.service()?.health_checks;
-        let check = checks.iter().find(|it| it.checker == Checker::Agent)?;
+    /// Returns a check as the executor runs it, in the container's network.
+    pub(super) fn health_check(&self, check: &HealthCheck) -> Option<v1::HealthCheck> {
         let number = |port: &PortRef| match *port {
             PortRef::Number(number) => Some(u32::from(number)),
             PortRef::Index(index) => {
@@ -271,9 +275,12 @@ impl TaskParts<'_> {
         Some(info)
     }
 
-    fn discovery(&self) -> DiscoveryInfo {
+    pub(super) fn discovery<'p>(
+        &self,
+        own: impl Iterator<Item = (&'p Port, Option<u16>)>,
+    ) -> DiscoveryInfo {
         let mut ports = Vec::new();
-        for (port, on_host) in self.ports() {
+        for (port, on_host) in own {
             ports.extend(port.protocols().map(|protocol| v1::Port {
                 number: on_host.unwrap_or(port.container).into(),
                 name: port.name.clone(),
@@ -291,8 +298,19 @@ impl TaskParts<'_> {
     }
 }
 
+pub(super) fn label_variables(
+    labels: &BTreeMap<String, String>,
+    set: &mut impl FnMut(&str, String),
+) {
+    let names: Vec<_> = labels.keys().map(|key| variable_name(key)).collect();
+    for (name, value) in names.iter().zip(labels.values()) {
+        set(&format!("MARATHON_APP_LABEL_{name}"), value.clone());
+    }
+    set("MARATHON_APP_LABELS", names.join(" "));
+}
+
 /// Returns a text in upper case, with `_` for characters that the names of variables can't have.
-fn variable_name(text: &str) -> String {
+pub(super) fn variable_name(text: &str) -> String {
     let convert = |it: char| {
         if it.is_ascii_alphanumeric() {
             it.to_ascii_uppercase()
@@ -303,7 +321,7 @@ fn variable_name(text: &str) -> String {
     text.chars().map(convert).collect()
 }
 
-fn labels(labels: &BTreeMap<String, String>) -> Option<v1::Labels> {
+pub(super) fn labels(labels: &BTreeMap<String, String>) -> Option<v1::Labels> {
     let label = |(key, value): (&String, &String)| v1::Label {
         key: key.clone(),
         value: Some(value.clone()),

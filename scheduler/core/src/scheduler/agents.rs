@@ -9,9 +9,9 @@ use messages::v1::{InverseOffer, Unavailability};
 use model::Resources;
 
 use super::{Effect, Scheduler, Timer, Turn};
-use crate::placement::{Constraints, shortage_on_idle_agent};
-use crate::spec::{Count, Operator};
-use crate::state::{Agent, Goal, Phase, Revision, Shortage, Workload};
+use crate::placement::Constraints;
+use crate::spec::Count;
+use crate::state::{Agent, Goal, Phase, Revision, Workload};
 use crate::{Name, Timestamp};
 
 /// Interval at which the master is asked for its agents while that list is needed. Each agent adds
@@ -27,22 +27,28 @@ const DRAIN_LEASE: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub(super) struct Agents {
     /// The agents that make offers, by their IDs.
-    known: BTreeMap<String, KnownAgent>,
+    pub(super) known: BTreeMap<String, KnownAgent>,
     /// Whether the master has told its agents at the latest attempt. `None` before the first.
-    is_listed: Option<bool>,
+    pub(super) is_listed: Option<bool>,
     is_listing: bool,
+    /// Time of the latest request for the list.
+    requested: Timestamp,
+    /// Time of the request that the list answers.
+    pub(super) listed: Timestamp,
     next_list: Timestamp,
     /// The services with one instance on each agent.
     per_agent: BTreeSet<Name>,
+    /// The services whose old instances stay until an agent is known to fit their new version.
+    pub(super) held: BTreeSet<Name>,
     /// The end of each drain, by the agent's ID.
     drains: BTreeMap<String, Timestamp>,
 }
 
 #[derive(Debug, PartialEq)]
-struct KnownAgent {
-    agent: Arc<Agent>,
+pub(super) struct KnownAgent {
+    pub(super) agent: Arc<Agent>,
     /// All its resources that the scheduler's role may use, if the master has told them.
-    total: Option<Resources>,
+    pub(super) total: Option<Resources>,
 }
 
 impl Agents {
@@ -58,7 +64,10 @@ impl Agents {
 
 impl Scheduler {
     pub(super) fn list_agents_if_needed(&mut self, turn: &mut Turn<'_, '_>) {
-        if self.agents.is_listing || (self.demands.is_empty() && self.agents.per_agent.is_empty()) {
+        let agents = &self.agents;
+        let is_needless =
+            self.demands.is_empty() && agents.per_agent.is_empty() && agents.held.is_empty();
+        if agents.is_listing || is_needless {
             return;
         }
         if turn.now < self.agents.next_list {
@@ -66,6 +75,7 @@ impl Scheduler {
             return;
         }
         self.agents.is_listing = true;
+        self.agents.requested = turn.now;
         turn.effects.push(Effect::ListAgents);
     }
 
@@ -96,12 +106,14 @@ impl Scheduler {
             let all = listed.iter().filter_map(known).collect();
             has_changed |= agents.known != all;
             agents.known = all;
+            agents.listed = agents.requested;
         }
         agents.is_listing = false;
         agents.next_list = now + LIST_INTERVAL + Duration::from_millis(agents.known.len() as u64);
         if has_changed {
+            let waiting = agents.held.iter().chain(self.demands.keys());
             self.unplanned
-                .extend(agents.per_agent.iter().chain(self.demands.keys()).cloned());
+                .extend(agents.per_agent.iter().chain(waiting).cloned());
         }
     }
 
@@ -162,52 +174,6 @@ impl Scheduler {
 
     pub(super) fn forget_per_agent(&mut self, name: &Name) {
         self.agents.per_agent.remove(name);
-    }
-
-    /// Returns why the present agents could not run `wanted` instances even if they were idle.
-    pub(super) fn why_never_fits(&self, target: &Revision, wanted: u32) -> Option<String> {
-        if self.agents.is_listed != Some(true) {
-            return None;
-        }
-        let task = &target.spec.task;
-        let is_unique = task
-            .constraints
-            .iter()
-            .any(|it| it.operator == Operator::Unique);
-        let needed = if is_unique { wanted.max(1) } else { 1 };
-        let mut constraints = Constraints::new(&task.constraints);
-        let (mut found, mut closest) = (0, None);
-        for KnownAgent { agent, total } in self.agents.known.values() {
-            let shortage = match constraints.allow(agent) {
-                true => total
-                    .as_ref()
-                    .and_then(|total| shortage_on_idle_agent(task, total)),
-                false => Some(Shortage::Constraint),
-            };
-            closest = closest.max(shortage);
-            if shortage.is_none() {
-                constraints.add(agent);
-                found += 1;
-            }
-            if found >= needed {
-                return None;
-            }
-        }
-        let needs = task.resources;
-        Some(match closest {
-            _ if found > 0 => {
-                format!("{wanted} instances need an agent each, and only {found} can have one")
-            }
-            None => "the cluster has no agents".to_owned(),
-            Some(Shortage::Cpus) => format!("no suitable agent has {} CPUs", needs.cpus),
-            Some(Shortage::Mem) => format!("no suitable agent has {} MB of memory", needs.mem),
-            Some(Shortage::Disk) => "no suitable agent has enough disk space".to_owned(),
-            Some(Shortage::Gpus) => format!("no suitable agent has {} GPUs", needs.gpus),
-            Some(Shortage::Ports) => {
-                "no suitable agent offers these ports; see the agents' --resources".to_owned()
-            }
-            Some(_) => "no agent satisfies the constraints".to_owned(),
-        })
     }
 
     pub(super) fn inverse_offered(&mut self, offers: Vec<InverseOffer>, turn: &mut Turn<'_, '_>) {

@@ -6,17 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Scheduler, Turn};
-use crate::event::Event;
+use crate::name::MAX_NAME_BYTES;
 use crate::request::{Accepted, Answer, Change, Expect, Refusal};
-use crate::spec::{Count, Kind, Problem, Spec, Trigger};
-use crate::state::{Goal, Group, Outcome, Revision, Workload};
+use crate::spec::{Count, Kind, Problem, Spec};
+use crate::state::{Revision, Workload};
 use crate::{Name, Timestamp, Version};
 
 /// Maximum number of services and jobs together, and of groups.
 const MAX_WORKLOADS: usize = 20_000;
-
-/// Number of versions that are kept of a workload, besides those in use.
-const MAX_REVISIONS: usize = 50;
 
 /// The service ports that the scheduler assigns, as Marathon does.
 const SERVICE_PORTS: RangeInclusive<u16> = 10_000..=20_000;
@@ -42,6 +39,11 @@ pub(super) fn invalid(name: &Name, path: &str, message: impl Into<String>) -> Re
     }
 }
 
+/// Returns whether both are jobs, pods, or other services.
+fn is_same_kind(one: &Spec, other: &Spec) -> bool {
+    one.job().is_some() == other.job().is_some() && one.is_pod() == other.is_pod()
+}
+
 impl Scheduler {
     pub(super) fn deploy(
         &mut self,
@@ -63,7 +65,7 @@ impl Scheduler {
         };
         if !dry_run {
             for id in locks {
-                self.end_deployment(&id, Outcome::Cancelled, turn);
+                self.supersede_deployment(&id, &edits, turn);
             }
             self.apply(edits, turn);
             if let Some(deployment) = deployment {
@@ -166,7 +168,7 @@ impl Scheduler {
         // A removed workload keeps its name until its tasks have ended.
         let old = self.state.workloads.get(name);
         match expect {
-            _ if old.is_some_and(|old| old.spec().job().is_some() != spec.job().is_some()) => {
+            _ if old.is_some_and(|old| !is_same_kind(old.spec(), &spec)) => {
                 return Err(Refusal::Exists(name.clone()));
             }
             Expect::Absent if present.is_some() => return Err(Refusal::Exists(name.clone())),
@@ -176,7 +178,7 @@ impl Scheduler {
             _ => {}
         }
         let mut problems = spec.problems();
-        problems.extend(self.problems_in_context(&spec, present));
+        problems.extend(self.problems_in_context(name, &spec, present));
         if !problems.is_empty() {
             return Err(Refusal::Invalid {
                 name: name.clone(),
@@ -195,7 +197,7 @@ impl Scheduler {
             .iter()
             .rev()
             .filter_map(|version| present?.revisions.get(version));
-        let same = candidates.find(|it| it.spec.has_same_instances(&spec));
+        let same = candidates.find(|it| spec.has_same_instances(&it.spec));
         let config = same.map_or(edits.version, |it| it.config);
         Ok(Revision {
             version: edits.version,
@@ -204,7 +206,12 @@ impl Scheduler {
         })
     }
 
-    fn problems_in_context(&self, spec: &Spec, old: Option<&Workload>) -> Vec<Problem> {
+    fn problems_in_context(
+        &self,
+        name: &Name,
+        spec: &Spec,
+        old: Option<&Workload>,
+    ) -> Vec<Problem> {
         let (task, role) = (&spec.task, &self.config.role);
         let mut problems = Vec::new();
         for secret in task
@@ -215,6 +222,12 @@ impl Scheduler {
                 "secrets",
                 format!("secret '{secret}' does not exist: set it first"),
             ));
+        }
+        let longest = task.containers().iter().map(|it| it.name.len()).max();
+        if name.as_str().len() + longest.unwrap_or(0) > MAX_NAME_BYTES {
+            let message =
+                format!("must have at most {MAX_NAME_BYTES} characters with a container's");
+            problems.push(Problem::new("name", message));
         }
         let is_ours = |it: &String| it == "*" || it == role.as_str();
         if !task.accepted_roles.is_empty() && !task.accepted_roles.iter().any(is_ours) {
@@ -298,7 +311,7 @@ impl Scheduler {
         spec: &mut Spec,
         edits: &mut Edits,
     ) -> Result<(), Refusal> {
-        if spec.service().is_none() {
+        if spec.service().is_none() || spec.is_pod() {
             return Ok(());
         }
         let old = self
@@ -361,124 +374,6 @@ impl Scheduler {
         match edits.workloads.get(name) {
             Some(next) => next.as_ref().map(|it| &it.spec),
             None => self.state.workload(name).map(Workload::spec),
-        }
-    }
-
-    pub(super) fn apply(&mut self, edits: Edits, turn: &mut Turn<'_, '_>) {
-        let version = edits.version;
-        self.state.version = version;
-        for (name, dependencies) in edits.groups {
-            match dependencies {
-                Some(dependencies) => drop(self.state.groups.insert(
-                    name,
-                    Group {
-                        dependencies,
-                        version,
-                    },
-                )),
-                None => {
-                    let kept = self
-                        .state
-                        .groups
-                        .iter()
-                        .filter(|(it, _)| !it.is_within(&name));
-                    self.state.groups = kept
-                        .map(|(name, group)| (name.clone(), group.clone()))
-                        .collect();
-                }
-            }
-        }
-        for (name, next) in edits.workloads {
-            match next {
-                Some(revision) => self.define(name, Arc::new(revision), turn),
-                None => self.remove(&name, turn),
-            }
-        }
-    }
-
-    fn define(&mut self, name: Name, revision: Arc<Revision>, turn: &mut Turn<'_, '_>) {
-        let old = self.state.workloads.get(&name).cloned();
-        self.index_definition(&name, old.as_deref().map(Workload::spec), &revision.spec);
-        let mut workload = old
-            .as_deref()
-            .cloned()
-            .unwrap_or_else(|| Workload::new(name.clone(), Arc::clone(&revision)));
-        let before = old
-            .as_ref()
-            .filter(|it| !it.is_removed)
-            .and_then(|it| it.spec().job());
-        if let Some(job) = revision.spec.job()
-            && before.is_none_or(|it| (&it.trigger, it.disabled) != (&job.trigger, job.disabled))
-        {
-            workload.runs.set_trigger(job, turn.now);
-        }
-        let in_use = workload
-            .instances
-            .values()
-            .map(|it| it.version)
-            .chain(workload.stable);
-        let in_use: BTreeSet<_> = in_use.collect();
-        workload
-            .revisions
-            .insert(revision.version, Arc::clone(&revision));
-        let oldest = workload.revisions.keys().rev().skip(MAX_REVISIONS);
-        for version in oldest
-            .filter(|it| !in_use.contains(it))
-            .copied()
-            .collect::<Vec<_>>()
-        {
-            workload.revisions.remove(&version);
-        }
-        workload.current = Arc::clone(&revision);
-        workload.is_removed = false;
-        workload.delay = None;
-        workload.rollout_failures = 0;
-        self.state
-            .workloads
-            .insert(name.clone(), Arc::new(workload));
-        self.edit(&name);
-        turn.publish(Event::Defined(name, revision));
-    }
-
-    fn remove(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
-        let Some(workload) = self.edit(name) else {
-            return;
-        };
-        workload.is_removed = true;
-        workload.runs.active.clear();
-        let workload = workload.clone();
-        for instance in workload.instances.values() {
-            self.stop(&workload, instance, Goal::Wipe, Duration::ZERO, turn);
-        }
-    }
-
-    /// Updates the indexes of service ports and children for a new definition.
-    pub(super) fn index_definition(&mut self, name: &Name, old: Option<&Spec>, new: &Spec) {
-        if let Some(old) = old {
-            self.release_service_ports(name, old);
-        }
-        match &new.kind {
-            Kind::Service(_) => self
-                .service_ports
-                .extend(new.task.ports.iter().map(|it| (it.service, name.clone()))),
-            Kind::Job(job) => {
-                if let Trigger::Parents(parents) = &job.trigger {
-                    for parent in parents {
-                        self.children
-                            .entry(parent.clone())
-                            .or_default()
-                            .insert(name.clone());
-                    }
-                }
-            }
-        }
-    }
-
-    pub(super) fn release_service_ports(&mut self, name: &Name, spec: &Spec) {
-        for port in &spec.task.ports {
-            if self.service_ports.get(&port.service) == Some(name) {
-                self.service_ports.remove(&port.service);
-            }
         }
     }
 }

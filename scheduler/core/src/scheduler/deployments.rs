@@ -7,11 +7,13 @@ use super::deploy::{Edits, invalid};
 use super::{Scheduler, Turn};
 use crate::event::Event;
 use crate::request::{Accepted, Answer, Change, Refusal};
-use crate::state::{Action, ActionKind, Deployment, DeploymentId, Outcome, Revision, Workload};
+use crate::state::{
+    Action, ActionKind, Deployment, DeploymentId, Goal, Outcome, Revision, Workload,
+};
 use crate::{Name, Timestamp};
 
 /// Number of ended deployments that are kept.
-const MAX_PAST_DEPLOYMENTS: usize = 1000;
+pub const MAX_PAST_DEPLOYMENTS: usize = 1000;
 
 impl Scheduler {
     /// Returns the deployments that lock the edited services.
@@ -216,6 +218,39 @@ impl Scheduler {
         turn.publish(Event::DeploymentEnded(ended));
     }
 
+    /// Cancels a deployment for a forced change. The services that the change leaves alone go on in
+    /// a new one, so that they keep their order and their revert.
+    pub(super) fn supersede_deployment(
+        &mut self,
+        id: &DeploymentId,
+        edits: &Edits,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let Some(mut rest) = self
+            .state
+            .deployments
+            .get(id)
+            .map(|it| Deployment::clone(it))
+        else {
+            return;
+        };
+        self.end_deployment(id, Outcome::Cancelled, turn);
+        for step in &mut rest.steps {
+            step.retain(|it| !edits.workloads.contains_key(&it.name));
+        }
+        if rest.steps.get(rest.step).is_some_and(Vec::is_empty) {
+            rest.step_started = turn.now;
+        }
+        let done = rest.steps.iter().take(rest.step);
+        rest.step = done.filter(|it| !it.is_empty()).count();
+        rest.steps.retain(|it| !it.is_empty());
+        if let Some(last) = rest.steps.len().checked_sub(1) {
+            rest.id = turn.env.uuid().to_string();
+            rest.step = rest.step.min(last);
+            self.start_deployment(rest, turn);
+        }
+    }
+
     /// Ends the deployment of a service that has failed, and reverts it if the service asks for that.
     /// Services that never had a good version stay, so that their failure can be inspected.
     pub(super) fn fail_deployment(
@@ -288,7 +323,7 @@ impl Scheduler {
         let has_data = |name: &Name| {
             self.state.workload(name).is_some_and(|workload| {
                 let mut instances = workload.instances.values();
-                instances.any(|it| it.has_data && !it.volumes.is_empty())
+                instances.any(|it| it.goal != Goal::Wipe && !it.volumes.is_empty())
             })
         };
         let back = |action: &Action| match action.before {

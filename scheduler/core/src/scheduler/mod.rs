@@ -5,10 +5,14 @@
 //! [`Scheduler::take_writes`], and only afterwards carries out the batch's effects.
 
 mod agents;
+mod apply;
 mod deploy;
 mod deployments;
+mod fit;
+mod launch;
 mod offers;
 mod parents;
+mod pods;
 mod probes;
 mod reconcile;
 mod requests;
@@ -24,6 +28,8 @@ use messages::v1::{InverseOffer, Offer, OfferId, TaskStatus};
 use model::Role;
 use runtime_core::Env;
 
+pub use apply::MAX_REVISIONS;
+pub use deployments::MAX_PAST_DEPLOYMENTS;
 pub use probes::{CheckId, CheckRef, ProbeRequest, ProbeResult};
 
 use crate::event::Event;
@@ -258,7 +264,7 @@ impl Scheduler {
             .workloads
             .values()
             .flat_map(|it| it.tasks())
-            .map(TaskRef::of)
+            .flat_map(TaskRef::of)
             .collect()
     }
 
@@ -322,15 +328,23 @@ impl Scheduler {
             instance: instance.id.clone(),
             last_call,
         };
-        self.tasks.insert(instance.task_id.clone(), entry);
+        let ids = instance.task_ids();
+        self.tasks.extend(ids.map(|id| (id.clone(), entry.clone())));
     }
 }
 
 impl TaskRef {
-    fn of(instance: &Instance) -> Self {
-        Self {
-            task_id: instance.task_id.clone(),
-            agent_id: Some(instance.agent.id.clone()),
-        }
+    /// Iterates over the tasks of an instance that have not ended.
+    fn of(instance: &Instance) -> impl Iterator<Item = Self> {
+        let has_ended = |index| {
+            let container = instance.containers.get::<usize>(index);
+            container.is_some_and(|it| it.end.is_some())
+        };
+        let ids = instance.task_ids().enumerate();
+        ids.filter(move |(index, _)| !has_ended(*index))
+            .map(|(_, id)| Self {
+                task_id: id.clone(),
+                agent_id: Some(instance.agent.id.clone()),
+            })
     }
 }

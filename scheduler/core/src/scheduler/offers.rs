@@ -5,14 +5,13 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use messages::v1::{Offer, TaskState};
+use messages::v1::Offer;
 
 use super::{Demand, Effect, Scheduler, Timer, Turn};
-use crate::event::Event;
-use crate::placement::{Allotment, Constraints, Room, TaskParts, task_info};
+use crate::placement::{Constraints, Room};
 use crate::plan::Launch;
 use crate::spec::Count;
-use crate::state::{Goal, Health, Instance, Phase, Revision, Shortage, Workload};
+use crate::state::{Goal, Instance, Phase, Revision, Shortage, Workload};
 use crate::{Name, Timestamp};
 
 /// Time for which offers are requested in order to find a discarded volume.
@@ -284,7 +283,9 @@ impl Scheduler {
         placing.shortages.remove(&index);
         placing.constraints.add(&room.agent);
         *placing.load.entry(room.agent.id.clone()).or_default() += 1;
-        self.launch(placing, &instance, allotment, room, turn);
+        placing.used += 1;
+        let (name, revision) = (&placing.workload.name, placing.revision);
+        self.launch(name, revision, &instance, allotment, room, turn);
         true
     }
 
@@ -308,6 +309,18 @@ impl Scheduler {
         let Some((index, room)) =
             index.and_then(|index| Some((index, market.rooms.get_mut(index)?)))
         else {
+            // After a lost first launch, the instance would otherwise wait for ever.
+            if !instance.has_data
+                && market
+                    .rooms
+                    .iter()
+                    .any(|it| it.agent.id == instance.agent.id)
+                && self.lacks_volumes(instance)
+                && let Some(workload) = self.edit(&placing.workload.name)
+            {
+                workload.instances.remove(id);
+                self.offers.revive();
+            }
             placing.shortages.extend(
                 (0..market.rooms.len())
                     .map(|index| (index, Shortage::Volume))
@@ -317,7 +330,9 @@ impl Scheduler {
         };
         match room.take(&placing.revision.spec.task, &instance.volumes, turn.env) {
             Ok(allotment) => {
-                self.launch(placing, instance, allotment, room, turn);
+                placing.used += 1;
+                let (name, revision) = (&placing.workload.name, placing.revision);
+                self.launch(name, revision, instance, allotment, room, turn);
                 true
             }
             Err(shortage) => {
@@ -325,81 +340,6 @@ impl Scheduler {
                 false
             }
         }
-    }
-
-    /// Records the next task of an instance, and adds it to the offer's operations.
-    fn launch(
-        &mut self,
-        placing: &mut Placing<'_>,
-        before: &Instance,
-        allotment: Allotment,
-        room: &mut Room,
-        turn: &mut Turn<'_, '_>,
-    ) {
-        let (name, revision) = (&placing.workload.name, placing.revision);
-        placing.used += 1;
-        let runs = self
-            .edit(name)
-            .into_iter()
-            .flat_map(|it| &mut it.runs.active);
-        let run = runs
-            .into_iter()
-            .find(|run| Some(run.number) == before.run)
-            .map(|run| {
-                run.launches += 1;
-                run.clone()
-            });
-        let launches = before.launches + 1;
-        let task_id = match &run {
-            Some(run) => format!(
-                "ct:{}:{}:{}:{}",
-                run.due.0,
-                run.launches - 1,
-                // With `_`, the jobs `a/b` and `a_b` would get the same ID.
-                name.as_str().replace('/', ":"),
-                run.number
-            ),
-            None => format!("{}._app.{launches}", before.id),
-        };
-        let service = revision.spec.service();
-        let instance = Instance {
-            id: if run.is_some() {
-                task_id.clone()
-            } else {
-                before.id.clone()
-            },
-            task_id,
-            launches,
-            version: revision.version,
-            config: revision.config,
-            agent: Arc::clone(&room.agent),
-            ports: allotment.ports,
-            volumes: allotment.volumes,
-            has_data: before.has_data,
-            created: before.created,
-            staged: turn.now,
-            health: vec![Health::default(); service.map_or(0, |it| it.health_checks.len())],
-            ready: vec![false; service.map_or(0, |it| it.readiness_checks.len())],
-            run: before.run,
-            ..Instance::default()
-        };
-        let parts = TaskParts {
-            name,
-            revision,
-            instance: &instance,
-            run: run.as_ref(),
-            secrets: &self.state.secrets,
-        };
-        room.launch(task_info(&parts, allotment.resources));
-        self.index_task(name, &instance, turn.now);
-        let instance = self.put_instance(name, instance);
-        let (name, state) = (name.clone(), TaskState::TaskStaging);
-        turn.publish(Event::TaskChanged {
-            name,
-            instance,
-            state,
-            message: String::new(),
-        });
     }
 }
 

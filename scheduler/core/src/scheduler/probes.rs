@@ -116,10 +116,11 @@ impl Scheduler {
         failure: Option<String>,
         turn: &mut Turn<'_, '_>,
     ) {
-        let Some((workload, old)) = self
-            .find_task(task_id)
-            .filter(|(_, it)| it.phase == Phase::Running)
-        else {
+        let Some((workload, old)) = self.find_task(task_id).filter(|(_, it)| match it.phase {
+            // A pod's container may be checked while others start, and is not reported again.
+            Phase::Staging | Phase::Starting => !it.containers.is_empty(),
+            phase => phase == Phase::Running,
+        }) else {
             return;
         };
         let (name, mut instance) = (&workload.name, Instance::clone(&old));

@@ -9,7 +9,9 @@ use messages::v1::TaskState;
 use super::{Demand, Effect, Scheduler, TaskRef, Timer, Turn};
 use crate::event::Event;
 use crate::plan::{Plan, Progress, Situation, plan};
-use crate::state::{DiscardedVolume, Goal, Instance, Phase, Revision, Waiting, Workload};
+use crate::state::{
+    ContainerTask, DiscardedVolume, Goal, Instance, Phase, Revision, Waiting, Workload,
+};
 use crate::{Name, Timestamp};
 
 /// Interval at which a kill is repeated, or the master is asked about a task that has not started.
@@ -49,6 +51,7 @@ impl Scheduler {
             now: turn.now,
         };
         let mut plan = plan(&workload, &situation);
+        let held = self.hold_back_stops(&workload, target.as_deref(), &mut plan);
         for instance in plan.stop.iter().filter_map(|id| workload.instances.get(id)) {
             self.stop(
                 &workload,
@@ -86,7 +89,7 @@ impl Scheduler {
             name,
             [plan.wake, follow_up, delay].into_iter().flatten().min(),
         );
-        self.set_waiting(&workload, target.as_deref(), &plan, turn.now);
+        self.set_waiting(&workload, target.as_deref(), &plan, held, turn.now);
         let demand = target.filter(|_| delay.is_none() && !plan.launch.is_empty());
         self.set_demand(
             name,
@@ -157,7 +160,8 @@ impl Scheduler {
     fn follow_up(&mut self, workload: &Workload, turn: &mut Turn<'_, '_>) -> Option<Timestamp> {
         let (mut times, mut questions) = (Vec::new(), Vec::new());
         for instance in workload.tasks() {
-            let is_unwanted = instance.goal != Goal::Run;
+            let is_broken = instance.containers.iter().any(ContainerTask::is_broken);
+            let is_unwanted = instance.goal != Goal::Run || is_broken;
             let is_starting = matches!(instance.phase, Phase::Staging | Phase::Starting);
             if !is_unwanted && !is_starting {
                 continue;
@@ -180,9 +184,10 @@ impl Scheduler {
             if due <= turn.now {
                 entry.last_call = turn.now;
                 due = turn.now + REPEAT_INTERVAL;
+                let tasks = TaskRef::of(instance);
                 match is_unwanted {
-                    true => turn.effects.push(Effect::Kill(TaskRef::of(instance))),
-                    false => questions.push(TaskRef::of(instance)),
+                    true => turn.effects.extend(tasks.map(Effect::Kill)),
+                    false => questions.extend(tasks),
                 }
             }
             times.push(due);
@@ -203,23 +208,25 @@ impl Scheduler {
         }
     }
 
-    /// Updates what users see of the launches that wait.
+    /// Updates what users see of the launches that wait. `held` is why old instances are kept.
     fn set_waiting(
         &mut self,
         workload: &Workload,
         target: Option<&Revision>,
         plan: &Plan,
+        held: Option<String>,
         now: Timestamp,
     ) {
-        let waiting = target.filter(|_| !plan.launch.is_empty()).map(|target| {
+        let is_waiting = !plan.launch.is_empty() || held.is_some();
+        let waiting = target.filter(|_| is_waiting).map(|target| {
             let before = workload.waiting.clone();
             let before = before.unwrap_or_else(|| Waiting {
                 since: now,
                 ..Waiting::default()
             });
             Waiting {
-                count: u32::try_from(plan.launch.len()).unwrap_or(u32::MAX),
-                never_fits: self.why_never_fits(target, plan.wanted),
+                count: u32::try_from(plan.launch.len().max(1)).unwrap_or(u32::MAX),
+                never_fits: held.or_else(|| self.why_never_fits(target, plan.wanted)),
                 ..before
             }
         });

@@ -34,35 +34,25 @@ enum End {
 
 impl Scheduler {
     pub(super) fn update(&mut self, status: Box<TaskStatus>, turn: &mut Turn<'_, '_>) {
-        let state = match status.state() {
-            // The master's answer for a task that its agent doesn't know, such as a lost launch.
-            TaskState::TaskGone if status.reason() == Reason::Reconciliation => {
-                TaskState::TaskDropped
-            }
-            state => state,
-        };
-        let has_ended = state.is_terminal() || state == TaskState::TaskUnknown;
+        let (state, has_ended) = (state_of(&status), has_ended(&status));
         match self.find_task(&status.task_id.value) {
+            Some((workload, instance)) if !instance.containers.is_empty() => {
+                self.container_changed(&workload, &instance, &status, turn);
+            }
             Some((workload, instance)) if has_ended => {
                 let mut instance = Instance::clone(&instance);
-                let text = status.message();
-                let message = text.get(..text.floor_char_boundary(MAX_MESSAGE_BYTES));
-                // The executor has killed it for its health check.
-                if instance.goal == Goal::Run
-                    && state == TaskState::TaskKilled
-                    && status.healthy == Some(false)
-                {
+                if instance.goal == Goal::Run && was_unhealthy(&status) {
                     instance.goal = Goal::Fail("the health check has failed".to_owned());
                 }
-                self.task_ended(
-                    &workload,
-                    &instance,
-                    state,
-                    message.unwrap_or(text).to_owned(),
-                    turn,
-                );
+                self.task_ended(&workload, &instance, state, message_of(&status), turn);
             }
-            Some((workload, instance)) => self.task_changed(&workload, &instance, &status, turn),
+            Some((workload, instance)) => {
+                self.task_changed(&workload, &instance, phase_of(state), &status, turn);
+                let service = workload.spec_of(&instance).service();
+                let mut checks = service.into_iter().flat_map(|it| &it.health_checks);
+                let by_agent = checks.position(|check| check.checker == Checker::Agent);
+                self.health_reported(by_agent, &status, turn);
+            }
             // It was given up while its agent was unreachable.
             None if !has_ended
                 && !matches!(state, TaskState::TaskKilling | TaskState::TaskUnreachable) =>
@@ -79,21 +69,16 @@ impl Scheduler {
         }
     }
 
-    fn task_changed(
+    /// Records that an instance has reached the phase `reported`, by Mesos' account.
+    pub(super) fn task_changed(
         &mut self,
         workload: &Workload,
         old: &Instance,
+        reported: Phase,
         status: &TaskStatus,
         turn: &mut Turn<'_, '_>,
     ) {
         let mut instance = old.clone();
-        let reported = match status.state() {
-            TaskState::TaskUnreachable => Phase::Unreachable,
-            TaskState::TaskKilling => Phase::Killing,
-            TaskState::TaskRunning => Phase::Running,
-            TaskState::TaskStarting => Phase::Starting,
-            _ => Phase::Staging,
-        };
         instance.phase = match reported {
             Phase::Unreachable => reported,
             _ if old.goal != Goal::Run || old.phase == Phase::Killing => Phase::Killing,
@@ -103,7 +88,7 @@ impl Scheduler {
         };
         let is_away = reported == Phase::Unreachable;
         instance.unreachable_since = old.unreachable_since.or(Some(turn.now)).filter(|_| is_away);
-        instance.has_data |= reported != Phase::Staging;
+        instance.has_data |= reported != Phase::Staging && !has_ended(status);
         let networks = status
             .container_status
             .iter()
@@ -119,14 +104,6 @@ impl Scheduler {
             instance.started = Some(turn.now);
             self.start_probes(&instance, turn.now);
         }
-        let checks = workload
-            .spec_of(old)
-            .service()
-            .map_or(&[][..], |it| &it.health_checks);
-        let by_agent = checks
-            .iter()
-            .position(|check| check.checker == Checker::Agent);
-        let reported_health = by_agent.zip(status.healthy);
         if instance != *old {
             let instance = self.put_instance(&workload.name, instance);
             if instance.phase != old.phase {
@@ -140,9 +117,18 @@ impl Scheduler {
                 });
             }
         }
-        if let Some((index, is_healthy)) = reported_health {
+    }
+
+    /// Records the result of the agent's health check with this index, if an update has one.
+    pub(super) fn health_reported(
+        &mut self,
+        check: Option<usize>,
+        status: &TaskStatus,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        if let Some((index, is_healthy)) = check.zip(status.healthy) {
             let failure = (!is_healthy).then(|| "the check on the agent has failed".to_owned());
-            self.record_health(&old.task_id, index, failure, turn);
+            self.record_health(&status.task_id.value, index, failure, turn);
         }
     }
 
@@ -163,14 +149,15 @@ impl Scheduler {
             (Goal::Run, TaskState::TaskFailed | TaskState::TaskError) => (End::Failed, message),
             (Goal::Run, _) => (End::Lost, message),
         };
-        self.tasks.remove(&instance.task_id);
-        // Volumes of a launch that never arrived may not exist, and the instance would wait forever.
+        for id in instance.task_ids() {
+            self.tasks.remove(id);
+        }
         let has_data =
             instance.has_data || !(is_lost_launch(state) || state == TaskState::TaskError);
-        let goal = if has_data {
-            instance.goal.clone()
-        } else {
-            Goal::Wipe
+        // Only these states prove that nothing ran. After others, `relaunch` looks for the volumes.
+        let goal = match state {
+            TaskState::TaskDropped | TaskState::TaskError if !has_data => Goal::Wipe,
+            _ => instance.goal.clone(),
         };
         let idle = Instance {
             phase: Phase::Idle,
@@ -269,6 +256,42 @@ impl Scheduler {
             turn.effects.push(Effect::Reconcile(self.tasks()));
         }
         turn.effects.push(Effect::Reconcile(Vec::new()));
+    }
+}
+
+/// Returns the state that an update stands for.
+pub(super) fn state_of(status: &TaskStatus) -> TaskState {
+    match status.state() {
+        // The master's answer for a task that its agent doesn't know, such as a lost launch.
+        TaskState::TaskGone if status.reason() == Reason::Reconciliation => TaskState::TaskUnknown,
+        state => state,
+    }
+}
+
+pub(super) fn has_ended(status: &TaskStatus) -> bool {
+    status.state().is_terminal() || status.state() == TaskState::TaskUnknown
+}
+
+/// Returns whether the executor has killed a task for its health check.
+pub(super) fn was_unhealthy(status: &TaskStatus) -> bool {
+    status.state() == TaskState::TaskKilled && status.healthy == Some(false)
+}
+
+/// Returns the part of an update's message that is stored.
+pub(super) fn message_of(status: &TaskStatus) -> String {
+    let text = status.message();
+    let start = text.get(..text.floor_char_boundary(MAX_MESSAGE_BYTES));
+    start.unwrap_or(text).to_owned()
+}
+
+/// Returns the phase of a task that has not ended.
+pub(super) fn phase_of(state: TaskState) -> Phase {
+    match state {
+        TaskState::TaskUnreachable => Phase::Unreachable,
+        TaskState::TaskKilling => Phase::Killing,
+        TaskState::TaskRunning => Phase::Running,
+        TaskState::TaskStarting => Phase::Starting,
+        _ => Phase::Staging,
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod checks;
 mod job;
+mod pod;
 mod schedule;
 mod service;
 mod task;
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
 pub use job::{Job, Trigger};
+pub use pod::{Mount, Pod, PodContainer};
 pub use schedule::{Cron, Repeat, Schedule, Times};
 pub use service::{Backoff, Count, KillOrder, Rollout, Service, Unreachable};
 pub use task::{
@@ -59,9 +61,20 @@ impl Spec {
         }
     }
 
+    /// Returns whether it is a service whose instances are groups of containers.
+    pub fn is_pod(&self) -> bool {
+        self.task.pod.is_some()
+    }
+
     /// Returns whether instances of `other` can stay when this definition replaces it.
     pub fn has_same_instances(&self, other: &Self) -> bool {
         let checks = |spec: &Self| spec.service().map(|it| it.health_checks.clone());
-        self.task == other.task && checks(self) == checks(other)
+        let mut task = other.task.clone();
+        if let Some(container) = &mut task.container
+            && self.task.engine() == Engine::Any
+        {
+            container.engine = Engine::Any;
+        }
+        self.task == task && checks(self) == checks(other)
     }
 }

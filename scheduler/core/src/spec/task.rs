@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::Pod;
 use crate::Name;
 
 /// The template of a workload's tasks.
@@ -39,6 +40,9 @@ pub struct Task {
     pub accepted_roles: Vec<String>,
     /// Time between SIGTERM and SIGKILL. By default the agent's.
     pub kill_grace: Option<Duration>,
+    /// The containers that run instead of the command, if the service is a pod.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pod: Option<Pod>,
 }
 
 /// The program of a task.
@@ -99,6 +103,9 @@ pub struct Container {
     pub privileged: bool,
     /// Options of `docker run`, as keys and values. Need [`Engine::Docker`].
     pub parameters: Vec<(String, String)>,
+    /// The secret with Docker's `config.json` for the registry. Needs [`Engine::Mesos`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pull_config: Option<Name>,
 }
 
 /// A containerizer of the agent.
@@ -109,6 +116,8 @@ pub enum Engine {
     Docker,
     /// The Mesos containerizer.
     Mesos,
+    /// The Docker containerizer on agents that have it, and the Mesos containerizer on others.
+    Any,
 }
 
 /// The value of a variable.
@@ -260,6 +269,11 @@ impl Task {
 
     /// Iterates over the secrets that the task uses.
     pub fn secrets(&self) -> impl Iterator<Item = &Name> {
+        let containers = self.containers().iter().map(|it| &it.task);
+        containers.chain([self]).flat_map(Self::own_secrets)
+    }
+
+    fn own_secrets(&self) -> impl Iterator<Item = &Name> {
         let variables = self.env.values().filter_map(|value| match value {
             EnvValue::Secret(name) => Some(name),
             EnvValue::Text(_) => None,
@@ -268,7 +282,8 @@ impl Task {
             VolumeSource::Secret(name) => Some(name),
             _ => None,
         });
-        variables.chain(files)
+        let logins = self.container.iter().flat_map(|it| &it.pull_config);
+        variables.chain(files).chain(logins)
     }
 
     /// Iterates over the persistent volumes, with their sizes in MB.

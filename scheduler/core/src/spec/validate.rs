@@ -1,5 +1,7 @@
 //! Checks of a definition.
 
+mod pod;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -54,6 +56,7 @@ impl Spec {
         }
         found.command(&self.task);
         found.resources(&self.task);
+        found.pod(self);
         found.ports(&self.task);
         found.volumes(&self.task);
         found.constraints(&self.task);
@@ -79,7 +82,7 @@ impl Problems {
 
     fn command(&mut self, task: &Task) {
         let has_command = match &task.command {
-            Command::OfImage => task.image().is_some(),
+            Command::OfImage => task.image().is_some() || task.pod.is_some(),
             Command::Shell(text) | Command::Program { program: text, .. } => {
                 !text.trim().is_empty()
             }
@@ -91,8 +94,13 @@ impl Problems {
             let has_image = container
                 .image
                 .as_ref()
-                .map_or(!is_docker, |it| !it.is_empty());
+                .map_or(container.engine == Engine::Mesos, |it| !it.is_empty());
             self.require(has_image, "container/image", "must name an image");
+            self.require(
+                container.engine == Engine::Mesos || container.pull_config.is_none(),
+                "container/pull_config",
+                "needs the Mesos containerizer",
+            );
             let message = "needs the Docker containerizer";
             self.require(
                 is_docker || !container.privileged,
@@ -299,7 +307,8 @@ impl Problems {
             let path = format!("health_checks/{index}");
             by_agent += usize::from(check.checker == Checker::Agent);
             let is_second = by_agent > 1 && check.checker == Checker::Agent;
-            self.require(!is_second, &path, "only one check can run on the agent");
+            let is_allowed = !is_second || task.pod.is_some();
+            self.require(is_allowed, &path, "only one check can run on the agent");
             self.check_times(&path, check.interval, check.timeout);
             match &check.probe {
                 Probe::Http {

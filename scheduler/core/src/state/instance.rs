@@ -53,6 +53,40 @@ pub struct Instance {
     pub ready: Vec<bool>,
     /// For a job, the number of the run that it attempts.
     pub run: Option<u64>,
+    /// For a pod, the task of each container. The first one's ID is also [`Self::task_id`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<ContainerTask>,
+}
+
+/// The task of a pod's container.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ContainerTask {
+    /// The container's name.
+    pub name: String,
+    /// The task's ID: `shop_web.instance-UUID.NAME.1`.
+    pub task_id: String,
+    /// Its state as Mesos has reported it. [`Phase::Idle`] once it has ended.
+    pub phase: Phase,
+    /// Time when it entered that state.
+    pub since: Timestamp,
+    /// Its last state, such as `TASK_FAILED`, once it has ended.
+    pub end: Option<String>,
+    /// The reason of its end.
+    pub message: String,
+}
+
+impl ContainerTask {
+    /// Returns its state in Mesos' terms.
+    pub fn task_state(&self) -> TaskState {
+        let end = self.end.as_deref().and_then(TaskState::from_str_name);
+        end.unwrap_or(self.phase.task_state())
+    }
+
+    /// Returns whether it has ended in a way that ends its whole instance.
+    pub fn is_broken(&self) -> bool {
+        self.end.is_some() && self.task_state() != TaskState::TaskFinished
+    }
 }
 
 /// The properties of an agent that placement needs.
@@ -118,6 +152,12 @@ pub struct Health {
 }
 
 impl Instance {
+    /// Iterates over the IDs of its latest tasks: one, or one for each container of a pod.
+    pub fn task_ids(&self) -> impl Iterator<Item = &String> {
+        let others = self.containers.iter().skip(1).map(|it| &it.task_id);
+        std::iter::once(&self.task_id).chain(others)
+    }
+
     /// Returns whether it passes all health checks. `None` if it has none, or results are missing.
     pub fn is_healthy(&self) -> Option<bool> {
         let results = || self.health.iter().map(|health| health.alive);

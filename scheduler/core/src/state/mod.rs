@@ -12,7 +12,7 @@ use imbl::{OrdMap, Vector};
 use serde::{Deserialize, Serialize};
 
 pub use deployment::{Action, ActionKind, Deployment, DeploymentId, Outcome};
-pub use instance::{Agent, Goal, Health, Instance, Phase};
+pub use instance::{Agent, ContainerTask, Goal, Health, Instance, Phase};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use workload::{Counts, Delay, Failure, Revision, Shortage, Waiting, Workload};
 

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
-use messages::v1::{AgentId, AgentInfo, Offer, OfferId, TaskId, TaskInfo, TaskState, TaskStatus};
+use messages::v1::{
+    AgentId, AgentInfo, ExecutorInfo, Offer, OfferId, TaskId, TaskInfo, TaskState, TaskStatus,
+};
 use model::{Resources, Role};
 use runtime_core::{Env, Time};
 use scheduler_core::records::{self, Records};
@@ -31,6 +33,12 @@ pub(crate) struct Cluster {
     pub(crate) wants_offers: bool,
     /// Whether another scheduler takes over after each batch that has written something.
     pub(crate) fails_over: bool,
+    /// Whether the updates of launched tasks are lost.
+    pub(crate) is_silent: bool,
+    /// Whether the operations on offers are lost.
+    pub(crate) loses_calls: bool,
+    /// The executor of each task of a group.
+    pub(crate) executors: BTreeMap<String, ExecutorInfo>,
     used_ids: BTreeSet<String>,
     inputs: VecDeque<Input>,
     answer: Option<Answer>,
@@ -107,6 +115,9 @@ impl Cluster {
             launched: Vec::new(),
             wants_offers: false,
             fails_over: false,
+            is_silent: false,
+            loses_calls: false,
+            executors: BTreeMap::new(),
             inputs: VecDeque::from([Input::Subscribed("F".to_owned())]),
             used_ids: BTreeSet::new(),
             answer: None,
@@ -194,12 +205,17 @@ impl Cluster {
 
     /// Sends a status update.
     pub(crate) fn report(&mut self, id: &str, state: TaskState) {
+        self.report_health(id, state, None);
+    }
+
+    pub(crate) fn report_health(&mut self, id: &str, state: TaskState, healthy: Option<bool>) {
         let task_id = TaskId {
             value: id.to_owned(),
         };
         let status = TaskStatus {
             task_id,
             state: state.into(),
+            healthy,
             ..TaskStatus::default()
         };
         self.inputs.push_back(Input::Update(Box::new(status)));
@@ -208,6 +224,11 @@ impl Cluster {
     pub(crate) fn end(&mut self, id: &str, state: TaskState) {
         if let Some(task) = self.running.remove(id) {
             *self.free.get_mut(&task.agent_id.value).unwrap() += resources(&task.resources);
+            if let Some(executor) = self.executors.remove(id)
+                && !self.executors.values().any(|it| *it == executor)
+            {
+                *self.free.get_mut(&task.agent_id.value).unwrap() += resources(&executor.resources);
+            }
             self.report(id, state);
         }
     }
@@ -258,6 +279,7 @@ impl Cluster {
     fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::Answer(_, answer) => self.answer = Some(answer),
+            Effect::Accept(..) if self.loses_calls => {}
             Effect::Accept(offer, operations) => operations
                 .into_iter()
                 .for_each(|it| self.operate(&offer.value, it)),
@@ -272,7 +294,7 @@ impl Cluster {
                         ..AgentInfo::default()
                     },
                     active: true,
-                    total_resources: total().to_proto(),
+                    total_resources: self.total_of(id).to_proto(),
                     ..get_agents::Agent::default()
                 };
                 self.inputs
@@ -290,6 +312,23 @@ impl Cluster {
             }
             _ => {}
         }
+    }
+
+    /// Returns an agent's resources, with its reservations and volumes.
+    fn total_of(&self, agent: &str) -> Resources {
+        let tasks = self
+            .running
+            .iter()
+            .filter(|it| it.1.agent_id.value == agent);
+        let (mut total, mut executors) = (self.free[agent].clone(), BTreeMap::new());
+        for (id, task) in tasks {
+            total += resources(&task.resources);
+            executors.extend(self.executors.get(id).map(|it| (&it.executor_id.value, it)));
+        }
+        executors
+            .values()
+            .for_each(|it| total += resources(&it.resources));
+        total
     }
 
     fn operate(&mut self, agent: &str, operation: Operation) {
@@ -310,7 +349,14 @@ impl Cluster {
         } else if let Some(volumes) = operation.destroy.map(|it| resources(&it.volumes)) {
             exchange(volumes.clone(), plain(&volumes));
         }
-        let tasks = operation.launch.map(|it| it.task_infos).unwrap_or_default();
+        let mut tasks = operation.launch.map(|it| it.task_infos).unwrap_or_default();
+        if let Some(group) = operation.launch_group {
+            exchange(resources(&group.executor.resources), Resources::new());
+            tasks = group.task_group.tasks;
+            let ids = tasks.iter().map(|it| it.task_id.value.clone());
+            self.executors
+                .extend(ids.map(|id| (id, group.executor.clone())));
+        }
         tasks
             .iter()
             .for_each(|task| exchange(resources(&task.resources), Resources::new()));
@@ -319,7 +365,9 @@ impl Cluster {
             assert!(self.used_ids.insert(id.clone()), "{id} is used twice");
             self.launched.push(task.clone());
             self.running.insert(id.clone(), task.clone());
-            self.report(&id, TaskState::TaskRunning);
+            if !self.is_silent {
+                self.report(&id, TaskState::TaskRunning);
+            }
             match command(&task) {
                 "crash" => self.end(&id, TaskState::TaskFailed),
                 "work" => self.end(&id, TaskState::TaskFinished),

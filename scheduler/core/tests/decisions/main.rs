@@ -5,4 +5,6 @@
 mod cluster;
 mod jobs;
 mod placement;
+mod pods;
+mod records;
 mod rollouts;

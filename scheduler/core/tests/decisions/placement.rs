@@ -1,15 +1,20 @@
 //! Spreading, ports, volumes and secrets.
 
-use messages::v1::{TaskInfo, TaskState};
+use messages::v1::{TaskInfo, TaskState, container_info};
 use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{
-    Constraint, Count, EnvValue, HostPort, Operator, Port, Spec, Volume, VolumeSource,
+    Constraint, Container, Count, Engine, EnvValue, HostPort, Network, Operator, Port, Spec,
+    Volume, VolumeSource,
 };
+use scheduler_core::state::Outcome;
 
 use crate::cluster::{Cluster, name, put, service};
 use crate::rollouts::with_and_without_failovers;
 
-fn variable<'a>(task: &'a TaskInfo, name: &str) -> &'a messages::v1::environment::Variable {
+pub(crate) fn variable<'a>(
+    task: &'a TaskInfo,
+    name: &str,
+) -> &'a messages::v1::environment::Variable {
     let environment = task.command.as_ref().unwrap().environment.as_ref().unwrap();
     environment
         .variables
@@ -140,6 +145,94 @@ fn volumes_outlive_tasks_versions_and_scaling_until_the_service_is_removed() {
         cluster.pass(3);
         assert!(cluster.is_pristine() && !cluster.wants_offers);
     });
+}
+
+#[test]
+fn a_first_launch_that_the_master_has_forgotten_keeps_its_volume() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.is_silent = true;
+        let id = cluster.start(put("db", database("one", 1)));
+        cluster.pass(2);
+        cluster.is_silent = false;
+        let first = cluster.launched[0].clone();
+        // It still runs, so its agent's offers lack the volume.
+        cluster.report(&first.task_id.value, TaskState::TaskUnknown);
+        cluster.pass(30);
+        assert_eq!(cluster.launched.len(), 1);
+        cluster.report(&first.task_id.value, TaskState::TaskRunning);
+        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+        assert_eq!(volume_id(&cluster.launched[1]), volume_id(&first));
+    });
+}
+
+#[test]
+fn a_first_launch_that_never_arrived_gets_a_new_volume() {
+    with_and_without_failovers(1, |cluster| {
+        cluster.loses_calls = true;
+        let id = cluster.start(put("db", database("one", 1)));
+        cluster.pass(2);
+        cluster.loses_calls = false;
+        let lost = cluster.scheduler.tasks().remove(0);
+        cluster.report(&lost.task_id, TaskState::TaskUnknown);
+        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+        assert_eq!(cluster.workload("db").instances.len(), 1);
+    });
+}
+
+#[test]
+fn no_instance_stops_for_a_version_that_can_never_fit() {
+    let mut with_port = service("one", 1, |it| it.rollout.min_healthy = 0.0);
+    with_port.task.ports.push(Port {
+        host: HostPort::Fixed(31_000),
+        ..Port::default()
+    });
+    for (good, reason) in [
+        (with_port, "no suitable agent has 64 CPUs"),
+        (
+            database("one", 1),
+            "its volumes are on a0, which lacks 64 CPUs",
+        ),
+    ] {
+        with_and_without_failovers(1, |cluster| {
+            cluster.deploy(put("db", good.clone()));
+            let mut huge = good.clone();
+            huge.task.resources.cpus = 64.0;
+            let id = cluster.start(put("db", huge));
+            cluster.pass(2);
+            let waiting = cluster.workload("db").waiting.clone().unwrap();
+            assert_eq!(waiting.never_fits.unwrap(), reason);
+            let outcome = cluster.finish(&id, |it| assert_eq!(it.count("one"), 1));
+            assert!(matches!(outcome, Outcome::Failed { .. }));
+            cluster.pass(5);
+            assert_eq!((cluster.launched.len(), cluster.running.len()), (1, 1));
+        });
+    }
+}
+
+#[test]
+fn an_image_for_any_containerizer_has_the_fields_of_both_and_keeps_docker_instances() {
+    let mut cluster = Cluster::new(1);
+    let image = |engine| {
+        let mut spec = service("one", 1, |_| {});
+        spec.task.network = Network::Bridge;
+        spec.task.ports.push(Port::default());
+        spec.task.container = Some(Container {
+            engine,
+            image: Some("nginx".to_owned()),
+            ..Container::default()
+        });
+        spec
+    };
+    cluster.deploy(put("web", image(Engine::Docker)));
+    cluster.deploy(put("web", image(Engine::Any)));
+    assert_eq!(cluster.launched.len(), 1);
+    cluster.deploy(Change::Restart(name("web")));
+    let container = cluster.launched[1].container.clone().unwrap();
+    assert_eq!(container.r#type(), container_info::Type::Docker);
+    assert_eq!(container.docker.unwrap().port_mappings.len(), 1);
+    assert!(container.mesos.unwrap().image.is_some());
+    assert_eq!(container.network_infos[0].name(), "mesos-bridge");
+    assert_eq!(container.network_infos[0].port_mappings.len(), 1);
 }
 
 #[test]

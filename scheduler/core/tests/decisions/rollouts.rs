@@ -156,6 +156,48 @@ fn a_deployment_locks_its_service_until_it_is_forced_or_cancelled() {
 }
 
 #[test]
+fn a_forced_change_leaves_the_other_services_their_revert() {
+    with_and_without_failovers(2, |cluster| {
+        let both = |a, b| {
+            vec![
+                put("a", service(a, 1, |_| {})),
+                put("b", service(b, 1, |_| {})),
+            ]
+        };
+        cluster.change(both("a1", "b1")).unwrap();
+        cluster.pass(10);
+        cluster.change(both("a2", "crash")).unwrap();
+        let forced = Request::Deploy {
+            changes: vec![put("a", service("a3", 1, |_| {}))],
+            force: true,
+            dry_run: false,
+        };
+        cluster.request(forced).unwrap();
+        cluster.pass(30);
+        assert!(cluster.scheduler.state().deployments.is_empty());
+        assert_eq!(*cluster.workload("b").spec(), service("b1", 1, |_| {}));
+        let counts = (cluster.count("a3"), cluster.count("b1"));
+        assert_eq!((counts, cluster.running.len()), ((1, 1), 2));
+    });
+}
+
+#[test]
+fn removing_a_group_removes_those_below_it_and_no_neighbour() {
+    let mut cluster = Cluster::new(0);
+    let groups = ["a", "a-b", "a/b", "a/b/c", "ab", "b"];
+    let groups = groups.map(|it| Change::PutGroup(name(it), Vec::new()));
+    cluster.change(groups.to_vec()).unwrap();
+    cluster.deploy(Change::RemoveGroup(name("a")));
+    let left = cluster
+        .scheduler
+        .state()
+        .groups
+        .keys()
+        .map(|it| it.as_str());
+    assert_eq!(Vec::from_iter(left), ["a-b", "ab", "b"]);
+}
+
+#[test]
 fn scaling_and_equal_definitions_keep_instances_but_a_restart_does_not() {
     with_and_without_failovers(1, |cluster| {
         cluster.deploy(put("web", checked("one", 2)));

@@ -55,20 +55,28 @@ fn report_unsupported(app: &Field<'_>) {
     if executor.value != "//cmd" {
         executor.forbid("custom executors are not supported");
     }
-    let role = app.get("role");
-    if role.value != "*" {
-        role.ignore(ONE_ROLE);
-    }
+    report_role(app);
     app.get("storeUrls")
         .forbid("is not supported: list the files in 'fetch'");
     app.get("residency")
         .ignore("an instance with persistent volumes always waits for its agent");
-    app.get("tty")
-        .ignore("tasks get no terminal; `mesos exec` has one");
-    app.get("check")
-        .ignore("use 'healthChecks' or 'readinessChecks'");
+    report_tty_and_check(app);
     app.get("executorResources")
         .ignore("tasks have no executor of their own");
+}
+
+pub(super) fn report_role(owner: &Field<'_>) {
+    let role = owner.get("role");
+    if role.value != "*" {
+        role.ignore(ONE_ROLE);
+    }
+}
+
+pub(super) fn report_tty_and_check(owner: &Field<'_>) {
+    owner
+        .get("tty")
+        .ignore("tasks get no terminal; `mesos exec` has one");
+    owner.get("check").ignore("use a health check");
 }
 
 fn task(app: &Field<'_>) -> Task {
@@ -81,7 +89,7 @@ fn task(app: &Field<'_>) -> Task {
     let roles = app.get("acceptedResourceRoles").gives("accepted_roles");
     Task {
         command: command(app),
-        container: container::container(&app.get("container")),
+        container: container::container(&app.get("container"), &secrets),
         resources: Resources {
             cpus: amount("cpus", 1.0),
             mem: amount("mem", 128.0),
@@ -89,7 +97,7 @@ fn task(app: &Field<'_>) -> Task {
             gpus: app.get("gpus").whole().unwrap_or(0),
         },
         limits: limits(&app.get("resourceLimits")),
-        env: env(app, &secrets),
+        env: env(&app.get("env").gives("env"), &secrets),
         labels: app.get("labels").text_map(),
         user: app.get("user").filled(),
         fetch: container::fetch(app),
@@ -99,6 +107,7 @@ fn task(app: &Field<'_>) -> Task {
         constraints: constraints::read(app),
         accepted_roles: roles.texts(),
         kill_grace: app.get("taskKillGracePeriodSeconds").duration(),
+        pod: None,
     }
 }
 
@@ -129,7 +138,7 @@ pub(crate) fn limits(field: &Field<'_>) -> BTreeMap<String, Option<f64>> {
 /// The scheduler's secret for each name that an app uses.
 pub(crate) type Secrets = BTreeMap<String, Name>;
 
-fn secrets(app: &Field<'_>) -> Secrets {
+pub(super) fn secrets(app: &Field<'_>) -> Secrets {
     let secrets = app.get("secrets").gives("secrets");
     let read = |(key, it): (_, Field<'_>)| Some((key, it.get("source").required().name()?));
     secrets.entries().filter_map(read).collect()
@@ -137,13 +146,10 @@ fn secrets(app: &Field<'_>) -> Secrets {
 
 /// Reads a reference to one of the app's `secrets`.
 pub(super) fn secret(reference: &Field<'_>, secrets: &Secrets) -> Option<Name> {
-    reference.parse("a key of the app's 'secrets'", |key| {
-        secrets.get(key).cloned()
-    })
+    reference.parse("a key of 'secrets'", |key| secrets.get(key).cloned())
 }
 
-fn env(app: &Field<'_>, secrets: &Secrets) -> BTreeMap<String, EnvValue> {
-    let env = app.get("env").gives("env");
+pub(super) fn env(env: &Field<'_>, secrets: &Secrets) -> BTreeMap<String, EnvValue> {
     let read = |(key, it): (_, Field<'_>)| match it.value.is_object() {
         true => Some((
             key,
@@ -155,35 +161,40 @@ fn env(app: &Field<'_>, secrets: &Secrets) -> BTreeMap<String, EnvValue> {
 }
 
 fn service(app: &Field<'_>, path: &str, task: &Task) -> Service {
-    let seconds = |key, default| {
-        app.get(key)
-            .duration()
-            .unwrap_or(Duration::from_secs(default))
-    };
-    let orders = [
-        ("YOUNGEST_FIRST", KillOrder::YoungestFirst),
-        ("OLDEST_FIRST", KillOrder::OldestFirst),
-    ];
-    let order = app.get("killSelection").gives("kill_order");
-    let factor = app.get("backoffFactor").gives("backoff/factor");
+    let delays = ["backoffSeconds", "backoffFactor", "maxLaunchDelaySeconds"];
     Service {
         count: Count::Fixed(app.get("instances").gives("count").whole().unwrap_or(1)),
         health_checks: checks::health_checks(app),
         readiness_checks: checks::readiness_checks(app, task),
         rollout: rollout(&app.get("upgradeStrategy"), task),
-        backoff: Backoff {
-            initial: seconds("backoffSeconds", 1),
-            factor: factor.number().unwrap_or(1.15),
-            max: seconds("maxLaunchDelaySeconds", 300),
-        },
-        unreachable: unreachable(&app.get("unreachableStrategy").gives("unreachable")),
-        kill_order: order.choice(&orders).unwrap_or_default(),
+        backoff: backoff(app, delays),
+        unreachable: unreachable(app),
+        kill_order: kill_order(app),
         dependencies: dependencies(app, path),
     }
 }
 
+/// Reads a backoff from these keys, which differ between apps and pods.
+pub(super) fn backoff(owner: &Field<'_>, [initial, factor, max]: [&'static str; 3]) -> Backoff {
+    let factor = owner.get(factor).gives("backoff/factor");
+    Backoff {
+        initial: checks::seconds(&owner.get(initial), 1),
+        factor: factor.number().unwrap_or(1.15),
+        max: checks::seconds(&owner.get(max), 300),
+    }
+}
+
+pub(super) fn kill_order(owner: &Field<'_>) -> KillOrder {
+    let orders = [
+        ("YOUNGEST_FIRST", KillOrder::YoungestFirst),
+        ("OLDEST_FIRST", KillOrder::OldestFirst),
+    ];
+    let order = owner.get("killSelection").gives("kill_order");
+    order.choice(&orders).unwrap_or_default()
+}
+
 /// Reads an `upgradeStrategy`. As in Marathon, a deployment never fails by itself.
-fn rollout(strategy: &Field<'_>, task: &Task) -> Rollout {
+pub(super) fn rollout(strategy: &Field<'_>, task: &Task) -> Rollout {
     let (min_healthy, max_over) = match task.has_persistent_volumes() {
         true => (0.5, 0.0),
         false => (1.0, 1.0),
@@ -200,7 +211,8 @@ fn rollout(strategy: &Field<'_>, task: &Task) -> Rollout {
     }
 }
 
-fn unreachable(strategy: &Field<'_>) -> Option<Unreachable> {
+pub(super) fn unreachable(owner: &Field<'_>) -> Option<Unreachable> {
+    let strategy = owner.get("unreachableStrategy").gives("unreachable");
     if strategy.value == "disabled" {
         return None;
     }

@@ -29,12 +29,12 @@ const PROTOCOLS: &[(&str, (Protocol, Checker))] = &[
     ("COMMAND", (Protocol::Command, Checker::Agent)),
 ];
 
-fn seconds(field: &Field<'_>, default: u64) -> Duration {
+pub(super) fn seconds(field: &Field<'_>, default: u64) -> Duration {
     field.duration().unwrap_or(Duration::from_secs(default))
 }
 
 /// Reads the path of a request. Marathon adds a missing slash.
-fn path(field: &Field<'_>) -> String {
+pub(super) fn path(field: &Field<'_>) -> String {
     let path = field.text().unwrap_or_default();
     format!("/{}", path.strip_prefix('/').unwrap_or(&path))
 }
@@ -75,6 +75,11 @@ fn health_check(check: &Field<'_>) -> HealthCheck {
     if version.value != "IPv4" {
         version.ignore("checks use IPv4");
     }
+    timed(check, probe, checker)
+}
+
+/// Reads the times and the limit of a health check.
+pub(super) fn timed(check: &Field<'_>, probe: Probe, checker: Checker) -> HealthCheck {
     HealthCheck {
         probe,
         checker,

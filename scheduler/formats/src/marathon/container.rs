@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use scheduler_core::Name;
 use scheduler_core::spec::{
     Container, Engine, Fetch, HostPort, Network, Port, Volume, VolumeSource,
 };
@@ -17,31 +18,38 @@ const ARCHIVES: &[&str] = &[
 pub(crate) const ENGINES: &[(&str, Engine)] =
     &[("DOCKER", Engine::Docker), ("MESOS", Engine::Mesos)];
 
-pub(super) fn container(field: &Field<'_>) -> Option<Container> {
+pub(super) const NO_LINUX_INFO: &str =
+    "is not supported: the agent's flags set these for all tasks";
+
+pub(super) fn container(field: &Field<'_>, secrets: &Secrets) -> Option<Container> {
     if field.is_blank() {
         return None;
     }
     field
         .get("appc")
         .forbid("AppC images are not supported: use a Docker image");
-    field
-        .get("linuxInfo")
-        .forbid("is not supported: the agent's flags set these for all tasks");
+    field.get("linuxInfo").forbid(NO_LINUX_INFO);
     let docker = field.get("docker");
-    for key in ["credential", "pullConfig"] {
-        docker
-            .get(key)
-            .ignore("agents log in to registries with their --docker_config");
-    }
+    docker.get("credential").ignore("use 'pullConfig'");
     let usual = if docker.is_set() {
         Engine::Docker
     } else {
         Engine::Mesos
     };
-    Some(image(
-        &docker,
-        field.get("type").choice(ENGINES).unwrap_or(usual),
-    ))
+    let mut container = image(&docker, field.get("type").choice(ENGINES).unwrap_or(usual));
+    match container.engine {
+        Engine::Mesos => container.pull_config = pull_config(&docker, secrets),
+        _ => docker
+            .get("pullConfig")
+            .ignore("it needs the type MESOS. Docker logs in with the agent's --docker_config"),
+    }
+    Some(container)
+}
+
+/// Reads the secret with the login for an image's registry.
+pub(super) fn pull_config(image: &Field<'_>, secrets: &Secrets) -> Option<Name> {
+    let config = Some(image.get("pullConfig")).filter(|it| !it.is_blank())?;
+    secret(&config.get("secret").required(), secrets)
 }
 
 /// Reads an image and Docker's options.
@@ -63,6 +71,7 @@ pub(crate) fn image(docker: &Field<'_>, engine: Engine) -> Container {
             .gives("container/privileged")
             .is_on(),
         parameters: parameters.filter_map(pair).collect(),
+        pull_config: None,
     }
 }
 
@@ -92,10 +101,17 @@ fn network(app: &Field<'_>) -> Network {
         address.ignore("an address of its own needs a 'networkName', and the network USER");
     }
 
-    let mut networks = app.get("networks").gives("network").items();
-    let Some(first) = networks.next() else {
-        return old.unwrap_or_default();
-    };
+    let new = listed_network(app);
+    if old.is_some() && new.is_some() && old != new {
+        old_mode.refuse("contradicts 'networks': remove one of them");
+    }
+    new.or(old).unwrap_or_default()
+}
+
+/// Reads the `networks` of an app or a pod.
+pub(super) fn listed_network(owner: &Field<'_>) -> Option<Network> {
+    let mut networks = owner.get("networks").gives("network").items();
+    let first = networks.next()?;
     networks.for_each(|it| it.refuse("only one network is supported"));
     first
         .get("labels")
@@ -105,16 +121,15 @@ fn network(app: &Field<'_>) -> Network {
         ("container/bridge", Some(Network::Bridge)),
         ("container", None),
     ];
-    let named = || Network::Named(first.get("name").required().text().unwrap_or_default());
-    let new = first
-        .get("mode")
-        .choice(&modes)
-        .flatten()
-        .unwrap_or_else(named);
-    if old.is_some_and(|old| old != new) {
-        old_mode.refuse("contradicts 'networks': remove one of them");
-    }
-    new
+    let named = || {
+        let name = first.get("name");
+        if !name.is_set() {
+            name.refuse("is required: there is no default network");
+        }
+        Network::Named(name.text().unwrap_or_default())
+    };
+    let mode = first.get("mode").choice(&modes).flatten();
+    Some(mode.unwrap_or_else(named))
 }
 
 pub(super) fn network_and_ports(app: &Field<'_>) -> (Network, Vec<Port>) {
@@ -208,14 +223,18 @@ fn host_ports(app: &Field<'_>, is_required: bool) -> Vec<Port> {
 pub(crate) fn mapping(field: &Field<'_>, network: &Network) -> Port {
     field.skip(&["networkNames"]); // There is only one network to name.
     Port {
-        host: match field.get("hostPort").whole() {
-            None if matches!(network, Network::Named(_)) => HostPort::None,
-            None | Some(0) => HostPort::Any,
-            Some(number) => HostPort::Fixed(number),
-        },
+        host: host_port(field, network),
         container: field.get("containerPort").whole().unwrap_or(0),
         service: field.get("servicePort").whole().unwrap_or(0),
         ..described_port(field)
+    }
+}
+
+pub(super) fn host_port(port: &Field<'_>, network: &Network) -> HostPort {
+    match port.get("hostPort").whole() {
+        None if matches!(network, Network::Named(_)) => HostPort::None,
+        None | Some(0) => HostPort::Any,
+        Some(number) => HostPort::Fixed(number),
     }
 }
 
@@ -245,7 +264,7 @@ fn volume(field: &Field<'_>, secrets: &Secrets) -> Option<Volume> {
     })
 }
 
-fn persistent(disk: &Field<'_>) -> Option<VolumeSource> {
+pub(super) fn persistent(disk: &Field<'_>) -> Option<VolumeSource> {
     disk.get("type").choice(&[("root", ())]);
     for key in ["constraints", "maxSize", "profileName"] {
         disk.get(key)
@@ -287,9 +306,9 @@ pub(crate) fn download(uri: String) -> Fetch {
     }
 }
 
-/// Reads `fetch`, and the older `uris`. Exports of some versions have each file in both.
-pub(crate) fn fetch(workload: &Field<'_>) -> Vec<Fetch> {
-    let read = |it: Field<'_>| Fetch {
+/// Reads a file to download.
+pub(super) fn artifact(it: &Field<'_>) -> Fetch {
+    Fetch {
         uri: it.get("uri").required().text().unwrap_or_default(),
         extract: it.get("extract").flag().unwrap_or(true),
         executable: it.get("executable").is_on(),
@@ -298,12 +317,16 @@ pub(crate) fn fetch(workload: &Field<'_>) -> Vec<Fetch> {
             .get("destPath")
             .filled()
             .or(it.get("outputFile").filled()),
-    };
+    }
+}
+
+/// Reads `fetch`, and the older `uris`. Exports of some versions have each file in both.
+pub(crate) fn fetch(workload: &Field<'_>) -> Vec<Fetch> {
     let mut files: Vec<_> = workload
         .get("fetch")
         .gives("fetch")
         .items()
-        .map(read)
+        .map(|it| artifact(&it))
         .collect();
     let listed: BTreeSet<_> = files.iter().map(|it| it.uri.clone()).collect();
     let uris = workload.get("uris").texts().into_iter();

@@ -3,23 +3,29 @@
 pub(crate) mod app;
 mod checks;
 pub(crate) mod container;
+mod pod;
 mod update;
 pub(crate) mod write_app;
+mod write_pod;
 mod write_state;
 
 use scheduler_core::Name;
 use serde_json::Value;
 
 pub(crate) use app::add_app;
+pub(crate) use pod::add_pod;
 pub use update::read_update;
 pub use write_app::{app, health_check};
-pub use write_state::{Embed, app_with_state, deployment, ip_addresses, queue_item, steps, task};
+pub use write_pod::{pod, pod_instance, pod_status};
+pub use write_state::{
+    Embed, app_with_state, deployment, ip_addresses, queue_item, steps, steps_in, task, task_stats,
+};
 
 use crate::field::Field;
 use crate::{Definitions, Finding};
 
-/// The answer to anything about pods.
-pub const NO_PODS: &str = "pods are not supported: define each container as an app";
+/// The answer to a pod where an app is expected.
+pub const NO_PODS: &str = "is a pod: send it to /v2/pods";
 
 /// Reads an app.
 ///
@@ -28,6 +34,15 @@ pub const NO_PODS: &str = "pods are not supported: define each container as an a
 /// Returns the mistakes.
 pub fn read_app(value: &Value) -> Result<Definitions, Vec<Finding>> {
     Definitions::read(value, |root, found| add_app(root, "", found))
+}
+
+/// Reads a pod.
+///
+/// # Errors
+///
+/// Returns the mistakes.
+pub fn read_pod(value: &Value) -> Result<Definitions, Vec<Finding>> {
+    Definitions::read(value, |root, found| add_pod(root, "", found))
 }
 
 /// Reads a group with all that is in it. A relative ID is within the group `base`.
@@ -70,10 +85,12 @@ pub(crate) fn add_group(group: &Field<'_>, base: &str, found: &mut Definitions) 
         found.groups.push((name, dependencies));
     }
     group.skip(&["version", "versionInfo"]);
-    group.get("pods").forbid(NO_PODS);
     group.get("enforceRole").ignore(app::ONE_ROLE);
     for app in group.get("apps").items() {
         add_app(&app, &path, found);
+    }
+    for pod in group.get("pods").items() {
+        add_pod(&pod, &path, found);
     }
     for inner in group.get("groups").items() {
         add_group(&inner, &path, found);

@@ -63,6 +63,14 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
     if is_same("instances") {
         new.count = before.count;
     }
+    if let Some(container) = spec
+        .task
+        .container
+        .as_mut()
+        .filter(|_| is_same("container"))
+    {
+        container.engine = old.spec().task.engine();
+    }
     if is_same("healthChecks") {
         new.health_checks.clone_from(&before.health_checks);
     }

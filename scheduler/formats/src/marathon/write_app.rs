@@ -52,16 +52,6 @@ fn task_fields(task: &Task) -> Value {
             (None, Some(arguments))
         }
     };
-    let variable = |(key, value): (&String, &EnvValue)| match value {
-        EnvValue::Text(text) => (key.clone(), json!(text)),
-        EnvValue::Secret(name) => (key.clone(), json!({"secret": name})),
-    };
-    let secrets = task
-        .secrets()
-        .map(|name| (name.to_string(), json!({"source": name})));
-    let limit =
-        |(key, limit): (_, &Option<f64>)| (key, limit.map_or(json!("unlimited"), Value::from));
-    let limits: BTreeMap<_, _> = task.limits.iter().map(limit).collect();
     json!({
         "cmd": cmd,
         "args": args,
@@ -70,9 +60,9 @@ fn task_fields(task: &Task) -> Value {
         "mem": task.resources.mem,
         "disk": task.resources.disk,
         "gpus": task.resources.gpus,
-        "resourceLimits": (!limits.is_empty()).then_some(limits),
-        "env": task.env.iter().map(variable).collect::<Map<_, _>>(),
-        "secrets": secrets.collect::<Map<_, _>>(),
+        "resourceLimits": limits(task),
+        "env": env(task),
+        "secrets": secrets(task),
         "labels": task.labels,
         "user": task.user,
         "executor": "",
@@ -81,6 +71,36 @@ fn task_fields(task: &Task) -> Value {
         "acceptedResourceRoles": (!task.accepted_roles.is_empty()).then_some(&task.accepted_roles),
         "taskKillGracePeriodSeconds": task.kill_grace.map(seconds),
     })
+}
+
+pub(super) fn env(task: &Task) -> Map<String, Value> {
+    let variable = |(key, value): (&String, &EnvValue)| match value {
+        EnvValue::Text(text) => (key.clone(), json!(text)),
+        EnvValue::Secret(name) => (key.clone(), json!({"secret": name})),
+    };
+    task.env.iter().map(variable).collect()
+}
+
+pub(super) fn secrets(task: &Task) -> Map<String, Value> {
+    let secrets = task.secrets();
+    secrets
+        .map(|name| (name.to_string(), json!({"source": name})))
+        .collect()
+}
+
+pub(super) fn limits(task: &Task) -> Option<Value> {
+    let limit =
+        |(key, limit): (_, &Option<f64>)| (key, limit.map_or(json!("unlimited"), Value::from));
+    let limits: BTreeMap<_, _> = task.limits.iter().map(limit).collect();
+    (!limits.is_empty()).then(|| json!(limits))
+}
+
+pub(super) fn networks(task: &Task) -> Value {
+    match &task.network {
+        Network::Host => json!([{"mode": "host"}]),
+        Network::Bridge => json!([{"mode": "container/bridge"}]),
+        Network::Named(name) => json!([{"mode": "container", "name": name}]),
+    }
 }
 
 pub(crate) fn fetch(files: &[Fetch]) -> Value {
@@ -111,16 +131,11 @@ fn port_fields(task: &Task) -> Value {
     };
     match &task.network {
         Network::Host => json!({
-            "networks": [{"mode": "host"}],
+            "networks": networks(task),
             "portDefinitions": task.ports.iter().map(definition).collect::<Value>(),
             "requirePorts": is_required,
         }),
-        Network::Bridge => {
-            json!({"networks": [{"mode": "container/bridge"}], "requirePorts": false})
-        }
-        Network::Named(name) => {
-            json!({"networks": [{"mode": "container", "name": name}], "requirePorts": false})
-        }
+        _ => json!({"networks": networks(task), "requirePorts": false}),
     }
 }
 
@@ -147,7 +162,7 @@ pub(crate) fn mappings(task: &Task) -> Option<Value> {
 
 pub(crate) fn engine(task: &Task) -> &'static str {
     match task.engine() {
-        Engine::Docker => "DOCKER",
+        Engine::Docker | Engine::Any => "DOCKER",
         Engine::Mesos => "MESOS",
     }
 }
@@ -157,12 +172,13 @@ pub(crate) fn image(task: &Task) -> Option<Value> {
     let container = task.container.as_ref()?;
     let parameters = container.parameters.iter();
     let parameters = parameters.map(|(key, value)| json!({"key": key, "value": value}));
-    Some(json!({
+    Some(without_nulls(json!({
         "image": container.image.as_ref()?,
         "forcePullImage": container.force_pull,
         "privileged": container.privileged,
         "parameters": parameters.collect::<Value>(),
-    }))
+        "pullConfig": container.pull_config.as_ref().map(|name| json!({"secret": name})),
+    })))
 }
 
 fn container(task: &Task) -> Option<Value> {
@@ -199,7 +215,7 @@ pub(crate) fn volume(volume: &Volume) -> Value {
     extended(source, json!({"containerPath": volume.path, "mode": mode}))
 }
 
-fn service_fields(service: &Service, task: &Task, wanted: u32) -> Value {
+pub(super) fn service_fields(service: &Service, task: &Task, wanted: u32) -> Value {
     let readiness = service
         .readiness_checks
         .iter()
@@ -248,17 +264,20 @@ pub fn health_check(check: &HealthCheck) -> Value {
         Probe::Tcp(port) => at(port, "TCP"),
         Probe::Command(command) => json!({"protocol": "COMMAND", "command": {"value": command}}),
     };
-    let times = json!({
+    extended(probe, check_times(check))
+}
+
+pub(super) fn check_times(check: &HealthCheck) -> Value {
+    json!({
         "gracePeriodSeconds": seconds(check.grace),
         "intervalSeconds": seconds(check.interval),
         "timeoutSeconds": seconds(check.timeout),
         "delaySeconds": seconds(check.delay),
         "maxConsecutiveFailures": check.max_failures,
-    });
-    extended(probe, times)
+    })
 }
 
-fn scheme(tls: bool) -> &'static str {
+pub(super) fn scheme(tls: bool) -> &'static str {
     if tls { "HTTPS" } else { "HTTP" }
 }
 

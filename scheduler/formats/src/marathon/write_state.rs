@@ -7,7 +7,7 @@ use scheduler_core::state::{
 use serde_json::{Value, json};
 
 use super::write_app::{app, extended};
-use super::{id, without_nulls};
+use super::{id, pod, without_nulls};
 
 /// The optional parts of an app. Its counts, deployments and last failure are always there.
 #[derive(Debug, Clone, Copy, Default)]
@@ -37,6 +37,46 @@ pub fn app_with_state(workload: &Workload, embed: Embed) -> Value {
         "readinessCheckResults": embed.readiness.then(|| readiness(workload)),
     });
     extended(app(workload, &workload.current), state)
+}
+
+/// Writes the numbers and ages of a service's tasks. As in Marathon, empty selections are left out.
+pub fn task_stats(workload: &Workload, now: Timestamp) -> Value {
+    let current = &workload.current;
+    let of = |is_selected: &dyn Fn(&Instance) -> bool| {
+        let tasks = Vec::from_iter(workload.tasks().filter(|it| is_selected(it)));
+        (!tasks.is_empty()).then(|| json!({"stats": statistics(&tasks, now)}))
+    };
+    without_nulls(json!({
+        "totalSummary": of(&|_| true),
+        "startedAfterLastScaling": of(&|it| it.staged >= current.version),
+        "withLatestConfig": of(&|it| it.config == current.config),
+        "withOutdatedConfig": of(&|it| it.config != current.config),
+    }))
+}
+
+fn statistics(tasks: &[&Instance], now: Timestamp) -> Value {
+    let running = || tasks.iter().filter(|it| it.phase == Phase::Running);
+    let with_health = |alive| {
+        running()
+            .filter(|it| it.is_healthy() == Some(alive))
+            .count()
+    };
+    let is_staged = |it: &&&Instance| matches!(it.phase, Phase::Staging | Phase::Starting);
+    let mut ages = Vec::from_iter(running().filter_map(|it| Some(now.since(it.started?))));
+    ages.sort_unstable();
+    let life_time = ages.get(ages.len() / 2).map(|median| {
+        let average = ages.iter().map(|it| it.as_secs_f64()).sum::<f64>() / ages.len() as f64;
+        json!({"averageSeconds": average, "medianSeconds": median.as_secs_f64()})
+    });
+    without_nulls(json!({
+        "counts": {
+            "staged": tasks.iter().filter(is_staged).count(),
+            "running": running().count(),
+            "healthy": with_health(true),
+            "unhealthy": with_health(false),
+        },
+        "lifeTime": life_time,
+    }))
 }
 
 fn failure(workload: &Workload, failure: &Failure) -> Value {
@@ -115,20 +155,32 @@ pub fn ip_addresses(instance: &Instance) -> Value {
     instance.addresses.iter().map(address).collect()
 }
 
-fn action(action: &Action) -> Value {
-    let kind = match action.kind {
-        ActionKind::Start => "StartApplication",
-        ActionKind::Scale => "ScaleApplication",
-        ActionKind::Restart => "RestartApplication",
-        ActionKind::Stop => "StopApplication",
-    };
-    json!({"action": kind, "app": id(&action.name)})
+fn is_pod(action: &Action, state: &State) -> bool {
+    let workload = state.workloads.get(&action.name);
+    workload.is_some_and(|it| it.spec().is_pod())
 }
 
-/// Writes the steps of a deployment.
+fn action(action: &Action, state: &State) -> Value {
+    let verb = match action.kind {
+        ActionKind::Start => "Start",
+        ActionKind::Scale => "Scale",
+        ActionKind::Restart => "Restart",
+        ActionKind::Stop => "Stop",
+    };
+    match is_pod(action, state) {
+        true => json!({"action": format!("{verb}Pod"), "pod": id(&action.name)}),
+        false => json!({"action": format!("{verb}Application"), "app": id(&action.name)}),
+    }
+}
+
+/// Writes the steps of a deployment that changes only apps.
 pub fn steps(deployment: &Deployment) -> Vec<Value> {
-    let step =
-        |actions: &Vec<Action>| json!({"actions": actions.iter().map(action).collect::<Value>()});
+    steps_in(deployment, &State::default())
+}
+
+/// Writes the steps of a deployment. The state tells which of its services are pods.
+pub fn steps_in(deployment: &Deployment, state: &State) -> Vec<Value> {
+    let step = |actions: &Vec<Action>| json!({"actions": Value::from_iter(actions.iter().map(|it| action(it, state)))});
     deployment.steps.iter().map(step).collect()
 }
 
@@ -137,14 +189,18 @@ pub fn deployment(deployment: &Deployment, state: &State) -> Value {
     let current = deployment.steps.get(deployment.step).into_iter().flatten();
     let current = current.map(|it| {
         let results = state.workload(&it.name).map_or(json!([]), readiness);
-        extended(action(it), json!({"readinessCheckResults": results}))
+        extended(action(it, state), json!({"readinessCheckResults": results}))
     });
+    let affected = |pods: bool| {
+        let actions = deployment.actions().filter(|it| is_pod(it, state) == pods);
+        Value::from_iter(actions.map(|it| id(&it.name)))
+    };
     json!({
         "id": deployment.id,
         "version": deployment.version.to_string(),
-        "affectedApps": deployment.actions().map(|it| id(&it.name)).collect::<Value>(),
-        "affectedPods": [],
-        "steps": steps(deployment),
+        "affectedApps": affected(false),
+        "affectedPods": affected(true),
+        "steps": steps_in(deployment, state),
         "currentActions": current.collect::<Value>(),
         "currentStep": deployment.step + 1,
         "totalSteps": deployment.steps.len(),
@@ -172,8 +228,12 @@ pub fn queue_item(workload: &Workload, now: Timestamp) -> Option<Value> {
         json!({"reason": reason, "declined": count, "processed": waiting.offers})
     });
     let reasons: Value = reasons.collect();
+    let (kind, definition) = match workload.spec().is_pod() {
+        true => ("pod", pod(workload, &workload.current)),
+        false => ("app", app(workload, &workload.current)),
+    };
     Some(json!({
-        "app": app(workload, &workload.current),
+        kind: definition,
         "count": waiting.count,
         "since": waiting.since.to_string(),
         "delay": {"timeLeftSeconds": left.as_secs(), "overdue": left.is_zero()},

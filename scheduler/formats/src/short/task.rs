@@ -26,6 +26,7 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
                 operator: Operator::GroupBy(None),
             }),
     );
+    let network = network(field, &ports);
     let usual = Resources::default();
     let amount = |key| field.get(key).gives(&format!("resources/{key}"));
     let command = field.get("command").gives("command");
@@ -34,7 +35,7 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
             true => Command::Arguments(command.texts()),
             false => command.text().map_or(Command::OfImage, Command::Shell),
         },
-        container: container(field, !volumes.is_empty()),
+        container: container(field, &volumes, &network),
         resources: Resources {
             cpus: amount("cpus").number().unwrap_or(usual.cpus),
             mem: megabytes(&amount("mem")).unwrap_or(usual.mem),
@@ -52,12 +53,13 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
             .iter()
             .map(fetch)
             .collect(),
-        network: network(field, &ports),
+        network,
         ports,
         volumes,
         constraints,
         accepted_roles: Vec::new(),
         kill_grace: field.get("kill_grace").duration(),
+        pod: None,
     }
 }
 
@@ -75,26 +77,33 @@ fn megabytes(field: &Field<'_>) -> Option<f64> {
     })
 }
 
-fn container(field: &Field<'_>, has_volumes: bool) -> Option<Container> {
+fn container(field: &Field<'_>, volumes: &[Volume], network: &Network) -> Option<Container> {
     let image = field.get("image").gives("container/image").text();
     let (engine, pull) = (
         field.get("containerizer").choice(ENGINES),
         field.get("force_pull"),
     );
+    let login = field.get("pull_secret").gives("container/pull_config");
     if image.is_none() {
         pull.forbid("needs an 'image'");
+        login.forbid("needs an 'image'");
     }
-    let usual = if image.is_some() {
-        Engine::Docker
+    let is_secret = |it: &Volume| matches!(it.source, VolumeSource::Secret(_));
+    let needs_mesos = login.is_set() || volumes.iter().any(is_secret);
+    let usual = if image.is_some() && !needs_mesos {
+        Engine::Any
     } else {
         Engine::Mesos
     };
-    (image.is_some() || engine.is_some() || has_volumes).then(|| Container {
-        engine: engine.unwrap_or(usual),
-        image,
-        force_pull: pull.is_on(),
-        ..Container::default()
-    })
+    (image.is_some() || engine.is_some() || !volumes.is_empty() || *network != Network::Host).then(
+        || Container {
+            engine: engine.unwrap_or(usual),
+            image,
+            force_pull: pull.is_on(),
+            pull_config: login.name(),
+            ..Container::default()
+        },
+    )
 }
 
 fn env(field: &Field<'_>) -> BTreeMap<String, EnvValue> {
@@ -129,10 +138,6 @@ fn network(field: &Field<'_>, ports: &[Port]) -> Network {
     );
     if network.is_set() {
         network.clone().gives("network");
-    } else if is_mapped && !field.has("image") {
-        field
-            .get("ports")
-            .refuse("a 'container' port needs an 'image'");
     }
     match network.text().as_deref() {
         None if is_mapped => Network::Bridge,

@@ -1,0 +1,136 @@
+//! Applies the changes of definitions that `deploy.rs` has checked.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::deploy::Edits;
+use super::{Scheduler, Turn};
+use crate::Name;
+use crate::event::Event;
+use crate::spec::{Kind, Spec, Trigger};
+use crate::state::{Goal, Group, Revision, Workload};
+
+/// Number of versions that are kept of a workload, besides those in use.
+pub const MAX_REVISIONS: usize = 50;
+
+impl Scheduler {
+    pub(super) fn apply(&mut self, edits: Edits, turn: &mut Turn<'_, '_>) {
+        let version = edits.version;
+        self.state.version = version;
+        for (name, dependencies) in edits.groups {
+            match dependencies {
+                Some(dependencies) => drop(self.state.groups.insert(
+                    name,
+                    Group {
+                        dependencies,
+                        version,
+                    },
+                )),
+                None => self.remove_group(&name),
+            }
+        }
+        for (name, next) in edits.workloads {
+            match next {
+                Some(revision) => self.define(name, Arc::new(revision), turn),
+                None => self.remove(&name, turn),
+            }
+        }
+    }
+
+    /// Removes a group and those below it.
+    fn remove_group(&mut self, name: &Name) {
+        // Names with the same beginning are neighbours, so the others are not visited.
+        let near = self.state.groups.range(name.clone()..).map(|(it, _)| it);
+        let near = near.take_while(|it| it.as_str().starts_with(name.as_str()));
+        for group in Vec::from_iter(near.filter(|it| it.is_within(name)).cloned()) {
+            self.state.groups.remove(&group);
+        }
+    }
+
+    fn define(&mut self, name: Name, revision: Arc<Revision>, turn: &mut Turn<'_, '_>) {
+        let old = self.state.workloads.get(&name).cloned();
+        self.index_definition(&name, old.as_deref().map(Workload::spec), &revision.spec);
+        let mut workload = old
+            .as_deref()
+            .cloned()
+            .unwrap_or_else(|| Workload::new(name.clone(), Arc::clone(&revision)));
+        let before = old
+            .as_ref()
+            .filter(|it| !it.is_removed)
+            .and_then(|it| it.spec().job());
+        if let Some(job) = revision.spec.job()
+            && before.is_none_or(|it| (&it.trigger, it.disabled) != (&job.trigger, job.disabled))
+        {
+            workload.runs.set_trigger(job, turn.now);
+        }
+        let in_use = workload
+            .instances
+            .values()
+            .map(|it| it.version)
+            .chain(workload.stable);
+        let in_use: BTreeSet<_> = in_use.collect();
+        workload
+            .revisions
+            .insert(revision.version, Arc::clone(&revision));
+        let oldest = workload.revisions.keys().rev().skip(MAX_REVISIONS);
+        for version in oldest
+            .filter(|it| !in_use.contains(it))
+            .copied()
+            .collect::<Vec<_>>()
+        {
+            workload.revisions.remove(&version);
+        }
+        workload.current = Arc::clone(&revision);
+        workload.is_removed = false;
+        workload.delay = None;
+        workload.rollout_failures = 0;
+        self.state
+            .workloads
+            .insert(name.clone(), Arc::new(workload));
+        self.edit(&name);
+        turn.publish(Event::Defined(name, revision));
+    }
+
+    fn remove(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
+        let Some(workload) = self.edit(name) else {
+            return;
+        };
+        workload.is_removed = true;
+        workload.runs.active.clear();
+        let workload = workload.clone();
+        for instance in workload.instances.values() {
+            self.stop(&workload, instance, Goal::Wipe, Duration::ZERO, turn);
+        }
+    }
+
+    /// Updates the indexes of service ports and children for a new definition.
+    pub(super) fn index_definition(&mut self, name: &Name, old: Option<&Spec>, new: &Spec) {
+        if let Some(old) = old {
+            self.release_service_ports(name, old);
+        }
+        match &new.kind {
+            Kind::Service(_) => self
+                .service_ports
+                .extend(new.task.ports.iter().map(|it| (it.service, name.clone()))),
+            Kind::Job(job) => {
+                if let Trigger::Parents(parents) = &job.trigger {
+                    for parent in parents {
+                        self.children
+                            .entry(parent.clone())
+                            .or_default()
+                            .insert(name.clone());
+                    }
+                }
+            }
+        }
+    }
+
+    pub(super) fn release_service_ports(&mut self, name: &Name, spec: &Spec) {
+        for port in &spec.task.ports {
+            if self.service_ports.get(&port.service) == Some(name) {
+                self.service_ports.remove(&port.service);
+            }
+        }
+    }
+}
