@@ -6,16 +6,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use daemon::flags::{Flag, Flags, Program, Secret};
-use messages::v1::container_info::{self, DockerInfo};
+use messages::v1::container_info::{self, DockerInfo, MesosInfo};
 use messages::v1::environment::Variable;
-use messages::v1::{ContainerInfo, Environment, TaskInfo, TaskState};
+use messages::v1::{ContainerInfo, Environment, Image, TaskInfo, TaskState, image};
 use model::task_state::TaskStateExt as _;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::ended::Ended;
 use crate::flags::COMMON;
-use crate::plan::{Needs, Plan, Run, program};
+use crate::plan::{Needs, Plan, Run, Tally, program};
 use crate::shell;
 use crate::tasks::{Task, Tasks};
 
@@ -35,6 +35,9 @@ pub struct Commands {
     waiting: VecDeque<usize>,
     /// Number of commands with a result.
     done: usize,
+    /// Number of those that have failed. [`Self::set`] counts those of a stored state.
+    #[serde(skip)]
+    failed: usize,
     /// The Docker image in which the commands run.
     #[serde(skip)]
     image: Option<String>,
@@ -82,6 +85,8 @@ impl Commands {
     ) -> Result<(), OtherCommands> {
         self.needs = needs;
         self.attempts = attempts;
+        let results = self.jobs.iter().flat_map(|job| &job.result);
+        self.failed = results.filter(|result| !result.finished).count();
         if self.jobs.is_empty() {
             self.waiting = (0..commands.len()).collect();
             let job = |command| Job {
@@ -173,6 +178,27 @@ fn parse_env(text: &str) -> Result<BTreeMap<String, String>, &'static str> {
         .ok_or(r#"Invalid --env: write NAME=VALUE, or {"A": "1", "B": "2"} for several"#)
 }
 
+/// Returns a container that runs in Docker, or in the Mesos containerizer on an agent without Docker.
+fn container(name: &str) -> ContainerInfo {
+    let image = Image {
+        r#type: image::Type::Docker.into(),
+        docker: Some(image::Docker {
+            name: name.to_owned(),
+            ..image::Docker::default()
+        }),
+        ..Image::default()
+    };
+    ContainerInfo {
+        r#type: container_info::Type::Docker.into(),
+        docker: Some(DockerInfo {
+            image: name.to_owned(),
+            ..DockerInfo::default()
+        }),
+        mesos: Some(MesosInfo { image: Some(image) }),
+        ..ContainerInfo::default()
+    }
+}
+
 fn default_prefix() -> String {
     "command".to_owned()
 }
@@ -211,6 +237,15 @@ impl Plan for Commands {
         (self.table(), self.succeeded())
     }
 
+    fn tally(&self, tasks: &Tasks) -> Option<Tally> {
+        (self.jobs.len() > 1).then_some(Tally {
+            total: self.jobs.len(),
+            done: self.done,
+            failed: self.failed,
+            running: tasks.len(),
+        })
+    }
+
     fn shows_output(&self) -> bool {
         self.jobs.len() == 1
     }
@@ -226,14 +261,7 @@ impl Plan for Commands {
                 variables: self.env.iter().map(variable).collect(),
             });
         }
-        task.container = self.image.clone().map(|image| ContainerInfo {
-            r#type: container_info::Type::Docker.into(),
-            docker: Some(DockerInfo {
-                image,
-                ..DockerInfo::default()
-            }),
-            ..ContainerInfo::default()
-        });
+        task.container = self.image.as_deref().map(container);
     }
 
     fn wanted(&self, tasks: &Tasks, now: Duration) -> Vec<Run> {
@@ -255,7 +283,18 @@ impl Plan for Commands {
         let room = self
             .at_most
             .map_or(usize::MAX, |most| most.saturating_sub(running));
-        self.waiting.iter().filter_map(run).take(room)
+        // Unless a command waits for another attempt, the running ones are exactly the first ones.
+        let is_idle = |index: &usize| tasks.of(&self.name(*index)).next().is_none();
+        let start = match self.waiting.get(running).is_some_and(is_idle) {
+            true => running,
+            false => 0,
+        };
+        let order = self
+            .waiting
+            .range(start..)
+            .chain(self.waiting.range(..start));
+        let idle = self.waiting.len().saturating_sub(running);
+        order.filter_map(run).take(room.min(idle))
     }
 
     fn needs(&self) -> Vec<&Needs> {
@@ -292,8 +331,10 @@ impl Plan for Commands {
             // The command runs again. A lost task does not count as a failure.
             Ended::Lost { .. } => return,
         };
+        let has_failed = !result.finished;
         if job.result.replace(result).is_none() {
             self.done += 1;
+            self.failed += usize::from(has_failed);
         }
         // The running commands are near the front.
         if let Ok(position) = self.waiting.binary_search(&index) {
@@ -315,7 +356,8 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::text(
         "image",
-        "Docker image in which to run the commands. It needs a shell.",
+        "Image in which to run the commands, with Docker if the agent has it. It needs a\n\
+         shell.",
     ),
     Flag::text(
         "env",

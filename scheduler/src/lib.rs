@@ -20,6 +20,7 @@ pub mod jobs;
 mod journal;
 mod plan;
 mod program;
+mod progress_bar;
 pub mod server;
 pub mod services;
 mod shell;
@@ -28,7 +29,7 @@ mod tasks;
 pub use ended::Ended;
 pub use framework::{Framework, Settings};
 pub use journal::State;
-pub use plan::{Needs, Plan, Run};
+pub use plan::{Needs, Plan, Run, Tally};
 pub use program::main;
 pub use tasks::{Task, Tasks};
 

@@ -64,6 +64,11 @@ pub trait Plan:
         Vec::new()
     }
 
+    /// Returns whether a task is about to be replaced. Such tasks don't count for spreading.
+    fn is_leaving(&self, _task: &Task) -> bool {
+        false
+    }
+
     /// Records the end of a task, which has already been removed from the tasks.
     fn ended(&mut self, task: &Task, end: &Ended, now: Duration);
 
@@ -75,6 +80,11 @@ pub trait Plan:
     /// Returns whether the plan is complete.
     fn is_over(&self, _tasks: &Tasks) -> bool {
         false
+    }
+
+    /// Returns the progress to show in a terminal, if the plan has an end that is worth waiting for.
+    fn tally(&self, _tasks: &Tasks) -> Option<Tally> {
+        None
     }
 
     /// Returns the final text to print, and whether everything succeeded.
@@ -92,6 +102,19 @@ pub(crate) const fn program(name: &'static str, flags: &'static [&'static [Flag]
         arguments: "",
         flags,
     }
+}
+
+/// The progress of a batch, in numbers of commands.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Tally {
+    /// All of them.
+    pub total: usize,
+    /// Those with a result.
+    pub done: usize,
+    /// Those whose result is a failure.
+    pub failed: usize,
+    /// Those with a task.
+    pub running: usize,
 }
 
 /// A command to run as a task.

@@ -19,6 +19,7 @@ use crate::flags::Common;
 use crate::framework::Framework;
 use crate::journal::{Journal, State};
 use crate::plan::Plan;
+use crate::progress_bar;
 
 /// Exit status if a task of the framework has failed.
 const SOME_FAILED: u8 = 2;
@@ -53,7 +54,8 @@ async fn run<P: Plan>(flags: &Flags) -> Result<Option<bool>, Box<dyn Error>> {
     let name = P::PROGRAM.name;
     let common = Common::read(name, flags)?;
     let is_quiet = flags.get::<Option<bool>>("quiet")?;
-    logging::to_stderr(match is_quiet.unwrap_or(!P::RUNS_FOREVER) {
+    let is_quiet = is_quiet.unwrap_or(!P::RUNS_FOREVER);
+    logging::to_stderr(match is_quiet {
         true => Level::WARN,
         false => Level::INFO,
     })?;
@@ -89,6 +91,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<Option<bool>, Box<dyn Error>> {
     let needs_port = P::RUNS_FOREVER || uses_messages || flags.is_given("port");
     let (mut framework, over) = Framework::new(common.settings, store, update)?;
     framework.set_journal(journal);
+    let progress = progress_bar::show(framework.watch_tally(), is_quiet);
     let node = match needs_port {
         true => Node::start(NodeConfig::new(common.listen)).await?,
         false => Node::offline(World::Real),
@@ -104,6 +107,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<Option<bool>, Box<dyn Error>> {
     let (outcome, was_interrupted) = tokio::select! {
         outcome = &mut over => (outcome, false),
         never = &mut reload => match never {},
+        never = progress => match never {},
         () = interrupted() => {
             // Without a stored state, nothing could take the tasks over.
             framework.call(match has_state {

@@ -54,6 +54,9 @@ pub struct Services {
     /// The changed services whose new definition has not proved good.
     #[serde(default)]
     rollouts: BTreeMap<String, Rollout>,
+    /// Whether each old instance stops before its successor starts.
+    #[serde(skip)]
+    stops_first: bool,
     #[serde(skip)]
     ticked: Ticked,
 }
@@ -92,7 +95,7 @@ pub enum BadService {
 
 impl Services {
     /// Replaces the services. If the command or resources of a service have changed, its instances
-    /// are replaced one after another. If the new ones keep failing, the former definition returns.
+    /// are replaced one after another, each once its successor runs. If the new ones keep failing, the former definition returns.
     ///
     /// # Errors
     ///
@@ -134,6 +137,7 @@ impl Plan for Services {
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
         let services = flags.read_json("services")?;
         let services = services.ok_or(FlagError::Required("services"))?;
+        self.stops_first = flags.get("stop_first")?;
         Ok(self.set(services)?)
     }
 
@@ -157,6 +161,11 @@ impl Plan for Services {
                     warn!(
                         "'{name}' returns to its former definition until the file changes: {reason}"
                     );
+                    if !self.stops_first {
+                        warn!(
+                            "if it needs the port or the room of an old instance, use --stop_first"
+                        );
+                    }
                     self.backoffs.remove(&name);
                     self.changed.insert(name.clone(), Some(tasks.launched()));
                     self.rollouts.entry(name).and_modify(Rollout::revert);
@@ -205,6 +214,10 @@ impl Plan for Services {
         removed.map(|(id, _)| id.clone()).chain(stopped).collect()
     }
 
+    fn is_leaving(&self, task: &Task) -> bool {
+        self.is_outdated(task)
+    }
+
     fn ended(&mut self, task: &Task, end: &Ended, now: Duration) {
         let last = match end {
             Ended::Finished => "finished".to_owned(),
@@ -248,14 +261,22 @@ impl Plan for Services {
     }
 }
 
-const FLAGS: &[Flag] = &[Flag::json(
-    "services",
-    "The services, as JSON or the path of a file that holds it:\n\
+const FLAGS: &[Flag] = &[
+    Flag::json(
+        "services",
+        "The services, as JSON or the path of a file that holds it:\n\
          {\"web\": {\"command\": \"python3 -m http.server\", \"instances\": 2,\n\
          \x20         \"resources\": \"cpus:0.5;mem:64\"}}\n\
          Started again with others, those that are left out are ended.",
-)
-.required()];
+    )
+    .required(),
+    Flag::bool(
+        "stop_first",
+        "Stop each instance of a changed service before its successor starts. Commands\n\
+         that listen on a fixed port need that.",
+    )
+    .default("false"),
+];
 
 #[cfg(test)]
 mod tests {
@@ -328,8 +349,26 @@ mod tests {
     }
 
     #[test]
-    fn instances_of_a_changed_service_are_replaced_one_by_one() {
+    fn an_old_instance_stops_once_its_successor_has_run_for_some_seconds() {
         let (mut plan, mut tasks) = changed();
+        let mut now = NOW;
+        plan.tick(&tasks, now);
+        for old in ["web.1", "web.2"] {
+            assert_eq!(launch(&plan, &mut tasks, now), ["serve better"]);
+            assert_eq!(plan.unwanted(&tasks), [""; 0]);
+            now = plan.next(&tasks, now).unwrap();
+            plan.tick(&tasks, now);
+            assert_eq!(plan.unwanted(&tasks), [old]);
+            tasks.remove(old);
+        }
+        plan.tick(&tasks, now);
+        assert!(plan.changed.is_empty());
+    }
+
+    #[test]
+    fn instances_stop_first_on_request() {
+        let (mut plan, mut tasks) = changed();
+        plan.stops_first = true;
         let mut now = NOW;
         for old in ["web.1", "web.2"] {
             plan.tick(&tasks, now);
@@ -347,11 +386,10 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_command_costs_one_instance_until_it_is_reverted() {
+    fn a_bad_command_is_reverted_and_stops_no_instance() {
         let (mut plan, mut tasks) = changed();
         let mut now = NOW;
         plan.tick(&tasks, now);
-        tasks.remove("web.1");
         for id in ["web.3", "web.4", "web.5"] {
             assert_eq!(launch(&plan, &mut tasks, now), ["serve better"]);
             assert_eq!(plan.unwanted(&tasks), [""; 0]);
@@ -359,7 +397,8 @@ mod tests {
             now = plan.next(&tasks, now).unwrap();
             plan.tick(&tasks, now);
         }
-        assert_eq!(launch(&plan, &mut tasks, now), ["serve"]);
+        assert!(plan.is_reverted("web"));
+        assert_eq!(launch(&plan, &mut tasks, now), [""; 0]);
         plan.set(plan.services.clone()).unwrap();
         plan.tick(&tasks, now * 2);
         assert_eq!(plan.unwanted(&tasks), [""; 0]);

@@ -9,6 +9,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::ended::Ended;
 
+#[cfg(test)]
+thread_local! {
+    /// Number of times that a task was looked up or visited.
+    pub(crate) static VISITS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+fn count_visit() {
+    #[cfg(test)]
+    VISITS.set(VISITS.get() + 1);
+}
+
 /// A task that has not ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Task {
@@ -48,6 +59,9 @@ pub struct Tasks {
     /// The name and ID of each task.
     #[serde(skip)]
     by_name: BTreeSet<(String, String)>,
+    /// The IDs of the tasks on unreachable agents.
+    #[serde(skip)]
+    away: BTreeSet<String>,
 }
 
 #[derive(Deserialize)]
@@ -62,7 +76,9 @@ impl From<StoredTasks> for Tasks {
             .iter()
             .map(|(id, task)| (task.name.clone(), id.clone()))
             .collect();
+        let away = by_id.iter().filter(|(_, task)| task.away.is_some());
         Self {
+            away: away.map(|(id, _)| id.clone()).collect(),
             by_id,
             launched,
             by_name,
@@ -73,11 +89,12 @@ impl From<StoredTasks> for Tasks {
 impl Tasks {
     /// Iterates over the tasks and their ids.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &Task)> {
-        self.by_id.iter()
+        self.by_id.iter().inspect(|_| count_visit())
     }
 
     /// Iterates over the tasks of a command, service or job.
     pub fn of<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a String, &'a Task)> {
+        count_visit();
         let from = self.by_name.range((name.to_owned(), String::new())..);
         let ids = from.take_while(move |(other, _)| other == name);
         ids.filter_map(|(_, id)| self.by_id.get_key_value(id))
@@ -129,6 +146,7 @@ impl Tasks {
     /// Removes a task that was not launched or has ended.
     pub(crate) fn remove(&mut self, id: &str) -> Option<Task> {
         let task = self.by_id.remove(id)?;
+        self.away.remove(id);
         self.by_name.remove(&(task.name.clone(), id.to_owned()));
         Some(task)
     }
@@ -136,6 +154,7 @@ impl Tasks {
     /// Removes and returns all tasks.
     pub(crate) fn clear(&mut self) -> Vec<Task> {
         self.by_name.clear();
+        self.away.clear();
         std::mem::take(&mut self.by_id).into_values().collect()
     }
 
@@ -163,6 +182,10 @@ impl Tasks {
         task.away = match state {
             TaskState::TaskUnreachable => task.away.or(Some(now)),
             _ => None,
+        };
+        match task.away {
+            Some(_) => self.away.insert(id.clone()),
+            None => self.away.remove(id),
         };
         let message = || status.message.clone().unwrap_or_default();
         let ended = match state {
@@ -192,16 +215,17 @@ impl Tasks {
             away.is_some_and(|since| now.saturating_sub(since) >= unreachable_timeout)
         };
         let lost: Vec<_> = self
+            .away
             .iter()
-            .filter(|(_, task)| is_lost(task))
-            .map(|(id, _)| id.clone())
+            .filter(|id| self.get(id).is_some_and(is_lost))
+            .cloned()
             .collect();
         lost.iter().filter_map(|id| self.remove(id)).collect()
     }
 
     /// Returns the time when the next task should be given up.
     pub(crate) fn next_loss(&self, unreachable_timeout: Duration) -> Option<Duration> {
-        let away = self.by_id.values().filter_map(|task| task.away);
+        let away = self.away.iter().filter_map(|id| self.get(id)?.away);
         away.map(|since| since + unreachable_timeout).min()
     }
 }

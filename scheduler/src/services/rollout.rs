@@ -81,7 +81,13 @@ impl Services {
             return plan::Plan::default();
         };
         let is_changing = tasks.of(name).any(|(_, task)| self.is_outdated(task));
-        let revision = Arc::new(revision(service.instances, is_changing));
+        let has_ports = service
+            .resources
+            .resources()
+            .iter()
+            .any(|it| it.name() == "ports");
+        let stops_first = self.stops_first || has_ports;
+        let revision = Arc::new(revision(service.instances, is_changing, stops_first));
         let mut workload = Workload::new(parsed, Arc::clone(&revision));
         for (id, task) in tasks.of(name) {
             workload
@@ -126,13 +132,13 @@ impl Services {
     }
 }
 
-/// Returns a service whose instances are stopped and replaced one at a time. None starts beside
-/// the old ones, since a command may listen on a fixed port.
-fn revision(instances: u32, is_changing: bool) -> Revision {
+/// Returns a service whose instances are replaced one at a time.
+fn revision(instances: u32, is_changing: bool, stops_first: bool) -> Revision {
+    let may_miss = f64::from(u8::from(stops_first));
     let service = spec::Service {
         count: Count::Fixed(instances),
         rollout: spec::Rollout {
-            min_healthy: 1.0 - 1.0 / f64::from(instances.max(1)),
+            min_healthy: 1.0 - may_miss / f64::from(instances.max(1)),
             max_over: 0.0,
             ..spec::Rollout::default()
         },

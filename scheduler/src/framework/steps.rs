@@ -1,0 +1,200 @@
+//! The changes of a framework's state. For a batch, their cost does not depend on its size.
+
+use std::time::Duration;
+
+use actors::scheduler_driver::Room;
+use messages::v1::{
+    AgentId, CommandInfo, FrameworkId, Offer, OfferId, Resource, TaskId, TaskInfo, TaskState,
+    TaskStatus,
+};
+use model::Role;
+use tracing::warn;
+
+use crate::ended::Ended;
+use crate::journal::{Entry, State};
+use crate::plan::{Plan, Run};
+use crate::tasks::Tasks;
+
+/// The tasks that were placed on a round of offers.
+#[derive(Default)]
+pub(super) struct Assignment {
+    /// The records to store before the launches.
+    pub(super) entries: Vec<Entry>,
+    pub(super) launches: Vec<(OfferId, Vec<TaskInfo>)>,
+    /// The tasks for which no offer has room. Of a batch, only the first.
+    pub(super) waiting: Vec<Run>,
+}
+
+impl<P: Plan> State<P> {
+    /// Gives up the tasks on lost agents, and lets the plan follow the time. Returns whether that
+    /// has changed anything.
+    pub(super) fn advance(&mut self, unreachable_timeout: Duration, now: Duration) -> bool {
+        let Self { tasks, plan, .. } = self;
+        let before = (!P::IS_BATCH).then(|| plan.clone());
+        let lost = tasks.give_up(unreachable_timeout, now);
+        for task in &lost {
+            warn!(
+                task.name,
+                task.host, "giving up a task on an unreachable agent"
+            );
+            let state = TaskState::TaskUnreachable;
+            let message = format!("the agent on {} did not return", task.host);
+            plan.ended(task, &Ended::Lost { state, message }, now);
+        }
+        plan.tick(tasks, now);
+        !lost.is_empty() || before.is_some_and(|before| before != *plan)
+    }
+
+    /// Places the wanted tasks on offers, and adds them to the state.
+    pub(super) fn assign(&mut self, offers: Vec<Offer>, role: &Role, now: Duration) -> Assignment {
+        let placement = |offer| Placement {
+            room: Room::of(&offer, role),
+            offer,
+            runs: Vec::new(),
+        };
+        let mut offers: Vec<_> = offers.into_iter().map(placement).collect();
+        let Self { tasks, plan, .. } = self;
+        let left = plan
+            .each_wanted(tasks, now)
+            .filter_map(|run| place(run, &mut offers, tasks, &*plan));
+        // If one task of a batch does not fit, none does.
+        let most = if P::IS_BATCH { 1 } else { usize::MAX };
+        let mut assigned = Assignment {
+            waiting: left.take(most).collect(),
+            ..Assignment::default()
+        };
+        for Placement { offer, runs, .. } in offers.into_iter().filter(|it| !it.runs.is_empty()) {
+            let mut infos = Vec::new();
+            for (run, resources) in runs {
+                let id = tasks.add(&run.name, &offer, now);
+                let entry = tasks.get(&id).cloned().map(Entry::Launched);
+                assigned.entries.extend(entry);
+                let mut info = TaskInfo {
+                    name: run.name,
+                    task_id: TaskId { value: id },
+                    agent_id: offer.agent_id.clone(),
+                    resources,
+                    command: Some(CommandInfo {
+                        value: Some(run.command),
+                        ..CommandInfo::default()
+                    }),
+                    ..TaskInfo::default()
+                };
+                plan.complete(&mut info);
+                infos.push(info);
+            }
+            assigned.launches.push((offer.id, infos));
+        }
+        assigned
+    }
+
+    /// Applies a status update. If its task has ended, returns the record of that.
+    pub(super) fn apply_update(&mut self, status: &TaskStatus, time: Duration) -> Option<Entry> {
+        let (task, end) = self.tasks.update(status, time)?;
+        self.plan.ended(&task, &end, time);
+        self.last_task = Some(messages::v1::Task {
+            task_id: status.task_id.clone(),
+            framework_id: FrameworkId {
+                value: self.id.clone().unwrap_or_default(),
+            },
+            agent_id: AgentId { value: task.agent },
+            ..messages::v1::Task::default()
+        });
+        let id = status.task_id.value.clone();
+        Some(Entry::Ended { id, end, time })
+    }
+}
+
+/// An offer, and the tasks that were placed on it.
+struct Placement {
+    offer: Offer,
+    room: Room,
+    runs: Vec<(Run, Vec<Resource>)>,
+}
+
+/// Places a task on an offer with enough room, on the agent with the fewest tasks of the same name.
+/// Returns the task if there is none.
+fn place<P: Plan>(run: Run, offers: &mut [Placement], tasks: &Tasks, plan: &P) -> Option<Run> {
+    let load = |it: &Placement| {
+        let running = tasks
+            .of(&run.name)
+            .filter(|(_, task)| task.agent == it.offer.agent_id.value && !plan.is_leaving(task));
+        running.count()
+            + it.runs
+                .iter()
+                .filter(|(other, _)| other.name == run.name)
+                .count()
+    };
+    // The tasks of a batch all have different names.
+    if !P::IS_BATCH {
+        offers.sort_by_cached_key(load);
+    }
+    for placement in offers {
+        if let Some(resources) = placement.room.take(run.needs.resources()) {
+            placement.runs.push((run, resources));
+            return None;
+        }
+    }
+    Some(run)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::VecDeque;
+
+    use daemon::store::{FileStore, MemoryStore, Store as _};
+    use model::Resources;
+
+    use super::*;
+    use crate::Needs;
+    use crate::commands::Commands;
+    use crate::journal::Journal;
+    use crate::tasks::VISITS;
+
+    /// Runs a batch on a cluster with room for half of it, which offers each slot as it becomes free.
+    /// Returns the number of tasks that were looked at, and of the bytes that were stored.
+    fn work(commands: usize) -> (usize, usize) {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("state");
+        let (mut state, now) = (State::<Commands>::default(), Duration::ZERO);
+        let texts = vec!["true".to_owned(); commands];
+        state.plan.set(texts, Needs::default(), 1).unwrap();
+        state.save(&mut FileStore::open(&path).unwrap()).unwrap();
+        let (journal, mut rewritten) = (Journal::Append(path.clone()), MemoryStore::default());
+        VISITS.set(0);
+
+        let (mut running, mut slots) = (VecDeque::new(), commands / 2);
+        while !state.plan.is_over(&state.tasks) {
+            let free = format!("cpus:{};mem:{}", slots as f64 / 10.0, slots * 32);
+            let offer = Offer {
+                resources: Resources::parse(&free, &Role::any()).unwrap().to_proto(),
+                ..Offer::default()
+            };
+            let mut assigned = state.assign(vec![offer], &Role::any(), now);
+            running.extend(assigned.launches.into_iter().flat_map(|it| it.1));
+            let status = TaskStatus {
+                task_id: running.pop_front().unwrap().task_id,
+                state: TaskState::TaskFinished.into(),
+                ..TaskStatus::default()
+            };
+            assigned.entries.extend(state.apply_update(&status, now));
+            state
+                .record(&assigned.entries, &journal, &mut rewritten)
+                .unwrap();
+            // The rest of `Framework::proceed`.
+            assert!(!state.advance(Duration::from_secs(1), now));
+            assert_eq!(state.tasks.next_loss(now), None);
+            state.plan.each_wanted(&state.tasks, now).next();
+            slots = 1;
+        }
+        assert!(state.plan.succeeded() && rewritten.load().unwrap().is_none());
+        (VISITS.get(), std::fs::read(path).unwrap().len())
+    }
+
+    #[test]
+    fn ten_times_the_commands_cause_ten_times_the_work() {
+        let (small, large) = (work(40), work(400));
+        assert!(large.0 <= small.0 * 11, "{small:?} {large:?}");
+        assert!(large.1 <= small.1 * 11, "{small:?} {large:?}");
+    }
+}
