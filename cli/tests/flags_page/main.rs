@@ -11,8 +11,12 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/flags.md");
 
 /// Returns the flags of one class, each with its daemon.
 fn flags(support: Support) -> impl Iterator<Item = (&'static str, &'static Flag)> {
-    let daemons = [("master", master::PROGRAM), ("agent", agent::PROGRAM)].into_iter();
-    let all = daemons.flat_map(|(daemon, program)| {
+    let daemons = [
+        ("master", master::PROGRAM),
+        ("agent", agent::PROGRAM),
+        ("scheduler", frameworks::server::PROGRAM),
+    ];
+    let all = daemons.into_iter().flat_map(|(daemon, program)| {
         let flags = program.flags.iter().copied().flatten();
         flags.map(move |flag| (daemon, flag))
     });
@@ -32,7 +36,7 @@ fn all_flags() -> String {
     let mut page = "\
 # Flags
 
-The flags of the master and the agent. [Configuration](configuration.md) explains where to set them, and the forms
+The flags of the master, the agent and the scheduler. [Configuration](configuration.md) explains where to set them, and the forms
 of their values. The [other flags of Apache Mesos](#flags-without-effect) are known, but have no effect.
 
 | flag | of | meaning |

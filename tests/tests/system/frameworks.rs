@@ -269,6 +269,41 @@ fn services_survive_failures_of_all_other_components() {
 }
 
 #[test]
+fn services_outlast_a_bad_version_spread_beside_a_waiting_one_and_report_a_stalled_update() {
+    let mut cluster = Cluster::master(&[]);
+    for _ in 0..2 {
+        cluster.add_agent(&["--resources=cpus:8;mem:4096;disk:4096"]);
+    }
+    let file = cluster.folder.path().join("services.json");
+    let write = |web: Value| {
+        let huge = json!({"command": "true", "resources": "cpus:64"});
+        let draft = file.with_extension("new");
+        fs::write(&draft, json!({"web": web, "huge": huge}).to_string()).unwrap();
+        fs::rename(draft, &file).unwrap();
+    };
+    let good = |instances: u8| json!({"command": "exec sleep 600", "instances": instances});
+    write(good(1));
+    let flag = format!("--services={}", file.display());
+    let framework = Tool::new(&cluster, "mesos-services", "http").start(&[&flag]);
+    framework.wait_for_line("'huge' waits for an offer");
+    let first = until_running(&cluster, 1);
+
+    write(json!({"command": "exit 1"}));
+    framework.wait_for_line("'web' returns to its former definition");
+    assert_eq!(until_running(&cluster, 1), first);
+
+    write(json!({"command": "exec sleep 600", "resources": "cpus:32"}));
+    framework.wait_for_line("'web' waits for an offer of cpus:32");
+    assert!(!framework.printed().contains("killing a task"));
+
+    write(good(4));
+    framework.wait_for_line("all instances of 'web' are up to date");
+    let all = until_running(&cluster, 4);
+    let on_first = all.iter().filter(|(_, agent)| *agent == first[0].1);
+    assert_eq!(on_first.count(), 2, "{all:?}");
+}
+
+#[test]
 fn jobs_continue_if_the_framework_or_the_master_is_killed() {
     for transport in ["http", "libprocess"] {
         let mut cluster = Cluster::start();

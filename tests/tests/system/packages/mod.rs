@@ -40,6 +40,14 @@ check_units() {
   problems=$(systemd-analyze verify --man=no mesos{-master.service,-agent.service,-scheduler.service,.slice} 2>&1 | grep mesos || true)
   [ -z "$problems" ] || { echo "$problems"; exit 1; }
 }
+# Fails unless a job survives a restart of the scheduler, and then runs.
+scheduler_keeps_its_jobs() {
+  printf 'job: greet\ncommand: echo hello\n' | mesos deploy -
+  systemctl restart mesos-scheduler
+  wait_until 'mesos status greet'
+  mesos trigger greet
+  systemctl disable --now mesos-scheduler
+}
 is_removed() {
   if command -v mesos-master || systemctl is-active mesos-agent; then exit 1; fi
   [ -s /etc/mesos/zk ] && [ -d /var/lib/mesos/slaves ] && [ -f /etc/mesos-agent/isolation ]

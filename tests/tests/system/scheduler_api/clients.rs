@@ -5,7 +5,6 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tests::process::Process;
@@ -73,7 +72,7 @@ fn sleeper() -> Value {
 }
 
 #[test]
-fn dcos_marathon_manages_an_app() {
+fn dcos_marathon_manages_an_app_and_a_pod() {
     let Some(program) = client("dcos") else {
         return;
     };
@@ -105,6 +104,18 @@ fn dcos_marathon_manages_an_app() {
     assert_eq!(site.get("/v2/apps/web")["app"]["tasksRunning"], 2);
     dcos("app remove web");
     assert_eq!(site.get("/v2/apps")["apps"], json!([]));
+
+    let container = json!({"name": "main", "resources": {"cpus": 0.1, "mem": 32}, "exec": {"command": {"shell": "exec sleep 600"}}});
+    let pod = json!({"id": "/pair", "containers": [container]});
+    fs::write(folder.join("pod.json"), pod.to_string()).unwrap();
+    assert_has(&dcos("pod add pod.json"), "Created deployment");
+    site.wait_for_deployments();
+    assert_has(&dcos("pod list"), "STABLE");
+    let shown: Value = serde_json::from_str(&dcos("pod show pair")).unwrap();
+    let instance = shown["instances"][0]["id"].as_str().unwrap();
+    dcos(&format!("pod kill pair {instance}"));
+    dcos("pod remove pair");
+    assert_eq!(site.get("/v2/pods"), json!([]));
 }
 
 #[test]
@@ -185,8 +196,6 @@ fn traefik_loses_no_request_in_a_good_and_a_broken_upgrade() {
             let answer = http::get(address, "/");
             assert_eq!(answer.status, 200, "after {} requests", versions.len());
             versions.push(answer.text());
-            // Paces the load.
-            thread::sleep(Duration::from_millis(10));
         }
     });
     assert_eq!(

@@ -131,9 +131,13 @@ impl ReplicatedSite {
     }
 
     fn wait_for_lines(&self, name: &str, count: usize) {
-        eventually(&format!("{name} has {count} lines"), || {
-            self.lines(name).len() >= count
-        });
+        let file = self.file(name);
+        fs::File::options()
+            .append(true)
+            .create(true)
+            .open(&file)
+            .unwrap();
+        Process::start(Command::new("tail").args(["-n", "+1", "-f"]).arg(file)).line(count - 1);
     }
 
     /// Returns a definition whose shell command runs in the folder of the shared files.

@@ -5,13 +5,15 @@ mod commands;
 mod containers;
 mod encryption;
 mod failover;
+mod images;
+mod pages;
+mod pods;
 mod routes;
 
 use std::io::Write as _;
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::Value;
 use tests::cluster::Cluster;
@@ -28,12 +30,11 @@ struct Site {
     cluster: Cluster,
 }
 
-/// Polls until `condition` holds.
+/// Asks until `condition` holds. It must wait for a daemon's response or for a program.
 fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + EVENT_TIMEOUT;
     while !condition() {
         assert!(Instant::now() < deadline, "timed out: {what}");
-        thread::sleep(Duration::from_millis(50));
     }
 }
 

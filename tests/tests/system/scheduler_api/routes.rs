@@ -33,6 +33,19 @@ fn errors_and_warnings_have_marathons_form() {
     assert_eq!(site.call("POST", "/v2/pods", &json!({})).status, 422);
     assert_eq!(http::get(site.address, "/v1/scheduler/job/a").status, 400);
 
+    let repeated =
+        br#"{"id": "b", "cmd": "x", "cmd": "y", "instances": 0, "dependencies": ["bd"]}"#;
+    let repeated = http::call(site.address, "POST", "/v2/apps", &[], repeated);
+    assert_has(repeated.header("warning").unwrap(), "/cmd is set twice");
+    let printed = site.deploy(0, "service: cache\ncommand: x\ninstances: 0\nafter: bd");
+    assert_has(&printed, "warning: /after names 'bd'");
+    assert_has(&site.mesos(1, "status cahce", ""), "Did you mean 'cache'?");
+
+    let mut events = http::Connection::open(site.address);
+    events.request("GET", "/v2/events", &[], b"");
+    assert_eq!(events.stream_head().status, 200);
+    tests::cluster::wait_for_metric(site.address, "scheduler/event_streams", |it| it == 1.0);
+
     let app = json!({"id": "a", "cmd": "x", "cpus": 1000, "lables\r\n": {}});
     let created = site.call("POST", "/v2/apps/", &app);
     assert_eq!(created.status, 201);
@@ -86,4 +99,43 @@ fn a_group_is_replaced_as_a_whole_and_its_export_deploys_unchanged() {
         200
     );
     assert_eq!(site.get("/v2/groups")["groups"], json!([]));
+}
+
+#[test]
+fn a_group_returns_to_a_version_and_apps_have_statistics() {
+    let site = Site::start(30_300);
+    let app = |id: &str, count: u8| json!({"id": id, "cmd": "exec sleep 600", "cpus": 0.1, "instances": count});
+    let put = |body: serde_json::Value| {
+        let answer = site.call("PUT", "/v2/groups/shop", &body);
+        assert_eq!(answer.status, 200, "{}", answer.text());
+        site.wait_for_deployments();
+        answer.json()["version"].take()
+    };
+    let first = put(json!({"apps": [app("a", 1)]}));
+    let second = put(json!({"apps": [app("a", 2), app("b", 0)]}));
+    assert_eq!(site.get("/v2/groups/shop/versions"), json!([second, first]));
+    let then = site.get(&format!(
+        "/v2/groups/shop/versions/{}",
+        first.as_str().unwrap()
+    ));
+    assert_eq!(then["apps"][0]["instances"], 1);
+    assert!(then["apps"][1].is_null());
+
+    let stats = &site.get("/v2/apps/shop/a?embed=app.taskStats")["app"]["taskStats"];
+    assert_eq!(stats["totalSummary"]["stats"]["counts"]["running"], 2);
+    assert_eq!(
+        stats["startedAfterLastScaling"]["stats"]["counts"]["running"],
+        1
+    );
+
+    let third = put(json!({"version": first}));
+    let apps = &site.get("/v2/apps")["apps"];
+    assert_eq!(
+        (&apps[0]["tasksRunning"], &apps[1]),
+        (&json!(1), &json!(null))
+    );
+    // The versions that had the removed app can't be restored.
+    assert_eq!(site.get("/v2/groups/shop/versions"), json!([third]));
+    let gone = site.call("PUT", "/v2/groups/shop", &json!({"version": second}));
+    assert_eq!(gone.status, 404);
 }
