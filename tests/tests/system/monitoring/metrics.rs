@@ -206,10 +206,15 @@ fn each_metric_in_the_source_has_a_description() {
     let metrics = Metrics::new();
     let described = keys(r#"(?:Description::\w+|\bresources)\(\s*"([^"]+)""#).into_iter();
     metrics.describe(&Vec::from_iter(described.map(Description::omitted)));
+    let constants = keys(r#"const \w+: &str = "([^"]+)""#);
     let timers = keys(r#"\.timer\(\s*"([^"]+)""#);
     for key in keys(
         r#""((?:allocator|containerizer|daemon|gc|master|registrar|runtime|scheduler|slave|system)/[\w/]*\w)""#,
     ) {
+        // A constant may hold the common start of other keys.
+        if constants.contains(&key) && code.contains(&format!("\"{key}/")) {
+            continue;
+        }
         match timers.contains(&key) {
             true => drop(metrics.timer(key)),
             false => drop(metrics.gauge(key)),
