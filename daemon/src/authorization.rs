@@ -117,6 +117,7 @@ impl Authorization {
         // Rules that were written for Apache Mesos name only the older endpoints with the same data.
         let older: &[&str] = match path {
             "/metrics" => &["/metrics/snapshot"],
+            "" if endpoint == "/slave(1)" => &["/slave(1)/state", "/state"],
             _ if path.starts_with("/__actors__") => {
                 &["/__actors__", "/__processes__", "/__trace__"]
             }

@@ -102,14 +102,19 @@ impl Usage {
         }
     }
 
-    /// Returns the latest reports. If nobody has watched lately, waits at most `limit` for them.
+    /// Returns the latest reports. If nobody has watched lately, waits at most `limit` for them, and then
+    /// returns those that have come.
     pub(crate) async fn reports(&self, limit: Duration) -> Arc<Reports> {
-        if let Some(collector) = &self.collector {
-            collector.call_as("watch", Collector::watch);
-        }
+        let Some(collector) = &self.collector else {
+            return Arc::default();
+        };
+        collector.call_as("watch", Collector::watch);
         let mut reports = self.reports.clone();
-        drop(timeout(limit, reports.wait_for(|it| it.is_complete)).await);
-        Arc::clone(&reports.borrow())
+        if let Ok(Ok(complete)) = timeout(limit, reports.wait_for(|it| it.is_complete)).await {
+            return Arc::clone(&complete);
+        }
+        let partial = collector.ask(|it, _| it.copy_reports(false)).await;
+        partial.unwrap_or_default()
     }
 
     /// Asks an agent for the last minutes of a task, or of its machine. Returns `None` if it doesn't
@@ -226,10 +231,14 @@ impl Collector {
     }
 
     fn publish(&self, is_complete: bool) {
-        self.latest.send_replace(Arc::new(Reports {
+        self.latest.send_replace(self.copy_reports(is_complete));
+    }
+
+    fn copy_reports(&self, is_complete: bool) -> Arc<Reports> {
+        Arc::new(Reports {
             agents: self.agents.clone(),
             is_complete,
-        }));
+        })
     }
 }
 

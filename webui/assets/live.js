@@ -51,7 +51,7 @@
       }
     }
     // Pages that take long to make are renewed less often.
-    const pause = Math.min(5 * (performance.now() - start), 15000);
+    const pause = Math.min(10 * (performance.now() - start), 15000);
     setTimeout(renew, Math.max(pause, every * Math.min(2 ** failures, 4)));
   }
 

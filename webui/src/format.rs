@@ -23,6 +23,7 @@ pub fn megabytes(value: f64) -> String {
 /// Formats bytes in a suitable unit: `12 kB`, `512 MB`.
 pub fn bytes(value: f64) -> String {
     match value / 1024.0 {
+        0.0 => "0".to_owned(),
         kilobytes if kilobytes < 1000.0 => format!("{} kB", kilobytes.ceil()),
         kilobytes => megabytes(kilobytes / 1024.0),
     }

@@ -66,7 +66,7 @@ const DISK: Figure = Figure {
     requested: |it| it.disk_bytes as f64,
     show: bytes,
     floor: 1e6,
-    needs: "measured if the agent has disk/du in --isolation",
+    needs: "measured with the isolator disk/du",
 };
 const THROTTLED: Figure = Figure {
     title: "Throttled",
@@ -74,7 +74,7 @@ const THROTTLED: Figure = Figure {
     requested: |_| 0.0,
     show: percent,
     floor: 1.0,
-    needs: "measured if the agent has cgroups/cpu in --isolation",
+    needs: "measured with the isolator cgroups/cpu",
 };
 
 impl Graphs {
@@ -92,7 +92,7 @@ impl Graphs {
         let mut graphs = Self::of(&[CPUS, MEMORY, DISK], history, requested);
         if !graphs.graphs.is_empty() {
             graphs.note =
-                "The whole machine, also outside of tasks. The disk is that of --work_dir.";
+                "These figures cover the whole machine. The disk is the one with --work_dir.";
         }
         graphs
     }

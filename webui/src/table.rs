@@ -133,6 +133,8 @@ pub(crate) struct Cell {
     pub(crate) href: Option<String>,
     /// CSS classes of the text.
     pub(crate) class: String,
+    /// The whole of which the text is a part.
+    pub(crate) whole: String,
     /// A small second line.
     pub(crate) note: String,
     pub(crate) tooltip: String,
@@ -170,7 +172,8 @@ impl Cell {
         match whole > 0.0 {
             true => Self {
                 bar: part.map(|part| (part / whole * 100.0).round()),
-                ..Self::text(format!("{text} / {}", show(whole)))
+                whole: show(whole),
+                ..Self::text(text)
             },
             false => Self::text(text),
         }

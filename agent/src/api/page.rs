@@ -67,20 +67,25 @@ fn view(
         host if host.contains(':') => format!("//[{host}]:{}/", master.pid.address.port()),
         host => format!("//{host}:{}/", master.pid.address.port()),
     });
+    let may = |action, object: &str| {
+        let Viewer { acls, principal } = viewer;
+        acls.authorize(principal, action, Some(object)).is_ok()
+    };
+    // The page has the same figures as that endpoint.
+    let may_measure = may(Action::GetEndpoints, "/monitor/statistics");
     let latest: BTreeMap<_, _> = latest
         .iter()
+        .filter(|_| may_measure)
         .map(|it| ((it.framework_id.as_str(), it.task_id.as_str()), it.used))
         .collect();
     let mut tasks = Vec::new();
     for framework in state.frameworks.values().chain(&state.completed_frameworks) {
         let running = framework.executors.values();
         for executor in running.chain(&framework.completed_executors) {
-            let user = Some(executor.user_or(&framework.info.user));
-            let may_measure = viewer
-                .acls
-                .authorize(viewer.principal, Action::ViewContainers, user);
+            let user = executor.user_or(&framework.info.user);
+            let is_visible = may(Action::ViewContainers, user);
             tasks.extend(entries(state, framework, executor).map(|mut task| {
-                if may_measure.is_ok() && task.is_launched {
+                if is_visible && task.is_launched {
                     let key = (executor.framework_id.as_str(), task.id);
                     task.used = latest.get(&key).copied().unwrap_or_default();
                 }
@@ -105,7 +110,10 @@ fn view(
         trouble: trouble(state),
         facts: describe(state, now),
         resources: facts::resources(&state.total, &allocated, &Resources::new()),
-        usage: Graphs::of_machine(history, &Amounts::from(&allocated)),
+        usage: match may_measure {
+            true => Graphs::of_machine(history, &Amounts::from(&allocated)),
+            false => Graphs::missing("The rules for /monitor/statistics hide it from you."),
+        },
         table: webui::task_table(tasks.into_iter(), &query, &frame),
         master_url,
         root,

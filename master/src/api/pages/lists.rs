@@ -85,7 +85,10 @@ fn count_tasks(snapshot: &Snapshot) -> Tasks {
             .map(|it| u64::from(it.task_counts().get(state)))
             .sum()
     };
-    let unreachable = frameworks().map(|it| it.unreachable_tasks().len() as u64);
+    let unreachable = || frameworks().flat_map(|it| it.unreachable_tasks().values());
+    // The tables show these as unreachable only.
+    let reported_lost = unreachable().filter(|it| it.state() == TaskState::TaskLost);
+    let reported_lost = reported_lost.count() as u64;
     Tasks {
         staging: count(TaskState::TaskStaging),
         starting: count(TaskState::TaskStarting),
@@ -94,8 +97,8 @@ fn count_tasks(snapshot: &Snapshot) -> Tasks {
         finished: snapshot.metrics.tasks_finished,
         killed: snapshot.metrics.tasks_killed,
         failed: snapshot.metrics.tasks_failed,
-        lost: snapshot.metrics.tasks_lost,
-        unreachable: unreachable.sum(),
+        lost: snapshot.metrics.tasks_lost.saturating_sub(reported_lost),
+        unreachable: unreachable().count() as u64,
     }
 }
 

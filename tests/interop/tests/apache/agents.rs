@@ -58,6 +58,14 @@ fn fifty_agents_run_tasks_and_reregister_after_interruptions() {
     }
     assert_eq!(running(&cluster), names);
 
+    // They ignore requests for usage, and stay connected.
+    let usage = cluster.get("/master/usage");
+    assert_eq!(usage["tasks_total"], TASKS);
+    assert_eq!(usage["agents_reporting"], 0);
+    let page = tests::http::get(cluster.address, &format!("/task/{framework}/task-0")).text();
+    assert!(page.contains("does not report its usage"), "{page}");
+    assert_eq!(metric(&cluster, "master/slaves_connected"), AGENTS as f64);
+
     // Restart the master. The agents miss its pings, look for a master and reregister.
     cluster.restart_master();
     cluster
