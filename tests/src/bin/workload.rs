@@ -26,7 +26,7 @@ const MAX_SHORT_TASKS: usize = 3;
 const MAX_MIXED_TASKS: usize = 12;
 
 /// The container in which a task runs.
-#[derive(Clone, Copy)]
+#[derive(Debug, Clone, Copy)]
 enum Kind {
     Command,
     Docker,
@@ -53,6 +53,8 @@ struct Workload {
     launches: Option<usize>,
     /// Tasks that have not ended, with their agents.
     running: BTreeMap<String, String>,
+    /// The kinds of those tasks.
+    kinds: BTreeMap<String, Kind>,
 }
 
 impl Workload {
@@ -88,6 +90,7 @@ impl Workload {
         };
         let folder = self.folder.display().to_string();
         for task in &mut tasks {
+            self.kinds.insert(task.task_id.value.clone(), kind);
             task.container = match kind {
                 Kind::Command | Kind::Group => None,
                 Kind::Docker => Some(in_docker(&folder)),
@@ -154,6 +157,9 @@ impl Scheduler for Workload {
         }
         if state.is_terminal() {
             self.running.remove(id);
+            if let (Some(kind), TaskState::TaskFinished) = (self.kinds.remove(id), state) {
+                println!("finished {kind:?}");
+            }
         }
         if self.running.is_empty() && self.is_finishing() {
             driver.finish();
@@ -254,6 +260,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         launched: 0,
         launches: std::env::var_os("MIXED").map(|_| 0),
         running: BTreeMap::new(),
+        kinds: BTreeMap::new(),
     };
     run(master, info, workload)?;
     Ok(())

@@ -43,6 +43,10 @@ fn each_task_ends_once_and_nothing_is_left() {
         cluster.agent.kill();
         cluster.restart_agent();
     }
+    // The kills may have hit all launches of a kind.
+    for kind in ["Command", "Docker", "Group", "Image", "Pod"] {
+        workload.process.wait_for_line(&format!("finished {kind}"));
+    }
     workload.finish();
     cluster.engine.wait_for_containers(0, &["--all"]);
     leftovers::wait_for_none(|| leftovers::of_agent(&cluster.engine.folder.path().join("agent")));

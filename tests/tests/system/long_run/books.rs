@@ -31,8 +31,8 @@ pub(super) struct Books {
     instances: BTreeMap<&'static str, Ids>,
     /// The services that this round changes, each with the ID of its deployment.
     changed: BTreeMap<&'static str, String>,
-    /// The runs of `batch` that the scheduler has accepted in this round.
-    accepted: Vec<u64>,
+    /// The number of the latest run of `batch` that the scheduler has accepted.
+    last_run: u64,
     /// The number of attempts of each run of `batch` that has ended, and the last one's task.
     runs: BTreeMap<u64, (u64, String)>,
 }
@@ -51,7 +51,7 @@ impl Books {
             web_instances: 2,
             instances: BTreeMap::new(),
             changed: BTreeMap::new(),
-            accepted: Vec::new(),
+            last_run: 0,
             runs: BTreeMap::new(),
         };
         let definitions = books.definitions().to_string();
@@ -100,7 +100,9 @@ impl Books {
         for _ in 0..RUNS_PER_ROUND {
             let receipt =
                 site.until(|site| site.call(Role::Scheduler, "POST", "/v1/trigger/batch", ""));
-            self.accepted.push(receipt["run"].as_u64().unwrap());
+            let run = receipt["run"].as_u64().unwrap();
+            assert!(run > self.last_run, "the accepted run {run} was forgotten");
+            self.last_run = run;
         }
         match random.below(3) {
             0 => self.change(site, "db", "restart/db?"),
@@ -137,22 +139,22 @@ impl Books {
         }
         self.instances = instances;
         self.changed.clear();
-        let runs = site.until(|site| {
-            let status = site.get(Role::Scheduler, "/v1/workloads/batch")?;
-            let has_succeeded = items(&status["runs"]).all(|run| run["has_succeeded"] == true);
-            require(has_succeeded, || {
-                format!("not all runs have succeeded: {status:#}")
-            })
-            .map(|()| status)
-        });
-        for run in items(&runs["runs"]) {
+        site.until(|site| self.note_runs(site));
+        self.check_ledger();
+    }
+
+    /// Notes the runs of `batch` that have ended. Fails until those are all.
+    fn note_runs(&mut self, site: &Site) -> Result<(), String> {
+        let status = site.get(Role::Scheduler, "/v1/workloads/batch")?;
+        for run in items(&status["runs"]) {
+            assert_eq!(run["has_succeeded"], true, "{run:#}");
             let [number, attempts] = ["number", "attempts"].map(|it| run[it].as_u64().unwrap());
             self.runs.insert(number, (attempts, text(&run["task_id"])));
         }
-        for number in self.accepted.drain(..) {
-            assert!(self.runs.contains_key(&number), "the run {number} is lost");
-        }
-        self.check_ledger();
+        let have_ended = (1..=self.last_run).all(|it| self.runs.contains_key(&it));
+        require(have_ended, || {
+            format!("not all runs have ended: {status:#}")
+        })
     }
 
     /// Returns the instances of the services, if the scheduler, the master and the machines have the same.
