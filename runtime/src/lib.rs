@@ -6,8 +6,8 @@
 //!
 //! # The way of a message
 //!
-//! `http/server.rs` accepts a connection, `http/connection.rs` reads messages from it and puts them
-//! into the mailbox of their receiver, and `host.rs` has the actor's handler called.
+//! `http/server.rs` accepts a connection, `http/connection.rs` reads messages from it and
+//! `http/delivery.rs` puts them into the mailbox of their receiver. `host.rs` has the actor's handler called.
 //! A message to another node goes from `node/sending.rs` to `peer/connection.rs`.
 //!
 //! ```

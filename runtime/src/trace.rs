@@ -28,7 +28,7 @@ pub use self::guide::Trace;
 use self::tracer::{Beginning, MAX_DURATION};
 use crate::drops::Reason;
 use crate::http::{Request, Response};
-pub(crate) use crate::mark::{Mark, within};
+use crate::mark::Mark;
 use crate::node::Node;
 use crate::waiting::{Kind, Waiting};
 

@@ -21,7 +21,7 @@ use tracing::debug;
 
 use crate::http::answers::LARGE_BYTES;
 use crate::http::body;
-use crate::http::connection::{self, BAD_SENDER, LINGER_TIME};
+use crate::http::delivery::{self, BAD_SENDER};
 use crate::http::gate::{Exchange, Gate, UntilClosed};
 use crate::http::origin;
 use crate::http::readers::InTurns;
@@ -30,10 +30,13 @@ use crate::http::response::{Body, Responder, Response};
 use crate::http::site::{Serve, Target, route};
 use crate::http::upload::{self, Upload};
 use crate::mailbox::Event;
+use crate::mark::{self, Mark};
 use crate::node::Node;
 use crate::sync::read;
-use crate::trace::{self, Mark};
 
+/// Time for which a client may go on sending after its last response. Closing earlier would reset
+/// the connection, and the client might not see the response.
+pub(super) const LINGER_TIME: Duration = Duration::from_secs(2);
 /// Size from which responses are compressed.
 const GZIP_BYTES: u64 = 1024;
 
@@ -148,6 +151,7 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
         Ok(principal) => request.principal = principal,
         Err(refusal) => return refusal,
     }
+    let cause = request.header("traceparent").and_then(Mark::parse);
     match target {
         Target::Published {
             published, path, ..
@@ -163,7 +167,7 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
                 Serve::Blocking(serve) => serve(&request),
                 Serve::Later(serve) => {
                     let (responder, response) = Responder::new(node, request.peer);
-                    serve(request, responder);
+                    mark::within(cause, || serve(request, responder));
                     await_response(response).await
                 }
             }
@@ -175,14 +179,13 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
             path,
         } => {
             let (responder, response) = Responder::new(node, request.peer);
-            let mark = request.header("traceparent").and_then(Mark::parse);
             request.path = path;
             let event = Event::Request {
                 endpoint,
                 request: Box::new(request),
                 responder,
             };
-            trace::within(mark, || mailbox.push(name, event));
+            mark::within(cause, || mailbox.push(name, event));
             await_response(response).await
         }
         Target::Nobody => Response::not_found(),
@@ -221,7 +224,7 @@ async fn message(node: &Node, request: &Request) -> Option<Response> {
         Err(error) => return Some(Response::text(400, error.to_string())),
     };
     let peer = request.peer?;
-    let Some(sender) = connection::sender(node, &from, peer).await else {
+    let Some(sender) = delivery::sender(node, &from, peer).await else {
         return Some(Response::text(400, BAD_SENDER));
     };
     let codec = request
@@ -235,10 +238,10 @@ async fn message(node: &Node, request: &Request) -> Option<Response> {
         traceparent: request.header("traceparent").map(Box::from),
         body: request.body.clone(),
     };
-    let Some(mailbox) = connection::deliver(node, sender, message, peer.ip()) else {
+    let Some(mailbox) = delivery::deliver(node, sender, message, peer.ip()) else {
         return Some(Response::not_found());
     };
-    connection::wait_for_room(node, &mailbox).await;
+    delivery::wait_for_room(node, &mailbox).await;
     Some(Response::empty(202))
 }
 

@@ -2,93 +2,18 @@
 
 use std::io::{self, Write as _};
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::{Bytes, BytesMut};
 use flate2::write::MultiGzDecoder;
 use futures_core::Stream;
 use tokio::time::timeout;
 
+use crate::http::held::Held;
 use crate::http::response::Response;
-use crate::limits::Limits;
-use crate::metrics::{Counter, Metrics};
 use crate::node::Node;
 
 /// Size from which compressed bodies are inflated on a blocking thread.
 const INFLATE_BLOCKING_BYTES: usize = 64 << 10;
-
-/// The request bodies that a node holds, bounded together.
-#[derive(Debug)]
-pub(crate) struct Bodies {
-    limit: usize,
-    held: AtomicUsize,
-    /// Requests refused with 413 or 431.
-    too_large: Counter,
-    /// Requests refused with 408.
-    too_slow: Counter,
-    /// Requests refused with 503.
-    no_room: Counter,
-}
-
-impl Bodies {
-    pub(crate) fn new(limits: &Limits, metrics: &Metrics) -> Arc<Self> {
-        let bodies = Arc::new(Self {
-            limit: limits.bodies,
-            held: AtomicUsize::new(0),
-            too_large: metrics.counter("runtime/requests_refused_too_large"),
-            too_slow: metrics.counter("runtime/requests_refused_too_slow"),
-            no_room: metrics.counter("runtime/requests_refused_no_room"),
-        });
-        let read = Arc::clone(&bodies);
-        metrics.pull_gauge("runtime/request_bytes_held", move || {
-            read.held.load(Ordering::Relaxed) as f64
-        });
-        bodies
-    }
-
-    /// Counts a refused request.
-    pub(super) fn refused(&self, status: u16) {
-        match status {
-            408 => self.too_slow.increment(),
-            413 | 431 => self.too_large.increment(),
-            503 => self.no_room.increment(),
-            _ => {}
-        }
-    }
-
-    /// Creates an account of held bytes, empty at first.
-    pub(super) fn hold(self: &Arc<Self>) -> Held {
-        Held {
-            bodies: Arc::clone(self),
-            bytes: 0,
-        }
-    }
-}
-
-/// Bytes that count as held until this is dropped.
-#[derive(Debug)]
-pub(super) struct Held {
-    bodies: Arc<Bodies>,
-    bytes: usize,
-}
-
-impl Held {
-    /// Changes the number of held bytes. Returns false if all bodies together are too large.
-    pub(super) fn set(&mut self, bytes: usize) -> bool {
-        let held = &self.bodies.held;
-        held.fetch_sub(self.bytes, Ordering::Relaxed);
-        let others = held.fetch_add(bytes, Ordering::Relaxed);
-        self.bytes = bytes;
-        bytes == 0 || others.saturating_add(bytes) <= self.bodies.limit
-    }
-}
-
-impl Drop for Held {
-    fn drop(&mut self) {
-        self.bodies.held.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
 
 /// A body that counts as held until its last user drops it.
 struct Owned {
@@ -225,20 +150,5 @@ mod tests {
         assert_eq!(inflate_within(&bomb, 1 << 20).unwrap().len(), 1 << 20);
         let error = inflate_within(b"not gzip", 100).unwrap_err();
         assert_ne!(error.kind(), io::ErrorKind::FileTooLarge);
-    }
-
-    #[test]
-    fn held_bytes_are_bounded_and_given_back() {
-        let limits = Limits {
-            bodies: 100,
-            ..Limits::default()
-        };
-        let bodies = Bodies::new(&limits, &Metrics::new());
-        let (mut one, mut other) = (bodies.hold(), bodies.hold());
-        assert!(one.set(60) && other.set(40));
-        assert!(!other.set(41));
-        drop(other);
-        assert!(one.set(100) && one.set(10));
-        assert_eq!(bodies.held.load(Ordering::Relaxed), 10);
     }
 }

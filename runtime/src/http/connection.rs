@@ -3,33 +3,27 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use runtime_core::Pid;
 use runtime_core::libprocess::{
-    ACCEPTED, Incoming, MessageReader, Peer, Received, Refusal, write_response,
+    ACCEPTED, Incoming, MessageReader, Received, Refusal, write_response,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
-use crate::http::app::App;
+use crate::http::app::{App, LINGER_TIME};
+use crate::http::delivery::{BAD_SENDER, deliver, sender, wait_for_room};
 use crate::http::gate::Gate;
 use crate::http::places::{Place, Use};
-use crate::mailbox::{Body, Event, Mailbox};
-use crate::mark::{self, Mark};
+use crate::mailbox::Mailbox;
 use crate::node::Node;
 use crate::world::Socket;
 
 /// Number of bytes to read at once.
 const READ_BYTES: usize = 16 << 10;
-/// Polling interval while a mailbox is full.
-const MAILBOX_POLL_INTERVAL: Duration = Duration::from_millis(1);
-/// Time for which a client may go on sending after its last response. Closing earlier would reset
-/// the connection, and the client might not see the response.
-pub(super) const LINGER_TIME: Duration = Duration::from_secs(2);
 
 /// The response to plain requests if only encrypted ones are allowed.
 const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https, and set \
@@ -255,62 +249,5 @@ impl Connection<'_> {
             // After that time it is closed anyway.
             let _ = timeout(LINGER_TIME, discard).await;
         }
-    }
-}
-
-/// The response to a sender whose address is unknown or forged.
-pub(super) const BAD_SENDER: &str = "The sender's address is not acceptable.";
-
-/// Looks up a sender's address. Returns `None` if that fails, or if the address must match the
-/// connection's and does not.
-pub(super) async fn sender(node: &Node, sender: &Peer, peer: SocketAddr) -> Option<Pid> {
-    let pid = match sender {
-        Peer::Resolved(pid) => pid.clone(),
-        Peer::Named { id, host, port } => {
-            Pid::new(id.clone(), node.world().resolve(host, *port).await.ok()?)
-        }
-    };
-    let is_acceptable = !node.inner.require_peer_address_match || peer.ip() == pid.address.ip();
-    is_acceptable.then_some(pid)
-}
-
-/// Delivers a message from another node. Returns the receiver's mailbox, or `None` if there is no
-/// such actor.
-pub(super) fn deliver(
-    node: &Node,
-    from: Pid,
-    message: Incoming,
-    peer: IpAddr,
-) -> Option<std::sync::Arc<Mailbox>> {
-    let Incoming {
-        to,
-        name,
-        codec,
-        traceparent,
-        body: bytes,
-        ..
-    } = message;
-    let Some(mailbox) = node.find(to.as_str()) else {
-        node.dropped(to.as_str(), &name, &from, crate::drops::Reason::NoSuchActor);
-        return None;
-    };
-    let cause = traceparent.as_deref().and_then(Mark::parse);
-    let body = Body::Encoded { codec, bytes };
-    let peer = Some(peer);
-    let is_taken = mark::within(cause, || {
-        mailbox.push(name, Event::Message { from, body, peer })
-    });
-    is_taken.then_some(mailbox)
-}
-
-/// Waits while a mailbox is full.
-pub(super) async fn wait_for_room(node: &Node, mailbox: &Mailbox) {
-    let limits = node.limits();
-    let is_full = || mailbox.is_full(limits.mailbox, limits.mailbox_bytes);
-    if is_full() {
-        node.inner.slow_clients.held_back.increment();
-    }
-    while is_full() {
-        sleep(MAILBOX_POLL_INTERVAL).await;
     }
 }

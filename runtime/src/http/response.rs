@@ -7,8 +7,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use tokio::sync::oneshot;
 
-use crate::http::body::Held;
 use crate::http::chunks::{BodyWriter, Chunks};
+use crate::http::held::Held;
 use crate::http::stream::{StreamHead, StreamReader, StreamWriter, Streams};
 use crate::node::Node;
 

@@ -3,7 +3,7 @@
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::{CipherSuite, NamedGroup};
 
-use super::settings::SettingError;
+use super::setting_error::SettingError;
 
 /// OpenSSL's names of the cipher suites for TLS 1.2.
 const CIPHERS: &[(&str, CipherSuite)] = &[
