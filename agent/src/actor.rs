@@ -30,6 +30,9 @@ use crate::ports::Ports;
 /// Delay before a failed write of the agent's state is repeated.
 const WRITE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// The name of such a write in introspection and traces.
+const WRITE_NAME: &str = "write checkpoint";
+
 /// The latest snapshot. All threads that serve HTTP read it.
 pub(crate) type SharedSnapshot = Arc<ArcSwap<Snapshot>>;
 
@@ -161,7 +164,7 @@ impl Agent {
             }
             self.published.store(Arc::new(self.core.snapshot()));
             if !changes.is_empty() {
-                causes.within_last(|| self.write(changes, context));
+                Causes::untraced(|| self.write(changes, context));
                 self.held = (effects, causes);
                 return;
             }
@@ -184,24 +187,20 @@ impl Agent {
     fn write(&mut self, changes: Changes, context: &mut Context<'_, Self>) {
         self.is_writing = true;
         let writing = self.ports.checkpoints.write(changes.clone());
-        context.run_as(
-            "write checkpoint",
-            writing,
-            |agent, result, context| match result {
-                Ok(()) => {
-                    agent.is_writing = false;
-                    let (effects, mut causes) = std::mem::take(&mut agent.held);
-                    causes.release();
-                    agent.perform_all(effects, &causes, context);
-                }
-                Err(error) => {
-                    error!("cannot write the agent's state, trying again: {error}");
-                    context.after(WRITE_RETRY_DELAY, |agent, context| {
-                        agent.write(changes, context)
-                    });
-                }
-            },
-        );
+        context.run_as(WRITE_NAME, writing, |agent, result, context| match result {
+            Ok(()) => {
+                agent.is_writing = false;
+                let (effects, mut causes) = std::mem::take(&mut agent.held);
+                context.trace().waited(&mut causes, WRITE_NAME);
+                agent.perform_all(effects, &causes, context);
+            }
+            Err(error) => {
+                error!("cannot write the agent's state, trying again: {error}");
+                context.after(WRITE_RETRY_DELAY, |agent, context| {
+                    agent.write(changes, context)
+                });
+            }
+        });
     }
 }
 

@@ -14,13 +14,14 @@ use runtime::Trace;
 /// The sender of calls and the receiver of events in the picture of messages.
 pub(crate) const EXECUTORS: &str = "executors";
 const EXECUTOR: &str = "executor";
+const CONTAINERIZER: &str = "containerizer";
 
 /// Notes an input before the core gets it.
 pub(crate) fn input(input: &Input, trace: &mut Trace<'_>) {
     match input {
         Input::MasterDetected(master) => trace.report_to(master.pid.address),
         Input::ExecutorCall { call, .. } if call.subscribe.is_some() => {
-            trace.resume(EXECUTOR, || executor_key(&call.executor_id.value));
+            subscription(&call.executor_id.value, trace);
         }
         Input::ExecutorCall { call, .. } => {
             if let Some(call) = &call.update {
@@ -29,13 +30,20 @@ pub(crate) fn input(input: &Input, trace: &mut Trace<'_>) {
         }
         Input::Driver { message, .. } => match &**message {
             ExecutorToAgent::Register(message) => {
-                trace.resume(EXECUTOR, || executor_key(&message.executor_id.value));
+                subscription(&message.executor_id.value, trace);
             }
             ExecutorToAgent::StatusUpdate(message) => update(&message.update.status, trace),
             _ => {}
         },
         _ => {}
     }
+}
+
+/// Notes an executor's subscription. It may come before the agent learns that the container runs, and then the time
+/// until it is mostly the containerizer's.
+fn subscription(executor: &str, trace: &mut Trace<'_>) {
+    trace.resume(CONTAINERIZER, || launch_key(executor));
+    trace.resume(EXECUTOR, || executor_key(executor));
 }
 
 fn update(status: &TaskStatus, trace: &mut Trace<'_>) {
@@ -46,10 +54,9 @@ fn update(status: &TaskStatus, trace: &mut Trace<'_>) {
 /// Notes an effect before it is carried out.
 pub(crate) fn effect(effect: &Effect, trace: &Trace<'_>) {
     match effect {
-        // The executor may subscribe before the agent learns that its container runs.
         Effect::LaunchContainer(launch) => {
-            let key = || [executor_key(launch.executor_id.as_str())];
-            trace.leave("containerizer", "launch", key);
+            let key = || [launch_key(launch.executor_id.as_str())];
+            trace.leave(CONTAINERIZER, "launch", key);
         }
         Effect::SendEvent { event, .. } => {
             if let Some(launch) = &event.launch {
@@ -81,6 +88,10 @@ pub(crate) fn container_launched(
             trace.step(&stage, took);
         }
     }
+}
+
+fn launch_key(executor: &str) -> String {
+    format!("launch {executor}")
 }
 
 fn executor_key(executor: &str) -> String {

@@ -128,9 +128,7 @@ impl Master {
         let before = self.effects.len();
         launch_trace::input(&input, &mut context.trace());
         context.with_env(|env| self.core.handle_from(client, input, env, &mut self.effects));
-        if self.effects.len() > before {
-            self.causes.add(before..self.effects.len());
-        }
+        self.causes.add(before..self.effects.len());
         let is_subscription = |effect: &Effect| matches!(effect, Effect::OperatorSubscribed { .. });
         let added = self.effects.get(before..).unwrap_or_default();
         // An operator's stream starts with the current state, so the batch must end here.
@@ -256,6 +254,7 @@ impl Actor for Master {
                     let registry = Registry::from_proto(*recovered.registry);
                     master.input(Input::Recovered(Box::new(registry)), context);
                     master.finish_batch(context);
+                    context.trace().offer(launch_trace::TOPIC);
                     info!(id = master.info.id, "elected: the registry is recovered");
                 },
             )
@@ -288,7 +287,6 @@ impl Actor for Master {
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         crate::api::publish(&self.published, &self.about, context);
-        context.trace().offer(launch_trace::TOPIC);
         self.stand_for_election(context);
     }
 

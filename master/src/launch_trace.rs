@@ -18,8 +18,10 @@ const SCHEDULER: &str = "scheduler";
 /// Notes an input before the core gets it.
 pub(crate) fn input(input: &Input, trace: &mut Trace<'_>) {
     match input {
-        Input::SchedulerCall { call, .. } | Input::DriverCall { call, .. } => {
+        Input::SchedulerCall { call, .. } => scheduler_call(call, trace),
+        Input::DriverCall { call, .. } => {
             scheduler_call(call, trace);
+            trace.detail(call.r#type().as_str_name());
         }
         Input::Offers(_) => trace.propose(TOPIC),
         Input::Agent { message, .. } => {

@@ -72,13 +72,23 @@ function state(actor) {
 }
 
 /**
+ * Shows the name of a message without its package, which the tooltip has.
+ * @param {Events} events
+ */
+function eventName({ kind, name }) {
+  const element = html("span", kind === "message" ? name.slice(name.lastIndexOf(".") + 1) : name);
+  element.title = name;
+  return element;
+}
+
+/**
  * Creates the row with an actor's events and all that it waits for.
  * @param {Actor} actor
  * @param {ReturnType<typeof rates>["events"]} events
  */
 function details(actor, events) {
   const rows = events.map((it) => [
-    it.name, it.kind, number(it.count), number(it.rate), percent(it.busy),
+    eventName(it), it.kind, number(it.count), number(it.rate), percent(it.busy),
     time(it.total_ms / it.count), time(it.slowest_ms), time(it.waited_ms / it.count),
   ]);
   const cell = html(
@@ -115,7 +125,7 @@ function actorRows(actor, view) {
   const graph = svg("svg", { class: "history" }, svg("polyline", { points: points.join(" ") }));
   const row = [
     opener, state(actor), number(actor.mailbox), actor.mailbox > 0 ? time(actor.mailbox_age_ms) : "–",
-    number(actor.mailbox_max), number(rate), html("span", graph, percent(busy)),
+    number(actor.mailbox_max), number(rate), html("span", graph, html("span.busy-share", percent(busy))),
   ];
   return opened.has(actor.id) ? [row, details(actor, events)] : [row];
 }
@@ -129,7 +139,7 @@ function drawActors(view) {
   const actors = [...view.actors].sort((a, b) => a.id.localeCompare(b.id));
   byId("actor-table").replaceChildren(
     table(
-      [["Actor", ""], ["Now", ""], ["Mailbox", ".n"], ["Oldest", ".n.extra"], ["Peak", ".n.extra"],
+      [["Actor", ""], ["Now", ".now"], ["Mailbox", ".n"], ["Oldest", ".n.extra"], ["Peak", ".n.extra"],
         ["Events per s", ".n.extra"], ["Busy", ".n"]],
       actors.flatMap((it) => actorRows(it, view)),
     ),

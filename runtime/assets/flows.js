@@ -79,7 +79,7 @@ export function drawFlows(all, before, seconds, stuck) {
   const columns = [parties.filter((it) => !it.is_here), parties.filter((it) => it.is_here)];
   const width = Math.min(card.clientWidth - 2 * parseFloat(getComputedStyle(card).paddingLeft), MAX_WIDTH);
   const height = Math.max(...columns.map((it) => it.length)) * ROW_HEIGHT;
-  const [boxWidth, room] = [Math.min(width * 0.28, 170), width * 0.2];
+  const [boxWidth, room] = [Math.min(width * 0.3, 200), width * 0.18];
   /** @type {Map<string, Box>} */
   const boxes = new Map();
   for (const column of columns) {
@@ -109,7 +109,7 @@ export function drawFlows(all, before, seconds, stuck) {
   const drawn = [...boxes.values()].map((it) => drawBox(it, boxWidth, it.is_here && stuck.includes(it.name)));
   const part = flows.length < all.length ? ` Only the ${MAX_FLOWS} busiest are drawn.` : "";
   card.replaceChildren(
-    svg("svg", { width, height, role: "img", "aria-label": "Messages between actors" }, arrow, ...edges, ...drawn),
+    svg("svg", { width, viewBox: `0 0 ${width} ${height}`, role: "img", "aria-label": "Messages between actors" }, arrow, ...edges, ...drawn),
     html("p.legend", `Dashed boxes are outside of this node. Arrows show messages per second, or their total while none flow.${part}`),
   );
 }

@@ -69,6 +69,7 @@ function drawWaterfall({ title, took_us, is_complete, rows, shares, clocks_ahead
   const notes = Object.entries(clocks_ahead_us).map(
     ([node, us]) => `The clock of ${node} is ${time(Math.abs(us) / 1e3)} ${us > 0 ? "ahead" : "behind"}, which is corrected here.`,
   );
+  if (rows.some((it) => !it.is_critical)) notes.unshift("Pale events are beside the critical path.");
   if (rows.length > MAX_ROWS) notes.push(`The saved trace has ${rows.length - MAX_ROWS} more events.`);
   const links = [...new Set(rows.map((it) => it.node))].map((node) => {
     const link = html("a", node);
@@ -79,7 +80,7 @@ function drawWaterfall({ title, took_us, is_complete, rows, shares, clocks_ahead
   const legend = Object.entries(PHASES).map(([phase, text]) => html("span", html(`i.${phase}`), text));
   byId("waterfall").replaceChildren(
     html("div.card", html("p", took, ...most), live, ...longest),
-    html("div.card", ...lines, html("p.legend", ...legend), html("p.legend", ["The end did not wait for pale events.", ...notes].join(" "))),
+    html("div.card", ...lines, html("p.legend", ...legend), html("p.legend", notes.join(" "))),
   );
 }
 

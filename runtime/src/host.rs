@@ -137,7 +137,7 @@ impl<A: Actor> Host<A> {
         }
         self.core.node.inner.slow_handlers.increment();
         let (actor, kind) = (&self.core.mailbox.pid.id, kind.word());
-        if took >= WARNING_TIME && self.warned.is_none_or(|at| ended - at >= WARNING_INTERVAL) {
+        if is_worth_a_warning(took, self.warned.map(|at| ended - at)) {
             self.warned = Some(ended);
             warn!(%actor, kind, event, ?took, "a handler was slow");
         } else {
@@ -149,6 +149,11 @@ impl<A: Actor> Host<A> {
         self.actor.finalize(&mut Context::new(&mut self.core));
         actix.stop();
     }
+}
+
+/// Returns whether to warn of a slow handler, given the time since the last such warning.
+fn is_worth_a_warning(took: Duration, since_last: Option<Duration>) -> bool {
+    took >= WARNING_TIME && since_last.is_none_or(|since| since >= WARNING_INTERVAL)
 }
 
 impl<A: Actor> Unpin for Host<A> {}
@@ -215,5 +220,19 @@ impl<A: Actor> actix::Handler<Event> for Host<A> {
         if self.core.is_stopping {
             self.finalize(actix);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_long_handlers_are_warned_of_and_not_often() {
+        let seconds = Duration::from_secs_f64;
+        assert!(!is_worth_a_warning(seconds(0.9), None));
+        assert!(is_worth_a_warning(seconds(1.0), None));
+        assert!(!is_worth_a_warning(seconds(5.0), Some(seconds(59.0))));
+        assert!(is_worth_a_warning(seconds(5.0), Some(seconds(60.0))));
     }
 }

@@ -69,7 +69,9 @@ pub struct Causes(Vec<(Range<usize>, Mark)>);
 impl Causes {
     /// Notes that the present event has caused the effects at these positions, which follow all earlier ones.
     pub fn add(&mut self, effects: Range<usize>) {
-        self.0.extend(current().map(|mark| (effects, mark)));
+        if let Some(mark) = current().filter(|_| !effects.is_empty()) {
+            self.0.push((effects, mark));
+        }
     }
 
     /// Runs `perform` in the trace of the effect at this position, or outside of all traces if it has none.
@@ -79,17 +81,14 @@ impl Causes {
         within(cause.map(|(_, mark)| *mark), perform)
     }
 
-    /// Runs `work` that all effects wait for, such as a write, in the last of their traces.
-    pub fn within_last<T>(&self, work: impl FnOnce() -> T) -> T {
-        within(self.0.last().map(|(_, mark)| *mark), work)
+    /// Runs `work` outside of all traces: work that all effects wait for, such as a write. When that has ended,
+    /// [`Trace::waited`](crate::Trace::waited) adds it to the trace of each.
+    pub fn untraced<T>(work: impl FnOnce() -> T) -> T {
+        within(None, work)
     }
 
-    /// Makes the present event, which the effects have waited for, the cause of those in its trace.
-    pub fn release(&mut self) {
-        let Some(here) = current() else { return };
-        for (_, mark) in self.0.iter_mut().filter(|it| it.1.trace == here.trace) {
-            *mark = here;
-        }
+    pub(crate) fn marks_mut(&mut self) -> impl Iterator<Item = &mut Mark> {
+        self.0.iter_mut().map(|(_, mark)| mark)
     }
 }
 
@@ -131,11 +130,9 @@ mod tests {
         within(mark(1, 1), || causes.add(2..4));
         causes.add(4..5);
         within(mark(2, 1), || causes.add(5..6));
-        assert_eq!(causes.within_last(current), mark(2, 1));
-        within(mark(2, 7), || causes.release());
         let found = within(mark(9, 9), || {
             [1, 2, 3, 4, 5].map(|at| causes.within(at, current))
         });
-        assert_eq!(found, [None, mark(1, 1), mark(1, 1), None, mark(2, 7)]);
+        assert_eq!(found, [None, mark(1, 1), mark(1, 1), None, mark(2, 1)]);
     }
 }

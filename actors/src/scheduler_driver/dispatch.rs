@@ -7,13 +7,14 @@ use daemon::cram_md5::ClientLogin;
 use messages::v1::OperationStatus;
 use messages::v1::scheduler::{Call, Event, event};
 use runtime::{Context, Handle, Placement};
+use runtime_core::libprocess::Peer;
 use tracing::{debug, info, warn};
 
 use super::actor::SchedulerActor;
 use super::call_result::{CallError, CallId, Caller};
 use super::calls::{acknowledgement, operation_acknowledgement};
 use super::config::{Acknowledgements, Transport};
-use super::core::{Attempt, Core, Effect, Input, Notification};
+use super::core::{Attempt, Core, Effect, Input, Notification, Timer};
 use super::driver::SchedulerDriver;
 use super::libprocess::{Client, Report};
 use super::reconciler::Request;
@@ -75,16 +76,18 @@ impl SchedulerDriver {
             match effect {
                 Effect::DetectLeader { previous } => {
                     let detection = self.detector.detect(context.node(), previous.as_ref());
-                    context.run(detection, |actor: &mut A, leader, context| {
-                        handle(actor, Input::LeaderDetected(leader), context);
-                    });
+                    context.run(detection, detect_leader);
                 }
                 Effect::Subscribe(attempt) => {
                     notifications.extend(self.subscribe(*attempt, context));
                 }
                 Effect::Disconnect => self.disconnect(),
                 Effect::SetTimer { timer, after } => {
-                    context.after(after, move |actor: &mut A, context| {
+                    let name = match timer {
+                        Timer::Retry(_) => "next subscription",
+                        Timer::Heartbeat(_) => "heartbeat timeout",
+                    };
+                    context.after_as(name, after, move |actor: &mut A, context| {
                         handle(actor, Input::Timer(timer), context);
                     });
                 }
@@ -171,6 +174,15 @@ fn finish_leaving<A: SchedulerActor>(actor: &mut A, context: &mut Context<'_, A>
         driver.stop();
         actor.left(context);
     }
+}
+
+/// Handles the result of a detection. Introspection names the call after this function.
+fn detect_leader<A: SchedulerActor>(
+    actor: &mut A,
+    leader: Option<Peer>,
+    context: &mut Context<'_, A>,
+) {
+    handle(actor, Input::LeaderDetected(leader), context);
 }
 
 fn session_ended<A: SchedulerActor>(

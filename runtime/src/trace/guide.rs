@@ -6,8 +6,10 @@ use std::time::Duration;
 use runtime_core::Pid;
 
 use super::collector;
-use crate::mark::{self, Mark};
+use super::event::{Arrival, HANDLED, TraceEvent};
+use crate::mark::{self, Causes, Mark};
 use crate::node::Node;
+use crate::waiting::Kind;
 
 /// Additions to the record of the event that is being handled.
 #[derive(Debug, Default)]
@@ -128,6 +130,23 @@ impl<'a> Trace<'a> {
             let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
             let steps = &mut self.notes.get_or_insert_default().steps;
             steps.push((name.to_owned(), micros));
+        }
+    }
+
+    /// Records that a batch of effects has waited until now for the work `name`.
+    pub fn waited(&self, causes: &mut Causes, name: &str) {
+        let (node, me) = (self.node, self.me);
+        for cause in causes.marks_mut() {
+            let here = node.inner.tracer.below(*cause);
+            let record = TraceEvent {
+                kind: Kind::Result.as_str().to_owned(),
+                from: None,
+                outcome: HANDLED.to_owned(),
+                arrival: Arrival::Result,
+                ..collector::departure(node, Some(*cause), here, me, me.id.as_str(), name)
+            };
+            collector::record(node, here.trace, record);
+            *cause = here;
         }
     }
 

@@ -276,10 +276,11 @@ fn short_name(event: &TraceEvent) -> &str {
 
 fn label(event: &TraceEvent) -> String {
     let name = short_name(event);
-    match event.outcome.as_str() {
-        HANDLED => name.to_owned(),
-        SENT => format!("{name} → {}", name_in(&event.actor)),
-        reason => format!("{name}, dropped: {reason}"),
+    match (event.outcome.as_str(), &event.arrival) {
+        (HANDLED, Arrival::Party(party)) => format!("{name} ← {party}"),
+        (HANDLED, _) => name.to_owned(),
+        (SENT, _) => format!("{name} → {}", name_in(&event.actor)),
+        (reason, _) => format!("{name}, dropped: {reason}"),
     }
 }
 
@@ -320,7 +321,11 @@ fn spans(timed: &Timed<'_>, parent: Option<&Timed<'_>>, zero: i64) -> Vec<Span> 
     }
     if event.outcome != SENT || parent.is_none() {
         add(own, Phase::Mailbox, "mailbox".to_owned(), timed.start);
-        add(own, Phase::Handler, format!("handling {name}"), timed.end);
+        let activity = match event.arrival {
+            Arrival::Result => format!("after {name}"),
+            _ => format!("handling {name}"),
+        };
+        add(own, Phase::Handler, activity, timed.end);
     }
     let last = spans.pop();
     spans.retain(|span| span.took_us > 0);

@@ -133,7 +133,7 @@ fn one_occurrence_of_a_topic_is_gathered_from_nodes_and_parties() {
             ("waiter", "Order → kitchen(1)", false),
             ("kitchen(1)", "Order", true),
             ("kitchen(1)", "ticket → cook", true),
-            ("kitchen(1)", "done", true),
+            ("kitchen(1)", "done ← cook", true),
             ("kitchen(1)", "garnish", true),
             ("kitchen(1)", "Cooked → waiter", true),
             ("waiter", "Cooked", false),

@@ -85,7 +85,7 @@ fn commands_follow_a_launch_and_show_the_actors() {
         &["master", "SUBSCRIBE"],
         &["allocator"],
         &["master", "OFFERS → scheduler"],
-        &["master", "ACCEPT"],
+        &["master", "ACCEPT ← scheduler"],
         &["slave(1)", "RunTaskMessage"],
         &["slave(1)", "launch"],
         &["slave(1)", "LAUNCH → executor"],
@@ -155,7 +155,7 @@ fn the_page_shows_the_actor_that_holds_up_a_launch() {
     browser.click("#waterfall a", &agent.to_string());
     browser.wait_for_text("slave(1) has been waiting for \"launch container\"");
     browser.click(".opener", "slave(1)");
-    browser.wait_for_text("mesos.internal.RunTaskMessage");
+    browser.wait_until("document.querySelector('.details [title$=RunTaskMessage]')");
     browser.check_looks("actors-of-an-agent");
 
     respond(&server);
@@ -168,7 +168,7 @@ fn the_page_shows_the_actor_that_holds_up_a_launch() {
     let picture = browser.eval("document.querySelector('#flows svg').textContent");
     for flow in [
         "schedulers → master",
-        "master → allocator",
+        "master → hierarchical-allocator",
         "master → slave",
     ] {
         assert!(

@@ -25,6 +25,8 @@ use crate::commands::print_text;
 
 /// Time between two requests for the state of the trace.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The longest recording that a master accepts.
+const MAX_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// Time for the last events to reach the master after the command has ended.
 const REPORT_TIME: Duration = Duration::from_secs(2);
 
@@ -50,7 +52,7 @@ pub(crate) struct Trace {
     #[arg(long, value_name = "TEXT", conflicts_with = "command")]
     task: Option<String>,
     /// Time after which to stop waiting, and to show what has happened so far.
-    #[arg(long, default_value = "10mins", value_parser = parse_duration)]
+    #[arg(long, default_value = "10mins", value_parser = parse_timeout)]
     timeout: Duration,
     /// Also show the events that the launch did not wait for.
     #[arg(long)]
@@ -61,6 +63,13 @@ pub(crate) struct Trace {
     /// Save the trace for an OpenTelemetry collector, as OTLP/JSON.
     #[arg(long, value_name = "FILE")]
     otlp: Option<PathBuf>,
+}
+
+fn parse_timeout(text: &str) -> Result<Duration, String> {
+    let timeout = parse_duration(text).map_err(|error| error.to_string())?;
+    (timeout <= MAX_TIMEOUT)
+        .then_some(timeout)
+        .ok_or_else(|| "a master traces for an hour at most".to_owned())
 }
 
 /// The master's search for a launch.
