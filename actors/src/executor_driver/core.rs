@@ -169,7 +169,7 @@ pub(super) struct Core {
     tasks: BTreeMap<String, Box<TaskInfo>>,
     /// Unacknowledged updates, oldest first.
     updates: Vec<TaskStatus>,
-    /// Number of updates that the current session's subscription contained.
+    /// Number of these updates that the current session's subscription contained.
     subscribed_with: usize,
     /// A counter that increases when the agent is lost and when it is back, so it is odd while the
     /// agent is lost.
@@ -369,6 +369,10 @@ impl Core {
             .iter()
             .position(|status| status.task_id == *task_id && status.uuid.as_ref() == Some(uuid));
         if let Some(position) = position {
+            // The agent acknowledges the updates of a subscription before it confirms the subscription.
+            if position < self.subscribed_with {
+                self.subscribed_with -= 1;
+            }
             self.tasks.remove(&task_id.value);
             let status = Box::new(self.updates.remove(position));
             turn.notify(Notification::Acknowledged(status));

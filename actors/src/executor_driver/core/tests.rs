@@ -128,6 +128,22 @@ fn updates_made_while_subscribing_are_sent_afterwards() {
 }
 
 #[test]
+fn acknowledgements_before_the_subscription_hide_no_later_update() {
+    let mut core = core(Some(TIMES));
+    let session = up(&mut core);
+    update(&mut core, b"1");
+    ended(&mut core, session, broken());
+    let (session, _) = subscribe(&mut core);
+    assert_eq!(update(&mut core, b"2"), []);
+    event(&mut core, session, acknowledged(b"1"));
+    let effects = event(&mut core, session, subscribed());
+    let [Effect::Send(call), Effect::Notify(_)] = &effects[..] else {
+        panic!("{effects:?}")
+    };
+    assert_eq!(call.update.as_ref().unwrap().status, status(b"2"));
+}
+
+#[test]
 fn updates_are_kept_until_acknowledged_and_sent_again_on_subscribing() {
     let mut core = core(Some(TIMES));
     let session = up(&mut core);
