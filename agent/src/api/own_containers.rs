@@ -15,7 +15,7 @@ use runtime::http::{Access, Help, Published as Endpoint, Response};
 use super::authorization::{container, launched_command};
 use super::nested::{Nested, check_recovered};
 use super::operator::read;
-use super::rights::Owner;
+use super::rights::{OTHER_USER, Owner};
 use super::sessions::Sessions;
 use crate::actor::{Agent, SharedSnapshot};
 use crate::executor_tokens::{Claims, ExecutorTokens};
@@ -77,15 +77,12 @@ pub(super) fn authorize(
         return Err(Response::text(403, text));
     }
     // Tasks of the same user may have read the token.
-    let user = launched_command(call).and_then(|command| command.user.as_deref());
-    match user.and_then(|user| Some((user, Owner::of(snapshot, &executor.container)?))) {
-        Some((user, owner)) => {
-            let checked = owner.check_user(user);
-            checked.map_err(|text| Response::text(403, format!("{text}\n")))
-        }
-        // Without an executor, nothing is launched.
-        None => Ok(()),
-    }
+    let Some(user) = launched_command(call).and_then(|it| it.user.as_deref()) else {
+        return Ok(());
+    };
+    let owner = Owner::of(snapshot, &executor.container);
+    let checked = owner.map_or_else(|| Err(OTHER_USER.to_owned()), |it| it.check_user(user));
+    checked.map_err(|text| Response::text(403, format!("{text}\n")))
 }
 
 /// Decides whether an executor may use a container.

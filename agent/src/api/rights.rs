@@ -14,6 +14,10 @@ use model::ids::ContainerId;
 
 const ROOT: &str = "root";
 
+/// The refusal of a user that the framework has not named.
+pub(super) const OTHER_USER: &str =
+    "Executors may run commands only as their own user, or as that of one of their tasks.";
+
 /// The executor whose container is or contains another one.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Owner<'a> {
@@ -56,10 +60,7 @@ impl<'a> Owner<'a> {
             return Ok(());
         }
         if !self.tasks().any(|task| task.user.as_deref() == Some(user)) {
-            return Err(
-                "Executors may run commands only as their own user, or as that of one of their tasks."
-                    .to_owned(),
-            );
+            return Err(OTHER_USER.to_owned());
         }
         if user == ROOT && self.snapshot.config.switch_user {
             return Err(format!(
