@@ -16,6 +16,7 @@ impl<P: Plan> SchedulerActor for Framework<P> {
 
     fn subscribed(&mut self, id: &FrameworkId, context: &mut Context<'_, Self>) {
         self.is_connected = true;
+        self.has_reported_no_master = false;
         if self.teardown {
             self.tear_down(context);
             return;
@@ -35,6 +36,15 @@ impl<P: Plan> SchedulerActor for Framework<P> {
         self.is_connected = false;
         self.disconnected = context.wall_time();
         warn!(reason, "not connected to a master; trying again");
+    }
+
+    fn subscription_failed(&mut self, reason: &str, _: &mut Context<'_, Self>) {
+        if !std::mem::replace(&mut self.has_reported_no_master, true) {
+            warn!(
+                reason,
+                "not connected to a master; trying again. --master or MESOS_MASTER sets its address"
+            );
+        }
     }
 
     fn offers(&mut self, offers: Vec<Offer>, context: &mut Context<'_, Self>) {

@@ -108,10 +108,9 @@ impl Scheduler {
 /// Names what an agent lacks for a task.
 fn lacking(task: &Task, shortage: Shortage) -> String {
     let needs = task.total_resources();
-    let rounded = |amount: f64| (amount * 1000.0).round() / 1000.0;
     match shortage {
-        Shortage::Cpus => format!("{} CPUs", rounded(needs.cpus)),
-        Shortage::Mem => format!("{} MB of memory", rounded(needs.mem)),
+        Shortage::Cpus => format!("{} CPUs", needs.cpus),
+        Shortage::Mem => format!("{} MB of memory", needs.mem),
         Shortage::Gpus => format!("{} GPUs", needs.gpus),
         Shortage::Ports => "these ports in its --resources".to_owned(),
         _ => "enough disk space".to_owned(),

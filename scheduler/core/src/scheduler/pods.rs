@@ -45,8 +45,12 @@ impl Scheduler {
         instance.has_data |= matches!(phase, Phase::Starting | Phase::Running);
 
         let Some(reported) = phase_of_all(&instance.containers) else {
-            let (state, message) = cause(&instance.containers);
-            return self.task_ended(workload, &instance, state, message, turn);
+            if let Some(cause) = cause(&instance.containers).cloned() {
+                let message = format!("{}: {}", cause.name, cause.message);
+                instance.task_id.clone_from(&cause.task_id);
+                self.task_ended(workload, &instance, cause.task_state(), message, turn);
+            }
+            return;
         };
         if instance != *old {
             self.put_instance(&workload.name, instance.clone());
@@ -74,16 +78,13 @@ fn phase_of_all(containers: &[ContainerTask]) -> Option<Phase> {
     }
 }
 
-/// Returns the end that explains those of the other containers. Their updates come in any order.
-fn cause(containers: &[ContainerTask]) -> (TaskState, String) {
+/// Returns the container whose end explains those of the others. Their updates come in any order.
+fn cause(containers: &[ContainerTask]) -> Option<&ContainerTask> {
     let rank = |it: &&ContainerTask| match it.task_state() {
         TaskState::TaskFailed | TaskState::TaskError => (0, it.since),
         TaskState::TaskKilled => (2, it.since),
         TaskState::TaskFinished => (3, it.since),
         _ => (1, it.since),
     };
-    match containers.iter().min_by_key(rank) {
-        Some(it) => (it.task_state(), format!("{}: {}", it.name, it.message)),
-        None => (TaskState::TaskUnknown, String::new()),
-    }
+    containers.iter().min_by_key(rank)
 }

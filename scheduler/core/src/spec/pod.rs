@@ -53,11 +53,13 @@ impl Task {
 
     /// Returns the resources of an instance: those of the task and of its containers.
     pub fn total_resources(&self) -> Resources {
+        // Mesos counts thousandths.
+        let add = |one: f64, other: f64| ((one + other) * 1000.0).round() / 1000.0;
         let containers = self.containers().iter().map(|it| it.task.resources);
         containers.fold(self.resources, |sum, more| Resources {
-            cpus: sum.cpus + more.cpus,
-            mem: sum.mem + more.mem,
-            disk: sum.disk + more.disk,
+            cpus: add(sum.cpus, more.cpus),
+            mem: add(sum.mem, more.mem),
+            disk: add(sum.disk, more.disk),
             gpus: sum.gpus.saturating_add(more.gpus),
         })
     }

@@ -53,7 +53,8 @@ pub struct Instance {
     pub ready: Vec<bool>,
     /// For a job, the number of the run that it attempts.
     pub run: Option<u64>,
-    /// For a pod, the task of each container. The first one's ID is also [`Self::task_id`].
+    /// For a pod, the task of each container. [`Self::task_id`] is the first one's ID, and after the
+    /// end that of the one which has caused it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerTask>,
 }
@@ -154,8 +155,9 @@ pub struct Health {
 impl Instance {
     /// Iterates over the IDs of its latest tasks: one, or one for each container of a pod.
     pub fn task_ids(&self) -> impl Iterator<Item = &String> {
-        let others = self.containers.iter().skip(1).map(|it| &it.task_id);
-        std::iter::once(&self.task_id).chain(others)
+        let single = self.containers.is_empty().then_some(&self.task_id);
+        let containers = self.containers.iter().map(|it| &it.task_id);
+        single.into_iter().chain(containers)
     }
 
     /// Returns whether it passes all health checks. `None` if it has none, or results are missing.

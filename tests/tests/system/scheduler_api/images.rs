@@ -121,5 +121,7 @@ fn an_app_pulls_a_private_image_with_its_pull_config() {
         &site.mesos(0, "exec private cat /index.html", ""),
         "from the image",
     );
-    assert!(!site.cluster.get("/state").to_string().contains("\"data\""));
+    let task = &site.cluster.get("/tasks")["tasks"][0];
+    let shown = &task["container"]["mesos"]["image"]["docker"]["config"]["value"]["data"];
+    assert_eq!(shown, "KioqKg==", "**** in Base64");
 }

@@ -36,7 +36,7 @@ fn buttons_scale_restart_roll_back_trigger_undo_and_remove() {
     browser.check_looks("scheduler-overview");
     press(&mut browser, "Undo");
 
-    browser.click("a", "nightly");
+    browser.open(&format!("http://{}/ui/nightly", site.address));
     browser.click("button", "Run now");
     browser.wait_for_text("ct:");
     browser.click("button", "Kill runs");

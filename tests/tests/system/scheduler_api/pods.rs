@@ -23,7 +23,7 @@ fn pod(version: u8) -> Value {
                 "exec": {"command": {"shell": "echo serving; exec busybox httpd -f -h www -p $ENDPOINT_WEB"}},
                 "volumeMounts": [{"name": "site", "mountPath": "www"}],
                 "endpoints": [{"name": "web", "hostPort": 0, "protocol": ["http"]}],
-                "healthCheck": {"http": {"endpoint": "web", "path": "/"}, "delaySeconds": 0, "intervalSeconds": 0.2},
+                "healthCheck": {"http": {"endpoint": "web", "path": "/"}, "delaySeconds": 0, "intervalSeconds": 1},
             },
         ],
     })
@@ -109,9 +109,9 @@ fn a_pods_persistent_volume_outlives_a_failed_container() {
             "volumeMounts": [{"name": "data", "mountPath": "data"}],
         })
     };
-    let fails_once = "test -e data/tried || { touch data/tried; exit 3; }; exec sleep 600";
+    let fails_once = "test -e data/tried || { touch data/tried; echo no data $WHEN >&2; exit 3; }; exec sleep 600";
     let pod = json!({
-        "id": "db", "volumes": [{"name": "data", "persistent": {"size": 10}}],
+        "id": "db", "environment": {"WHEN": "yet"}, "volumes": [{"name": "data", "persistent": {"size": 10}}],
         "containers": [container("side", "exec sleep 600"), container("main", fails_once)],
         "scheduling": {"backoff": {"backoff": 0.1}},
     });
@@ -125,5 +125,6 @@ fn a_pods_persistent_volume_outlives_a_failed_container() {
         &site.mesos(0, "status db", ""),
         "main: Command exited with status 3",
     );
+    assert_has(&site.mesos(0, "why db", ""), "no data yet");
     site.mesos(0, "remove db --destroy-volumes", "");
 }
