@@ -66,12 +66,15 @@ fn respond(server: &TcpListener) {
 
 #[test]
 fn commands_follow_a_launch_and_show_the_actors() {
-    let cluster = Cluster::start();
+    // A periodic allocation could make the offer before the traced one does.
+    let mut cluster = Cluster::master(&["--allocation_interval=1hrs"]);
+    cluster.add_agent(&["--resources=cpus:8;mem:4096"]);
     let (master, agent) = (cluster.address, cluster.agents[0].1.to_string());
     let files = ["perfetto", "otlp"].map(|name| cluster.folder.path().join(name));
     let [perfetto, otlp] = files.each_ref().map(|it| it.to_str().unwrap());
     let arguments = [
         "trace",
+        "--all",
         "--perfetto",
         perfetto,
         "--otlp",
@@ -87,6 +90,7 @@ fn commands_follow_a_launch_and_show_the_actors() {
         &["master", "OFFERS → scheduler"],
         &["master", "ACCEPT ← scheduler"],
         &["slave(1)", "RunTaskMessage"],
+        &["slave(1)", "write checkpoint"],
         &["slave(1)", "launch"],
         &["slave(1)", "LAUNCH → executor"],
         &["slave(1)", "UPDATE TASK_"],
