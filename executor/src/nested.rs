@@ -41,8 +41,9 @@ const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 const ACCEPTED: u16 = 202;
 const NOT_FOUND: u16 = 404;
-/// Status codes after which a call is repeated: a timeout, a request to encrypt, and an agent that recovers or is busy.
-const TEMPORARY_STATUSES: [u16; 3] = [408, 426, 503];
+/// Status codes after which a call is repeated. An agent that has just started doesn't have the endpoint yet (401, 404).
+/// It may also time out, ask for encryption, recover or be busy.
+const TEMPORARY_STATUSES: [u16; 5] = [401, NOT_FOUND, 408, 426, 503];
 
 /// The container of one task.
 #[derive(Debug, Clone)]
@@ -111,7 +112,7 @@ impl NestedContainer {
             loop {
                 match self.call(&call).await {
                     // The launch has not reached the agent yet, or the task has just ended.
-                    Err(error) if has_status(&error, NOT_FOUND) => sleep(RETRY_DELAY).await,
+                    Err(error) if is_unknown_container(&error) => sleep(RETRY_DELAY).await,
                     Err(error) => return warn!(%error, "the agent refuses to signal the task"),
                     Ok(_) => return,
                 }
@@ -183,12 +184,19 @@ fn has_status(error: &AgentError, expected: u16) -> bool {
     matches!(error, AgentError::Refused { status, .. } if status.as_u16() == expected)
 }
 
+/// Returns whether the agent has looked for a container in vain, rather than for the endpoint.
+fn is_unknown_container(error: &AgentError) -> bool {
+    has_status(error, NOT_FOUND) && error.to_string().starts_with("Container ")
+}
+
 /// Returns whether a call may succeed when it is repeated.
 fn is_temporary(error: &AgentError) -> bool {
-    matches!(
+    let is_broken = matches!(
         error,
         AgentError::Unreachable(_) | AgentError::Unreadable(_)
-    ) || TEMPORARY_STATUSES.iter().any(|it| has_status(error, *it))
+    );
+    let is_early = TEMPORARY_STATUSES.iter().any(|it| has_status(error, *it));
+    is_broken || (is_early && !is_unknown_container(error))
 }
 
 /// Runs work on this thread, to which the agent's client is bound. It goes on if the result is dropped.
@@ -204,4 +212,27 @@ fn detach<T: Send + 'static>(work: impl Future<Output = T> + 'static) -> Pending
             Err(_) => std::future::pending().await,
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_agent_without_its_endpoints_does_not_end_a_task() {
+        let is_repeated = |status: u16, text: &str| {
+            let (status, text) = (status.try_into().unwrap(), text.to_owned());
+            is_temporary(&AgentError::Refused { status, text })
+        };
+        assert!(is_repeated(
+            404,
+            "the agent refuses the call with status 404"
+        ));
+        assert!(is_repeated(401, "This needs a principal and its secret."));
+        assert!(!is_repeated(404, "Container a.b cannot be found"));
+        assert!(!is_repeated(
+            403,
+            "Executors may use only their own containers."
+        ));
+    }
 }

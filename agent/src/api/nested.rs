@@ -254,6 +254,7 @@ pub(super) fn refusal(error: &LaunchError) -> Response {
     }
 }
 
+/// Returns the response for an unknown container. The default executor tells it from a missing endpoint by its text.
 pub(super) fn not_found(id: &ContainerId) -> Response {
     Response::text(404, format!("Container {id} cannot be found"))
 }

@@ -8,7 +8,9 @@ use messages::v1::{CommandInfo, ContainerId};
 use rustix::process::Signal;
 use tokio::time::{sleep, timeout};
 
-use super::{CALL_TIMEOUT, NOT_FOUND, NestedContainer, RETRY_DELAY, calls, has_status};
+use super::{
+    CALL_TIMEOUT, NestedContainer, RETRY_DELAY, calls, is_temporary, is_unknown_container,
+};
 use crate::check::{Finding, ProbeResult};
 use crate::exit::Exit;
 
@@ -25,7 +27,7 @@ pub(super) async fn run(
         loop {
             match attempt(&task, &command, limit).await {
                 // Sessions end with their agent, and the next one doesn't know them.
-                Err(error) if super::is_temporary(&error) || has_status(&error, NOT_FOUND) => {
+                Err(error) if is_temporary(&error) || is_unknown_container(&error) => {
                     sleep(RETRY_DELAY).await;
                 }
                 Err(error) => {
