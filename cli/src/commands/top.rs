@@ -176,8 +176,13 @@ impl Top {
             .iter()
             .enumerate()
             .map(|(row, agent)| async move {
-                let used = |measure: Measure| measure.beside(&agent.used, &agent.total);
-                let requested = |measure: Measure| measure.format(measure.among(&agent.requested));
+                // The use is that of the whole machine, which may offer only a part.
+                let used = |measure: Measure| measure.format(measure.of(&agent.used));
+                let requested = |measure: Measure| {
+                    let [part, all] = [&agent.requested, &agent.total]
+                        .map(|it| measure.format(measure.among(it).or(Some(0.0))));
+                    format!("{part} of {all}")
+                };
                 let query = agent_query(&agent.agent_id);
                 [
                     agent.hostname.clone(),
