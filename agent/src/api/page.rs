@@ -126,7 +126,7 @@ fn trouble(state: &State) -> Option<String> {
         _ if state.recovery_time.is_none() => "It waits for the executors of its last run.".into(),
         None => "It knows no leading master. Check --master, and that a master runs.".into(),
         Some(master) => format!(
-            "The master at {} has not admitted it. The logs of both tell why.",
+            "The master at {} doesn't respond, or has not admitted it. See the logs of both.",
             master.pid.address
         ),
     };
