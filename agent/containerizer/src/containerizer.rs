@@ -146,7 +146,9 @@ pub struct ContainerConfig {
 impl ContainerConfig {
     /// Returns the image in which the container runs.
     pub(crate) fn image(&self) -> Option<&v1::Image> {
-        self.container_info.as_ref()?.mesos.as_ref()?.image.as_ref()
+        let info = self.container_info.as_ref();
+        let info = info.filter(|it| it.r#type() == v1::container_info::Type::Mesos)?;
+        info.mesos.as_ref()?.image.as_ref()
     }
 }
 

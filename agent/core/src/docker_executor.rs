@@ -19,18 +19,24 @@ pub(crate) fn is_docker(container: Option<&v1::ContainerInfo>) -> bool {
     kind == Some(v1::container_info::Type::Docker)
 }
 
-/// Hands a task's Docker container to the Mesos containerizer if the agent has no Docker, and the task has an image
-/// for both. Offers don't tell a framework which containerizers an agent has.
+/// Decides between the containerizers for a task of the type `DOCKER` that has an image for both, and removes the
+/// other's fields. Offers don't tell a framework whether an agent has Docker.
 pub(crate) fn choose_containerizer(config: &Config, task: &mut v1::TaskInfo) {
-    let has_both = is_docker(task.container.as_ref())
-        && (task.container.iter().flat_map(|it| &it.mesos)).any(|it| it.image.is_some());
-    if let Some(container) = task
-        .container
-        .as_mut()
-        .filter(|_| has_both && config.docker.is_none())
-    {
+    let Some(container) = &mut task.container else {
+        return;
+    };
+    if !is_docker(Some(container)) || container.mesos.iter().all(|it| it.image.is_none()) {
+        return;
+    }
+    if config.docker.is_none() {
         container.set_type(v1::container_info::Type::Mesos);
         container.docker = None;
+        return;
+    }
+    container.mesos = None;
+    let network = container.docker.as_ref().map(|it| it.network());
+    if network != Some(v1::container_info::docker_info::Network::User) {
+        container.network_infos.clear();
     }
 }
 
@@ -132,7 +138,10 @@ mod tests {
             };
             task.container.as_mut().unwrap().mesos = Some(MesosInfo { image });
             choose_containerizer(&config, &mut task);
-            assert_eq!(task.container.unwrap().r#type(), expected);
+            let container = task.container.unwrap();
+            assert_eq!(container.r#type(), expected);
+            let has_image = container.mesos.is_some_and(|it| it.image.is_some());
+            assert_eq!(has_image, expected == Mesos);
         }
     }
 

@@ -45,10 +45,7 @@ impl Description {
         if let Some(hostname) = &container.hostname {
             self.add("hostname", hostname);
         }
-        // Beside an image for the Mesos containerizer, these fields are meant for that.
-        if container.mesos.is_none() {
-            warn_about_ignored(&container.network_infos, docker);
-        }
+        warn_about_ignored(&container.network_infos, docker);
         self.add_ports(task, docker)
     }
 

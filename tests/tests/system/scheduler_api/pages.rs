@@ -34,7 +34,9 @@ fn buttons_scale_restart_roll_back_trigger_undo_and_remove() {
     site.mesos(0, "deploy --no-wait -", &format!("{web}\ncpus: 1000"));
     browser.open(&format!("http://{}/", site.address));
     browser.check_looks("scheduler-overview");
+    browser.eval("window.isFirstLoad = true");
     press(&mut browser, "Undo");
+    browser.wait_until("!window.isFirstLoad && document.readyState == 'complete'");
 
     browser.open(&format!("http://{}/ui/nightly", site.address));
     browser.click("button", "Run now");
