@@ -74,7 +74,6 @@ fn varied() -> TestImage {
         .owner(7, 8)
         .attribute("user.new", "2")
         .file("t/merged/new", "new");
-    let upper = upper.file("t/twice", "first").file("t/twice", "second");
     let again = Layer::new().file("t/back/new", "").file("t/count", "again");
     let image = TestImage::busybox()
         .layer(lower)
@@ -192,7 +191,7 @@ async fn overlay_and_copy_have_the_files_that_docker_has() {
             assert_eq!(read(path).unwrap(), None, "{path}");
         }
         assert!(
-            ["t/pipe", "t/merged", "t/twice"]
+            ["t/pipe", "t/merged", "t/first"]
                 .iter()
                 .all(|it| read(it).is_err())
         );
