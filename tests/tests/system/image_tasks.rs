@@ -256,11 +256,7 @@ fn an_agent_that_dies_at_any_step_leaves_one_status_and_no_files() {
     let folder = tempfile::tempdir().unwrap();
     let helpers = killing_helpers(folder.path());
     TestImage::busybox().save(folder.path(), "app");
-    let flags = [
-        helpers.as_str(),
-        "--image_provisioner_backend=copy",
-        "--fetcher_stall_timeout=2secs",
-    ];
+    let flags = [helpers.as_str(), "--image_provisioner_backend=copy"];
     let mut site = Site::start(folder.path().to_str().unwrap(), &flags);
     let interrupt = |site: &mut Site, step: &str, helper: &str| {
         fs::write(folder.path().join(format!("kill-{helper}")), "").unwrap();
@@ -275,18 +271,27 @@ fn an_agent_that_dies_at_any_step_leaves_one_status_and_no_files() {
     // The image is stored by now.
     interrupt(&mut site, "copy", "mesos-fetcher");
 
+    site.launch("whole", &image("app"), &json!({}));
+    site.scheduler.wait_for_state("whole", "TASK_FINISHED");
+    site.assert_nothing_is_left();
+
     // A registry that never responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let stalling = image(&format!("{}/app", silent.local_addr().unwrap()));
+    let registry = format!("--docker_registry=http://{}", silent.local_addr().unwrap());
+    let port = format!("--port={}", site.agent.port());
+    let (agent, _) = &mut site.cluster.agents[0];
+    agent.kill();
+    agent.restart_with(&[&port, &registry, "--fetcher_stall_timeout=1secs"]);
+    agent.wait_for_line("Re-registered with master");
+    let stalling = image("other");
     site.launch("killed", &stalling, &json!({}));
-    let _connection = silent.accept().unwrap();
+    wait_for_metric(site.agent, &format!("{STORE}/pulls_active"), |count| {
+        count == 1.0
+    });
     let kill = json!({"type": "KILL", "kill": {"task_id": {"value": "killed"}}});
     assert_eq!(site.scheduler.call(kill).status, 202);
     site.scheduler.wait_for_state("killed", "TASK_KILLED");
     site.launch("stalled", &stalling, &json!({}));
     site.assert_fails("stalled", "cannot pull the image");
-
-    site.launch("whole", &image("app"), &json!({}));
-    site.scheduler.wait_for_state("whole", "TASK_FINISHED");
     site.assert_nothing_is_left();
 }
