@@ -48,6 +48,22 @@ impl Agent {
         self.process = Process::start(&mut command);
     }
 
+    /// Returns a command for `mesos-agent` in this one's network namespace, where its containers have their rules.
+    fn command_on_host(&self) -> Command {
+        let namespace = self
+            .words
+            .get(1)
+            .and_then(|it| it.to_str()?.strip_prefix("--net="));
+        let Some(namespace) = namespace.filter(|it| Path::new(it).exists()) else {
+            return Command::new(program("mesos-agent"));
+        };
+        let mut command = Command::new("nsenter");
+        command
+            .arg(format!("--net={namespace}"))
+            .arg(program("mesos-agent"));
+        command
+    }
+
     /// Kills the agent. Its tasks may go on.
     pub fn kill(&mut self) {
         self.process.signal(Signal::KILL);
@@ -74,7 +90,8 @@ impl Drop for Agent {
         self.process.end();
         let containers = self.work_dir.join("run").read_dir();
         if containers.is_ok_and(|mut containers| containers.next().is_some()) {
-            let cleanup = Command::new(program("mesos-agent"))
+            let cleanup = self
+                .command_on_host()
                 .args(["--recover=cleanup", "--master=127.0.0.1:5050"])
                 .arg(format!("--work_dir={}", self.work_dir.display()))
                 .stderr(Stdio::null())
