@@ -22,7 +22,7 @@ use tracing::error;
 use crate::api::About;
 use crate::daemon::Ended;
 use crate::effects::Streams;
-use crate::launch_trace;
+use crate::launch_trace::LaunchTrace;
 use crate::leader;
 use crate::login::Login;
 use crate::ports::Ports;
@@ -48,6 +48,7 @@ pub(crate) struct Agent {
     held: (Vec<Effect>, Causes),
     /// Whether the agent's state is being written.
     is_writing: bool,
+    pub(crate) launch_trace: LaunchTrace,
     pub(crate) ports: Ports,
     pub(crate) files: FileRoots,
     pub(crate) calls: Calls<Waiting>,
@@ -89,6 +90,7 @@ impl Agent {
             causes: Causes::default(),
             held: Default::default(),
             is_writing: false,
+            launch_trace: LaunchTrace::new(Arc::clone(&ports.containerizer)),
             ports,
             files,
             calls: Calls::default(),
@@ -105,7 +107,7 @@ impl Agent {
     /// new state is published: whoever is told about a change can then also read it.
     pub(crate) fn input(&mut self, input: Input, context: &mut Context<'_, Self>) {
         let before = self.effects.len();
-        launch_trace::input(&input, &mut context.trace());
+        self.launch_trace.input(&input, &mut context.trace());
         context.with_env(|env| self.core.handle(input, env, &mut self.effects));
         self.causes.add(before..self.effects.len());
     }

@@ -18,7 +18,7 @@ use tracing::warn;
 use crate::actor::Agent;
 use crate::daemon::Ended;
 use crate::executor_tokens::Claims;
-use crate::launch_trace;
+use crate::launch_trace::LAUNCH_NAME;
 
 const MEGABYTE: f64 = (1_u64 << 20) as f64;
 
@@ -46,17 +46,10 @@ impl Agent {
             let variable = tokens.map(|it| (name.to_owned(), it.issue(&claims)));
             launch.environment.extend(variable);
         }
-        let executor = launch.executor_id.clone();
         let launching = self.ports.containerizer.launch(config(launch));
-        context.run_as(
-            "launch container",
-            launching,
-            move |agent, result, context| {
-                let stages = || agent.ports.containerizer.stage_times(&id);
-                launch_trace::container_launched(&executor, stages, &mut context.trace());
-                agent.container_launched(id, result, context);
-            },
-        );
+        context.run_as(LAUNCH_NAME, launching, move |agent, result, context| {
+            agent.container_launched(id, result, context);
+        });
     }
 
     fn container_launched(

@@ -25,7 +25,7 @@ impl std::fmt::Display for StreamNumber {
 
 impl Agent {
     pub(crate) fn perform(&mut self, effect: Effect, context: &mut Context<'_, Self>) {
-        launch_trace::effect(&effect, &context.trace());
+        self.launch_trace.effect(&effect, &context.trace());
         match effect {
             Effect::Link(pid) => context.link(&pid),
             Effect::Relink(pid) => context.relink(&pid),

@@ -64,8 +64,8 @@ pub(crate) struct Container {
     /// The resources that the isolators have applied, locked while they work. `None` before the container is
     /// isolated, and after their cleanup.
     pub(crate) applied: tokio::sync::Mutex<Option<ContainerResources>>,
-    /// The stages of its launch with their times. Set when all have succeeded.
-    pub(crate) stage_times: OnceLock<Vec<(String, Duration)>>,
+    /// The stages of its launch that have succeeded, with their times.
+    pub(crate) stage_times: Mutex<Vec<(String, Duration)>>,
     /// The latest resources from the agent.
     requested: Mutex<ContainerResources>,
     phase: watch::Sender<Phase>,
@@ -93,7 +93,7 @@ impl Container {
             process: OnceLock::new(),
             limitation: OnceLock::new(),
             applied: tokio::sync::Mutex::default(),
-            stage_times: OnceLock::new(),
+            stage_times: Mutex::default(),
             requested: Mutex::default(),
             phase: watch::Sender::new(Phase::Launching),
         }

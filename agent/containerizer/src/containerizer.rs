@@ -104,7 +104,7 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
     /// Returns the process and networks of a container, or `None` if it doesn't run.
     fn status(&self, container: &ContainerId) -> Option<v1::ContainerStatus>;
 
-    /// Returns the stages of the launch of a running container with their times, if they are known.
+    /// Returns the stages of a container's launch that have succeeded so far, with their times.
     fn stage_times(&self, _container: &ContainerId) -> Vec<(String, Duration)> {
         Vec::new()
     }

@@ -368,9 +368,8 @@ impl Containerizer for MesosContainerizer {
     }
 
     fn stage_times(&self, id: &ContainerId) -> Vec<(String, Duration)> {
-        let times = self
-            .running(id)
-            .and_then(|it| it.stage_times.get().cloned());
+        let container = self.shared.table().living(id);
+        let times = container.and_then(|it| it.stage_times.lock().ok().map(|times| times.clone()));
         times.unwrap_or_default()
     }
 

@@ -167,7 +167,7 @@ fn the_page_shows_the_actor_that_holds_up_a_launch() {
     browser.open(&format!("http://{master}/__actors__/"));
     browser.wait_for_text("UPDATE TASK_RUNNING → scheduler");
     browser.wait_for_text(&format!("Launch of {MARKUP}"));
-    browser.wait_for_text("slave(1) launch container: fetch");
+    browser.wait_for_text("launch container: fetch");
     browser.wait_for_text("the actor does not take this message");
     let picture = browser.eval("document.querySelector('#flows svg').textContent");
     for flow in [

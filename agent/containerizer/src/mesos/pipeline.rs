@@ -165,7 +165,6 @@ impl Pipeline {
     /// Returns the container's first process.
     async fn run_stages(&mut self) -> Result<Arc<Process>, LaunchError> {
         let container = Arc::clone(&self.container);
-        let mut times = Vec::new();
         for &stage in stages(container.kind) {
             let started = Instant::now();
             tracing::debug!(container = %container.id, ?stage, "launching");
@@ -174,9 +173,10 @@ impl Pipeline {
                 () = container.destroyed() => return Err(LaunchError::Destroyed),
                 result = self.run_stage(stage) => result?,
             }
-            times.push((stage.name(), started.elapsed()));
+            if let Ok(mut times) = container.stage_times.lock() {
+                times.push((stage.name(), started.elapsed()));
+            }
         }
-        container.stage_times.get_or_init(|| times);
         Ok(Arc::clone(&earlier(self.helper.as_ref())?.process))
     }
 
