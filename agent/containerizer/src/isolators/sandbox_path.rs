@@ -1,16 +1,25 @@
 //! `volume/sandbox_path`: a folder of the sandbox at another path, for example as a private `/tmp`, or a folder of
 //! the parent's sandbox in a nested container.
 
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 
-use launch::Volume;
+use launch::{Credentials, Volume};
+use messages::v1::volume::Mode;
 use messages::v1::volume::source::sandbox_path::Type;
 use rustix::process::geteuid;
 
+use super::volume_links::create_folders;
 use super::volumes::{self, Origin};
 use super::{IsolatorOptions, persistent_volumes};
-use crate::container::Kind;
+use crate::container::{Container, Kind};
 use crate::isolator::{Additions, Isolator, IsolatorFuture, NewContainer};
+use crate::sandbox::folder_path;
+
+/// Mode of a folder that the users of several images share. The sandbox around it keeps the host's users out.
+const SHARED_MODE: u32 = 0o777;
 
 #[derive(Debug)]
 pub(super) struct SandboxPaths {
@@ -49,6 +58,21 @@ fn sandbox<'a>(new: NewContainer<'a>, kind: Type, target: &Path) -> Result<&'a P
     }
 }
 
+/// Lets the user of an image write to a volume of its parent, which belongs to root.
+fn share(parent: &Container, path: &Path, user: &Credentials) -> io::Result<()> {
+    if let Some(found) = persistent_volumes::locate(parent, path) {
+        return match found.is_read_only || found.folder.metadata()?.uid() != 0 {
+            true => Ok(()),
+            false => chown(&found.folder, Some(user.uid), Some(user.gid)),
+        };
+    }
+    match create_folders(parent.open_sandbox()?, path) {
+        // A file keeps its mode.
+        Err(error) if error.kind() == io::ErrorKind::NotADirectory => Ok(()),
+        folder => fs::set_permissions(folder_path(&folder?), Permissions::from_mode(SHARED_MODE)),
+    }
+}
+
 impl Isolator for SandboxPaths {
     fn prepare<'a>(&'a self, new: NewContainer<'a>) -> IsolatorFuture<'a, Additions> {
         let mounts = volumes::mounts(new, |volume, origin| {
@@ -73,6 +97,15 @@ impl Isolator for SandboxPaths {
                 .parent
                 .as_ref()
                 .filter(|_| kind == Type::Parent);
+            let inside = new.container.record.get().images.inside.clone();
+            if let (Some(parent), Some(user)) = (parent, inside.and_then(|it| it.user))
+                && volume.mode() == Mode::Rw
+                && path.file_name().is_some()
+            {
+                let shared = share(parent, path, &user);
+                shared
+                    .map_err(|error| format!("cannot share it with the image's user: {error}"))?;
+            }
             if let Some(found) = parent.and_then(|it| persistent_volumes::locate(it, path)) {
                 let mut mount = Volume::of_sandbox(found.folder, found.path, false, target);
                 mount.read_only = found.is_read_only;

@@ -120,7 +120,7 @@ fn provide(container: &Container, path: &Path) -> io::Result<PathBuf> {
 }
 
 /// Opens a folder in a sandbox, and creates what is missing for the sandbox's owner. Follows no links.
-fn create_folders(sandbox: OwnedFd, path: &Path) -> io::Result<OwnedFd> {
+pub(super) fn create_folders(sandbox: OwnedFd, path: &Path) -> io::Result<OwnedFd> {
     let owner = fstat(&sandbox)?;
     let (uid, gid) = (Uid::from_raw(owner.st_uid), Gid::from_raw(owner.st_gid));
     path.iter().try_fold(sandbox, |folder, name| {

@@ -259,6 +259,34 @@ async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
 }
 
 #[tokio::test]
+async fn the_users_of_images_can_write_to_a_volume_of_their_parent() {
+    let app = TestImage::busybox().config(json!({"User": "app"}));
+    let Some(fixture) = Fixture::with_image(None, &app) else {
+        return;
+    };
+    let parent = fixture.config("parent", "sleep 1000");
+    fixture.containerizer.launch(parent).await.unwrap();
+    let source =
+        json!({"type": "SANDBOX_PATH", "sandbox_path": {"type": "PARENT", "path": "shared"}});
+    let volumes = json!([{"source": source, "container_path": "/shared", "mode": "RW"}]);
+    let config = ContainerConfig {
+        directory: fixture.sandbox("parent").join("containers/task"),
+        resources: ContainerResources::default(),
+        ..fixture.in_image(
+            "parent.task",
+            "touch /shared/file; stat -c %u /shared/file",
+            volumes,
+        )
+    };
+    assert_eq!(fixture.output_of(config).await, "1234\n");
+    fixture
+        .containerizer
+        .destroy(&"parent".into())
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
 async fn a_full_disk_fails_the_launch_and_leaves_nothing() {
     if !has_root() {
         return;
