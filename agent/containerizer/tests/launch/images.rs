@@ -142,20 +142,20 @@ async fn the_image_gives_command_variables_folder_and_user_but_no_rights() {
     let Some(fixture) = Fixture::with_image(None, &app) else {
         return;
     };
-    let config = |id, user: &str, mut command: Value| {
+    let config = |id, user: Option<&str>, mut command: Value| {
         command["shell"] = false.into();
         ContainerConfig {
             command: messages::json::from_value(&command).unwrap(),
-            user: Some(user.to_owned()),
+            user: user.map(str::to_owned),
             ..fixture.in_image(id, "", json!([]))
         }
     };
-    let output = fixture.output_of(config("plain", "root", json!({}))).await;
+    let output = fixture.output_of(config("plain", None, json!({}))).await;
     let expected = "default image image /home/app /new/folder 1234 1234 2345 NoNewPrivs: 0\n";
     assert_eq!(output, expected);
     let variables = json!({"variables": [{"name": "B", "value": "task"}]});
     let command = json!({"arguments": ["own"], "environment": variables, "user": "root"});
-    let output = fixture.output_of(config("root", "root", command)).await;
+    let output = fixture.output_of(config("root", None, command)).await;
     assert!(
         output.starts_with("own image task /root /new/folder 0 "),
         "{output}"
@@ -171,7 +171,7 @@ async fn the_image_gives_command_variables_folder_and_user_but_no_rights() {
     // The virtual machine has no users.
     if Path::new("/etc/passwd").exists() {
         let output = fixture
-            .output_of(config("other", "nobody", json!({})))
+            .output_of(config("other", Some("nobody"), json!({})))
             .await;
         assert!(output.ends_with(" 65534 65534 NoNewPrivs: 1\n"), "{output}");
     }
@@ -200,11 +200,11 @@ async fn volumes_of_all_kinds_are_inside_and_no_link_leads_them_out() {
     let volumes = json!([
         {"host_path": fixture.path("host"), "container_path": "/absolute/data", "mode": "RO"},
         {"host_path": fixture.path("host"), "container_path": "/mnt/mesos/sandbox/near", "mode": "RW"},
-        {"host_path": "private", "container_path": "/tmp", "mode": "RW"},
+        {"host_path": "private", "container_path": "/scratch", "mode": "RW"},
         {"source": secret, "container_path": "/magic/key", "mode": "RO"},
         {"image": image("tools"), "container_path": "/opt/tools", "mode": "RO"},
     ]);
-    let command = "cat /absolute/data/file near/file /magic/key /opt/tools/tool && touch /tmp/new && \
+    let command = "cat /absolute/data/file near/file /magic/key /opt/tools/tool && touch /scratch/new && \
                    ! touch /absolute/data/new && ! touch /opt/tools/new";
     let output = fixture
         .output_of(fixture.in_image("all", command, volumes))
