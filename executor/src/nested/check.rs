@@ -14,28 +14,32 @@ use super::{
 use crate::check::{Finding, ProbeResult};
 use crate::exit::Exit;
 
-/// Time for which a check that was killed or refused waits for the end of its task, which may be the cause.
-const TASK_END_DELAY: Duration = Duration::from_secs(1);
+/// The end of a command whose container is destroyed.
+const KILLED: Exit = Exit::Signal {
+    number: Signal::KILL.as_raw(),
+    core_dumped: false,
+};
 
 /// Runs a command beside a task. An attempt that fails because the agent is away doesn't count.
+///
+/// One that is refused or killed is repeated once. If the cause is the end of the task, the agent then no longer has its
+/// container, and the task keeps the state that its own exit status gives it.
 pub(super) async fn run(
     task: NestedContainer,
     command: Box<CommandInfo>,
     limit: Duration,
 ) -> ProbeResult {
     let checking = async {
+        let mut is_repeated = false;
         loop {
             match attempt(&task, &command, limit).await {
                 // Sessions end with their agent, and the next one doesn't know them.
-                Err(error) if is_temporary(&error) || is_unknown_container(&error) => {
-                    sleep(RETRY_DELAY).await;
-                }
-                Err(error) => {
-                    sleep(TASK_END_DELAY).await;
-                    return Err(error.to_string());
-                }
-                Ok(result) => return result,
+                Err(error) if is_temporary(&error) || is_unknown_container(&error) => {}
+                Err(_) | Ok(Ok(KILLED)) if !is_repeated => is_repeated = true,
+                Err(error) => return Err(error.to_string()),
+                Ok(exit) => return exit.and_then(Finding::of_exit),
             }
+            sleep(RETRY_DELAY).await;
         }
     };
     tokio::select! {
@@ -45,11 +49,12 @@ pub(super) async fn run(
     }
 }
 
+/// Runs the command once. The inner error is a message for users.
 async fn attempt(
     task: &NestedContainer,
     command: &CommandInfo,
     limit: Duration,
-) -> Result<ProbeResult, AgentError> {
+) -> Result<Result<Exit, String>, AgentError> {
     let id = ContainerId {
         value: format!("check-{}", task.node.uuid()),
         parent: Some(Box::new(task.id.clone())),
@@ -68,9 +73,6 @@ async fn attempt(
         return Ok(Err("the command took too long".to_owned()));
     };
     copied?;
-    let exit = calls::exit(&task.agent.call(&calls::wait(&id), CALL_TIMEOUT).await?);
-    if matches!(exit, Ok(Exit::Signal { number, .. }) if number == Signal::KILL.as_raw()) {
-        sleep(TASK_END_DELAY).await;
-    }
-    Ok(exit.and_then(Finding::of_exit))
+    let ended = task.agent.call(&calls::wait(&id), CALL_TIMEOUT).await?;
+    Ok(calls::exit(&ended))
 }
