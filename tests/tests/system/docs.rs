@@ -40,6 +40,7 @@ fn repository() -> PathBuf {
 fn pages() -> Vec<PathBuf> {
     let docs = fs::read_dir(repository().join("docs")).unwrap();
     let docs = docs.map(|entry| entry.unwrap().path());
+    let docs = docs.filter(|path| path.extension().is_some_and(|it| it == "md"));
     docs.chain([repository().join("README.md")]).collect()
 }
 
