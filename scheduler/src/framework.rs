@@ -63,8 +63,6 @@ pub struct Framework<P: Plan> {
     /// Names of tasks for which the user was told that no offer has enough room.
     reported_waiting: BTreeSet<String>,
     is_connected: bool,
-    /// Whether the user has heard of a failed subscription since the last successful one.
-    has_reported_failure: bool,
     /// Whether the user was told of a failed subscription since the last successful one.
     has_reported_no_master: bool,
     /// Time since 1970 when the connection was last lost. Zero if it never was.
@@ -116,7 +114,6 @@ impl<P: Plan> Framework<P> {
             is_suppressed: false,
             reported_waiting: BTreeSet::new(),
             is_connected: false,
-            has_reported_failure: false,
             has_reported_no_master: false,
             disconnected: Duration::ZERO,
             timer: None,
