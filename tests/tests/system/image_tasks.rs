@@ -60,7 +60,11 @@ impl Site {
 
     /// Launches a task in an image. `fields` replace those of a task that runs `true`.
     fn launch(&mut self, id: &str, image: &Value, fields: &Value) {
-        // Offers that came during the wait for a status may have been rescinded since.
+        // The offers so far may have been rescinded. The response to this call comes after all of them.
+        let tasks = json!([{"task_id": {"value": "unknown"}}]);
+        let reconcile = json!({"type": "RECONCILE", "reconcile": {"tasks": tasks}});
+        assert_eq!(self.scheduler.call(reconcile).status, 202);
+        self.scheduler.status("unknown");
         for event in std::mem::take(&mut self.scheduler.passed) {
             if event["type"] == "OFFERS" {
                 self.scheduler.decline(&event["offers"]["offers"][0], 0.0);
