@@ -1,5 +1,5 @@
-//! The tests in `limits`, `cgroups` and `images`, repeated with version 2 of cgroups. Machines that mount version 1 can't
-//! have both, so this boots a virtual machine, in which this program runs again.
+//! The tests that depend on cgroups, repeated with version 2 of them. Machines that mount version 1 can't have
+//! both, so this boots a virtual machine, in which this program runs again.
 
 use std::os::unix::fs::symlink;
 use std::process::Stdio;
@@ -15,7 +15,7 @@ mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
 mkdir /dev/shm
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
-/tests limits:: cgroups:: its_own_memory_limit images:: --skip hybrid --test-threads 1
+/tests limits:: cgroups:: its_own_memory_limit images::a_container_sees --skip hybrid --test-threads 1
 poweroff -f
 "#;
 

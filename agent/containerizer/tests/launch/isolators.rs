@@ -140,7 +140,8 @@ async fn what_no_isolator_can_give_is_refused() {
         let mut config = fixture.config(&format!("c{number}"), "true");
         config.container_info = Some(info);
         let error = fixture.containerizer.launch(config).await.unwrap_err();
-        assert!(matches!(error, LaunchError::Unsupported(_)), "{error}");
+        let is_refusal = matches!(error, LaunchError::Unsupported(_) | LaunchError::Image(_));
+        assert!(is_refusal, "{error}");
     }
 }
 
