@@ -13,6 +13,7 @@ pub mod command;
 pub mod core;
 pub mod docker;
 pub mod exit;
+mod folder;
 pub mod group;
 pub mod machine;
 mod nested;
@@ -21,6 +22,7 @@ pub mod process_tree;
 pub mod processes;
 mod program;
 mod program_search;
+mod shared_volume;
 mod signals;
 
 pub use program::{default_main, docker_main, main};

@@ -49,8 +49,12 @@ pub fn descendants(root: u32, all: &[Process]) -> Vec<Process> {
 
 /// Returns the processes of a group with their descendants, parents first.
 pub fn of_group(leader: u32, all: &[Process]) -> Vec<Process> {
-    let members = all.iter().copied().filter(|it| it.group == leader);
-    let mut found: Vec<Process> = members.collect();
+    with_descendants(all, |it| it.group == leader)
+}
+
+/// Returns the selected processes with their descendants, parents first.
+pub(crate) fn with_descendants(all: &[Process], select: impl Fn(&Process) -> bool) -> Vec<Process> {
+    let mut found: Vec<Process> = all.iter().copied().filter(select).collect();
     let parents = found.iter().map(|it| it.pid).collect();
     found.extend(children_of(parents, all));
     found

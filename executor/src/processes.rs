@@ -1,8 +1,9 @@
 //! Runs a task as a command on this machine.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::process::CommandExt as _;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use messages::v1::TaskInfo;
@@ -14,6 +15,7 @@ use crate::check::{Finding, Probe, ProbeResult, Target};
 use crate::children::Children;
 use crate::command::{Command, Setting, Variables};
 use crate::exit::Exit;
+use crate::folder::{self, Folder};
 use crate::machine::{KillSignal, Machine, Pending, Running, Started};
 use crate::process_tree::{self, Process};
 use crate::{network_probe, program_search, signals};
@@ -25,6 +27,8 @@ pub struct Processes {
     children: Children,
     /// Variables of the task, for its checks.
     variables: Variables,
+    /// Set if the executor has other tasks, too.
+    shared: Option<Arc<SharedSandbox>>,
     task: Arc<TaskProcesses>,
 }
 
@@ -33,8 +37,12 @@ pub struct Processes {
 struct TaskProcesses {
     /// The first process, which leads the task's process group.
     leader: OnceLock<u32>,
-    /// Whether the processes got SIGTERM.
-    is_terminated: AtomicBool,
+    /// Set if the executor has other tasks, too.
+    folder: OnceLock<Folder>,
+    /// Tells the fetcher of such a task to stop.
+    fetch_cancelled: Notify,
+    /// Identities of the processes that got SIGTERM.
+    terminated: OnceLock<BTreeSet<(u32, u64)>>,
     /// Signals that the processes got SIGKILL.
     killed: Notify,
 }
@@ -47,17 +55,30 @@ enum Purpose {
     Check,
 }
 
+/// A sandbox with folders for several tasks, for programs that run them as processes of one container. The default
+/// executor uses nested containers instead.
+#[derive(Debug)]
+pub struct SharedSandbox {
+    /// The sandbox.
+    pub path: PathBuf,
+    /// The folder with Mesos' programs.
+    pub launcher_dir: PathBuf,
+    /// Whether tasks can't name another user. Otherwise the agent runs everything as its own.
+    pub minds_user: bool,
+}
+
 impl Processes {
     /// Makes this process the reaper of its descendants. Clones can run further tasks.
     ///
     /// # Errors
     ///
     /// Fails if the system refuses.
-    pub fn new(setting: Setting) -> io::Result<Self> {
+    pub fn new(setting: Setting, shared: Option<SharedSandbox>) -> io::Result<Self> {
         Ok(Self {
             setting: Arc::new(setting),
             children: Children::new()?,
             variables: Variables::new(),
+            shared: shared.map(Arc::new),
             task: Arc::default(),
         })
     }
@@ -71,13 +92,34 @@ impl Processes {
         }
     }
 
-    /// Starts a command in a new process group.
+    /// Creates the task's folder if it needs one, and downloads its files. The agent does that for executors.
+    async fn prepare(&self, task: &TaskInfo) -> Result<(), String> {
+        let Some(shared) = &self.shared else {
+            return Ok(());
+        };
+        if shared.minds_user {
+            folder::check_user(task)?;
+        }
+        let folder = Folder::create(&shared.path, task)?;
+        let folder = self.task.folder.get_or_init(|| folder);
+        let Some(command) = &task.command else {
+            return Ok(());
+        };
+        let cancelled = &self.task.fetch_cancelled;
+        folder
+            .fetch(command, &shared.launcher_dir, &self.children, cancelled)
+            .await
+    }
+
+    /// Starts a command in a new process group, and in the folder of its task if that has one.
     fn spawn(
         &self,
         command: &Command,
         purpose: Purpose,
     ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
-        let started = program_search::start(command, |program, arguments| {
+        let folder = self.task.folder.get();
+        let path = folder.map(|folder| folder.path.as_path());
+        let started = program_search::start(command, path, |program, arguments| {
             // Use only options that the standard library can pass to the fast `posix_spawn`.
             let mut starting = std::process::Command::new(program);
             if let [name, arguments @ ..] = arguments {
@@ -87,7 +129,17 @@ impl Processes {
                 .env_clear()
                 .envs(&command.variables)
                 .process_group(0);
-            if purpose == Purpose::Check {
+            if let Some(folder) = folder {
+                let (stdout, stderr) = folder.output()?;
+                let stdout = match purpose {
+                    Purpose::Task => stdout,
+                    Purpose::Check => stderr.try_clone()?,
+                };
+                starting
+                    .env("MESOS_SANDBOX", &folder.path)
+                    .current_dir(&folder.path);
+                starting.stdout(stdout).stderr(stderr);
+            } else if purpose == Purpose::Check {
                 starting.stdout(io::stderr());
             }
             self.children.spawn(&mut starting)
@@ -95,10 +147,35 @@ impl Processes {
         started.map_err(|error| format!("Failed to launch '{}': {error}", command.program))
     }
 
+    /// Selects the task's processes among all of this machine.
+    fn select(&self, all: &[Process]) -> Vec<Process> {
+        let own = process_tree::descendants(std::process::id(), all);
+        if self.shared.is_none() {
+            return own;
+        }
+        let Some(leader) = self.task.leader.get() else {
+            return Vec::new();
+        };
+        let terminated = self.task.terminated.get();
+        process_tree::with_descendants(&own, |process| {
+            process.group == *leader
+                // It may have lost its parent since.
+                || terminated.is_some_and(|it| it.contains(&process.identity()))
+        })
+    }
+
+    fn has_processes(&self) -> bool {
+        match self.shared {
+            None => Children::exist(),
+            Some(_) => process_tree::all().is_ok_and(|all| !self.select(&all).is_empty()),
+        }
+    }
+
     /// Sends SIGTERM to the task's processes, unless they have got it. Returns their number.
     fn terminate(&self, leader: u32) -> io::Result<usize> {
-        let processes = descendants(&process_tree::all()?);
-        if !self.task.is_terminated.swap(true, Ordering::Relaxed) {
+        let processes = self.select(&process_tree::all()?);
+        let identities = processes.iter().map(Process::identity).collect();
+        if self.task.terminated.set(identities).is_ok() {
             signals::terminate(&processes, leader);
         }
         Ok(processes.len())
@@ -109,9 +186,9 @@ impl Processes {
     /// That is often a shell, which ends at once on SIGTERM. The other processes have the rest of the grace period.
     async fn exit(self, leader: oneshot::Receiver<Exit>) -> Result<Exit, String> {
         let exit = leader.await.map_err(|error| error.to_string())?;
-        if self.task.is_terminated.load(Ordering::Relaxed) {
+        if self.task.terminated.get().is_some() {
             tokio::select! {
-                () = self.children.wait_until(|| !Children::exist()) => {}
+                () = self.children.wait_until(|| !self.has_processes()) => {}
                 () = self.task.killed.notified() => {}
             }
         }
@@ -136,11 +213,6 @@ impl Processes {
     }
 }
 
-/// Selects the task's processes among all of this machine.
-fn descendants(all: &[Process]) -> Vec<Process> {
-    process_tree::descendants(std::process::id(), all)
-}
-
 impl Machine for Processes {
     const NOUN: &'static str = "Command";
 
@@ -149,11 +221,12 @@ impl Machine for Processes {
         if let Ok(command) = &command {
             self.variables.clone_from(&command.variables);
         }
-        let processes = self.clone();
+        let (processes, task) = (self.clone(), task.clone());
         Box::pin(async move {
             let command = command.map_err(|error| error.to_string())?;
             // Starting the command blocks this thread for a while, so send the TASK_STARTING update first.
             tokio::task::yield_now().await;
+            processes.prepare(&task).await?;
             let (pid, exit) = processes.spawn(&command, Purpose::Task)?;
             // Each machine starts one task.
             let _ = processes.task.leader.set(pid);
@@ -170,13 +243,13 @@ impl Machine for Processes {
 
     fn signal(&mut self, signal: KillSignal) {
         let Some(&leader) = self.task.leader.get() else {
-            return;
+            return self.task.fetch_cancelled.notify_one();
         };
         let signalled = match signal {
             KillSignal::Terminate => self.terminate(leader),
             KillSignal::Kill => {
                 self.task.killed.notify_one();
-                signals::kill_all(descendants)
+                signals::kill_all(|all| self.select(all))
             }
         };
         match signalled {

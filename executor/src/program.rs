@@ -138,7 +138,7 @@ pub fn main() -> u8 {
             task_command: message(flags, "task_command")?,
             task_environment: message(flags, "task_environment")?,
         };
-        let processes = Processes::new(setting).map_err(Failure::Machine)?;
+        let processes = Processes::new(setting, None).map_err(Failure::Machine)?;
         Ok(Setup {
             create: Box::new(move || processes.for_new_task()),
             kill_grace: KILL_GRACE,

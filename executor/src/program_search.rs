@@ -14,16 +14,18 @@ const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/s
 
 /// Finds a command's program, and calls `start` with its path and all arguments until one can be started.
 ///
-/// A name without a slash is sought in the command's own `PATH`.
+/// A name without a slash is sought in the command's own `PATH`. A task with a `folder` starts there, and its
+/// programs are sought there first, as in Apache Mesos.
 pub(crate) fn start<T>(
     command: &Command,
+    folder: Option<&Path>,
     mut start: impl FnMut(&Path, &[&OsStr]) -> io::Result<T>,
 ) -> io::Result<T> {
     let arguments: Vec<&OsStr> = command.arguments.iter().map(OsStr::new).collect();
     let mut reason = Errno::NOENT;
-    for file in candidates(command) {
+    for file in candidates(command, folder) {
         // Looking is much cheaper than a failed start.
-        let found = file.metadata();
+        let found = folder.unwrap_or(Path::new("")).join(&file).metadata();
         let error = match found.and_then(|_| start(&file, &arguments)) {
             Ok(started) => return Ok(started),
             Err(error) => error,
@@ -45,15 +47,16 @@ pub(crate) fn start<T>(
 }
 
 /// Returns the paths at which the program may be. Each has a slash, so that nobody else searches for it.
-fn candidates(command: &Command) -> Vec<PathBuf> {
+fn candidates(command: &Command, folder: Option<&Path>) -> Vec<PathBuf> {
     if command.program.contains('/') {
         return vec![PathBuf::from(&command.program)];
     }
     let path = command.variables.get(OsStr::new("PATH"));
     let path = path.map_or(DEFAULT_PATH.as_bytes(), |path| path.as_bytes());
-    let folders = path.split(|byte| *byte == b':').map(|entry| match entry {
+    let listed = path.split(|byte| *byte == b':').map(|entry| match entry {
         b"" => Path::new("."),
         entry => Path::new(OsStr::from_bytes(entry)),
     });
+    let folders = folder.into_iter().chain(listed);
     folders.map(|it| it.join(&command.program)).collect()
 }
