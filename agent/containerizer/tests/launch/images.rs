@@ -222,6 +222,18 @@ async fn volumes_of_all_kinds_are_inside_and_no_link_leads_them_out() {
 }
 
 #[tokio::test]
+async fn the_variables_of_an_image_mount_nothing() {
+    let outside = tempfile::tempdir().unwrap();
+    let variable = format!("MESOS_EXECUTOR_SSL_CA_DIR={}", outside.path().display());
+    let app = TestImage::busybox().config(json!({"Env": [variable]}));
+    let Some(fixture) = Fixture::with_image(None, &app) else {
+        return;
+    };
+    let config = fixture.in_image("c", "test -e /.mesos/CA_DIR || echo absent", json!([]));
+    assert_eq!(fixture.output_of(config).await, "absent\n");
+}
+
+#[tokio::test]
 async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
     let app = TestImage::busybox().layer(Layer::new().file("name", "app\n"));
     let Some(fixture) = Fixture::with_image(None, &app) else {

@@ -126,6 +126,11 @@ impl Pipeline {
             false => provisioned.lease.image().config.clone(),
         };
         let (user, home) = self.find_user(&provisioned.lease, &settings)?;
+        // Before the image's variables are added, since variables select the host's files that are mounted.
+        let launcher_dir = &shared.fetcher.launcher_dir;
+        let mounts =
+            executor::move_into_image(&mut self.config, launcher_dir, provider, &settings)?;
+        self.info.volumes.extend(mounts);
         let mut environment = vec![("HOME".to_owned(), home)];
         environment.extend(command::variables(&settings));
         let given = std::mem::replace(&mut self.config.environment, environment.clone());
@@ -135,10 +140,6 @@ impl Pipeline {
         };
         let given = given.into_iter().filter(|(name, _)| is_kept(name));
         self.config.environment.extend(given);
-        let launcher_dir = &shared.fetcher.launcher_dir;
-        let mounts =
-            executor::move_into_image(&mut self.config, launcher_dir, provider, &settings)?;
-        self.info.volumes.extend(mounts);
         command::complete(&mut self.config.command, &settings)?;
         let sandbox = provider.options.sandbox_directory.clone();
         self.info.root = Some(Root {
