@@ -234,6 +234,19 @@ async fn the_variables_of_an_image_mount_nothing() {
 }
 
 #[tokio::test]
+async fn an_image_whose_proc_is_a_link_is_refused() {
+    let app = TestImage::busybox().layer(Layer::new().symlink("proc", "elsewhere"));
+    let Some(fixture) = Fixture::with_image(None, &app) else {
+        return;
+    };
+    let config = fixture.in_image("c", "true", json!([]));
+    fixture
+        .assert_refused(config, "'proc' is a symbolic link")
+        .await;
+    fixture.assert_no_roots();
+}
+
+#[tokio::test]
 async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
     let app = TestImage::busybox().layer(Layer::new().file("name", "app\n"));
     let Some(fixture) = Fixture::with_image(None, &app) else {

@@ -77,6 +77,9 @@ pub(super) fn create<S: System>(
         system.open_folder(&root.mount_point)
     };
     let top = mount_root().map_err(failed("mount the image"))?;
+    // A link could lead elsewhere once `proc` is mounted, and `protect_kernel` would miss that mount.
+    let proc = system.open_in_sandbox(&root.mount_point, Path::new("proc"), Missing::CreateFolder);
+    proc.map_err(failed("use /proc of the image, which must be a folder"))?;
     let size = info.namespaces.shm_bytes;
     let size = size.map_or(String::new(), |bytes| format!("size={bytes}"));
     let shm = (
