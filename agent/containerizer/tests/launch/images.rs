@@ -256,6 +256,9 @@ async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
     other.save(&fixture.path("registry"), "other");
     let parent = fixture.in_image("parent", "sleep 1000", json!([]));
     fixture.containerizer.launch(parent).await.unwrap();
+    // Neither of them may see the host's shared memory.
+    let of_host = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
+    let command = format!("cat /name; pwd; test ! -e {}", of_host.path().display());
     for (name, fields, expected) in [
         (
             "same",
@@ -271,7 +274,7 @@ async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
         let config = ContainerConfig {
             directory: fixture.sandbox("parent").join("containers").join(name),
             resources: ContainerResources::default(),
-            ..fixture.with_container(&format!("parent.{name}"), "cat /name; pwd", fields)
+            ..fixture.with_container(&format!("parent.{name}"), &command, fields)
         };
         assert_eq!(fixture.output_of(config).await, expected);
     }

@@ -229,7 +229,8 @@ impl Pipeline {
         mounts.extend(devices.map(same_path));
         let mode = linux_info(&self.config).map(v1::LinuxInfo::ipc_mode);
         let shares_ipc = mode == Some(IpcMode::ShareParent) || self.container.kind == Kind::Nested;
-        if shares_ipc && !self.info.namespaces.ipc {
+        // In another image, the helper starts from the host's mounts, so this would not be the parent's folder.
+        if shares_ipc && !self.info.namespaces.ipc && self.parent_in_image().is_none() {
             mounts.push(same_path(SHARED_MEMORY));
         }
         if let Some(cgroups) = self.shared.processes.cgroups() {
