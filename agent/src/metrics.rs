@@ -35,7 +35,16 @@ pub(crate) fn publish(
         ];
         let of_images =
             of_images.map(|(name, count)| (format!("{PROVISIONER}/{name}"), count as f64));
+        let networks = containerizer.network_load();
         let counted = [
+            (
+                "containerizer/mesos/cni/plugins_active",
+                networks.plugins_active as u64,
+            ),
+            (
+                "containerizer/mesos/cni/containers_stuck",
+                networks.containers_stuck as u64,
+            ),
             (
                 "containerizer/mesos/container_destroy_errors",
                 counters.destroy_errors,

@@ -112,10 +112,25 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
     /// Returns the counters.
     fn counters(&self) -> Counters;
 
+    /// Returns the load of the isolator `network/cni`.
+    fn network_load(&self) -> NetworkLoad {
+        NetworkLoad::default()
+    }
+
     /// Returns the keeper of images, if this containerizer has one.
     fn provisioner(&self) -> Option<&Provisioner> {
         None
     }
+}
+
+/// The current use of the limits of named networks.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NetworkLoad {
+    /// CNI plugins that run.
+    pub plugins_active: usize,
+    /// Ended containers that have failed to leave their networks, and still try.
+    pub containers_stuck: usize,
 }
 
 /// Measurements by container.

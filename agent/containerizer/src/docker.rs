@@ -26,7 +26,7 @@ use tracing::{info, warn};
 use crate::container::Kind;
 use crate::containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, RecoverError, Termination, UsageError, Usages,
+    Limitation, NetworkLoad, RecoverError, Termination, UsageError, Usages,
 };
 use crate::docker_session::DockerSession;
 use crate::isolator::IsolatorError;
@@ -479,6 +479,10 @@ impl Containerizer for DockerContainerizer {
 
     fn counters(&self) -> Counters {
         self.mesos.counters()
+    }
+
+    fn network_load(&self) -> NetworkLoad {
+        self.mesos.network_load()
     }
 
     fn provisioner(&self) -> Option<&Provisioner> {

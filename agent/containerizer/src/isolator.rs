@@ -14,7 +14,7 @@ use model::ids::ContainerId;
 use rustix::process::Pid;
 
 use crate::container::Container;
-use crate::containerizer::{Answer, ContainerConfig, Limitation};
+use crate::containerizer::{Answer, ContainerConfig, Limitation, NetworkLoad};
 use crate::process_table::Entry;
 use crate::records::{Confinement, RecordError};
 use crate::resources::ContainerResources;
@@ -92,6 +92,11 @@ pub(crate) trait Isolator: Send + Sync + fmt::Debug {
 
     /// Adds to the status of a running container. Must not block.
     fn status(&self, _container: &Container, _status: &mut ContainerStatus) {}
+
+    /// Returns the numbers for the agent's metrics, if this isolator provides networks. Must not block.
+    fn network_load(&self) -> Option<NetworkLoad> {
+        None
+    }
 
     /// Takes over a container of an earlier agent, which may have used another launcher or other isolators.
     fn recover<'a>(&'a self, _container: &'a Container) -> IsolatorFuture<'a> {

@@ -26,7 +26,7 @@ use crate::blocking;
 use crate::container::{Container, Kind};
 use crate::containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, RecoverError, Termination, UsageError, Usages,
+    Limitation, NetworkLoad, RecoverError, Termination, UsageError, Usages,
 };
 use crate::fetch::Fetcher;
 use crate::isolator::{Isolator, IsolatorError};
@@ -371,6 +371,13 @@ impl Containerizer for MesosContainerizer {
         let container = self.shared.table().living(id);
         let times = container.and_then(|it| it.stage_times.lock().ok().map(|times| times.clone()));
         times.unwrap_or_default()
+    }
+
+    fn network_load(&self) -> NetworkLoad {
+        let mut isolators = self.shared.isolators.all();
+        isolators
+            .find_map(Isolator::network_load)
+            .unwrap_or_default()
     }
 
     fn provisioner(&self) -> Option<&Provisioner> {

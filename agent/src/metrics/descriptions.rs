@@ -145,6 +145,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "agent_image_root_remove_errors_total",
         "Containers whose copy of an image, or changes to it, could not be removed.",
     ),
+    Description::gauge(
+        "containerizer/mesos/cni/plugins_active",
+        "agent_cni_plugins_active",
+        "CNI plugins that run. At 32, further calls wait.",
+    ),
+    Description::gauge(
+        "containerizer/mesos/cni/containers_stuck",
+        "agent_cni_containers_stuck",
+        "Ended containers that can't leave their networks. At 1,024, no other can join one.",
+    ),
     Description::omitted("containerizer/mesos/template_failures"),
     Description::gauge(
         "slave/executor_directory_max_allowed_age_secs",

@@ -31,6 +31,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::IsolatorOptions;
 use crate::blocking;
 use crate::container::{Container, Kind};
+use crate::containerizer::NetworkLoad;
 use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 use crate::process_table::Entry;
 use attachments::Attachments;
@@ -225,6 +226,13 @@ impl Isolator for Cni {
         }
     }
 
+    fn network_load(&self) -> Option<NetworkLoad> {
+        Some(NetworkLoad {
+            plugins_active: self.0.plugins.active(),
+            containers_stuck: self.0.retrying(),
+        })
+    }
+
     fn cleanup<'a>(&'a self, container: &'a Container) -> IsolatorFuture<'a> {
         Box::pin(async {
             if !self.0.folder(&container.id).exists() {
@@ -252,6 +260,11 @@ impl Isolator for Cni {
 impl Shared {
     fn phases(&self) -> MutexGuard<'_, BTreeMap<ContainerId, Phase>> {
         self.phases.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn retrying(&self) -> usize {
+        let is_retrying = |phase: &&Phase| matches!(phase, Phase::Retrying);
+        self.phases().values().filter(is_retrying).count()
     }
 
     fn folder(&self, id: &ContainerId) -> PathBuf {
@@ -288,9 +301,7 @@ impl Shared {
             if !geteuid().is_root() {
                 return Err(refuse("that needs an agent that runs as root"));
             }
-            let phases = self.phases();
-            let retrying = phases.values().filter(|it| matches!(it, Phase::Retrying));
-            if retrying.count() >= MAX_RETRYING {
+            if self.retrying() >= MAX_RETRYING {
                 return Err(refuse(&format!(
                     "{MAX_RETRYING} ended containers can't leave their networks; the agent's log tells why"
                 )));

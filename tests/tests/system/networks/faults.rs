@@ -3,6 +3,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 
 use rustix::process::{Pid, Signal, kill_process};
+use tests::cluster::wait_for_metric;
 use tests::process::wait_for_end;
 
 use super::*;
@@ -92,10 +93,22 @@ fn the_address_is_given_back_when_a_plugin_fails_or_hangs() {
 
     // The first attempt to leave fails, too.
     site.script("after-ADD", HANG);
-    site.script("before-DEL", FAIL);
+    // The second attempt waits until the test has seen the metric.
+    let hold = "echo 'until [ -e seen ]; do sleep 0.05; done' > before-DEL";
+    site.script("before-DEL", &format!("{hold}; {FAIL}"));
     site.launch_in_net("hanging", "true");
     assert_has(&site.end_of("hanging"), "'scripted' was killed after 5secs");
+    let agent = site.address(AGENT_PORT);
+    let wait_for = |name: &str, count: f64| {
+        wait_for_metric(agent, &format!("containerizer/mesos/cni/{name}"), |it| {
+            it == count
+        });
+    };
+    wait_for("containers_stuck", 1.0);
+    wait_for("plugins_active", 1.0);
+    site.script("seen", "");
     site.agent.wait_for_line("left its networks at last");
+    wait_for("containers_stuck", 0.0);
     site.assert_networks_are_left();
 
     // The task is killed while its plugin runs.

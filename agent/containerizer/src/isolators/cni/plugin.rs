@@ -123,6 +123,11 @@ impl Plugins {
         }
     }
 
+    /// Returns the number of plugins that run.
+    pub(super) fn active(&self) -> usize {
+        MAX_PLUGINS_AT_ONCE - self.permits.available_permits()
+    }
+
     /// Runs `ADD`. Returns `None` if the plugin prints no result.
     pub(super) async fn add(
         &self,
