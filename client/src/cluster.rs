@@ -38,7 +38,7 @@ const MAX_RESPONSE_BYTES: usize = 1 << 30;
 /// Maximum time for finding the leading master in ZooKeeper.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Time after which the search for the leading master checks whether there can be one at all.
+/// Time after which the search for the leading master checks whether ZooKeeper runs at all.
 const ELECTION_GRACE: Duration = Duration::from_secs(1);
 
 /// Delay before a request is repeated while the leadership passes to another master.
@@ -130,7 +130,7 @@ impl Cluster {
         let found = tokio::select! {
             biased;
             found = timeout(ELECTION_TIMEOUT, detection) => found.ok().flatten(),
-            true = has_no_candidate(url) => None,
+            true = is_down(url) => None,
         };
         match found {
             Some(Peer::Resolved(master)) => Ok(master.address.to_string()),
@@ -321,16 +321,14 @@ impl Cluster {
     }
 }
 
-/// Returns whether waiting for an election is useless: no server of ZooKeeper accepts a connection,
-/// or no master is registered there.
-async fn has_no_candidate(url: &ZkUrl) -> bool {
+/// Returns whether no server of ZooKeeper accepts a connection. If one does, waiting is of use even
+/// without a registered master: the only one may be restarting.
+async fn is_down(url: &ZkUrl) -> bool {
     sleep(ELECTION_GRACE).await;
     for server in &url.servers {
         let port = if server.contains(':') { "" } else { ":2181" };
         if TcpStream::connect(format!("{server}{port}")).await.is_ok() {
-            let zookeeper = zookeeper::open(url, ELECTION_TIMEOUT);
-            let masters = zookeeper::election::registered(&*zookeeper).await;
-            return masters.is_ok_and(|masters| masters.is_empty());
+            return false;
         }
     }
     true
