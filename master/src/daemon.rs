@@ -163,7 +163,7 @@ pub async fn start(
     node.configure_http(options.http.clone());
     let is_open = options.address.check_access(options.is_open(), &node);
     let admits_any_framework =
-        options.authentication.is_open(Access::Client) || !options.logins.frameworks;
+        options.authentication.is_open(Access::Client) && !options.logins.frameworks;
     // The former name of `daemon/open_to_all`.
     let open_to_all = node.metrics().gauge("master/open_to_all");
     open_to_all.set(f64::from(u8::from(is_open)));

@@ -35,7 +35,7 @@ pub(crate) struct About {
     pub(crate) cluster: Option<String>,
     /// Whether anybody can run tasks without credentials.
     pub(crate) is_open: bool,
-    /// Whether a framework can subscribe without credentials.
+    /// Whether frameworks need no credentials, neither over HTTP nor over libprocess.
     pub(crate) admits_any_framework: bool,
     /// Whether agents have to log in.
     pub(crate) trusts_agents: bool,
@@ -70,6 +70,6 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
     agent_files::publish(published, about, context);
     shell::publish(published, about, context);
     let usage = Usage::start(published, context.node());
-    usage::publish(published, &usage, context);
+    usage::publish(published, about, &usage, context);
     pages::publish(published, about, &usage, context);
 }

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use daemon::refusal;
 use daemon::usage::{Amounts, Sample, TaskReport};
 use master_core::agents::Agent;
 use master_core::frameworks::Framework;
@@ -10,9 +11,10 @@ use master_core::{Snapshot, Task};
 use messages::v1::{TaskState, TaskStatus};
 use model::acls::{Action, Unauthorized};
 use model::ids::{AgentId, FrameworkId, TaskId};
-use runtime::http::Request;
+use runtime::http::{Request, Response};
 use webui::{ListedAgent, ListedTask};
 
+use super::About;
 use crate::actor::SharedSnapshot;
 use crate::usage::Reports;
 
@@ -53,6 +55,11 @@ impl Seen {
             reports,
             principal: request.principal().map(str::to_owned),
         }
+    }
+
+    /// Returns whether the client has not logged in, although frameworks have to.
+    pub(super) fn lacks_login(&self, about: &About) -> bool {
+        self.principal.is_none() && !about.admits_any_framework
     }
 
     /// Finds a framework, also one that has ended.
@@ -170,6 +177,18 @@ impl<'a> SeenTask<'a> {
         let user = user.unwrap_or(&self.framework.info().user);
         let acls = &self.seen.snapshot.acls;
         acls.authorize(self.seen.principal.as_deref(), action, Some(user))
+    }
+
+    /// Decides whether the client may see the command line, which can contain secrets. No agent is
+    /// asked, so a master that frameworks log in to requires a login of its own.
+    pub(super) fn authorize_command(&self, about: &About) -> Result<(), Box<Response>> {
+        if self.seen.lacks_login(about) {
+            let reason = "Command lines need a login, since frameworks need one. Start the master \
+                          with --authenticate_http_readonly.\n";
+            return Err(Response::text(403, reason).into());
+        }
+        let authorized = self.authorize(Action::AccessSandboxes);
+        authorized.map_err(|error| refusal(&error).into())
     }
 
     /// Returns the latest report of a running task, if the client may see it.

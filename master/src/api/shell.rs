@@ -107,14 +107,14 @@ pub(super) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
 
 /// Decides whether the client may have a shell beside a task. The agent then decides, too.
 ///
-/// Agents may trust whoever reaches them. So unless a rule names the client for sessions, the master
-/// gives it a shell only if it could run a task as the same user.
+/// Agents may trust whoever reaches them. So unless the master has rules for sessions, it
+/// gives the client a shell only if it could run a task as the same user.
 pub(super) fn authorize(
     seen: &Seen,
     about: &About,
     task: &SeenTask<'_>,
 ) -> Result<(), Box<Response>> {
-    if seen.principal.is_none() && !about.admits_any_framework {
+    if seen.lacks_login(about) {
         let reason = "A shell needs a login, since frameworks need one. Start the master with \
                       --authenticate_http_readwrite, or use `mesos exec`.\n";
         return Err(Response::text(403, reason).into());

@@ -11,6 +11,7 @@ use runtime::http::{Help, Published as Endpoint, Request, Response};
 use runtime::{Context, Pid};
 use webui::{ListedAgent as _, ListedTask as _};
 
+use super::About;
 use super::reads::not_leading;
 use super::seen::{Seen, SeenAgent, SeenTask};
 use crate::actor::{Master, SharedSnapshot};
@@ -26,7 +27,12 @@ const MAX_LIMIT: usize = 1000;
 /// The figure of a sample by which lists are sorted.
 type Figure = fn(&Sample) -> Option<f64>;
 
-pub(super) fn publish(published: &SharedSnapshot, usage: &Usage, context: &Context<'_, Master>) {
+pub(super) fn publish(
+    published: &SharedSnapshot,
+    about: &About,
+    usage: &Usage,
+    context: &Context<'_, Master>,
+) {
     let sources = (published.clone(), usage.clone(), context.node().clone());
     let help = Help::new(
         "Lists the tasks and agents that use most.",
@@ -68,14 +74,15 @@ pub(super) fn publish(published: &SharedSnapshot, usage: &Usage, context: &Conte
     });
     context.publish("usage/history", history);
 
-    let published = published.clone();
+    let (published, about) = (published.clone(), about.clone());
     let help = Help::new(
         "Returns the command line of a task.",
         "`?framework_id=&task_id=`. It is null if an earlier master launched the task.",
     );
     let command = Endpoint::new(help, move |request| {
         let seen = Seen::new(&published, Arc::default(), request);
-        match requested_task(&seen, request, &[Action::AccessSandboxes]) {
+        let task = requested_task(&seen, request, &[]);
+        match task.and_then(|it| it.authorize_command(&about).map(|()| it)) {
             Ok(it) => Response::json(&serde_json::json!({"command": it.task.command()})),
             Err(refusal) => *refusal,
         }

@@ -106,9 +106,8 @@ pub(super) fn task(visit: &Visit<'_>) -> Option<String> {
     // A client that needs no login to read may still have one for a shell.
     let may_exec = visit.seen.principal.is_none()
         || shell::authorize(&visit.seen, &visit.site.about, &task).is_ok();
-    // Like the output, a command line can contain secrets.
     let command = task.task.command();
-    let command = command.filter(|_| task.authorize(Action::AccessSandboxes).is_ok());
+    let command = command.filter(|_| task.authorize_command(&visit.site.about).is_ok());
     let history = proto.statuses.iter().map(|status| HistoryEntry {
         time: status.timestamp.unwrap_or(visit.now),
         text: task_reason::describe(status),

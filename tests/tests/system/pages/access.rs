@@ -94,3 +94,29 @@ fn usage_commands_and_shells_obey_the_rules() {
     assert_eq!(get(master, DEV, "/master/usage").json()["tasks_total"], 0);
     assert_eq!((get(master, DEV, &page).status, shell(DEV)), (404, 404));
 }
+
+#[test]
+fn commands_and_shells_need_a_login_if_any_frameworks_do() {
+    let folder = tempfile::tempdir().unwrap();
+    let credentials = folder.path().join("credentials");
+    write_credentials(&credentials, "ops", "secret");
+    // This flag doesn't apply to the test's framework, which uses HTTP.
+    let mut cluster = Cluster::master(&[
+        "--authenticate_frameworks",
+        &format!("--credentials={}", credentials.display()),
+    ]);
+    cluster.add_agent(&[]);
+    let mut scheduler = Scheduler::subscribe(cluster.address, &framework_info("f"));
+    let offer = scheduler.offer();
+    scheduler.launch(&offer, &[command_task("t", &offer, "sleep 654")], 3600.0);
+    scheduler.wait_for_state("t", "TASK_RUNNING");
+    let call = |method, path: &str| http::call(cluster.address, method, path, &[], b"");
+    let task = format!("framework_id={}&task_id=t", scheduler.framework);
+    for (method, path) in [("GET", "task-command"), ("POST", "shell")] {
+        let answer = call(method, &format!("/master/{path}?{task}"));
+        assert_eq!(answer.status, 403, "{path}");
+        assert!(answer.text().contains("since frameworks need one"));
+    }
+    let page = call("GET", &format!("/task/{}/t", scheduler.framework));
+    assert!(page.status == 200 && !page.text().contains("sleep 654"));
+}
