@@ -54,9 +54,6 @@ pub struct Services {
     /// The changed services whose new definition has not proved good.
     #[serde(default)]
     rollouts: BTreeMap<String, Rollout>,
-    /// Whether each old instance stops before its successor starts.
-    #[serde(skip)]
-    stops_first: bool,
     #[serde(skip)]
     ticked: Ticked,
 }
@@ -129,6 +126,21 @@ impl Services {
         self.services = services;
         Ok(())
     }
+
+    /// Has the old instances of the changed services stop before their successors start. Changes that
+    /// have failed in the other order are tried again.
+    fn stop_first(&mut self) {
+        for (name, rollout) in &mut self.rollouts {
+            if rollout.stop_first() {
+                self.changed.insert(name.clone(), None);
+                self.backoffs.remove(name);
+            }
+        }
+    }
+
+    fn is_paused(&self, name: &str, now: Duration) -> bool {
+        self.backoffs.get(name).is_some_and(|it| now < it.until)
+    }
 }
 
 impl Plan for Services {
@@ -137,8 +149,12 @@ impl Plan for Services {
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
         let services = flags.read_json("services")?;
         let services = services.ok_or(FlagError::Required("services"))?;
-        self.stops_first = flags.get("stop_first")?;
-        Ok(self.set(services)?)
+        let stops_first: bool = flags.get("stop_first")?;
+        self.set(services)?;
+        if stops_first {
+            self.stop_first();
+        }
+        Ok(())
     }
 
     fn tick(&mut self, tasks: &Tasks, now: Duration) {
@@ -150,7 +166,7 @@ impl Plan for Services {
         }
         for name in self.changed.keys().cloned().collect::<Vec<_>>() {
             match self.plan(&name, tasks, now).progress {
-                Progress::Ongoing => {}
+                Progress::Ongoing => self.watch_room(&name, tasks, now),
                 Progress::Done if self.is_reverted(&name) => {}
                 Progress::Done => {
                     info!("all instances of '{name}' are up to date");
@@ -161,7 +177,7 @@ impl Plan for Services {
                     warn!(
                         "'{name}' returns to its former definition until the file changes: {reason}"
                     );
-                    if !self.stops_first {
+                    if !self.rollouts.get(&name).is_some_and(Rollout::stops_first) {
                         warn!(
                             "if it needs the port or the room of an old instance, use --stop_first"
                         );
@@ -178,11 +194,7 @@ impl Plan for Services {
     fn wanted(&self, tasks: &Tasks, now: Duration) -> Vec<Run> {
         let mut runs = Vec::new();
         for (name, service) in &self.services {
-            if self
-                .backoffs
-                .get(name)
-                .is_some_and(|backoff| now < backoff.until)
-            {
+            if self.is_paused(name, now) {
                 continue;
             }
             let former = self.rollouts.get(name).and_then(Rollout::reverted_to);
@@ -255,6 +267,7 @@ impl Plan for Services {
             .keys()
             .filter_map(|name| self.plan(name, tasks, now).wake);
         pauses
+            .chain(self.rollouts.values().filter_map(Rollout::room_deadline))
             .chain(wakes.map(|time| time.since(Timestamp(0))))
             .filter(|time| *time > now)
             .min()
@@ -368,7 +381,7 @@ mod tests {
     #[test]
     fn instances_stop_first_on_request() {
         let (mut plan, mut tasks) = changed();
-        plan.stops_first = true;
+        plan.stop_first();
         let mut now = NOW;
         for old in ["web.1", "web.2"] {
             plan.tick(&tasks, now);
@@ -402,6 +415,29 @@ mod tests {
         plan.set(plan.services.clone()).unwrap();
         plan.tick(&tasks, now * 2);
         assert_eq!(plan.unwanted(&tasks), [""; 0]);
+
+        // The warning suggests this, in case the command needs the port of its predecessor.
+        plan.stop_first();
+        plan.tick(&tasks, now * 2);
+        assert_eq!(plan.unwanted(&tasks), ["web.1"]);
+        tasks.remove("web.1");
+        assert_eq!(launch(&plan, &mut tasks, now * 2), ["serve better"]);
+    }
+
+    #[test]
+    fn in_a_full_cluster_an_old_instance_stops_first_if_the_new_one_fits_into_its_room() {
+        for (needs, stopped) in [("cpus:0.1;mem:32", 1), ("cpus:64", 0)] {
+            let (mut plan, tasks) = changed();
+            let mut services = plan.services.clone();
+            services.get_mut("web").unwrap().resources = needs.to_owned().try_into().unwrap();
+            plan.set(services).unwrap();
+            plan.tick(&tasks, NOW);
+            assert_eq!(plan.unwanted(&tasks), [""; 0]);
+            let later = plan.next(&tasks, NOW).unwrap();
+            assert_eq!((later - NOW).as_secs(), 10);
+            plan.tick(&tasks, later);
+            assert_eq!(plan.unwanted(&tasks).len(), stopped, "{needs}");
+        }
     }
 
     #[test]

@@ -9,6 +9,7 @@ use scheduler_core::plan::{self, Situation};
 use scheduler_core::spec::{self, Count, KillOrder, Kind, Spec};
 use scheduler_core::state::{Failure, Instance, Phase, Revision, Workload};
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use super::{Service, Services};
 use crate::tasks::{Task, Tasks};
@@ -16,6 +17,21 @@ use crate::tasks::{Task, Tasks};
 /// The core's versions for the two definitions that a service's tasks can have.
 const OUTDATED: Timestamp = Timestamp(1);
 const CURRENT: Timestamp = Timestamp(2);
+
+/// Time for which a new instance waits for room beside the old ones.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The order in which an instance and its successor stop and start.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+enum Order {
+    #[default]
+    StartFirst,
+    /// The successor starts first, and has waited for an offer since this time.
+    Waiting(Duration),
+    /// The successor starts first, and the user was told that it finds no room.
+    Stalled,
+    StopFirst,
+}
 
 /// The change of a service, from the last definition that was good.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -28,6 +44,8 @@ pub(super) struct Rollout {
     /// Number of new instances that have ended.
     pub(super) failures: u32,
     is_reverted: bool,
+    #[serde(default)]
+    order: Order,
 }
 
 impl Rollout {
@@ -38,12 +56,14 @@ impl Rollout {
             started: None,
             failures: 0,
             is_reverted: false,
+            order: Order::StartFirst,
         }
     }
 
     /// Records a further change.
     pub(super) fn restart(&mut self) {
         (self.started, self.failures, self.is_reverted) = (None, 0, false);
+        self.order = Order::StartFirst;
     }
 
     pub(super) fn begin(&mut self, last_task: u64, now: Duration) {
@@ -53,6 +73,28 @@ impl Rollout {
 
     pub(super) fn revert(&mut self) {
         self.is_reverted = true;
+    }
+
+    pub(super) fn stops_first(&self) -> bool {
+        self.order == Order::StopFirst
+    }
+
+    /// Has old instances stop first. Returns whether that restarts a rollout that failed in the other order.
+    pub(super) fn stop_first(&mut self) -> bool {
+        let retries = self.is_reverted && !self.stops_first();
+        if retries {
+            self.restart();
+        }
+        self.order = Order::StopFirst;
+        retries
+    }
+
+    /// Returns the time until which a new instance waits for room.
+    pub(super) fn room_deadline(&self) -> Option<Duration> {
+        match self.order {
+            Order::Waiting(since) => Some(since + ROOM_TIMEOUT),
+            _ => None,
+        }
     }
 
     /// Returns the former definition if the new one has failed.
@@ -75,6 +117,36 @@ impl Services {
         !is_good && last.is_some_and(|last| last.is_none_or(|last| task.number <= last))
     }
 
+    /// Notices a new instance that finds no room. If it is certain to fit into that of an old one, the
+    /// old ones stop first from then on.
+    pub(super) fn watch_room(&mut self, name: &str, tasks: &Tasks, now: Duration) {
+        let is_waiting = !self.is_paused(name, now)
+            && tasks.of(name).any(|(_, task)| self.is_outdated(task))
+            && !self.plan(name, tasks, now).launch.is_empty();
+        let (Some(service), Some(rollout)) = (self.services.get(name), self.rollouts.get_mut(name))
+        else {
+            return;
+        };
+        let is_late = rollout.room_deadline().is_some_and(|it| it <= now);
+        let (old, new) = (&rollout.former.resources, &service.resources);
+        rollout.order = match rollout.order {
+            Order::StopFirst => Order::StopFirst,
+            _ if !is_waiting || rollout.is_reverted => Order::StartFirst,
+            Order::StartFirst => Order::Waiting(now),
+            order if !is_late => order,
+            _ if old.resources().contains(new.resources()) => {
+                warn!("'{name}' finds no room for a further instance, so each old one stops first");
+                Order::StopFirst
+            }
+            _ => {
+                warn!(
+                    "'{name}' finds no room for a new instance. To give it that of an old one, use --stop_first"
+                );
+                Order::Stalled
+            }
+        };
+    }
+
     /// Returns what has to change about a service.
     pub(super) fn plan(&self, name: &str, tasks: &Tasks, now: Duration) -> plan::Plan {
         let (Some(service), Ok(parsed)) = (self.services.get(name), name.parse()) else {
@@ -86,7 +158,8 @@ impl Services {
             .resources()
             .iter()
             .any(|it| it.name() == "ports");
-        let stops_first = self.stops_first || has_ports;
+        // A change without a rollout was begun by a release in which instances always stopped first.
+        let stops_first = has_ports || self.rollouts.get(name).is_none_or(Rollout::stops_first);
         let revision = Arc::new(revision(service.instances, is_changing, stops_first));
         let mut workload = Workload::new(parsed, Arc::clone(&revision));
         for (id, task) in tasks.of(name) {

@@ -343,3 +343,20 @@ fn jobs_continue_if_the_framework_or_the_master_is_killed() {
         assert_eq!(framework.terminate().code(), Some(0));
     }
 }
+
+#[test]
+fn a_service_is_updated_in_a_full_cluster() {
+    let mut cluster = Cluster::master(&[]);
+    cluster.add_agent(&["--resources=cpus:1;mem:1024;disk:4096"]);
+    let start = |command: &str| {
+        let services = json!({"web": {"command": command, "resources": "cpus:1;mem:1024"}});
+        Tool::new(&cluster, "mesos-services", "http").start(&[&format!("--services={services}")])
+    };
+    let mut framework = start("exec sleep 600");
+    let old = until_running(&cluster, 1);
+    assert_eq!(framework.terminate().code(), Some(0));
+    let framework = start("exec sleep 601");
+    framework.wait_for_line("so each old one stops first");
+    framework.wait_for_line("all instances of 'web' are up to date");
+    assert_ne!(until_running(&cluster, 1), old);
+}
