@@ -2,7 +2,8 @@
 
 use askama::Template;
 
-use crate::format::ago;
+use crate::format::{ago, short, utc};
+use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};
 use crate::{ResourceRow, render};
 
 /// The page of maintenance.
@@ -10,7 +11,7 @@ use crate::{ResourceRow, render};
 pub struct MaintenancePage {
     /// Agents that are deactivated, draining or drained.
     pub agents: Vec<AgentRow>,
-    /// Machines in the schedule, the earliest first.
+    /// Machines in the schedule.
     pub machines: Vec<MachineRow>,
     /// Number of omitted agents.
     pub cut_agents: usize,
@@ -58,27 +59,170 @@ pub struct MachineRow {
     pub duration: Option<f64>,
 }
 
+impl MachineRow {
+    fn name(&self) -> &str {
+        if self.hostname.is_empty() {
+            &self.ip
+        } else {
+            &self.hostname
+        }
+    }
+
+    const fn state(&self) -> &'static str {
+        if self.is_down { "down" } else { "scheduled" }
+    }
+}
+
 #[derive(Template)]
 #[template(path = "maintenance.html")]
 struct Page<'a> {
     it: &'a MaintenancePage,
+    agents: Table,
+    machines: Table,
     root: &'a str,
 }
 
-impl Page<'_> {
-    /// Formats a time in the past or the future relative to now.
-    fn relative(&self, time: &f64) -> String {
-        match time - self.it.now {
-            ahead if ahead > 0.0 => format!("in {}", ago(ahead)),
-            ahead => format!("{} ago", ago(-ahead)),
-        }
+impl MaintenancePage {
+    /// Renders the page with its first agents and machines.
+    pub fn render(&self) -> String {
+        self.render_part("", |_| None)
+    }
+
+    /// Renders the page at `base` with the rows that the parameters of a request ask for.
+    pub fn render_part<'a>(
+        &self,
+        base: &str,
+        parameter: impl Fn(&str) -> Option<&'a str>,
+    ) -> String {
+        let agents: Listing<&AgentRow> = Listing {
+            noun: "agents",
+            columns: agent_columns(),
+            default_sort: "host",
+            state: |it| it.state,
+            groups: &[],
+            texts: |it| [&it.id, &it.hostname],
+        };
+        let machines: Listing<&MachineRow> = Listing {
+            noun: "machines",
+            columns: machine_columns(),
+            default_sort: "start",
+            state: |it| it.state(),
+            groups: &[],
+            texts: |it| [&it.ip, &it.hostname],
+        };
+        let of_agents = Query::parse(base.to_owned(), &parameter);
+        let of_machines = Query::parse_section(base.to_owned(), Some("schedule"), &parameter);
+        let root = self.root.as_str();
+        let frame = Frame {
+            root: Some(root),
+            now: self.now,
+        };
+        render(&Page {
+            it: self,
+            agents: agents.table(self.agents.iter(), &of_agents, &frame),
+            machines: machines.table(self.machines.iter(), &of_machines, &frame),
+            root,
+        })
     }
 }
 
-impl MaintenancePage {
-    /// Renders the page.
-    pub fn render(&self) -> String {
-        let root = &self.root;
-        render(&Page { it: self, root })
+/// Formats a time in the past or the future, also relative to now.
+fn moment(time: f64, now: f64) -> String {
+    match time - now {
+        ahead if ahead > 0.0 => format!("{} (in {})", utc(time), ago(ahead)),
+        ahead => format!("{} ({} ago)", utc(time), ago(-ahead)),
     }
+}
+
+fn agent_columns<'a>() -> Vec<Column<&'a AgentRow>> {
+    vec![
+        Column {
+            name: "host",
+            title: "Host",
+            class: "name",
+            key: |it| Key::Text(&it.hostname),
+            cell: |it, frame| Cell::link(&it.hostname, frame.link("agent", &[&it.id])),
+        },
+        Column {
+            name: "address",
+            title: "Address",
+            class: "extra",
+            key: |it| Key::Text(&it.address),
+            cell: |it, _| Cell::text(&it.address),
+        },
+        Column {
+            name: "state",
+            title: "State",
+            class: "",
+            key: |it| Key::Text(it.state),
+            cell: |it, _| Cell::state(&it.state.to_lowercase()),
+        },
+        Column {
+            name: "tasks",
+            title: "Tasks left",
+            class: "n",
+            key: |it| Key::Number(Some(it.tasks as f64)),
+            cell: |it, frame| {
+                let page = frame.link("agent", &[&it.id]);
+                Cell::link(it.tasks, page.map(|page| page + "?state=active#tasks"))
+            },
+        },
+        Column {
+            name: "id",
+            title: "ID",
+            class: "extra",
+            key: |it| Key::Text(&it.id),
+            cell: |it, _| Cell {
+                tooltip: it.id.clone(),
+                ..Cell::text(short(&it.id))
+            },
+        },
+    ]
+}
+
+fn machine_columns<'a>() -> Vec<Column<&'a MachineRow>> {
+    vec![
+        Column {
+            name: "host",
+            title: "Host",
+            class: "name",
+            key: |it| Key::Text(it.name()),
+            cell: |it, _| Cell::text(it.name()),
+        },
+        Column {
+            name: "address",
+            title: "Address",
+            class: "extra",
+            key: |it| Key::Text(&it.ip),
+            cell: |it, _| Cell::text(&it.ip),
+        },
+        Column {
+            name: "state",
+            title: "State",
+            class: "",
+            key: |it| Key::Text(it.state()),
+            cell: |it, _| Cell::state(it.state()),
+        },
+        Column {
+            name: "agents",
+            title: "Agents",
+            class: "n extra",
+            key: |it| Key::Number(Some(it.agents as f64)),
+            cell: |it, _| Cell::text(it.agents),
+        },
+        Column {
+            name: "start",
+            title: "Start",
+            class: "amounts",
+            key: |it| Key::Number(Some(it.start)),
+            cell: |it, frame| Cell::text(moment(it.start, frame.now)),
+        },
+        Column {
+            name: "duration",
+            title: "Duration",
+            class: "n",
+            key: |it| Key::Number(Some(it.duration.unwrap_or(f64::INFINITY))),
+            cell: |it, _| Cell::text(it.duration.map_or_else(|| "no end".to_owned(), ago)),
+        },
+    ]
 }

@@ -18,6 +18,8 @@ const ALL: &str = "all";
 pub struct Query {
     /// Address of the table's page, without parameters.
     base: String,
+    /// Name of the table, if it is not the first on its page.
+    section: Option<&'static str>,
     search: String,
     state: Option<String>,
     sort: Option<String>,
@@ -30,9 +32,21 @@ pub struct Query {
 impl Query {
     /// Reads the parameters `q`, `state`, `sort`, `order` and `page` of the page at `base`.
     pub fn parse<'a>(base: String, parameter: impl Fn(&str) -> Option<&'a str>) -> Self {
+        Self::parse_section(base, None, parameter)
+    }
+
+    /// Reads the parameters of a further table on a page, such as `schedule_sort`. Its links lead to
+    /// the element whose ID is `section`.
+    pub fn parse_section<'a>(
+        base: String,
+        section: Option<&'static str>,
+        parameter: impl Fn(&str) -> Option<&'a str>,
+    ) -> Self {
+        let parameter = |name| parameter(&parameter_name(section, name));
         let page = parameter("page").and_then(|text| text.parse::<usize>().ok());
         Self {
             base,
+            section,
             search: parameter("q").unwrap_or_default().trim().to_lowercase(),
             state: parameter("state").map(str::to_owned),
             sort: parameter("sort").map(str::to_owned),
@@ -66,9 +80,11 @@ impl Query {
         ];
         let parameters: Vec<_> = parameters
             .into_iter()
+            .map(|(name, value)| (parameter_name(self.section, name), value))
             .filter_map(|(name, value)| Some(format!("{name}={}", percent::encode(value?))))
             .collect();
-        format!("{}?{}", self.base, parameters.join("&"))
+        let fragment = self.section.map(|it| format!("#{it}")).unwrap_or_default();
+        format!("{}?{}{fragment}", self.base, parameters.join("&"))
     }
 
     /// Returns the address of the first page after a change of the query.
@@ -82,10 +98,16 @@ impl Query {
     }
 }
 
+fn parameter_name(section: Option<&str>, name: &str) -> String {
+    section.map_or_else(|| name.to_owned(), |section| format!("{section}_{name}"))
+}
+
 /// The value by which a column sorts a row.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Key<'a> {
     Text(&'a str),
+    /// Sorts by components, so that `a-b` doesn't come between `a` and `a/b`.
+    Path(&'a str),
     /// `None` comes last in both orders.
     Number(Option<f64>),
 }
@@ -94,6 +116,7 @@ impl Key<'_> {
     fn compare(&self, other: &Self, is_descending: bool) -> Ordering {
         let order = match (self, other) {
             (Self::Text(a), Self::Text(b)) => a.cmp(b),
+            (Self::Path(a), Self::Path(b)) => a.split('/').cmp(b.split('/')),
             (Self::Number(Some(a)), Self::Number(Some(b))) => a.total_cmp(b),
             _ => return self.is_missing().cmp(&other.is_missing()),
         };

@@ -19,8 +19,6 @@ use super::seen::Seen;
 use crate::actor::{Master, SharedSnapshot};
 use crate::usage::Usage;
 
-/// Maximum number of rows on the pages of roles and maintenance.
-const MAX_ROWS: usize = 200;
 /// Maximum time that a page waits for the first reports of the agents. It shows them when it renews.
 const REPORTS_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum time that a page waits for the history of an agent that reports its usage.
@@ -38,20 +36,12 @@ const PAGES: [(&str, &str, Render); 9] = [
     (
         "ui/roles",
         "Roles with their weights, quota and use.",
-        |it| Some(roles::render(&it.seen.snapshot, it.root.clone())),
+        |it| Some(roles::render(it)),
     ),
     (
         "ui/maintenance",
         "Drained agents and the maintenance schedule.",
-        |it| {
-            let (principal, root) = (it.request.principal(), it.root.clone());
-            Some(maintenance::render(
-                &it.seen.snapshot,
-                principal,
-                it.now,
-                root,
-            ))
-        },
+        |it| Some(maintenance::render(it)),
     ),
     (
         "agent",
@@ -165,16 +155,20 @@ impl Visit<'_> {
         }
     }
 
-    /// Returns the part of the page's table that the client asks for.
-    fn query(&self) -> Query {
+    /// Returns the address of the page, without parameters.
+    fn base(&self) -> String {
         let path: Vec<_> = self
             .request
             .path()
             .split('/')
             .map(percent::encode)
             .collect();
-        let base = format!("{}{}", self.root, path.join("/"));
-        Query::parse(base, |name| self.request.query(name))
+        format!("{}{}", self.root, path.join("/"))
+    }
+
+    /// Returns the part of the page's table that the client asks for.
+    fn query(&self) -> Query {
+        Query::parse(self.base(), |name| self.request.query(name))
     }
 }
 

@@ -7,37 +7,24 @@ use master_core::maintenance::Machine;
 use master_core::{Snapshot, views};
 use webui::{AgentRow, MachineRow, MaintenancePage, facts};
 
-use super::MAX_ROWS;
+use super::Visit;
 use crate::api::seen::agent_state;
 
 const NANOS_PER_SECOND: f64 = 1e9;
 
-pub(super) fn render(
-    snapshot: &Snapshot,
-    principal: Option<&str>,
-    now: f64,
-    root: String,
-) -> String {
+pub(super) fn render(visit: &Visit<'_>) -> String {
+    let snapshot = &visit.seen.snapshot;
     let deactivated = snapshot.agents.deactivated().keys();
-    let agents: Vec<_> = deactivated
-        .filter_map(|id| snapshot.agents.get(id))
-        .collect();
-    let mut machines = machine_rows(snapshot, principal);
-    let cut_machines = machines.len().saturating_sub(MAX_ROWS);
-    machines.truncate(MAX_ROWS);
+    let agents = deactivated.filter_map(|id| snapshot.agents.get(id));
     let page = MaintenancePage {
-        cut_agents: agents.len().saturating_sub(MAX_ROWS),
-        agents: agents
-            .iter()
-            .take(MAX_ROWS)
-            .map(|it| agent_row(it))
-            .collect(),
-        machines,
-        cut_machines,
-        now,
-        root,
+        agents: agents.map(|it| agent_row(it)).collect(),
+        machines: machine_rows(snapshot, visit.request.principal()),
+        cut_agents: 0,
+        cut_machines: 0,
+        now: visit.now,
+        root: visit.root.clone(),
     };
-    page.render()
+    page.render_part(&visit.base(), |name| visit.request.query(name))
 }
 
 fn agent_row(agent: &Agent) -> AgentRow {
@@ -52,7 +39,7 @@ fn agent_row(agent: &Agent) -> AgentRow {
     }
 }
 
-/// Returns the scheduled machines that a principal may see, the earliest first.
+/// Returns the scheduled machines that a principal may see.
 fn machine_rows(snapshot: &Snapshot, principal: Option<&str>) -> Vec<MachineRow> {
     let down = views::maintenance_status(snapshot, principal).down_machines;
     let down: BTreeSet<_> = down.iter().map(Machine::from).collect();
@@ -75,6 +62,5 @@ fn machine_rows(snapshot: &Snapshot, principal: Option<&str>) -> Vec<MachineRow>
             duration: time.duration.map(|it| seconds(it.nanoseconds)),
         }));
     }
-    rows.sort_by(|a, b| a.start.total_cmp(&b.start));
     rows
 }

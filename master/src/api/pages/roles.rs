@@ -1,16 +1,13 @@
 //! The page of roles.
 
-use master_core::{RoleView, Snapshot};
+use master_core::RoleView;
 use model::{Quantities, Role};
 use webui::{Amounts, RoleRow, RolesPage};
 
-use super::MAX_ROWS;
+use super::Visit;
 
-pub(super) fn render(snapshot: &Snapshot, root: String) -> String {
-    let mut roles = Vec::from_iter(snapshot.roles());
-    // By components, so that `a-b` doesn't come between `a` and `a/b`.
-    roles.sort_by(|(a, _), (b, _)| a.as_str().split('/').cmp(b.as_str().split('/')));
-    let cut = roles.len().saturating_sub(MAX_ROWS);
+pub(super) fn render(visit: &Visit<'_>) -> String {
+    let snapshot = &visit.seen.snapshot;
     let total = snapshot.agents.total().quantities();
     let mut usage = snapshot.usage();
     let row = |(role, view): (Role, RoleView)| {
@@ -28,8 +25,12 @@ pub(super) fn render(snapshot: &Snapshot, root: String) -> String {
             frameworks: view.frameworks.len(),
         }
     };
-    let roles = roles.into_iter().take(MAX_ROWS).map(row).collect();
-    RolesPage { roles, cut, root }.render()
+    let page = RolesPage {
+        roles: snapshot.roles().into_iter().map(row).collect(),
+        cut: 0,
+        root: visit.root.clone(),
+    };
+    page.render_part(&visit.query())
 }
 
 fn amounts(quantities: &Quantities) -> Amounts {

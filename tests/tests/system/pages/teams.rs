@@ -39,5 +39,7 @@ pub(super) fn check(browser: &mut Browser, cluster: &Cluster) {
     browser.check_looks("roles");
     browser.click("nav a", "Maintenance");
     browser.wait_for_text("2096-10-02 07:06 UTC (in ");
+    browser.click("#schedule th a", "Start");
+    browser.wait_until("document.querySelector('#schedule [aria-sort=descending]')");
     browser.check_looks("schedule");
 }
