@@ -130,7 +130,7 @@ impl Top {
         if silent > 0 {
             writeln!(
                 text,
-                "{silent} of {} agents have not reported. Those of Apache Mesos never do.",
+                "{silent} of {} agents have not reported. They hang, or run Apache Mesos. See mesos doctor",
                 usage.agents_total
             )?;
         }

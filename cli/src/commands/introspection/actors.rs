@@ -15,6 +15,10 @@ use super::time;
 use crate::commands::{print, print_text};
 use crate::table::table;
 
+/// Time without an answer from which a peer counts as silent.
+const MIN_SILENCE_MS: f64 = 1e3;
+/// Number of silent peers that an unfinished trace names.
+const MAX_SILENT_PEERS: usize = 5;
 /// Time between the two samples from which rates are calculated.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of rows in each table but that of the actors.
@@ -217,6 +221,23 @@ pub(super) fn troubles(node: &NodeView) -> String {
     node.actors.iter().filter_map(line).collect()
 }
 
+/// Names the first peers that leave a node's messages unanswered, one a line.
+pub(super) fn silent_peers(node: &NodeView) -> String {
+    let line = |it: &PeerView| {
+        let silence = it.unanswered_ms.filter(|ms| *ms >= MIN_SILENCE_MS)?;
+        Some(format!(
+            "! {} has been silent for {}\n",
+            it.address,
+            time(silence)
+        ))
+    };
+    node.peers
+        .iter()
+        .filter_map(line)
+        .take(MAX_SILENT_PEERS)
+        .collect()
+}
+
 /// Says what an actor does, or else the work that it waits for.
 fn state(actor: &ActorView) -> String {
     if let Some((event, ms)) = &actor.handling {
@@ -274,7 +295,7 @@ fn peer_row(peer: &PeerView) -> [String; 5] {
     let state = match peer.unanswered_ms {
         _ if peer.is_full => "reads too slowly".to_owned(),
         _ if !peer.is_connected => "connecting".to_owned(),
-        Some(silence @ 1e3..) => format!("silent for {}", time(silence)),
+        Some(silence @ MIN_SILENCE_MS..) => format!("silent for {}", time(silence)),
         _ => "connected".to_owned(),
     };
     [

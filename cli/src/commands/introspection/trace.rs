@@ -238,15 +238,30 @@ async fn wait(command: &mut Child) -> io::Result<bool> {
     }
 }
 
-/// Names the actors that are in trouble on the nodes of an unfinished trace.
+/// Names the message at which an unfinished trace ends, and the actors and peers of its nodes that are
+/// in trouble.
 async fn hints(waterfall: &Waterfall, cluster: &Cluster) -> String {
     let nodes: BTreeSet<_> = waterfall.rows.iter().map(|row| row.node).collect();
-    let mut text = String::new();
+    let causes: BTreeSet<_> = waterfall.rows.iter().filter_map(|row| row.parent).collect();
+    let mut sent = waterfall
+        .rows
+        .iter()
+        .enumerate()
+        .filter(|(_, row)| row.name.contains('→'));
+    let mut text = match sent.next_back() {
+        Some((index, row)) if !causes.contains(&index) => {
+            format!("\nNothing has come of the last message: {}\n", row.name)
+        }
+        _ => String::new(),
+    };
     for node in nodes {
         let view = NodeClient::at(&node.to_string(), cluster)
             .get::<NodeView>("data")
             .await;
-        let troubles = view.map(|view| actors::troubles(&view)).unwrap_or_default();
+        let troubles = match view {
+            Ok(view) => actors::troubles(&view) + &actors::silent_peers(&view),
+            Err(error) => format!("! its actors can't be read: {error}\n"),
+        };
         if !troubles.is_empty() {
             text += &format!("\nAt {node}:\n{troubles}");
         }
