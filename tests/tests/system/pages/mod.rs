@@ -1,6 +1,7 @@
 //! Tests the web pages in a real browser, directly and behind a reverse proxy.
 
 mod access;
+mod logins;
 mod nginx;
 mod proxy;
 mod teams;
