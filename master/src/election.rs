@@ -23,7 +23,7 @@ const COUNT_WARNING_DELAY: Duration = Duration::from_secs(10);
 /// The election among several masters.
 pub(crate) struct Election {
     pub(crate) candidacy: Candidacy,
-    detector: ZooKeeperDetector,
+    pub(crate) detector: ZooKeeperDetector,
     /// The value of `--quorum`: more than half of the masters that the cluster should have.
     quorum: Option<usize>,
     /// Number of masters that are registered.

@@ -6,6 +6,8 @@
   const every = 2000;
   let failures = 0;
   let isPressed = false;
+  let otherMasters = [];
+  let mastersRead = -Infinity;
 
   function show(content) {
     // Replacing the page would lose a click or a selection.
@@ -36,6 +38,27 @@
     show(content);
   }
 
+  // Notes the other masters, once a minute. Behind a proxy, it is the proxy that finds the leader.
+  async function readMasters() {
+    if (!live.dataset.masters || root.pathname !== "/" || Date.now() - mastersRead < 60000) return;
+    const address = new URL(live.dataset.masters, location.origin + location.pathname);
+    const { port, others } = await (await fetch(address, { cache: "no-store", redirect: "error" })).json();
+    mastersRead = Date.now();
+    otherMasters = port === Number(location.port || (location.protocol === "https:" ? 443 : 80)) ? others : [];
+  }
+
+  // Scripts may not read from other masters, but they see whether a picture loads. It does once a
+  // master leads that runs.
+  function goToLeader() {
+    for (const master of otherMasters) {
+      const picture = new Image();
+      picture.onload = () => {
+        if (failures > 0) location.replace(`//${master}${location.pathname}${location.search}${location.hash}`);
+      };
+      picture.src = `//${master}/assets/icon.svg?${Date.now()}`;
+    }
+  }
+
   async function renew() {
     const start = performance.now();
     if (!document.hidden) {
@@ -44,10 +67,12 @@
         failures = 0;
         live.textContent = "live";
         live.className = "";
+        readMasters().catch(() => {});
       } catch {
         failures += 1;
-        live.textContent = "no answer; trying again";
+        live.textContent = `no answer; ${otherMasters.length > 0 ? "looking for the next leader" : "trying again"}`;
         live.className = "lost";
+        goToLeader();
       }
     }
     // Pages that take long to make are renewed less often.
@@ -70,5 +95,6 @@
     if (!answer.ok) window.alert(await answer.text());
   });
 
+  readMasters().catch(() => {});
   setTimeout(renew, every);
 })();

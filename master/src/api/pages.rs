@@ -3,6 +3,7 @@
 mod details;
 mod lists;
 mod maintenance;
+mod masters;
 mod roles;
 
 use std::sync::Arc;
@@ -99,6 +100,7 @@ pub(crate) fn publish(
         });
         context.publish(path, page);
     }
+    masters::publish(context);
     let help = Help::new("Files that pages refer to.", "Style, scripts and icon.");
     context.publish("assets", Endpoint::new(help, asset).gives(Access::Open));
 }

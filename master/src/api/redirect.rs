@@ -56,17 +56,21 @@ pub(crate) fn to_leader(leader: &Leader, own: &MasterInfo, target: &str) -> Opti
 
 /// Returns a redirect to a path of the leading master.
 pub(crate) fn redirect(leader: &MasterInfo, target: &str) -> Response {
-    let ip = leader
+    Response::empty(307).with("Location", format!("//{}{target}", authority(leader)))
+}
+
+/// Returns the `host:port` at which clients reach a master.
+pub(super) fn authority(master: &MasterInfo) -> String {
+    let ip = master
         .address
         .as_ref()
         .and_then(|address| address.ip.as_deref());
-    let hostname = leader.hostname.as_deref().filter(|name| !name.is_empty());
+    let hostname = master.hostname.as_deref().filter(|name| !name.is_empty());
     let mut host = hostname.or(ip).unwrap_or_default().to_owned();
     if host.contains(':') {
         host = format!("[{host}]");
     }
-    let location = format!("//{host}:{}{target}", leader.port);
-    Response::empty(307).with("Location", location)
+    format!("{host}:{}", master.port)
 }
 
 #[cfg(test)]

@@ -77,6 +77,19 @@ impl ZooKeeperDetector {
         }
     }
 
+    /// Returns the registered masters, the leading one first. Uses the detector's session if it has one.
+    ///
+    /// # Errors
+    ///
+    /// If ZooKeeper doesn't respond, or a node is not that of a master.
+    pub async fn registered(&self) -> Result<Vec<MasterInfo>, NodeError> {
+        let session = self.session.lock().await.clone();
+        match session {
+            Some(session) => nodes::read_all(&*session).await,
+            None => nodes::registered(&*self.zookeeper).await,
+        }
+    }
+
     async fn read(&self) -> Result<(Masters, Change), NodeError> {
         let mut place = self.session.lock().await;
         let session = match &*place {

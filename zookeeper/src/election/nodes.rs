@@ -116,9 +116,13 @@ pub(super) async fn masters(session: &dyn Session) -> Result<(Masters, Change), 
 ///
 /// If ZooKeeper doesn't respond, or a node is not that of a master.
 pub async fn registered(zookeeper: &dyn ZooKeeper) -> Result<Vec<MasterInfo>, NodeError> {
-    let session = zookeeper.connect().await?;
+    read_all(&*zookeeper.connect().await?).await
+}
+
+/// Reads the node of each master, the oldest first.
+pub(super) async fn read_all(session: &dyn Session) -> Result<Vec<MasterInfo>, NodeError> {
     let mut masters = Vec::new();
-    for node in list(&*session).await?.0 {
+    for node in list(session).await?.0 {
         match session.read(&format!("/{}", node.name)).await {
             Ok((data, _)) => masters.push(node.decode(&data)?),
             // The master left in between.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tests::browser::{Browser, PROXY_HOST};
 use tests::cluster::{Cluster, address};
 use tests::masters::Masters;
-use tests::process::{Process, program};
+use tests::process::Process;
 use tests::skip;
 use tests::zookeeper::ZooKeeperServer;
 
@@ -190,20 +190,11 @@ fn the_documented_configuration_and_open_pages_follow_the_leader() {
     browser.click("button", "Kill");
     task.execute.wait_for_line("TASK_KILLED");
 
-    // Without a proxy, the former leader sends the page on when its supervisor has started it again.
+    // Without a proxy, the page finds the next leader by itself.
     let former = address(&masters.processes[0]);
     browser.open(&format!("http://{former}/ui/agents?sort=mem"));
+    browser.wait_until("performance.getEntriesByName(location.origin + '/ui/masters').length");
     masters.replace_leader();
-    browser.wait_for_text("no answer");
-    let _restarted = Process::start(
-        Command::new(program("mesos-master"))
-            .args(["--ip=127.0.0.1", &format!("--port={}", former.port())])
-            .arg(format!("--zk={}", zookeeper.url("/mesos")))
-            .arg(format!(
-                "--work_dir={}",
-                masters.folder().join("again").display()
-            )),
-    );
     browser.wait_until(&format!(
         "location.href == 'http://{follower}/ui/agents?sort=mem'"
     ));
