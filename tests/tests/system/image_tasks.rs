@@ -283,10 +283,17 @@ fn an_agent_that_dies_at_any_step_leaves_one_status_and_no_files() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let registry = format!("--docker_registry=http://{}", silent.local_addr().unwrap());
     let port = format!("--port={}", site.agent.port());
-    let (agent, _) = &mut site.cluster.agents[0];
-    agent.kill();
-    agent.restart_with(&[&port, &registry, "--fetcher_stall_timeout=1secs"]);
-    agent.wait_for_line("Re-registered with master");
+    let restart_with = |site: &mut Site, timeout: &str| {
+        let (agent, _) = &mut site.cluster.agents[0];
+        agent.kill();
+        agent.restart_with(&[
+            &port,
+            &registry,
+            &format!("--fetcher_stall_timeout={timeout}"),
+        ]);
+        agent.wait_for_line("Re-registered with master");
+    };
+    restart_with(&mut site, "10mins");
     let stalling = image("other");
     site.launch("killed", &stalling, &json!({}));
     wait_for_metric(site.agent, &format!("{STORE}/pulls_active"), |count| {
@@ -295,6 +302,7 @@ fn an_agent_that_dies_at_any_step_leaves_one_status_and_no_files() {
     let kill = json!({"type": "KILL", "kill": {"task_id": {"value": "killed"}}});
     assert_eq!(site.scheduler.call(kill).status, 202);
     site.scheduler.wait_for_state("killed", "TASK_KILLED");
+    restart_with(&mut site, "1secs");
     site.launch("stalled", &stalling, &json!({}));
     site.assert_fails("stalled", "cannot pull the image");
     site.assert_nothing_is_left();
