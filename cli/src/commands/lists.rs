@@ -137,7 +137,11 @@ impl Tasks {
                 [
                     task.name.clone(),
                     state_and_health(task),
-                    ago(now - last_time(task)),
+                    // A task has no status before it starts, such as while its image is pulled.
+                    match task.statuses.is_empty() {
+                        true => "-".to_owned(),
+                        false => ago(now - last_time(task)),
+                    },
                     framework(task),
                     host(task),
                     amount(resources.scalar("cpus").to_f64()),

@@ -100,6 +100,14 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
             Err(error) => writeln!(text, "Its standard error can't be read: {error}")?,
         }
     }
+    if task.state() == TaskState::TaskStaging {
+        // The agent writes the progress of a pull there. The file may not exist yet.
+        let lines = last_errors(cluster, task).await.unwrap_or_default();
+        let last = lines.lines().last().map(str::trim_start);
+        if let Some(progress) = last.filter(|it| it.starts_with("Pulling ")) {
+            writeln!(text, "{progress}")?;
+        }
+    }
     Ok(text)
 }
 

@@ -70,7 +70,7 @@ pub(crate) async fn one_task(
     let task = tasks.pop().ok_or("there is no such task")?;
     if !tasks.is_empty() {
         note(&format!(
-            "Using {}, one of {} instances.",
+            "Using {}, one of {} tasks.",
             task.task_id.value,
             tasks.len() + 1
         ));
@@ -86,7 +86,22 @@ pub(crate) async fn explain(cluster: &Cluster, name: &str) -> Option<String> {
         text.push('\n');
         text.push_str(&explain_failure(cluster, failure).await);
     }
+    if let Some(staging) = explain_staging(cluster, &status).await {
+        text.push('\n');
+        text.push_str(&staging);
+    }
     Some(text)
+}
+
+/// Explains one of the tasks that their agents still prepare, if there are any.
+async fn explain_staging(cluster: &Cluster, status: &Status) -> Option<String> {
+    let ids: HashSet<_> = status.instances.iter().map(|it| &it.task_id).collect();
+    let tasks = cluster.tasks().await.ok()?.tasks;
+    let mut staging = tasks
+        .iter()
+        .filter(|it| it.state() == TaskState::TaskStaging);
+    let task = staging.find(|it| ids.contains(&it.task_id.value))?;
+    explain_task(cluster, task).await.ok()
 }
 
 /// Explains a failure, with the end of the task's standard error if that can still be read.
