@@ -287,6 +287,30 @@ async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
 }
 
 #[tokio::test]
+async fn nothing_is_root_below_the_user_of_an_image() {
+    let app = TestImage::busybox().config(json!({"User": "app"}));
+    let Some(fixture) = Fixture::with_image(None, &app) else {
+        return;
+    };
+    let parent = fixture.in_image("parent", "sleep 1000", json!([]));
+    fixture.containerizer.launch(parent).await.unwrap();
+    let mut config = ContainerConfig {
+        directory: fixture.sandbox("parent").join("containers/child"),
+        resources: ContainerResources::default(),
+        ..fixture.with_container("parent.child", "true", json!({}))
+    };
+    config.command.user = Some("root".to_owned());
+    let error = fixture.containerizer.launch(config).await.unwrap_err();
+    assert!(error.to_string().contains("the user root"), "{error}");
+    fixture
+        .containerizer
+        .destroy(&"parent".into())
+        .await
+        .unwrap();
+    fixture.assert_no_roots();
+}
+
+#[tokio::test]
 async fn the_users_of_images_can_write_to_a_volume_of_their_parent() {
     let app = TestImage::busybox().config(json!({"User": "app"}));
     let Some(fixture) = Fixture::with_image(None, &app) else {

@@ -16,7 +16,7 @@ use messages::v1::{self, volume::Mode};
 use super::{Pipeline, earlier};
 use crate::container::{Container, Kind};
 use crate::containerizer::LaunchError;
-use crate::isolator::linux_info;
+use crate::isolator::{IsolatorError, linux_info};
 use crate::provisioner::user::Accounts;
 use crate::provisioner::{Inside, Provisioned, command, failed};
 use crate::sandbox::folder_path;
@@ -95,6 +95,7 @@ impl Pipeline {
         } else {
             return Ok(());
         };
+        self.check_user_of_parent()?;
         let sandbox = inside.sandbox.display().to_string();
         self.config
             .environment
@@ -103,6 +104,18 @@ impl Pipeline {
         let record = &self.container.record;
         record.change(|record| record.images.inside = Some(inside))?;
         self.set_command()
+    }
+
+    /// Refuses root below a parent that runs as the user of its image. The agent takes such a parent for root, since
+    /// its framework is.
+    fn check_user_of_parent(&self) -> Result<(), IsolatorError> {
+        let is_root = self.info.user.as_ref().is_none_or(|user| user.uid == 0);
+        match self.parent_in_image() {
+            Some((parent, _)) if is_root && !parent.record.get().runs_as_root => {
+                Err(IsolatorError::Nested("the user root"))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Provisions an image, and writes the progress of its pull to the container's `stderr`.
