@@ -293,8 +293,13 @@ fn an_agent_that_dies_at_any_step_leaves_one_status_and_no_files() {
         ]);
         agent.wait_for_line("Re-registered with master");
     };
-    restart_with(&mut site, "10mins");
     let stalling = image("other");
+    restart_with(&mut site, "1secs");
+    site.launch("stalled", &stalling, &json!({}));
+    site.assert_fails("stalled", "cannot pull the image");
+    site.assert_nothing_is_left();
+
+    restart_with(&mut site, "10mins");
     site.launch("killed", &stalling, &json!({}));
     wait_for_metric(site.agent, &format!("{STORE}/pulls_active"), |count| {
         count == 1.0
@@ -302,8 +307,5 @@ fn an_agent_that_dies_at_any_step_leaves_one_status_and_no_files() {
     let kill = json!({"type": "KILL", "kill": {"task_id": {"value": "killed"}}});
     assert_eq!(site.scheduler.call(kill).status, 202);
     site.scheduler.wait_for_state("killed", "TASK_KILLED");
-    restart_with(&mut site, "1secs");
-    site.launch("stalled", &stalling, &json!({}));
-    site.assert_fails("stalled", "cannot pull the image");
     site.assert_nothing_is_left();
 }
