@@ -12,6 +12,7 @@ use crate::environment::shutdown_grace_period;
 use crate::handle::status::NewStatus;
 use crate::limits::TASK_KILL_MARGIN;
 use crate::state::{ExecutorPhase, FrameworkPhase, PendingTermination, Phase, Work};
+use crate::support::pulls_images;
 use crate::timer::Timer;
 use crate::turn::Turn;
 use crate::{events, task};
@@ -176,6 +177,18 @@ impl Agent {
         };
         if executor.phase == ExecutorPhase::Running && executor.never_had_work() {
             self.begin_shutdown(turn, framework_id, executor_id);
+        } else if executor.phase == ExecutorPhase::Registering
+            && executor.never_had_work()
+            && pulls_images(&self.config, &executor.info)
+            && let Some(executor) = self.executor_mut(framework_id, executor_id)
+        {
+            // It would hold its resources until the pull ends, which has no deadline.
+            let termination = PendingTermination {
+                state: v1::TaskState::TaskKilled,
+                reason: v1::task_status::Reason::TaskKilledDuringLaunch,
+                message: "Killed while its image was pulled".to_owned(),
+            };
+            executor.destroy(turn, termination);
         }
     }
 }
