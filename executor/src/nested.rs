@@ -83,7 +83,13 @@ impl NestedContainer {
     }
 
     async fn launch(self, call: Call) -> Result<Running, String> {
-        match self.call(&call).await {
+        let mut launched = self.call(&call).await;
+        // The agent may not have noticed yet that this executor's own container runs.
+        while launched.as_ref().is_err_and(is_unknown_container) {
+            sleep(RETRY_DELAY).await;
+            launched = self.call(&call).await;
+        }
+        match launched {
             // An earlier attempt has launched it if the status is 202.
             Err(error) if !has_status(&error, ACCEPTED) => {
                 self.has_ended.send_replace(true);
