@@ -17,6 +17,8 @@ use crate::process::ProcessId;
 use crate::provisioner::ImageRecord;
 
 const SUFFIX: &str = "json";
+/// Extension of a record that is being written.
+const UNFINISHED_SUFFIX: &str = "new";
 
 /// Version of the format. Records without a version have no states of isolators.
 const VERSION: u32 = 1;
@@ -139,7 +141,7 @@ impl RecordFile {
         let mut record = self.get();
         change(&mut record);
         record.version = VERSION;
-        let new = self.path.with_extension("new");
+        let new = self.path.with_extension(UNFINISHED_SUFFIX);
         let text = serde_json::to_vec(&*record).map_err(io::Error::from);
         text.and_then(|text| fs::write(&new, text))
             .and_then(|()| fs::rename(&new, &self.path))
@@ -183,6 +185,11 @@ impl Records {
         let mut records = Vec::new();
         for entry in fs::read_dir(&self.folder).map_err(&unreadable)? {
             let path = entry.map_err(&unreadable)?.path();
+            if path.extension().is_some_and(|it| it == UNFINISHED_SUFFIX) {
+                // An agent died while it wrote this. The record, if there is one, has the former content.
+                let _ = fs::remove_file(&path);
+                continue;
+            }
             let is_record = path.extension().is_some_and(|it| it == SUFFIX);
             let Some(id) = path.file_stem().filter(|_| is_record) else {
                 continue;
@@ -251,6 +258,7 @@ mod tests {
         // An agent died while it wrote this one.
         fs::write(work.path().join("d.new"), "{").unwrap();
         assert_eq!(only(&records), (Kind::Plain, file.get().clone()));
+        assert!(!work.path().join("d.new").exists());
         records.boot_id = "another".into();
         let (_, record) = only(&records);
         assert_eq!((record.process, record.isolators.len()), (None, 1));
