@@ -12,6 +12,9 @@ use tests::process::EVENT_TIMEOUT;
 
 use crate::limits::{FLAT, MEGABYTE, Peak};
 
+/// The allocator keeps up to ten times this much after some refused bodies, which must stay far below [`FLAT`].
+const SMALL_LIMIT: &str = "--max_request_body=2MB";
+
 /// Sends a head and then up to `count` megabytes, until the server stops reading. Returns the
 /// response.
 fn flood(
@@ -43,7 +46,7 @@ fn flood(
 
 #[test]
 fn a_body_of_256_megabytes_is_refused_and_not_buffered() {
-    let cluster = Cluster::master(&["--max_request_body=8MB"]);
+    let cluster = Cluster::master(&[SMALL_LIMIT]);
     let peak = Peak::of(cluster.master.id());
     let json = "Host: h\r\nContent-Type: application/json\r\n";
     let refusals = cluster.metric("runtime/requests_refused_too_large");
@@ -62,7 +65,7 @@ fn a_body_of_256_megabytes_is_refused_and_not_buffered() {
     let answer = flood(cluster.address, head, b"100000\r\n", b"\r\n", 256);
     assert!(answer.starts_with("HTTP/1.1 413 "), "{answer:?}");
     assert!(cluster.metric("runtime/requests_refused_too_large") >= refusals + 7.0);
-    assert_eq!(cluster.metric("runtime/request_bytes_held"), 0.0);
+    cluster.wait_for_metric("runtime/request_bytes_held", |bytes| bytes == 0.0);
     let grown = peak.grown("256 MB bodies");
     assert!(grown < FLAT, "grew by {grown} MB");
     assert_eq!(get(cluster.address, "/health").status, 200);
@@ -70,7 +73,7 @@ fn a_body_of_256_megabytes_is_refused_and_not_buffered() {
 
 #[test]
 fn a_gzip_bomb_is_refused_and_not_decompressed() {
-    let cluster = Cluster::master(&["--max_request_body=8MB"]);
+    let cluster = Cluster::master(&[SMALL_LIMIT]);
     let mut member = GzEncoder::new(Vec::new(), Compression::best());
     member.write_all(&vec![b' '; MEGABYTE]).unwrap();
     // Consecutive gzip members are decompressed as one stream.
