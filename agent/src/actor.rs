@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent_core::checkpoint::Changes;
-use agent_core::{Agent as Core, CallId, Effect, Input, Snapshot};
+use agent_core::{Agent as Core, Answer, CallId, Effect, Input, Snapshot};
 use arc_swap::ArcSwap;
 use daemon::FileRoots;
 use daemon::v1_api::{Calls, Media};
@@ -46,6 +46,8 @@ pub(crate) struct Agent {
     causes: Causes,
     /// Effects that wait until the agent's state is written.
     held: (Vec<Effect>, Causes),
+    /// Calls with status updates that were accepted in this batch.
+    accepted_updates: Vec<CallId>,
     /// Whether the agent's state is being written.
     is_writing: bool,
     pub(crate) launch_trace: LaunchTrace,
@@ -89,6 +91,7 @@ impl Agent {
             effects: Vec::new(),
             causes: Causes::default(),
             held: Default::default(),
+            accepted_updates: Vec::new(),
             is_writing: false,
             launch_trace: LaunchTrace::new(Arc::clone(&ports.containerizer)),
             ports,
@@ -124,7 +127,12 @@ impl Agent {
             self.check_limits(&call.framework_id, &call.executor_id, state, context);
         }
         let call_id = CallId(self.calls.add(waiting));
+        let (is_update, before) = (call.update.is_some(), self.effects.len());
         self.input(Input::ExecutorCall { call_id, call }, context);
+        let accepts = |effect: &Effect| matches!(effect, Effect::Answer { answer, .. } if *answer == Answer::Accepted);
+        if is_update && self.effects.iter().skip(before).any(accepts) {
+            self.accepted_updates.push(call_id);
+        }
     }
 
     /// Waits until the leader is no longer `previous`, and then for all further changes.
@@ -157,6 +165,7 @@ impl Agent {
     /// If the state must be written first, the effects wait for that. Those of later inputs then wait for
     /// the next write, so that all are carried out in order.
     fn finish_batch(&mut self, context: &mut Context<'_, Self>) {
+        self.answer_updates(context);
         while !self.is_writing {
             let changes = self.core.take_changes();
             let effects = std::mem::take(&mut self.effects);
@@ -171,6 +180,18 @@ impl Agent {
                 return;
             }
             self.perform_all(effects, &causes, context);
+        }
+    }
+
+    /// Responds to status updates before they are written, so that an executor's next ones join the same write. As
+    /// in Apache Mesos, only the acknowledgement promises that an update is stored.
+    fn answer_updates(&mut self, context: &mut Context<'_, Self>) {
+        if self.accepted_updates.is_empty() {
+            return;
+        }
+        self.published.store(Arc::new(self.core.snapshot()));
+        for call in std::mem::take(&mut self.accepted_updates) {
+            self.answer(call, Answer::Accepted, context);
         }
     }
 

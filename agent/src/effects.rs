@@ -132,7 +132,8 @@ impl Agent {
         }
     }
 
-    fn answer(&mut self, call: CallId, answer: Answer, context: &mut Context<'_, Self>) {
+    /// Responds to a call, unless that was done.
+    pub(crate) fn answer(&mut self, call: CallId, answer: Answer, context: &mut Context<'_, Self>) {
         let Some(Waiting { responder, media }) = self.calls.take(call.0) else {
             return;
         };
