@@ -70,6 +70,11 @@ impl<M: Machine> TaskExecutor<M> {
         (executor, exit)
     }
 
+    /// Lets a command executor run any number of tasks, until it is shut down.
+    pub(crate) fn share(&mut self) {
+        self.group.share();
+    }
+
     fn handle(&mut self, input: GroupInput, context: &mut Context<'_, Self>) {
         let mut effects = Vec::new();
         context.with_env(|env| self.group.handle(input, env, &mut effects));
@@ -131,6 +136,8 @@ impl<M: Machine> TaskExecutor<M> {
             }
             Effect::CancelTimer(timer) => self.cancel_timer(&(id.value, timer), context),
             Effect::Exit(_) => {
+                // A shared executor outlives the task.
+                self.cancel_timer(&(id.value.clone(), Timer::Acknowledgement), context);
                 if let Some(mut machine) = self.machines.remove(&id.value) {
                     self.cleaning += 1;
                     context.run(machine.clean_up(), |executor: &mut Self, (), _| {

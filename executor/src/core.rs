@@ -26,6 +26,9 @@ const ACKNOWLEDGEMENT_TIME: Duration = Duration::from_secs(15 * 60);
 /// whole framework never sends one.
 const SHUTDOWN_ACKNOWLEDGEMENT_TIME: Duration = Duration::from_secs(1);
 
+/// Time after which a task that is expected to be short is reported as running.
+const RUNNING_DELAY: Duration = Duration::from_millis(100);
+
 /// An event to handle.
 #[derive(Debug)]
 pub enum Input {
@@ -74,6 +77,8 @@ pub enum Timer {
     Shutdown,
     /// Time of the next probe.
     Probe(CheckKind),
+    /// Time to report that a task runs which was expected to be short.
+    Running,
 }
 
 /// An action that the executor requests.
@@ -165,6 +170,7 @@ pub struct Core {
     container: Option<ContainerId>,
     stage: Stage,
     task: Option<Box<TaskInfo>>,
+    is_short: bool,
     knows_killing: bool,
     is_connected: bool,
     mode: Mode,
@@ -185,6 +191,7 @@ impl Core {
             container,
             stage: Stage::Idle,
             task: None,
+            is_short: false,
             knows_killing: false,
             is_connected: false,
             mode: Mode::Serving,
@@ -195,6 +202,12 @@ impl Core {
             is_healthy: None,
             kill_reason: None,
         }
+    }
+
+    /// Reports only the end of the task if that comes soon. Each update is a round trip to the scheduler, and three
+    /// of them cost more than a short command.
+    pub(crate) const fn expect_short_task(&mut self) {
+        self.is_short = true;
     }
 
     /// Handles one input, and appends the resulting effects to `effects`.
@@ -235,7 +248,9 @@ impl Core {
         info!(task = task.task_id.value, "starting the task");
         self.task = Some(task.clone());
         self.stage = Stage::Starting;
-        self.update(turn, TaskState::TaskStarting, None, None);
+        if !self.is_short {
+            self.update(turn, TaskState::TaskStarting, None, None);
+        }
         turn.push(Effect::Start(task));
     }
 
@@ -266,7 +281,10 @@ impl Core {
         if let Some(health) = &self.health {
             turn.set_timer(Timer::Probe(CheckKind::Health), health.schedule.delay);
         }
-        self.update(turn, TaskState::TaskRunning, None, None);
+        match self.is_short {
+            true => turn.set_timer(Timer::Running, RUNNING_DELAY),
+            false => self.update(turn, TaskState::TaskRunning, None, None),
+        }
     }
 
     fn not_started(&mut self, turn: &mut Turn<'_, '_>, reason: String) {
@@ -468,6 +486,9 @@ impl Core {
         ] {
             turn.push(Effect::CancelTimer(timer));
         }
+        if self.is_short {
+            turn.push(Effect::CancelTimer(Timer::Running));
+        }
         self.update(turn, state, reason, Some(message));
         self.await_acknowledgement(turn);
     }
@@ -519,7 +540,10 @@ impl Core {
                 info!("the task has reached its maximum completion time");
                 self.terminate(turn, Duration::ZERO, Cause::OutOfTime);
             }
-            Timer::Grace | Timer::CompletionTime => {}
+            Timer::Running if self.stage == Stage::Running => {
+                self.update(turn, TaskState::TaskRunning, None, None);
+            }
+            Timer::Grace | Timer::CompletionTime | Timer::Running => {}
             Timer::Probe(kind) => {
                 // A command that starts during a kill would count as a process of the task.
                 let schedule = self.schedule(kind).filter(|_| self.stage == Stage::Running);

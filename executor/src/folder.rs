@@ -1,10 +1,10 @@
 //! The folder of a task that shares its executor with others.
 
 use std::fs::{self, File};
-use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, io};
 
 use messages::fetcher::{FetcherInfo, fetcher_info::Item, fetcher_info::item::Action};
 use messages::json;
@@ -66,6 +66,17 @@ impl Folder {
     /// Returns the files `stdout` and `stderr` for a process.
     pub(crate) fn output(&self) -> io::Result<(File, File)> {
         Ok((self.stdout.try_clone()?, self.stderr.try_clone()?))
+    }
+
+    /// Calls `start` with this folder as the working directory of the whole process. In a static program,
+    /// `Command::current_dir` would make the standard library fork.
+    pub(crate) fn enter<T>(&self, start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        let former = env::current_dir();
+        env::set_current_dir(&self.path)?;
+        let started = start();
+        // The process has started, whether or not the former directory still exists.
+        let _ = former.and_then(env::set_current_dir);
+        started
     }
 
     /// Downloads the files of a command.

@@ -1,5 +1,5 @@
 //! The tasks of an executor. Most executors run one. The default executor runs groups of tasks, which live
-//! and die together.
+//! and die together. A shared command executor runs unrelated tasks, one group each.
 
 use std::collections::BTreeMap;
 
@@ -57,6 +57,9 @@ pub struct Group {
     members: BTreeMap<String, Member>,
     /// Number of groups that were launched.
     groups: u64,
+    /// Whether the executor takes further command tasks, and waits for them when it has none.
+    is_shared: bool,
+    is_shutting_down: bool,
 }
 
 #[derive(Debug)]
@@ -77,7 +80,14 @@ impl Group {
             container: None,
             members: BTreeMap::new(),
             groups: 0,
+            is_shared: false,
+            is_shutting_down: false,
         }
+    }
+
+    /// Lets a command executor run any number of tasks, until it is shut down.
+    pub(crate) fn share(&mut self) {
+        self.is_shared = true;
     }
 
     /// Returns the container of a task, if it has its own.
@@ -97,7 +107,7 @@ impl Group {
             }
             GroupInput::Disconnected => self.tell_all(|| Input::Disconnected, env, effects),
             GroupInput::Launch(tasks) => self.launch(tasks, env, effects),
-            GroupInput::Kill(id, _) if self.members.is_empty() => {
+            GroupInput::Kill(id, _) if self.members.is_empty() && !self.is_shared => {
                 // The launch request was lost. Only the agent can report the task's state.
                 warn!(
                     task = id.value,
@@ -110,6 +120,7 @@ impl Group {
                 effects.push(GroupEffect::Exit(SUCCESS));
             }
             GroupInput::Shutdown { is_agent_there } => {
+                self.is_shutting_down = true;
                 self.tell_all(|| Input::Shutdown { is_agent_there }, env, effects);
             }
             GroupInput::Acknowledged(id, state) => {
@@ -120,7 +131,8 @@ impl Group {
     }
 
     fn launch(&mut self, tasks: Vec<TaskInfo>, env: &mut Env<'_>, effects: &mut Vec<GroupEffect>) {
-        if !self.properties.runs_groups && (!self.members.is_empty() || tasks.len() > 1) {
+        let takes_many = self.properties.runs_groups || self.is_shared;
+        if !takes_many && (!self.members.is_empty() || tasks.len() > 1) {
             for task in tasks {
                 effects.push(GroupEffect::Refuse(Box::new(TaskStatus {
                     task_id: task.task_id,
@@ -144,6 +156,9 @@ impl Group {
                 parent: Some(Box::new(parent)),
             });
             let mut core = Box::new(Core::new(self.properties, container.clone()));
+            if self.is_shared {
+                core.expect_short_task();
+            }
             let knows_killing = self.knows_killing;
             core.handle(Input::Subscribed { knows_killing }, env, &mut Vec::new());
             let (id, group) = (task.task_id.clone(), self.groups);
@@ -189,7 +204,7 @@ impl Group {
                 Effect::Exit(status) => {
                     self.members.remove(&id.value);
                     effects.push(GroupEffect::Task(id.clone(), Effect::Exit(status)));
-                    if self.members.is_empty() {
+                    if self.members.is_empty() && (self.is_shutting_down || !self.is_shared) {
                         effects.push(GroupEffect::Exit(status));
                     }
                     continue;
@@ -231,6 +246,7 @@ mod tests {
     use runtime::Time;
 
     use super::*;
+    use crate::core::Timer;
     use crate::exit::Exit;
     use crate::machine::KillSignal;
 
@@ -344,6 +360,52 @@ mod tests {
         assert_eq!(status.state(), TaskState::TaskFailed);
         let effects = exits(&mut group, "a", 0);
         assert!(!effects.contains(&terminated("a")));
+    }
+
+    #[test]
+    fn a_shared_executor_outlives_its_tasks_until_it_is_shut_down() {
+        let mut group = group(false);
+        group.share();
+        run(&mut group, &["a"]);
+        run(&mut group, &["b"]);
+        assert!(!exits(&mut group, "a", 1).contains(&terminated("b")));
+        exits(&mut group, "b", 0);
+        let acknowledged = |value| GroupInput::Acknowledged(id(value), TaskState::TaskFinished);
+        let exit = GroupEffect::Exit(SUCCESS);
+        handle(&mut group, acknowledged("a"));
+        assert!(!handle(&mut group, acknowledged("b")).contains(&exit));
+        assert_eq!(handle(&mut group, GroupInput::Kill(id("b"), None)), []);
+
+        run(&mut group, &["c"]);
+        let is_agent_there = true;
+        let effects = handle(&mut group, GroupInput::Shutdown { is_agent_there });
+        assert!(effects.contains(&terminated("c")));
+        exits(&mut group, "c", 1);
+        assert!(handle(&mut group, acknowledged("c")).contains(&exit));
+    }
+
+    #[test]
+    fn a_shared_executor_reports_only_the_end_of_a_short_task() {
+        let states = |effects: Vec<GroupEffect>| {
+            let state = |effect| match effect {
+                GroupEffect::Task(_, Effect::Update(status)) => Some(status.state()),
+                _ => None,
+            };
+            Vec::from_iter(effects.into_iter().filter_map(state))
+        };
+        let mut group = group(false);
+        group.share();
+        for task in ["short", "long"] {
+            assert_eq!(states(handle(&mut group, tasks(&[task]))), []);
+            let started = GroupInput::Task(id(task), Input::Started(Box::default()));
+            assert_eq!(states(handle(&mut group, started)), []);
+        }
+        let ended = exits(&mut group, "short", 0);
+        assert_eq!(states(ended), [TaskState::TaskFinished]);
+        let timer = |task| GroupInput::Task(id(task), Input::Timer(Timer::Running));
+        assert_eq!(states(handle(&mut group, timer("short"))), []);
+        let running = handle(&mut group, timer("long"));
+        assert_eq!(states(running), [TaskState::TaskRunning]);
     }
 
     #[test]

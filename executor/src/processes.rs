@@ -55,8 +55,8 @@ enum Purpose {
     Check,
 }
 
-/// A sandbox with folders for several tasks, for programs that run them as processes of one container. The default
-/// executor uses nested containers instead.
+/// A sandbox with folders for several tasks, which are processes of one container. The default executor uses nested
+/// containers instead.
 #[derive(Debug)]
 pub struct SharedSandbox {
     /// The sandbox.
@@ -137,9 +137,11 @@ impl Processes {
                 };
                 starting
                     .env("MESOS_SANDBOX", &folder.path)
-                    .current_dir(&folder.path);
+                    .env("MESOS_DIRECTORY", &folder.path);
                 starting.stdout(stdout).stderr(stderr);
-            } else if purpose == Purpose::Check {
+                return folder.enter(|| self.children.spawn(&mut starting));
+            }
+            if purpose == Purpose::Check {
                 starting.stdout(io::stderr());
             }
             self.children.spawn(&mut starting)
@@ -217,8 +219,15 @@ impl Machine for Processes {
     const NOUN: &'static str = "Command";
 
     fn start(&mut self, task: &TaskInfo) -> Pending<Result<Running, String>> {
-        let command = self.setting.command_of(task);
-        if let Ok(command) = &command {
+        let mut command = self.setting.command_of(task);
+        if let Ok(command) = &mut command {
+            // Scripts use this to tell command tasks apart, since their own executors have their IDs.
+            if self.shared.is_some() && task.executor.is_none() {
+                let id = task.task_id.value.clone();
+                command
+                    .variables
+                    .insert("MESOS_EXECUTOR_ID".into(), id.into());
+            }
             self.variables.clone_from(&command.variables);
         }
         let (processes, task) = (self.clone(), task.clone());
@@ -269,7 +278,14 @@ impl Machine for Processes {
     }
 
     fn clean_up(&mut self) -> Pending<()> {
-        if Children::exist() {
+        // These questions are much cheaper than a search for processes, and mostly nothing is left.
+        let may_have_processes = match (&self.shared, self.task.leader.get()) {
+            (Some(_), Some(&leader)) => {
+                signals::group_exists(leader) || self.task.terminated.get().is_some()
+            }
+            _ => Children::exist(),
+        };
+        if may_have_processes {
             self.signal(KillSignal::Kill);
         }
         Box::pin(async {})

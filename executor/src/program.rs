@@ -28,7 +28,7 @@ use crate::docker::{self, Container};
 use crate::exit::Exit;
 use crate::machine::Machine;
 use crate::nested::NestedContainer;
-use crate::processes::Processes;
+use crate::processes::{Processes, SharedSandbox};
 
 /// Default time between SIGTERM and SIGKILL.
 const KILL_GRACE: Duration = Duration::from_secs(3);
@@ -37,6 +37,9 @@ const KILL_GRACE: Duration = Duration::from_secs(3);
 const CONTAINER_IP: &str = "MESOS_CONTAINER_IP";
 /// Variable with the token for the agent's calls about nested containers.
 const CONTAINERS_TOKEN: &str = "MESOS_EXECUTOR_CONTAINERS_TOKEN";
+
+/// Name of the flag that only the command executor has.
+const SHARED: &str = "shared";
 
 const PROGRAM: Program = Program {
     name: "mesos-executor",
@@ -50,6 +53,12 @@ const PROGRAM: Program = Program {
             "Directory of the helper programs. Ignored: the executor starts the command\n\
          itself.",
         ),
+        Flag::bool(
+            SHARED,
+            "Run many tasks, each in a folder of the sandbox, until the agent shuts the\n\
+         executor down.",
+        )
+        .default("false"),
         Flag::json(
             "task_command",
             "A `CommandInfo` to run in place of the task's own command.",
@@ -133,12 +142,18 @@ type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables, &Node) -> Result<Setu
 /// Runs `mesos-executor` and returns its exit status.
 pub fn main() -> u8 {
     start(&PROGRAM, |flags, _, variables, _| {
+        let sandbox = variables.get(OsStr::new("MESOS_SANDBOX"));
+        let shared = is_shared(flags).then(|| SharedSandbox {
+            path: sandbox.map(PathBuf::from).unwrap_or_default(),
+            launcher_dir: flags.get("launcher_dir").unwrap_or_default(),
+            minds_user: true,
+        });
         let setting = Setting {
             variables,
             task_command: message(flags, "task_command")?,
             task_environment: message(flags, "task_environment")?,
         };
-        let processes = Processes::new(setting, None).map_err(Failure::Machine)?;
+        let processes = Processes::new(setting, shared).map_err(Failure::Machine)?;
         Ok(Setup {
             create: Box::new(move || processes.for_new_task()),
             kill_grace: KILL_GRACE,
@@ -297,12 +312,19 @@ fn run<M: Machine>(
     runtime::run(async {
         let node = Node::offline(World::Real);
         let setup = read(flags, &environment, variables, &node)?;
-        let (executor, exit) = TaskExecutor::new(&environment, setup);
+        let (mut executor, exit) = TaskExecutor::new(&environment, setup);
+        if is_shared(flags) {
+            executor.share();
+        }
         node.spawn(node.next_id("task-executor"), executor, Placement::Here)?;
         let status = exit.await.map_err(|_| Failure::Lost)?;
         // Exit without closing connections, because the kernel does that faster.
         process::exit(status.into())
     })
+}
+
+fn is_shared(flags: &Flags) -> bool {
+    flags.is_given(SHARED) && flags.get(SHARED).unwrap_or(false)
 }
 
 fn message<M: Described>(flags: &Flags, name: &'static str) -> Result<Option<M>, Failure> {
