@@ -263,6 +263,7 @@ impl Agent {
             Timer::ExecutorReregistration => self.executor_reregistration_timeout(turn),
             Timer::ExecutorShutdown(id) => self.executor_shutdown_timeout(turn, &id),
             Timer::TaskKill(id) => self.task_kill_timeout(turn, &id),
+            Timer::ExecutorIdle(id) => self.executor_idle_timeout(turn, &id),
             Timer::ExecutorHeartbeat(id) => self.heartbeat(turn, &id),
             Timer::StatusRetry => self.retry_status_updates(turn),
             Timer::OperationRetry => self.retry_operation_updates(turn),

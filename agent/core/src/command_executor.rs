@@ -1,5 +1,5 @@
-//! The agent's own executors: one that it generates for each task with a command but without an executor, and
-//! one for task groups.
+//! The agent's own executors: one that it generates for each task with a command but without an executor, one
+//! that such tasks can share, and one for task groups.
 
 use std::time::Duration;
 
@@ -14,6 +14,9 @@ use crate::limits::{COMMAND_EXECUTOR_MILLICPUS, COMMAND_EXECUTOR_MILLIMEM, MAX_R
 
 /// File name of the command executor.
 pub const PROGRAM: &str = "mesos-executor";
+
+/// The argument with which the command executor runs many tasks.
+pub(crate) const SHARED_FLAG: &str = "--shared";
 
 /// File name of the executor for task groups.
 const DEFAULT_PROGRAM: &str = "mesos-default-executor";
@@ -47,6 +50,29 @@ pub(crate) fn executor_info(
         discovery: task.discovery.clone(),
         shutdown_grace_period: shutdown_grace_period(task),
         resources: overhead(task).to_proto(),
+        ..v1::ExecutorInfo::default()
+    }
+}
+
+/// Returns an executor for many command tasks.
+pub(crate) fn shared(
+    config: &Config,
+    id: String,
+    resources: Vec<v1::Resource>,
+) -> v1::ExecutorInfo {
+    let program = config.command_executor.as_ref().ok();
+    let mut arguments = arguments(config);
+    arguments.push(SHARED_FLAG.to_owned());
+    v1::ExecutorInfo {
+        executor_id: v1::ExecutorId { value: id },
+        name: Some("Shared Command Executor".to_owned()),
+        command: Some(v1::CommandInfo {
+            shell: Some(false),
+            value: program.map(|path| path.display().to_string()),
+            arguments,
+            ..v1::CommandInfo::default()
+        }),
+        resources,
         ..v1::ExecutorInfo::default()
     }
 }
@@ -148,7 +174,7 @@ fn shutdown_grace_period(task: &v1::TaskInfo) -> Option<v1::DurationInfo> {
 }
 
 /// Returns the command executor's own resources, allocated to the task's role.
-fn overhead(task: &v1::TaskInfo) -> Resources {
+pub(crate) fn overhead(task: &v1::TaskInfo) -> Resources {
     let mut overhead: Resources = [
         Resource::scalar("cpus", Scalar::from_thousandths(COMMAND_EXECUTOR_MILLICPUS)),
         Resource::scalar("mem", Scalar::from_thousandths(COMMAND_EXECUTOR_MILLIMEM)),

@@ -65,6 +65,13 @@ pub const COMMAND_EXECUTOR_MILLICPUS: i64 = 100;
 /// Overhead that a command task's executor adds, in thousandths of a MB of memory.
 pub const COMMAND_EXECUTOR_MILLIMEM: i64 = 32_000;
 
+/// Maximum number of tasks that a shared command executor takes in its life. The next task starts another executor,
+/// so that sandboxes can be removed during a long batch.
+pub const MAX_TASKS_PER_SHARED_EXECUTOR: usize = 128;
+
+/// Time for which a shared command executor without tasks waits for further ones.
+pub const SHARED_EXECUTOR_IDLE_TIME: Duration = Duration::from_secs(1);
+
 /// Maximum time until the end of a process is noticed. Part of a command executor's shutdown grace
 /// period.
 pub const MAX_REAP_INTERVAL: Duration = Duration::from_secs(1);

@@ -17,6 +17,8 @@ pub enum Timer {
     ExecutorShutdown(ContainerId),
     /// The command executor in this container has not killed its task in time.
     TaskKill(ContainerId),
+    /// The shared executor in this container has had no tasks for some time.
+    ExecutorIdle(ContainerId),
     /// The next heartbeat for the executor in this container.
     ExecutorHeartbeat(ContainerId),
     /// The next retry of an unacknowledged status update.
@@ -43,6 +45,7 @@ impl Timer {
             Self::ExecutorReregistration => "executor reregistration timeout",
             Self::ExecutorShutdown(_) => "executor shutdown timeout",
             Self::TaskKill(_) => "kill timeout",
+            Self::ExecutorIdle(_) => "executor idle timeout",
             Self::ExecutorHeartbeat(_) => "executor heartbeat",
             Self::StatusRetry => "status update retry",
             Self::OperationRetry => "operation update retry",

@@ -65,6 +65,7 @@ impl Agent {
             if over && !incomplete {
                 self.remove_executor(turn, framework_id, &executor_id);
             }
+            self.await_tasks(turn, framework_id, &executor_id);
         }
         self.remove_framework_if_idle(turn, framework_id);
     }

@@ -185,6 +185,7 @@ impl Agent {
         turn.cancel_timer(Timer::ExecutorRegistration(container_id.clone()));
         turn.cancel_timer(Timer::ExecutorShutdown(container_id.clone()));
         turn.cancel_timer(Timer::TaskKill(container_id.clone()));
+        turn.cancel_timer(Timer::ExecutorIdle(container_id.clone()));
         turn.cancel_timer(Timer::ExecutorHeartbeat(container_id));
     }
 

@@ -33,7 +33,8 @@ impl Agent {
         if executor.phase != ExecutorPhase::Running {
             return;
         }
-        if executor.allocated != executor.granted {
+        // Executors are only shared where no isolator enforces their resources.
+        if executor.allocated != executor.granted && !executor.is_shared() {
             executor.last_update += 1;
             executor.granted = executor.allocated.clone();
             turn.push(Effect::UpdateContainer {

@@ -93,7 +93,8 @@ impl Agent {
             return;
         };
         let runs_command = executor.generated && !is_docker(executor.info.container.as_ref());
-        if !runs_command {
+        // The container of a shared executor has other tasks, too.
+        if !runs_command || executor.is_shared() {
             return;
         }
         let grace = match policy.and_then(|policy| policy.grace_period) {

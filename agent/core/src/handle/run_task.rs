@@ -44,12 +44,20 @@ impl Agent {
         add_allocation(&mut task.resources, &message.framework);
         choose_containerizer(&self.config, &mut task);
         let generated = task.executor.is_none();
+        let mut launch_executor = message.launch_executor;
         let executor = match &mut task.executor {
             Some(executor) => {
                 add_allocation(&mut executor.resources, &message.framework);
                 executor.clone()
             }
-            None => command_executor::executor_info(&self.config, &framework_id, &task),
+            None => match self.shared_executor(turn, &framework_id, &task) {
+                Some(shared) => {
+                    // The master knows nothing of this executor.
+                    launch_executor = None;
+                    shared
+                }
+                None => command_executor::executor_info(&self.config, &framework_id, &task),
+            },
         };
         let request = Request {
             framework_id,
@@ -57,7 +65,7 @@ impl Agent {
             executor,
             generated,
             work: Work::Task(Arc::new(task)),
-            launch_executor: message.launch_executor,
+            launch_executor,
             resource_versions: message.resource_version_uuids,
             framework: message.framework,
         };

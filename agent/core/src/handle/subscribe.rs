@@ -91,6 +91,7 @@ impl Agent {
         self.grant(turn, framework_id, executor_id);
         self.deliver(turn, framework_id, executor_id);
         self.drain_executor(turn, framework_id, executor_id);
+        self.await_tasks(turn, framework_id, executor_id);
     }
 
     fn subscribed_event(&self, framework: &Framework, executor: &Executor) -> v1::executor::Event {

@@ -78,7 +78,7 @@ pub struct PendingTermination {
 /// An executor, running or completed.
 #[derive(Debug, Clone)]
 pub struct Executor {
-    /// The executor's id. If the agent generated the executor, it is the id of the command task.
+    /// The executor's id. If the agent generated the executor for one command task, it is the id of that.
     pub id: ExecutorId,
     /// Id of its framework.
     pub framework_id: FrameworkId,
@@ -90,7 +90,7 @@ pub struct Executor {
     pub directory: PathBuf,
     /// User who runs the executor. `None` for the agent's own user.
     pub user: Option<String>,
-    /// Whether the agent generated the executor for a command task.
+    /// Whether the agent generated the executor for command tasks.
     pub generated: bool,
     /// `false` if an earlier version has launched it, whose default executor runs tasks as its own processes.
     pub nests_tasks: bool,

@@ -1,0 +1,235 @@
+//! Command executors that run many tasks of a framework.
+//!
+//! A container and an executor cost several times as much as a short command. So a task can ask by a label to be
+//! just a process of an executor that it shares with others. The agent alone decides that: for the master it is a
+//! command task like any other, and an agent that can't or won't share gives it an executor of its own.
+
+use messages::v1;
+use model::ids::{ContainerId, ExecutorId, FrameworkId};
+use model::sandbox::SHARE_EXECUTOR_LABEL;
+
+use crate::agent::Agent;
+use crate::command_executor::{self, SHARED_FLAG};
+use crate::config::Config;
+use crate::limits::{MAX_TASKS_PER_SHARED_EXECUTOR, SHARED_EXECUTOR_IDLE_TIME};
+use crate::state::Executor;
+use crate::timer::Timer;
+use crate::turn::Turn;
+
+impl Agent {
+    /// Returns the executor that a command task shares with others: one that has room, or else a new one. Returns
+    /// `None` if the task needs its own.
+    pub(crate) fn shared_executor(
+        &self,
+        turn: &mut Turn<'_, '_>,
+        framework_id: &FrameworkId,
+        task: &v1::TaskInfo,
+    ) -> Option<v1::ExecutorInfo> {
+        if !asks_to_share(task) || !is_plain(task) || !may_share(&self.config) {
+            return None;
+        }
+        // All resources of an executor must be allocated to one role.
+        let overhead = command_executor::overhead(task).to_proto();
+        let framework = self.framework(framework_id);
+        let mut executors = framework.iter().flat_map(|it| it.executors.values());
+        match executors.find(|it| it.has_room() && it.info.resources == overhead) {
+            Some(executor) => Some((*executor.info).clone()),
+            None => {
+                let id = format!("shared-{}", turn.env.uuid());
+                Some(command_executor::shared(&self.config, id, overhead))
+            }
+        }
+    }
+
+    /// Gives a shared executor without tasks some time to get further ones.
+    pub(crate) fn await_tasks(
+        &self,
+        turn: &mut Turn<'_, '_>,
+        framework_id: &FrameworkId,
+        executor_id: &ExecutorId,
+    ) {
+        let executor = self.executor(framework_id, executor_id);
+        if let Some(executor) = executor.filter(|it| it.is_idle()) {
+            let timer = Timer::ExecutorIdle(executor.container_id.clone());
+            turn.set_timer(timer, SHARED_EXECUTOR_IDLE_TIME);
+        }
+    }
+
+    /// Shuts a shared executor down if it still has no tasks. It never exits by itself, since that could cross with
+    /// a launch.
+    pub(crate) fn executor_idle_timeout(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        container_id: &ContainerId,
+    ) {
+        let Some((framework_id, executor_id)) = self.owner_of(container_id) else {
+            return;
+        };
+        let executor = self.executor(&framework_id, &executor_id);
+        if executor.is_some_and(Executor::is_idle) {
+            self.begin_shutdown(turn, &framework_id, &executor_id);
+        }
+    }
+}
+
+impl Executor {
+    /// Returns whether this is a command executor for many tasks.
+    pub fn is_shared(&self) -> bool {
+        let mut arguments = self.info.command.iter().flat_map(|it| &it.arguments);
+        self.generated && arguments.any(|it| it == SHARED_FLAG)
+    }
+
+    fn has_room(&self) -> bool {
+        let tasks =
+            self.queued.len() + self.launched.len() + self.terminated.len() + self.completed.len();
+        self.is_shared() && self.phase.is_live() && tasks < MAX_TASKS_PER_SHARED_EXECUTOR
+    }
+
+    fn is_idle(&self) -> bool {
+        self.is_shared() && self.phase.is_live() && !self.has_incomplete_tasks()
+    }
+}
+
+fn asks_to_share(task: &v1::TaskInfo) -> bool {
+    let mut labels = task.labels.iter().flat_map(|it| &it.labels);
+    labels.any(|it| it.key == SHARE_EXECUTOR_LABEL && it.value() == "true")
+}
+
+/// Returns whether a task has nothing that only a container of its own can honour.
+fn is_plain(task: &v1::TaskInfo) -> bool {
+    let is_plain_command =
+        |it: &v1::CommandInfo| it.uris.is_empty() && it.user.is_none() && !it.value().is_empty();
+    let is_plain_resource =
+        |it: &v1::Resource| matches!(&*it.name, "cpus" | "mem") && it.revocable.is_none();
+    task.command.as_ref().is_some_and(is_plain_command)
+        && task.resources.iter().all(is_plain_resource)
+        && task.container.is_none()
+        && task.kill_policy.is_none()
+        && task.limits.is_empty()
+}
+
+/// Returns whether sharing weakens no limit or container that the operator has set for each task.
+fn may_share(config: &Config) -> bool {
+    !config.cpu_limits
+        && !config.mem_limits
+        && config.default_container_info.is_none()
+        && config.command_executor.is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use messages::protocol::AgentToMaster;
+    use v1::TaskState::TaskFinished;
+    use v1::executor::event::Type;
+
+    use super::*;
+    use crate::state::ExecutorPhase;
+    use crate::testing::{World, command_task, config, uuid};
+
+    fn sharing(id: &str) -> v1::TaskInfo {
+        let labels = vec![v1::Label {
+            key: SHARE_EXECUTOR_LABEL.to_owned(),
+            value: Some("true".to_owned()),
+        }];
+        v1::TaskInfo {
+            labels: Some(v1::Labels { labels }),
+            ..command_task(id, "true")
+        }
+    }
+
+    fn executor_of(world: &World, task: &str) -> String {
+        world.framework().tasks[task].to_string()
+    }
+
+    /// Returns an agent on which the task `a` runs, with the task's executor and container.
+    fn running() -> (World, String, ContainerId) {
+        let mut world = World::registered();
+        world.run(sharing("a"));
+        let executor = executor_of(&world, "a");
+        let container = world.launched(&executor);
+        world.subscribe(&executor);
+        world.take();
+        (world, executor, container)
+    }
+
+    #[test]
+    fn a_further_task_goes_straight_to_the_executor() {
+        let (mut world, executor, _) = running();
+        world.run(sharing("b"));
+        assert_eq!(executor_of(&world, "b"), executor);
+        assert!(world.launches().is_empty());
+        assert_eq!(world.event_types(), [Type::Launch]);
+    }
+
+    #[test]
+    fn a_full_executor_is_followed_by_another() {
+        let (mut world, executor, _) = running();
+        for number in 1..MAX_TASKS_PER_SHARED_EXECUTOR {
+            world.run(sharing(&number.to_string()));
+        }
+        assert_eq!(world.framework().executors.len(), 1);
+        world.run(sharing("b"));
+        assert_ne!(executor_of(&world, "b"), executor);
+    }
+
+    #[test]
+    fn a_task_has_its_own_executor_if_it_or_the_operator_needs_that() {
+        let mut world = World::registered();
+        world.run(command_task("unasked", "true"));
+        let mut fetching = sharing("fetching");
+        fetching.command.as_mut().unwrap().uris = vec![v1::command_info::Uri::default()];
+        world.run(fetching);
+        for task in ["unasked", "fetching"] {
+            assert_eq!(executor_of(&world, task), task);
+        }
+        let mut world = World::registered_with(Config {
+            mem_limits: true,
+            ..config()
+        });
+        world.run(sharing("limited"));
+        assert_eq!(executor_of(&world, "limited"), "limited");
+    }
+
+    #[test]
+    fn the_executor_is_shut_down_after_some_time_without_tasks() {
+        let (mut world, executor, container) = running();
+        let timer = Timer::ExecutorIdle(container);
+        let finish = |world: &mut World, task, number| {
+            world.update(&executor, task, TaskFinished, uuid(number));
+            world.acknowledge(task, uuid(number));
+            assert!(world.timer_set(&timer).is_some());
+            world.take();
+        };
+        finish(&mut world, "a", 1);
+        world.run(sharing("b"));
+        world.timer(timer.clone());
+        assert_eq!(world.executor(&executor).phase, ExecutorPhase::Running);
+        finish(&mut world, "b", 2);
+        world.timer(timer.clone());
+        assert_eq!(world.event_types(), [Type::Shutdown]);
+        world.run(sharing("c"));
+        assert_ne!(executor_of(&world, "c"), executor);
+    }
+
+    #[test]
+    fn the_kill_of_a_task_never_destroys_the_container_of_the_others() {
+        let (mut world, _, container) = running();
+        world.kill("a");
+        assert_eq!(world.event_types(), [Type::Kill]);
+        assert_eq!(world.timer_set(&Timer::TaskKill(container)), None);
+    }
+
+    #[test]
+    fn the_master_hears_of_command_tasks_and_of_no_executor() {
+        let (mut world, _, _) = running();
+        world.reregister();
+        let sent = world.sent();
+        let message = sent.iter().find_map(|message| match message {
+            AgentToMaster::Reregister(message) => Some(message),
+            _ => None,
+        });
+        let message = message.unwrap();
+        assert_eq!(message.tasks[0].executor_id, None);
+        assert_eq!(message.executor_infos, []);
+    }
+}
