@@ -8,7 +8,8 @@ use std::time::Duration;
 use daemon::flags::{Flag, Flags, Program, Secret};
 use messages::v1::container_info::{self, DockerInfo, MesosInfo};
 use messages::v1::environment::Variable;
-use messages::v1::{ContainerInfo, Environment, Image, TaskInfo, TaskState, image};
+use messages::v1::{ContainerInfo, Environment, Image, Label, TaskInfo, TaskState, image};
+use model::sandbox::SHARE_EXECUTOR_LABEL;
 use model::task_state::TaskStateExt as _;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -18,6 +19,9 @@ use crate::flags::COMMON;
 use crate::plan::{Needs, Plan, Run, Tally, program};
 use crate::shell;
 use crate::tasks::{Task, Tasks};
+
+/// Number of commands above which they share executors by default.
+const LARGE_BATCH: usize = 100;
 
 /// The commands and their results.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -44,6 +48,9 @@ pub struct Commands {
     /// The commands' variables. They may be secret, so they are not stored.
     #[serde(skip)]
     env: BTreeMap<String, String>,
+    /// Whether the tasks ask to share executors.
+    #[serde(skip)]
+    shares_executors: bool,
 }
 
 /// A command.
@@ -228,6 +235,9 @@ impl Plan for Commands {
             .map(parse_env)
             .transpose()?
             .unwrap_or_default();
+        let shares: Option<bool> = flags.get("share_executors")?;
+        self.shares_executors =
+            commands.len() > 1 && shares.unwrap_or(commands.len() > LARGE_BATCH);
         let name: Option<String> = flags.get("name")?;
         self.prefix = name.unwrap_or_else(default_prefix);
         Ok(self.set(commands, resources.try_into()?, attempts)?)
@@ -262,6 +272,12 @@ impl Plan for Commands {
             });
         }
         task.container = self.image.as_deref().map(container);
+        if self.shares_executors {
+            task.labels.get_or_insert_default().labels.push(Label {
+                key: SHARE_EXECUTOR_LABEL.to_owned(),
+                value: Some("true".to_owned()),
+            });
+        }
     }
 
     fn wanted(&self, tasks: &Tasks, now: Duration) -> Vec<Run> {
@@ -370,6 +386,11 @@ const FLAGS: &[Flag] = &[
         "at_most",
         "Maximum number of commands to run at the same time. By default, as many as the\n\
          cluster can hold.",
+    ),
+    Flag::bool(
+        "share_executors",
+        "Run many commands in one container where the agent enforces no limits, which is\n\
+         much faster for short ones. By default, for more than 100 commands.",
     ),
 ];
 

@@ -3,6 +3,7 @@
 
 mod authentication;
 mod authorization;
+mod batches;
 mod certificate_checks;
 mod docker;
 mod docs;

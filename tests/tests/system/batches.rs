@@ -1,0 +1,96 @@
+//! Batches of `mesos run` whose commands share executors.
+
+use std::fs;
+use std::process::Command;
+
+use tests::cluster::{Cluster, metric, wait_for_metric};
+use tests::gated::Gated;
+use tests::process::{Process, program, wait_for_end};
+
+fn mesos(cluster: &Cluster, arguments: &[&str]) -> Process {
+    let mut command = Command::new(program("mesos"));
+    command.current_dir(cluster.folder.path()).args(arguments);
+    Process::start(command.env("MESOS_MASTER", cluster.address.to_string()))
+}
+
+/// Returns what `mesos` prints. Panics if it fails.
+fn printed(cluster: &Cluster, arguments: &[&str]) -> String {
+    let mut process = mesos(cluster, arguments);
+    assert!(process.wait().success(), "{}", process.printed());
+    process.printed()
+}
+
+#[test]
+fn each_command_has_its_own_folder_output_and_end() {
+    let cluster = Cluster::start();
+    let (folder, agent) = (cluster.folder.path(), cluster.agents[0].1);
+    let commands = [
+        r#"echo "$MESOS_EXECUTOR_ID $WHO ${PWD##*/} ${MESOS_SANDBOX##*/}" $(ls)"#,
+        "touch mine; echo broken >&2; exit 3",
+        "exec sleep 1000",
+        "sleep 1000 & echo $!",
+        "exec sleep 1000",
+    ];
+    fs::write(folder.join("commands"), commands.join("\n")).unwrap();
+    let flags = ["--share_executors", "--env=WHO=me", "--no-quiet"];
+    let mut run = mesos(
+        &cluster,
+        &[&["run", "--commands=commands"], &flags[..]].concat(),
+    );
+    for (task, state) in [
+        (1, "FINISHED"),
+        (2, "FAILED"),
+        (3, "RUNNING"),
+        (4, "FINISHED"),
+        (5, "RUNNING"),
+    ] {
+        run.wait_for_lines(1, &[&format!("command-{task}."), &format!("TASK_{state}")]);
+    }
+    assert_eq!(metric(agent, "slave/executors_running"), 1.0);
+    assert_eq!(
+        printed(&cluster, &["logs", "command-1"]),
+        "command-1.1 me command-1.1 command-1.1 stderr stdout"
+    );
+    let why = printed(&cluster, &["why", "command-2"]);
+    assert!(why.contains("status 3") && why.ends_with("broken"), "{why}");
+    wait_for_end(printed(&cluster, &["logs", "command-4"]).parse().unwrap());
+
+    printed(&cluster, &["kill", "command-3"]);
+    assert!(printed(&cluster, &["ps"]).contains("command-5"));
+    printed(&cluster, &["kill", "command-5"]);
+    assert_eq!(run.wait().code(), Some(2));
+    assert!(run.printed().contains("2 of 5 commands finished"));
+    wait_for_metric(agent, "slave/executors_terminated", |count| count == 1.0);
+}
+
+#[test]
+fn a_large_batch_survives_restarts_of_its_agent() {
+    const COMMANDS: usize = 300;
+    const AT_ONCE: usize = 20;
+    let mut cluster = Cluster::master(&[]);
+    let at = cluster.add_agent(&[
+        "--resources=cpus:8;mem:4096",
+        "--executor_reregistration_timeout=15secs",
+    ]);
+    let gated = Gated::new(cluster.folder.path(), COMMANDS);
+    let at_most = format!("--at_most={AT_ONCE}");
+    let mut run = mesos(
+        &cluster,
+        &["run", "--commands=commands", &at_most, "--no-quiet"],
+    );
+    run.wait_for_lines(AT_ONCE, &["TASK_RUNNING"]);
+    assert_eq!(metric(at, "slave/executors_running"), 1.0);
+
+    // The first commands end while there is no agent. Later kills come at any step.
+    let (agent, _) = &mut cluster.agents[0];
+    agent.kill();
+    gated.open();
+    agent.restart(at.port());
+    for finished in [60, 130, 200] {
+        run.wait_for_lines(finished, &["TASK_FINISHED"]);
+        agent.kill();
+        agent.restart(at.port());
+    }
+    assert!(run.wait().success(), "{}", run.printed());
+    gated.assert_each_ran_once();
+}
