@@ -7,6 +7,7 @@ mod failover;
 mod failover_mttr;
 mod image_start;
 mod mem_master;
+mod run_batch;
 mod scheduler_deploy;
 mod state_read;
 mod task_latency;
@@ -46,6 +47,18 @@ pub const CASES: &[Case] = &[
         about: "offers per second: 10,000 simulated agents, 500 frameworks, 50 roles with quota",
         has_reference: true,
         run: allocate::run,
+    },
+    Case {
+        name: "run.batch",
+        about: "2,000 short commands through `mesos run`, per second, beside HyperQueue",
+        has_reference: false,
+        run: run_batch::run,
+    },
+    Case {
+        name: "run.batch.large",
+        about: "the same with 100,000 commands",
+        has_reference: false,
+        run: run_batch::run_large,
     },
     Case {
         name: "agent.launch",
