@@ -32,9 +32,12 @@ pub const MEM: f64 = 16384.0;
 const FRAMEWORKS: usize = 5;
 const LABELS: usize = 10;
 /// Time without an answer after which agents register again.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+pub const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of connections of the master that wait to be accepted.
 const MAX_WAITING: i32 = 4096;
+
+/// The response to each message.
+pub const ACCEPTED: &[u8] = b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n";
 
 /// Value of a label of each running task. It is the same in all encodings of the state.
 pub const LABEL: &[u8] = b"value-0-of-a-label";
@@ -89,7 +92,7 @@ pub fn join(master: &Master, count: usize, tasks: usize) -> Result<f64> {
 }
 
 /// Opens a port where many connections can wait to be accepted.
-fn listen() -> io::Result<TcpListener> {
+pub fn listen() -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
     socket.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())?;
     socket.listen(MAX_WAITING)?;
@@ -97,7 +100,7 @@ fn listen() -> io::Result<TcpListener> {
 }
 
 /// Opens a connection for messages. Discards the responses, as libprocess does.
-fn connect(master: SocketAddr) -> io::Result<TcpStream> {
+pub fn connect(master: SocketAddr) -> io::Result<TcpStream> {
     let socket = TcpStream::connect(master)?;
     socket.set_nodelay(true)?;
     socket.set_write_timeout(Some(PEER_TIMEOUT))?;
@@ -130,7 +133,7 @@ fn serve(
         let head = connection.head()?;
         body.clear();
         connection.read_to_end(&mut body)?;
-        accepted.extend_from_slice(b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n");
+        accepted.extend_from_slice(ACCEPTED);
         // For example, "POST /slave(7)/mesos.internal.PingSlaveMessage HTTP/1.1".
         let mut path = head.first_line.split(['/', ' ']).skip(2);
         let agent = format!("{}@{address}", path.next().unwrap_or_default());
@@ -176,32 +179,50 @@ fn serve(
             _ => continue,
         };
         updates += 1;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs_f64();
-        let uuid = uuid(state, updates);
-        let status = v1::TaskStatus {
-            task_id: task_id.clone(),
-            state: state.into(),
-            agent_id: Some(agent_id.clone()),
-            source: Some(v1::task_status::Source::Executor.into()),
-            timestamp: Some(now),
-            uuid: Some(uuid.clone()),
-            ..Default::default()
-        };
-        let message = StatusUpdateMessage {
-            update: StatusUpdate {
-                framework_id,
-                executor_id: Some(v1::ExecutorId {
-                    value: task_id.value,
-                }),
-                slave_id: Some(agent_id),
-                status,
-                timestamp: now,
-                uuid: Some(uuid),
-                latest_state: Some(state.into()),
-            },
-            pid: Some(agent.clone()),
-        };
+        let status = status(task_id, agent_id, state, updates);
+        let message = update(&agent, framework_id, status);
         put_message(&mut replies, &agent, "StatusUpdateMessage", &message);
+    }
+}
+
+/// Returns the status that an executor reports now. `number` makes its UUID unique.
+pub fn status(
+    task_id: v1::TaskId,
+    agent_id: v1::AgentId,
+    state: TaskState,
+    number: u64,
+) -> v1::TaskStatus {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH);
+    v1::TaskStatus {
+        task_id,
+        state: state.into(),
+        agent_id: Some(agent_id),
+        source: Some(v1::task_status::Source::Executor.into()),
+        timestamp: Some(now.unwrap_or_default().as_secs_f64()),
+        uuid: Some(uuid(state, number)),
+        ..Default::default()
+    }
+}
+
+/// Returns the message by which the agent with this pid sends a status.
+pub fn update(
+    pid: &str,
+    framework_id: v1::FrameworkId,
+    status: v1::TaskStatus,
+) -> StatusUpdateMessage {
+    StatusUpdateMessage {
+        update: StatusUpdate {
+            framework_id,
+            executor_id: Some(v1::ExecutorId {
+                value: status.task_id.value.clone(),
+            }),
+            slave_id: status.agent_id.clone(),
+            timestamp: status.timestamp(),
+            uuid: status.uuid.clone(),
+            latest_state: Some(status.state),
+            status,
+        },
+        pid: Some(pid.to_owned()),
     }
 }
 
@@ -217,7 +238,7 @@ fn uuid(state: TaskState, number: u64) -> Bytes {
 }
 
 /// Appends a message to the master in the format of libprocess.
-fn put_message(out: &mut Vec<u8>, from: &str, name: &str, message: &impl Message) {
+pub fn put_message(out: &mut Vec<u8>, from: &str, name: &str, message: &impl Message) {
     let body = message.encode_to_vec();
     // Writing to a vector cannot fail.
     let _ = write!(
@@ -239,7 +260,7 @@ fn put_message(out: &mut Vec<u8>, from: &str, name: &str, message: &impl Message
 }
 
 /// Returns the reregistration message of an agent with running tasks.
-fn returning(agent: usize, port: u16, tasks: usize) -> ReregisterSlaveMessage {
+pub fn returning(agent: usize, port: u16, tasks: usize) -> ReregisterSlaveMessage {
     use v1::agent_info::{Capability, capability::Type};
     let capabilities = [
         Type::MultiRole,
@@ -320,13 +341,13 @@ fn running_task(agent: usize, number: usize) -> v1::Task {
     }
 }
 
-fn agent_id(number: usize) -> v1::AgentId {
+pub fn agent_id(number: usize) -> v1::AgentId {
     v1::AgentId {
         value: format!("bench-S{number}"),
     }
 }
 
-fn framework_id(number: usize) -> v1::FrameworkId {
+pub fn framework_id(number: usize) -> v1::FrameworkId {
     v1::FrameworkId {
         value: format!("bench-{number:04}"),
     }

@@ -10,10 +10,12 @@ mod report;
 mod scheduler;
 
 use std::error::Error;
+use std::num::NonZeroUsize;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use cases::{CASES, Case};
-use master::Side;
+use master::{Scale, Side};
 use report::Report;
 
 /// A result whose error names the peer or the step that failed.
@@ -22,12 +24,14 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const USAGE: &str = "\
 Measures a master and an agent of this project, which lie beside this program.
 
-Usage: bench [--rounds=N] [--reference=COMMAND] [CASE...]
+Usage: bench [--rounds=N] [--reference=COMMAND] [--agents=N] [--seconds=N] [CASE...]
 
   --rounds=N           How often to measure each case (default: 3).
   --reference=COMMAND  Measure another master in turns with ours. The shell runs the command,
                        which is to start the master, without agents, at 127.0.0.1:$PORT:
                        --reference='mesos-master --ip=127.0.0.1 --port=$PORT --work_dir=.'
+  --agents=N           Number of agents in cluster.busy (default: 50000).
+  --seconds=N          Time under load in cluster.busy (default: 600).
 
 Cases (default: all):
 ";
@@ -35,6 +39,7 @@ Cases (default: all):
 struct Options {
     rounds: usize,
     reference: Option<String>,
+    scale: Scale,
     cases: Vec<&'static Case>,
 }
 
@@ -43,14 +48,21 @@ fn options(arguments: impl Iterator<Item = String>) -> Result<Option<Options>> {
     let mut options = Options {
         rounds: 3,
         reference: None,
+        scale: Scale {
+            agents: 50_000,
+            time: Duration::from_secs(600),
+        },
         cases: Vec::new(),
     };
     for argument in arguments {
         if argument == "--help" {
             return Ok(None);
         } else if let Some(rounds) = argument.strip_prefix("--rounds=") {
-            let fail = |_| format!("--rounds={rounds} is not a number");
-            options.rounds = rounds.parse().map_err(fail)?;
+            options.rounds = number("--rounds", rounds)?;
+        } else if let Some(agents) = argument.strip_prefix("--agents=") {
+            options.scale.agents = number("--agents", agents)?;
+        } else if let Some(seconds) = argument.strip_prefix("--seconds=") {
+            options.scale.time = Duration::from_secs(number("--seconds", seconds)? as u64);
         } else if let Some(command) = argument.strip_prefix("--reference=") {
             options.reference = Some(command.to_owned());
         } else if let Some(case) = CASES.iter().find(|case| case.name == argument) {
@@ -65,11 +77,17 @@ fn options(arguments: impl Iterator<Item = String>) -> Result<Option<Options>> {
     Ok(Some(options))
 }
 
+fn number(option: &str, text: &str) -> Result<usize> {
+    let fail = |_| format!("{option}={text} is not a positive number");
+    Ok(text.parse::<NonZeroUsize>().map_err(fail)?.get())
+}
+
 fn run(options: &Options) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ours = Side {
         folder: folder.path(),
         reference: None,
+        scale: options.scale,
     };
     for case in &options.cases {
         let measure = |side| {

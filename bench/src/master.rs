@@ -24,12 +24,22 @@ pub struct Side<'a> {
     pub folder: &'a Path,
     /// Shell command that starts the other master, or `None` for ours.
     pub reference: Option<&'a str>,
+    /// Size of `cluster.busy`.
+    pub scale: Scale,
+}
+
+/// The size and duration of `cluster.busy`.
+#[derive(Debug, Clone, Copy)]
+pub struct Scale {
+    pub agents: usize,
+    /// Time under load, without the failover.
+    pub time: Duration,
 }
 
 /// A running master without agents. Dropping it stops the master.
 pub struct Master {
     pub address: SocketAddr,
-    _daemon: Daemon,
+    daemon: Daemon,
 }
 
 impl Master {
@@ -44,7 +54,24 @@ impl Master {
             }
             None => program("mesos-master", address.port())?,
         };
-        let mut daemon = Daemon::start(command, side.folder, address.port())?;
+        let daemon = Daemon::start(command, side.folder, address.port())?;
+        let mut master = Self { address, daemon };
+        master.wait_until_leading()?;
+        Ok(master)
+    }
+
+    /// Starts one of several masters of this project, without waiting for anything.
+    pub fn candidate(folder: &Path, zookeeper: &str, flags: &[&str]) -> Result<Self> {
+        let address = free_address()?;
+        let mut command = program("mesos-master", address.port())?;
+        command.arg(format!("--zk={zookeeper}")).args(flags);
+        let daemon = Daemon::start(command, folder, address.port())?;
+        Ok(Self { address, daemon })
+    }
+
+    /// Waits until the master leads.
+    pub fn wait_until_leading(&mut self) -> Result<()> {
+        let address = self.address;
         let started = Instant::now();
         let leads = || -> Result<()> {
             // Before its election, Apache Mesos shows its state but ignores agents.
@@ -54,16 +81,18 @@ impl Master {
             Ok(Connection::open(address, PEER_TIMEOUT)?.get("/master/state", &mut Vec::new())?)
         };
         while let Err(error) = leads() {
-            daemon.check()?;
+            self.daemon.check()?;
             if started.elapsed() > PEER_TIMEOUT {
                 return Err(format!("a master does not begin to lead: {error}").into());
             }
             sleep(POLL_INTERVAL);
         }
-        Ok(Self {
-            address,
-            _daemon: daemon,
-        })
+        Ok(())
+    }
+
+    /// Kills the master with SIGKILL.
+    pub fn kill(mut self) -> Result<()> {
+        self.daemon.kill()
     }
 
     /// Returns the resident memory of the master in bytes.
@@ -102,10 +131,8 @@ fn metric(master: SocketAddr, name: &str) -> Result<Option<f64>> {
 
 /// Starts one of several masters of this project. Returns its address without waiting for anything.
 pub fn start_candidate(folder: &Path, zookeeper: &str) -> Result<(SocketAddr, Daemon)> {
-    let address = free_address()?;
-    let mut command = program("mesos-master", address.port())?;
-    command.arg(format!("--zk={zookeeper}"));
-    Ok((address, Daemon::start(command, folder, address.port())?))
+    let Master { address, daemon } = Master::candidate(folder, zookeeper, &[])?;
+    Ok((address, daemon))
 }
 
 /// Starts an agent of this project with 64 CPUs. `master` is the address of its master or of

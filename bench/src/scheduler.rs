@@ -25,11 +25,7 @@ const TASK_MEM: f64 = 1.0;
 /// A subscribed scheduler.
 pub struct Scheduler {
     events: Connection,
-    calls: Connection,
-    headers: String,
-    framework_id: v1::FrameworkId,
-    outgoing: Vec<u8>,
-    unanswered: usize,
+    calls: Calls,
     /// Unused offers.
     pub offers: Vec<v1::Offer>,
     /// The container of the tasks that it launches.
@@ -59,29 +55,10 @@ impl Scheduler {
     }
 
     fn open(master: SocketAddr, subscribe: call::Subscribe) -> Result<Self> {
-        let subscribe = Call {
-            r#type: Some(call::Type::Subscribe.into()),
-            subscribe: Some(subscribe),
-            ..Default::default()
-        };
-        let mut request = Vec::new();
-        put_post(&mut request, master, API, MEDIA, &subscribe.encode_to_vec());
-        let mut events = Connection::open(master, PEER_TIMEOUT)?;
-        events.send(&request)?;
-        let head = events.head()?;
-        let Some(id) = head.stream_id else {
-            return Err(format!("{master} answered SUBSCRIBE by '{}'", head.first_line).into());
-        };
-        let first = read_event(&mut events)?.subscribed;
+        let (events, calls) = open(master, subscribe)?;
         Ok(Self {
             events,
-            calls: Connection::open(master, PEER_TIMEOUT)?,
-            headers: format!("{MEDIA}Mesos-Stream-Id: {id}\r\n"),
-            framework_id: first
-                .ok_or("SUBSCRIBED is not the first event")?
-                .framework_id,
-            outgoing: Vec::new(),
-            unanswered: 0,
+            calls,
             offers: Vec::new(),
             container: None,
             launched: 0,
@@ -94,7 +71,7 @@ impl Scheduler {
     /// Fails if a task fails, or if there is no update for [`PEER_TIMEOUT`].
     pub fn event(&mut self) -> Result<Option<TaskState>> {
         if self.events.is_drained() {
-            self.flush()?;
+            self.calls.flush()?;
         }
         let event = read_event(&mut self.events)?;
         if let Some(offers) = event.offers {
@@ -115,18 +92,7 @@ impl Scheduler {
             let (task, message) = (&status.task_id.value, status.message());
             return Err(format!("task {task} is {}: {message}", state.as_str_name()).into());
         }
-        if let (Some(uuid), Some(agent_id)) = (status.uuid.clone(), status.agent_id.clone()) {
-            let acknowledge = call::Acknowledge {
-                agent_id,
-                task_id: status.task_id.clone(),
-                uuid,
-            };
-            self.call(Call {
-                r#type: Some(call::Type::Acknowledge.into()),
-                acknowledge: Some(acknowledge),
-                ..Default::default()
-            })?;
-        }
+        self.calls.acknowledge(status)?;
         Ok(Some(state))
     }
 
@@ -154,36 +120,72 @@ impl Scheduler {
             }),
             ..Default::default()
         });
+        self.calls.launch(offer.id, tasks.collect(), 0.0)?;
+        self.launched += count;
+        Ok(count)
+    }
+}
+
+/// The connection on which a subscribed scheduler makes its calls.
+pub struct Calls {
+    connection: Connection,
+    headers: String,
+    framework_id: v1::FrameworkId,
+    outgoing: Vec<u8>,
+    unanswered: usize,
+}
+
+impl Calls {
+    /// Queues the launch of tasks, and refuses the rest of the offer for some time.
+    pub fn launch(
+        &mut self,
+        offer: v1::OfferId,
+        task_infos: Vec<v1::TaskInfo>,
+        refuse_seconds: f64,
+    ) -> Result<()> {
         let launch = v1::offer::Operation {
             r#type: Some(v1::offer::operation::Type::Launch.into()),
-            launch: Some(v1::offer::operation::Launch {
-                task_infos: tasks.collect(),
-            }),
+            launch: Some(v1::offer::operation::Launch { task_infos }),
             ..Default::default()
         };
         let accept = call::Accept {
-            offer_ids: vec![offer.id],
+            offer_ids: vec![offer],
             operations: vec![launch],
             filters: Some(v1::Filters {
-                refuse_seconds: Some(0.0),
+                refuse_seconds: Some(refuse_seconds),
             }),
         };
-        self.launched += count;
         self.call(Call {
             r#type: Some(call::Type::Accept.into()),
             accept: Some(accept),
             ..Default::default()
-        })?;
-        Ok(count)
+        })
     }
 
-    /// Queues a call. It is sent before the next wait for an event.
-    fn call(&mut self, call: Call) -> Result<()> {
+    /// Queues the acknowledgement of a status, if it needs one.
+    pub fn acknowledge(&mut self, status: &v1::TaskStatus) -> Result<()> {
+        if let (Some(uuid), Some(agent_id)) = (status.uuid.clone(), status.agent_id.clone()) {
+            let acknowledge = call::Acknowledge {
+                agent_id,
+                task_id: status.task_id.clone(),
+                uuid,
+            };
+            self.call(Call {
+                r#type: Some(call::Type::Acknowledge.into()),
+                acknowledge: Some(acknowledge),
+                ..Default::default()
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Queues a call. [`Self::flush`] sends it at the latest.
+    pub fn call(&mut self, call: Call) -> Result<()> {
         let call = Call {
             framework_id: Some(self.framework_id.clone()),
             ..call
         };
-        let (master, body) = (self.calls.peer(), call.encode_to_vec());
+        let (master, body) = (self.connection.peer(), call.encode_to_vec());
         put_post(&mut self.outgoing, master, API, &self.headers, &body);
         self.unanswered += 1;
         match self.unanswered {
@@ -192,15 +194,45 @@ impl Scheduler {
         }
     }
 
-    fn flush(&mut self) -> Result<()> {
-        self.calls.send(&self.outgoing)?;
+    /// Sends the queued calls, and waits for their responses.
+    pub fn flush(&mut self) -> Result<()> {
+        self.connection.send(&self.outgoing)?;
         self.outgoing.clear();
         while self.unanswered > 0 {
-            self.calls.response("202", &mut Vec::new())?;
+            self.connection.response("202", &mut Vec::new())?;
             self.unanswered -= 1;
         }
         Ok(())
     }
+}
+
+/// Subscribes a framework. Returns the connections for its events and for its calls.
+pub fn open(master: SocketAddr, subscribe: call::Subscribe) -> Result<(Connection, Calls)> {
+    let subscribe = Call {
+        r#type: Some(call::Type::Subscribe.into()),
+        framework_id: subscribe.framework_info.id.clone(),
+        subscribe: Some(subscribe),
+        ..Default::default()
+    };
+    let mut request = Vec::new();
+    put_post(&mut request, master, API, MEDIA, &subscribe.encode_to_vec());
+    let mut events = Connection::open(master, PEER_TIMEOUT)?;
+    events.send(&request)?;
+    let head = events.head()?;
+    let Some(id) = head.stream_id else {
+        return Err(format!("{master} answered SUBSCRIBE by '{}'", head.first_line).into());
+    };
+    let first = read_event(&mut events)?.subscribed;
+    let calls = Calls {
+        connection: Connection::open(master, PEER_TIMEOUT)?,
+        headers: format!("{MEDIA}Mesos-Stream-Id: {id}\r\n"),
+        framework_id: first
+            .ok_or("SUBSCRIBED is not the first event")?
+            .framework_id,
+        outgoing: Vec::new(),
+        unanswered: 0,
+    };
+    Ok((events, calls))
 }
 
 fn subscription(name: &str) -> call::Subscribe {
@@ -216,7 +248,7 @@ fn subscription(name: &str) -> call::Subscribe {
 }
 
 /// Reads a RecordIO record: its length, a line feed and the content.
-fn read_event(events: &mut Connection) -> Result<Event> {
+pub fn read_event(events: &mut Connection) -> Result<Event> {
     let mut length = String::new();
     events.read_line(&mut length)?;
     let mut record = vec![0; length.trim_end().parse()?];

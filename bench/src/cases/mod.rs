@@ -3,6 +3,7 @@
 mod agent_launch;
 mod agent_recover;
 mod allocate;
+mod cluster_busy;
 mod failover;
 mod failover_mttr;
 mod image_start;
@@ -107,6 +108,12 @@ pub const CASES: &[Case] = &[
         about: "memory that a master takes for its agents and their tasks",
         has_reference: true,
         run: mem_master::run,
+    },
+    Case {
+        name: "cluster.busy",
+        about: "launches and memory while all goes on at once in a large cluster, with a failover",
+        has_reference: false,
+        run: cluster_busy::run,
     },
 ];
 
