@@ -61,6 +61,7 @@ mod node;
 pub mod open_files;
 mod page;
 mod peer;
+mod places;
 mod run;
 mod sync;
 pub mod system;

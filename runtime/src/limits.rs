@@ -14,8 +14,8 @@ pub(crate) const FAIR_SHARE: usize = 1 << 20;
 pub const FLAGS: &[Flag] = &[
     Flag::integer(
         "max_connections",
-        "Maximum number of open connections. Beyond it, the address with the most\n\
-         connections loses one.",
+        "Maximum number of incoming connections, and of outgoing ones. Beyond it, the\n\
+         address with the most connections loses one.",
     )
     .default("200000"),
     Flag::bytes(
@@ -64,7 +64,7 @@ pub struct Limits {
     pub keep_alive: Duration,
     /// Time for which a client may not read its response. Then the connection is closed.
     pub write_time: Duration,
-    /// Maximum number of connections. Beyond it, the client with the most loses one.
+    /// Maximum number of connections in each direction. Beyond it, the address with the most loses one.
     pub connections: usize,
     /// Maximum size of records that wait for one reader of a stream. Then the stream ends.
     pub stream: usize,

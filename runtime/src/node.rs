@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 use actix::dev::channel::channel;
-use actix::{Addr, Arbiter};
+use actix::{Addr, Arbiter, ArbiterHandle};
 use runtime_core::{ActorId, Pid};
 use thiserror::Error;
 
@@ -19,13 +19,14 @@ use crate::filter::MessageFilter;
 use crate::handle::Handle;
 use crate::host::Host;
 use crate::http::{
-    Access, Answers, Bodies, Places, Readers, Request, Response, Settings, Site, SlowClients,
-    Streams, connection_limit,
+    Access, Answers, Bodies, Readers, Request, Response, Settings, Site, SlowClients, Streams,
+    connection_limit,
 };
 use crate::limits::Limits;
 use crate::mailbox::{Event, Mailbox, Queued};
 use crate::metrics::{Counter, Metrics};
 use crate::peer::Peers;
+use crate::places::Places;
 use crate::sync::{lock, read, write};
 use crate::tls::{Tls, TlsError};
 use crate::trace::tracer::Tracer;
@@ -170,7 +171,7 @@ impl Node {
                 filter: config.filter.or_else(|| config.world.filter()),
                 drops: Drops::new(&metrics),
                 slow_handlers: metrics.counter("runtime/slow_handlers"),
-                peers: Peers::new(&metrics),
+                peers: Peers::new(&config.limits, &config.world, &metrics),
                 streams: Streams::new(&config.limits, &metrics),
                 bodies: Bodies::new(&config.limits, &metrics),
                 answers: Answers::new(&metrics),
@@ -267,12 +268,18 @@ impl Node {
 
     /// Runs `work` on a new thread with an event loop.
     pub(crate) fn run_on_thread(&self, work: impl FnOnce() + Send + 'static) {
+        self.start_thread().spawn_fn(work);
+    }
+
+    /// Starts a thread with an event loop.
+    pub(crate) fn start_thread(&self) -> ArbiterHandle {
         let thread = Arbiter::new();
-        thread.spawn_fn(work);
+        let handle = thread.handle();
         let mut threads = lock(&self.inner.threads);
         // Threads that have ended take no work.
         threads.retain(|thread| thread.spawn_fn(|| {}));
         threads.push(thread);
+        handle
     }
 
     /// Runs work that takes long or blocks on a thread for such work. In a simulation, it runs at

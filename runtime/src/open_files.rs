@@ -43,6 +43,16 @@ pub fn inherited_limit() -> (u64, u64) {
 /// Returns how many connections may be accepted, so that a quarter of the files is left for
 /// connections to peers, logs and sandboxes.
 pub(crate) fn max_connections() -> usize {
+    (current_limit() / 4 * 3).max(1)
+}
+
+/// Returns the number of connections to peers that leaves files for logs and sandboxes, even if
+/// [`max_connections`] are accepted.
+pub(crate) fn max_peer_connections() -> usize {
+    (current_limit() / 5).max(1)
+}
+
+fn current_limit() -> usize {
     let limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    usize::try_from(limit / 4 * 3).unwrap_or(usize::MAX).max(1)
+    usize::try_from(limit).unwrap_or(usize::MAX)
 }

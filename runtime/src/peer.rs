@@ -2,6 +2,10 @@
 //!
 //! A connection is *persistent* while a living actor is linked over it. Otherwise it is closed
 //! when nothing has been sent for a while.
+//!
+//! Messages name their own senders, so anybody can make a node connect to any address by asking for
+//! a response. Therefore all connections share one client's [`Places`], until they are both made
+//! and linked.
 
 mod connection;
 mod queue;
@@ -17,10 +21,14 @@ use tracing::{info, warn};
 use self::connection::{Peer, State};
 use crate::flows::{Flows, Place};
 use crate::inspect::PeerView;
+use crate::limits::Limits;
 use crate::mailbox::Mailbox;
 use crate::metrics::{Counter, Metrics};
 use crate::node::Node;
+use crate::open_files;
+use crate::places::Places;
 use crate::sync::lock;
+use crate::world::World;
 
 type ByAddress = HashMap<SocketAddr, Arc<Peer>>;
 
@@ -28,6 +36,7 @@ type ByAddress = HashMap<SocketAddr, Arc<Peer>>;
 pub(crate) struct Peers {
     by_address: Arc<Mutex<ByAddress>>,
     totals: Arc<Totals>,
+    places: Arc<Places>,
     /// Messages that have left this node, by sender and receiver.
     flows: Mutex<Flows>,
 }
@@ -47,7 +56,11 @@ struct Totals {
 }
 
 impl Peers {
-    pub(crate) fn new(metrics: &Metrics) -> Self {
+    pub(crate) fn new(limits: &Limits, world: &World, metrics: &Metrics) -> Self {
+        let limit = match world.has_threads() {
+            true => limits.connections.min(open_files::max_peer_connections()),
+            false => limits.connections,
+        };
         let totals = Arc::new(Totals {
             sent: metrics.counter("runtime/messages_sent"),
             dropped: metrics.counter("runtime/messages_dropped_peer_full"),
@@ -66,6 +79,7 @@ impl Peers {
         Self {
             by_address,
             totals,
+            places: Places::outgoing(limit, metrics),
             flows: Mutex::default(),
         }
     }
@@ -118,9 +132,7 @@ impl Peers {
 
     /// Has `linker` told when the connection to `peer`'s node breaks.
     pub(crate) fn link(&self, node: &Node, linker: &Arc<Mailbox>, peer: &Pid) {
-        self.change(node, peer.address, |state| {
-            state.links.add(linker, &peer.id);
-        });
+        self.change(node, peer.address, |state| state.link(linker, peer));
     }
 
     /// Replaces the connection to a node. Links and waiting messages move to the new one. The end

@@ -147,7 +147,7 @@ impl Views {
         for (path, help, view) in endpoints {
             let Self { published, about } = self.clone();
             let serve = move |request: &Request| {
-                let snapshot = super::visible(&published, request);
+                let snapshot = published.load_full();
                 let sees_flags =
                     snapshot
                         .acls
@@ -160,8 +160,9 @@ impl Views {
                     }),
                 };
                 not_leading(&snapshot).unwrap_or_else(|| {
-                    let view = view(request);
+                    let (view, principal) = (view(request), request.principal().map(str::to_owned));
                     Body::answer("application/json", |mut out| async move {
+                        let snapshot = snapshot.visible_to(principal.as_deref());
                         view.write(&snapshot, &about, &mut out).await;
                         out
                     })

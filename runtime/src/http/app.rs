@@ -254,9 +254,12 @@ async fn write(
 ) -> HttpResponse<BoxBody> {
     let request = Request::from_http(http);
     let mut read_permit = None;
-    if matches!(response.body, Body::Chunks(_)) {
+    if let Body::Chunks(chunks) = &mut response.body {
         match node.inner.readers.admit(request.peer.map(|peer| peer.ip())) {
-            Ok(permit) => read_permit = Some(permit),
+            Ok(permit) => {
+                read_permit = Some(permit);
+                node.inner.readers.start_writing(node, chunks);
+            }
             Err(refusal) => response = refusal,
         }
     }

@@ -5,9 +5,10 @@ use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use actix::ArbiterHandle;
 use bytes::Bytes;
 use futures_core::Stream;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 /// Size at which a chunk is sent.
 pub(super) const CHUNK_BYTES: usize = 64 << 10;
@@ -78,6 +79,21 @@ impl Chunks {
             write: Some(Box::pin(write)),
             chunks,
         }
+    }
+
+    /// Moves the writing to another thread. It stops there when the chunks are dropped.
+    pub(super) fn write_on(&mut self, thread: &ArbiterHandle) {
+        let Some(write) = self.write.take() else {
+            return;
+        };
+        let (mut finish, finished) = oneshot::channel::<()>();
+        thread.spawn(async move {
+            tokio::select! {
+                () = finish.closed() => {}
+                () = write => {}
+            }
+        });
+        self.write = Some(Box::pin(async { finished.await.unwrap_or_default() }));
     }
 
     /// Returns the next chunk, or `None` at the end of the body.

@@ -17,9 +17,9 @@ use tracing::debug;
 use crate::http::app::{App, LINGER_TIME};
 use crate::http::delivery::{BAD_SENDER, deliver, sender, wait_for_room};
 use crate::http::gate::Gate;
-use crate::http::places::{Place, Use};
 use crate::mailbox::Mailbox;
 use crate::node::Node;
+use crate::places::{Place, Use};
 use crate::world::Socket;
 
 /// Number of bytes to read at once.

@@ -4,22 +4,33 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, ready};
 
+use actix::ArbiterHandle;
 use bytes::Bytes;
 use futures_core::Stream;
 
 use crate::http::chunks::{CHUNK_BYTES, Chunks};
 use crate::http::response::Response;
 use crate::metrics::{Counter, Metrics};
+use crate::node::Node;
 use crate::sync::lock;
 
 /// Maximum number of responses that are written in chunks for one address at the same time.
 const MAX_READS_PER_CLIENT: usize = 100;
+/// Number of threads that write such responses.
+const WRITING_THREADS: usize = 2;
+/// Their niceness. When cores are scarce, each gets a third of the time of a thread with messages.
+const WRITING_NICENESS: i32 = 5;
 
-/// The number of responses that each client is reading.
+/// The large responses of a node.
 pub(crate) struct Readers {
+    /// Each is started when it is first needed.
+    threads: [OnceLock<ArbiterHandle>; WRITING_THREADS],
+    next_thread: AtomicUsize,
+    /// The number of responses that each client is reading.
     reads: Mutex<BTreeMap<Option<IpAddr>, usize>>,
     refused: Counter,
 }
@@ -27,9 +38,22 @@ pub(crate) struct Readers {
 impl Readers {
     pub(crate) fn new(metrics: &Metrics) -> Arc<Self> {
         Arc::new(Self {
+            threads: Default::default(),
+            next_thread: AtomicUsize::new(0),
             reads: Mutex::default(),
             refused: metrics.counter("runtime/requests_refused_too_many_reads"),
         })
+    }
+
+    /// Has a response written on a thread that receives no messages, since sorting or counting all
+    /// tasks of a cluster can take a second before the first chunk.
+    pub(super) fn start_writing(&self, node: &Node, chunks: &mut Chunks) {
+        let turn = self.next_thread.fetch_add(1, Ordering::Relaxed);
+        if node.world().has_threads()
+            && let Some(thread) = self.threads.get(turn % WRITING_THREADS)
+        {
+            chunks.write_on(thread.get_or_init(|| start_writing_thread(node)));
+        }
     }
 
     /// Counts a further read of a client, or returns its refusal.
@@ -48,6 +72,15 @@ impl Readers {
         let readers = Arc::clone(self);
         Ok(Read { readers, client })
     }
+}
+
+fn start_writing_thread(node: &Node) -> ArbiterHandle {
+    let thread = node.start_thread();
+    thread.spawn_fn(|| {
+        // On Linux this affects only the calling thread. If it fails, the priority stays.
+        let _ = rustix::process::nice(WRITING_NICENESS);
+    });
+    thread
 }
 
 /// A response that counts towards its client's limit until this is dropped.

@@ -36,6 +36,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Connections to other nodes that broke.",
     ),
     Description::counter(
+        "runtime/peer_connections_evicted",
+        "runtime_peer_connections_evicted_total",
+        "Connections to other nodes that were closed to make room for new ones.",
+    ),
+    Description::counter(
         "runtime/peer_writes",
         "runtime_peer_writes_total",
         "Writes to other nodes, each of one or more messages.",

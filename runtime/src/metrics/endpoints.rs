@@ -28,7 +28,7 @@ pub(crate) fn install(node: &Node) {
          accepted: an answer never waits.",
     );
     let serve = move |request: &Request| snapshot(&here, request);
-    site.add("metrics", "snapshot", Published::new(help, serve));
+    site.add("metrics", "snapshot", Published::blocking(help, serve));
 
     let metrics = node.metrics().clone();
     let help = Help::new(
@@ -36,7 +36,7 @@ pub(crate) fn install(node: &Node) {
         "The same metrics as /metrics/snapshot, with the same names. Prefer /metrics.",
     );
     let serve = move |_: &Request| Response::of(200, TEXT_FORMAT, metrics.prometheus());
-    site.add("metrics", "prometheus", Published::new(help, serve));
+    site.add("metrics", "prometheus", Published::blocking(help, serve));
 }
 
 fn snapshot(node: &Node, request: &Request) -> Response {

@@ -5,17 +5,20 @@ use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
+use runtime_core::Pid;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
-use tracing::debug;
+use tracing::{debug, warn};
 
 use super::Totals;
 use super::queue::Queue;
 use crate::inspect::PeerView;
 use crate::limits::Limits;
 use crate::links::Links;
+use crate::mailbox::Mailbox;
 use crate::node::Node;
+use crate::places::{Place, Use};
 use crate::sync::lock;
 use crate::world::Socket;
 
@@ -36,7 +39,10 @@ pub(super) struct Peer {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) queue: Queue,
-    pub(super) links: Links,
+    links: Links,
+    /// Whether an actor has ever linked over this connection, or one that it replaces.
+    was_linked: bool,
+    place: Option<Place>,
     is_connected: bool,
     /// Time of the last write.
     used: Option<Instant>,
@@ -46,11 +52,30 @@ pub(super) struct State {
     replaced: Option<Instant>,
 }
 
+impl State {
+    pub(super) fn link(&mut self, linker: &Arc<Mailbox>, peer: &Pid) {
+        self.links.add(linker, &peer.id);
+        self.was_linked = true;
+        self.update_place(peer.address);
+    }
+
+    /// Counts an established link for its own address, so that floods of other connections can't close it.
+    fn update_place(&mut self, address: SocketAddr) {
+        if self.is_connected
+            && self.was_linked
+            && let Some(place) = &mut self.place
+        {
+            place.assign(Some(address.ip()), Use::Calls);
+        }
+    }
+}
+
 /// The reason why a connection ended that did not break.
 #[derive(Debug)]
 enum End {
     Idle,
     Replaced,
+    Evicted,
 }
 
 impl Peer {
@@ -58,8 +83,10 @@ impl Peer {
         node: &Node,
         totals: &Arc<Totals>,
         address: SocketAddr,
-        state: State,
+        mut state: State,
     ) -> Arc<Self> {
+        let (place, evicted) = node.inner.peers.places.take_anyway(None);
+        state.place = Some(place);
         let peer = Arc::new(Self {
             address,
             created: Instant::now(),
@@ -71,7 +98,17 @@ impl Peer {
         });
         let (task, home) = (Arc::clone(&peer), node.clone());
         node.run_at_home(async move {
-            match task.run(&home).await {
+            let end = tokio::select! {
+                biased;
+                _ = evicted => Ok(End::Evicted),
+                end = task.run(&home) => end,
+            };
+            match end {
+                Ok(End::Evicted) => warn!(
+                    peer = %address,
+                    "closing one of too many outgoing connections. If they are all needed, raise \
+                     --max_connections and the limit on open files"
+                ),
                 Ok(end) => debug!(peer = %address, ?end, "a connection ended"),
                 Err(error) => {
                     debug!(peer = %address, %error, "a connection broke");
@@ -101,6 +138,7 @@ impl Peer {
         State {
             queue: state.queue.move_waiting(),
             links: std::mem::take(&mut state.links),
+            was_linked: state.was_linked,
             ..State::default()
         }
     }
@@ -133,7 +171,11 @@ impl Peer {
             connected = connect => connected.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??,
             () = self.replaced.notified() => return Ok(End::Replaced),
         };
-        lock(&self.state).is_connected = true;
+        {
+            let mut state = lock(&self.state);
+            state.is_connected = true;
+            state.update_place(self.address);
+        }
         let (reader, writer) = tokio::io::split(socket);
         tokio::select! {
             biased;

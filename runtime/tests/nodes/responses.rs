@@ -241,3 +241,40 @@ fn a_client_that_leaves_its_stream_is_noticed() {
         }
     });
 }
+
+#[test]
+fn a_body_that_takes_long_to_write_holds_up_no_other_connection() {
+    runtime::run(async {
+        let mut config = NodeConfig::new(([127, 0, 0, 1], 0).into());
+        config.http_threads = 1;
+        let node = Node::start(config).await.unwrap();
+        let server = node.spawn("server", Server::default(), Placement::Here);
+        let (started, mut has_started) = tokio::sync::mpsc::unbounded_channel();
+        let barrier = std::sync::Arc::new(std::sync::Barrier::new(2));
+        let blocks = barrier.clone();
+        let slow = Published::new(Help::new("Text.", "Text."), move |_| {
+            let (started, blocks) = (started.clone(), blocks.clone());
+            Response::chunked("text/plain", |mut writer| async move {
+                started.send(()).unwrap();
+                blocks.wait();
+                writer.write_all(b"at last").unwrap();
+                writer
+            })
+        });
+        let server = server.unwrap();
+        let published = server.ask(|_, context| context.publish("slow", slow));
+        published.await.unwrap();
+        let other = async {
+            has_started.recv().await.unwrap();
+            let response = exchange(&node, &call("meanwhile", "Connection: close\r\n")).await;
+            barrier.wait();
+            response
+        };
+        let both =
+            async { tokio::join!(exchange(&node, "GET /server/slow HTTP/1.0\r\n\r\n"), other) };
+        let limit = std::time::Duration::from_secs(60);
+        let (slow, other) = tokio::time::timeout(limit, both).await.unwrap();
+        assert_eq!(split(&other).1, b"meanwhile");
+        assert_eq!(split(&slow).1, b"at last");
+    });
+}

@@ -87,10 +87,18 @@ impl Reads {
                     responder.answer(reads.read_log(&read, principal, media));
                 });
             }
+            // These responses are small, but visit all agents.
+            Type::GetRoles | Type::GetMetrics => {
+                let (reads, principal) = (self.clone(), principal.map(str::to_owned));
+                return self.node.run_blocking(move || {
+                    responder.answer(reads.small(kind, call, media, principal.as_deref()));
+                });
+            }
             _ => return responder.answer(self.small(kind, call, media, principal)),
         };
-        let snapshot = self.published.load().visible_to(principal);
+        let (snapshot, principal) = (self.published.load_full(), principal.map(str::to_owned));
         responder.answer(Body::answer(media.name(), |mut out| async move {
+            let snapshot = snapshot.visible_to(principal.as_deref());
             views::answer(&snapshot, large, form(media), &mut out).await;
             out
         }));

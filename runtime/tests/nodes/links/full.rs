@@ -108,3 +108,40 @@ fn messages_queued_for_a_broken_connection_count_as_lost() {
         assert_eq!(metric(&near, "runtime/peer_connections_broken"), 1.0);
     });
 }
+
+#[test]
+fn connections_to_ever_more_addresses_are_limited_and_end_no_link() {
+    runtime::run(async {
+        let near = node_with(Limits {
+            connections: 5,
+            ..Limits::default()
+        })
+        .await;
+        let far = node().await;
+        let (mut linker, mut linkee) = (Linker::on(&near, "linker"), Linker::on(&far, "linkee"));
+        let linked = linkee.handle.pid().clone();
+        linker.link(&linked);
+        linker.send(&linked, "before");
+        assert_eq!(linkee.next().await, Told::Heard("before".to_owned()));
+
+        let mut mute = Vec::new();
+        for _ in 0..20 {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let pid = Pid::new("mute", listener.local_addr().unwrap());
+            near.send(&near.pid("x"), &pid, Note("response".to_owned()));
+            mute.push(listener);
+        }
+        assert_eq!(metric(&near, "runtime/peer_connections_evicted"), 16.0);
+        while metric(&near, "runtime/peer_connections") > 5.0 {
+            tokio::task::yield_now().await;
+        }
+
+        let mut newcomer = Linker::on(&node().await, "newcomer");
+        linker.link(newcomer.handle.pid());
+        for peer in [&mut linkee, &mut newcomer] {
+            linker.send(peer.handle.pid(), "after");
+            assert_eq!(peer.next().await, Told::Heard("after".to_owned()));
+        }
+        assert!(linker.told.try_recv().is_err(), "no link has exited");
+    });
+}

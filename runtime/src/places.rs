@@ -1,4 +1,5 @@
-//! The limit on accepted connections, and the choice of the one that is closed when it is reached.
+//! The limits on accepted and on outgoing connections, and the choice of the one that is closed when
+//! a limit is reached.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,17 +13,18 @@ use crate::sync::lock;
 /// A client can lose connections only while it has more than this fraction of the places.
 const FAIR_FRACTION: usize = 10;
 
-/// The address of a client, or `None` for all clients of a domain socket.
+/// The address of the other side. `None` stands for all clients of a domain socket, and for all
+/// outgoing connections that are no established links: anybody can name their addresses.
 type Client = Option<IpAddr>;
 
 /// The use of a connection. A client loses its connections in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Use {
-    /// No request has arrived.
+pub(crate) enum Use {
+    /// No request has arrived, or an outgoing connection is no established link.
     Silent,
     /// The first request only reads.
     Reads,
-    /// Messages or calls arrive, as from agents and schedulers.
+    /// It carries the messages or calls of agents and schedulers.
     Calls,
 }
 
@@ -38,7 +40,7 @@ const fn rank(purpose: Use, number: u64) -> Rank {
     }
 }
 
-/// The open connections of a node.
+/// The open connections of a node in one direction.
 pub(crate) struct Places {
     table: Mutex<Table>,
     limit: usize,
@@ -79,6 +81,7 @@ impl Table {
 }
 
 impl Places {
+    /// Creates the places for accepted connections.
     pub(crate) fn new(limit: usize, metrics: &Metrics) -> Arc<Self> {
         let places = Arc::new(Self {
             table: Mutex::default(),
@@ -93,28 +96,59 @@ impl Places {
         places
     }
 
-    pub(super) const fn limit(&self) -> usize {
+    /// Creates the places for outgoing connections.
+    pub(crate) fn outgoing(limit: usize, metrics: &Metrics) -> Arc<Self> {
+        Arc::new(Self {
+            table: Mutex::default(),
+            limit,
+            evicted: metrics.counter("runtime/peer_connections_evicted"),
+            refused: Counter::default(),
+        })
+    }
+
+    pub(crate) const fn limit(&self) -> usize {
         self.limit
     }
 
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         lock(&self.table).open >= self.limit
     }
 
     /// Takes a place for a new connection, if necessary from the client that has the most. The receiver is ready when
     /// this connection loses its place in turn. Returns `None` if no client has more than its share.
-    pub(super) fn take(self: &Arc<Self>, client: Client) -> Option<(Place, oneshot::Receiver<()>)> {
+    pub(crate) fn take(self: &Arc<Self>, client: Client) -> Option<(Place, oneshot::Receiver<()>)> {
         let mut table = lock(&self.table);
-        if table.open >= self.limit {
-            let largest = table.sizes.last().copied();
-            let share = (self.limit / FAIR_FRACTION).max(1);
-            let Some((_, greedy)) = largest.filter(|(size, _)| *size > share) else {
-                self.refused.increment();
-                return None;
-            };
-            table.change(greedy, BTreeMap::pop_first);
-            self.evicted.increment();
+        if !self.make_room(&mut table) {
+            self.refused.increment();
+            return None;
         }
+        Some(self.add(&mut table, client))
+    }
+
+    /// Like [`Self::take`], but exceeds the limit if no client has more than its share.
+    pub(crate) fn take_anyway(self: &Arc<Self>, client: Client) -> (Place, oneshot::Receiver<()>) {
+        let mut table = lock(&self.table);
+        self.make_room(&mut table);
+        self.add(&mut table, client)
+    }
+
+    /// Closes a connection of the largest client if all places are taken. Returns false if it has
+    /// no more than its share.
+    fn make_room(&self, table: &mut Table) -> bool {
+        if table.open < self.limit {
+            return true;
+        }
+        let largest = table.sizes.last().copied();
+        let share = (self.limit / FAIR_FRACTION).max(1);
+        let Some((_, greedy)) = largest.filter(|(size, _)| *size > share) else {
+            return false;
+        };
+        table.change(greedy, BTreeMap::pop_first);
+        self.evicted.increment();
+        true
+    }
+
+    fn add(self: &Arc<Self>, table: &mut Table, client: Client) -> (Place, oneshot::Receiver<()>) {
         let place = Place {
             places: Arc::clone(self),
             client,
@@ -124,12 +158,12 @@ impl Places {
         table.next_number += 1;
         let (keep, evicted) = oneshot::channel();
         table.change(client, |connections| connections.insert(place.rank(), keep));
-        Some((place, evicted))
+        (place, evicted)
     }
 }
 
 /// The place of one connection. Dropping it frees the place.
-pub(super) struct Place {
+pub(crate) struct Place {
     places: Arc<Places>,
     client: Client,
     number: u64,
@@ -142,17 +176,21 @@ impl Place {
     }
 
     /// Notes what the connection is used for, unless a more important use is known.
-    pub(super) fn note(&mut self, purpose: Use) {
+    pub(crate) fn note(&mut self, purpose: Use) {
+        self.assign(self.client, purpose);
+    }
+
+    /// Like [`Self::note`], and counts the connection for `client` from now on.
+    pub(crate) fn assign(&mut self, client: Client, purpose: Use) {
         if purpose <= self.purpose {
             return;
         }
-        let former = self.rank();
-        self.purpose = purpose;
-        lock(&self.places.table).change(self.client, |connections| {
-            if let Some(keep) = connections.remove(&former) {
-                connections.insert(self.rank(), keep);
-            }
-        });
+        let mut table = lock(&self.places.table);
+        let keep = table.change(self.client, |connections| connections.remove(&self.rank()));
+        (self.client, self.purpose) = (client, purpose);
+        if let Some(keep) = keep {
+            table.change(client, |connections| connections.insert(self.rank(), keep));
+        }
     }
 }
 
@@ -205,5 +243,19 @@ mod tests {
             (table.open, table.clients.len(), table.sizes.len()),
             (0, 0, 0)
         );
+    }
+
+    #[test]
+    fn links_to_many_machines_exceed_the_limit_and_outlast_a_flood() {
+        let places = Places::outgoing(3, &Metrics::new());
+        let link = |host: u8| {
+            let (mut place, evicted) = places.take_anyway(None);
+            place.assign(Some([10, 0, 0, host].into()), Use::Calls);
+            (place, evicted)
+        };
+        let mut links = [1, 2, 3, 4, 5].map(link);
+        let mut flood = [(); 4].map(|()| places.take_anyway(None));
+        assert_eq!(evicted(&mut links), [false; 5]);
+        assert_eq!(evicted(&mut flood), [true, true, false, false]);
     }
 }
