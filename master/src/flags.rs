@@ -102,6 +102,12 @@ const FLAGS: &[Flag] = &[
     Flag::integer("max_agent_ping_timeouts", "Number of missed pings after which an agent is marked unreachable.")
         .default("5")
         .deprecated(&["max_slave_ping_timeouts"]),
+    Flag::integer(
+        "max_agents",
+        "Maximum number of agents, including unreachable ones. The last quarter is\n\
+         kept for addresses that have few. Known agents can always return.",
+    )
+    .default("250000"),
     Flag::integer("max_frameworks", "Maximum number of frameworks. The last quarter is kept for addresses that have few.")
         .default("10000"),
     Flag::bytes(

@@ -33,6 +33,8 @@ pub struct Config {
     pub registry_max_agent_age: Duration,
     /// `--registry_max_agent_count`, also for removed frameworks.
     pub registry_max_agent_count: usize,
+    /// `--max_agents`: number of agents that are registered or may return.
+    pub max_agents: usize,
     /// `--max_frameworks`: number of frameworks that are connected or may return.
     pub max_frameworks: usize,
     /// `--max_framework_memory`: memory of these frameworks, with their tasks and executors.
@@ -82,6 +84,7 @@ impl Default for Config {
             registry_gc_interval: Duration::from_secs(15 * 60),
             registry_max_agent_age: Duration::from_secs(14 * 24 * 60 * 60),
             registry_max_agent_count: 100 * 1024,
+            max_agents: 250_000,
             max_frameworks: 10_000,
             max_framework_bytes: 4 << 30,
             max_completed_frameworks: 50,

@@ -105,6 +105,8 @@ counters! {
     messages_update_slave = "messages_update_slave",
     /// Agents that did not reregister after a master failover.
     recovery_slave_removals = "recovery_slave_removals",
+    /// Registrations of unknown agents that were refused because of `--max_agents`.
+    registrations_over_limit = "registrations_over_limit",
     /// Agents that registered.
     slave_registrations = "slave_registrations",
     /// Agents that were removed for any reason.

@@ -60,6 +60,7 @@ pub(super) fn master(
         registry_gc_interval: flags.get("registry_gc_interval")?,
         registry_max_agent_age: flags.get("registry_max_agent_age")?,
         registry_max_agent_count: flags.get("registry_max_agent_count")?,
+        max_agents: flags.get("max_agents")?,
         max_frameworks: flags.get("max_frameworks")?,
         max_framework_bytes: usize::try_from(flags.get::<Bytes>("max_framework_memory")?.get())
             .unwrap_or(usize::MAX),

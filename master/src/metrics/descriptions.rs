@@ -71,6 +71,11 @@ pub(super) const PROCESS: &[Description] = &[
         "Logins of agents and drivers that were wrong, or dropped in a flood.",
     ),
     Description::counter(
+        "master/registrations_over_limit",
+        "master_registrations_over_limit_total",
+        "Registrations of unknown agents that were refused because of --max_agents.",
+    ),
+    Description::counter(
         "master/subscriptions_over_limit",
         "master_subscriptions_over_limit_total",
         "New frameworks that were refused because of a limit.",

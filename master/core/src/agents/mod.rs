@@ -4,6 +4,7 @@ mod agent;
 mod awaited_tasks;
 mod capabilities;
 mod maintenance;
+mod origins;
 mod proto;
 mod total;
 
@@ -22,6 +23,7 @@ pub use agent::{Agent, AgentConnection};
 pub(crate) use awaited_tasks::AwaitedTasks;
 pub use capabilities::AgentCapabilities;
 pub use maintenance::Deactivation;
+use origins::Origins;
 
 use crate::amounts::amounts;
 use crate::bounded::Bounded;
@@ -140,6 +142,7 @@ impl AgentsView {
 pub(crate) struct Agents {
     view: AgentsView,
     by_pid: BTreeMap<Pid, AgentId>,
+    pub(crate) origins: Origins,
     /// Tasks of unreachable agents, to remove their records together with the agent's.
     unreachable_tasks: BTreeMap<AgentId, Vec<(FrameworkId, TaskId)>>,
 }
@@ -159,6 +162,7 @@ impl Default for Agents {
                 connected: 0,
             },
             by_pid: BTreeMap::new(),
+            origins: Origins::default(),
             unreachable_tasks: BTreeMap::new(),
         }
     }

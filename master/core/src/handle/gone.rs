@@ -73,6 +73,7 @@ impl Master {
         }
         turn.answer(token, Outcome::Ok);
         self.agents.add_gone(agent.clone(), since);
+        self.agents.origins.remove(agent);
         self.agents.set_deactivation(agent, None);
         if let Some(pid) = self.agents.get(agent).map(|it| it.pid().clone()) {
             let message = ShutdownMessage {

@@ -44,9 +44,11 @@ impl Master {
         }
         self.elected = Some(turn.env.time);
         for (id, admitted) in registry.admitted() {
+            self.agents.origins.add(id, None);
             self.agents.recover(id.clone(), admitted.info());
         }
         for (id, unreachable) in registry.unreachable() {
+            self.agents.origins.add(id, None);
             self.agents.add_unreachable(id.clone(), unreachable.since);
         }
         for (id, since) in registry.gone() {

@@ -11,6 +11,7 @@ use messages::v1::master::event as operator_event;
 use model::ids::AgentId;
 use runtime_core::Pid;
 
+use super::reregister::shut_down;
 use crate::agents::{Agent, Arrival};
 use crate::allocator::messages::AddAgent;
 use crate::effect::Effect;
@@ -61,8 +62,11 @@ impl Master {
                 return;
             }
             self.remove_agent(turn, &id, Removal::Replaced);
+        } else if let Err(error) = self.check_room_for_agent(turn, from) {
+            return shut_down(turn, from, &error.to_string());
         }
         let id = self.next_agent_id();
+        self.count_agent(turn, from, &id);
         arrival.info.id = Some(id.to_proto());
         let operation = Operation::AdmitAgent {
             info: Box::new(arrival.full_info()),

@@ -10,7 +10,7 @@ use crate::limits::MAX_EXCESS_FRAMEWORKS;
 use crate::master::Master;
 use crate::registry::Operation;
 use crate::turn::Turn;
-use crate::writes::Stage;
+use crate::writes::{Stage, Transition};
 
 impl Master {
     pub(crate) fn clean_registry(&mut self, turn: &mut Turn<'_, '_>) {
@@ -67,6 +67,9 @@ impl Master {
             // It may have returned in the meantime.
             if self.agents.view().unreachable().contains_key(agent) {
                 self.agents.set_deactivation(agent, None);
+                if self.writes.transition(agent) != Some(Transition::Reregistering) {
+                    self.agents.origins.remove(agent);
+                }
             }
             for (framework, task) in self.agents.remove_unreachable(agent) {
                 if let Some(framework) = self.frameworks.get_mut(&framework) {

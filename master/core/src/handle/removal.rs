@@ -150,6 +150,7 @@ impl Master {
             Removal::Replaced => count.slave_removals_reason_registered += 1,
             Removal::MachineDown => {}
         }
+        self.agents.origins.remove(agent);
         self.agents.set_deactivation(agent, None);
         let Some(hostname) = self.agents.get(agent).map(|it| it.hostname().to_owned()) else {
             return;

@@ -67,6 +67,13 @@ impl Master {
             tracing::warn!(%from, "ignoring an agent {reason}");
             return;
         }
+        if !self.agents.origins.contains(&id) {
+            // It is not shut down, so that it keeps its tasks until there is room.
+            if self.check_room_for_agent(turn, from).is_err() {
+                return;
+            }
+            self.count_agent(turn, from, &id);
+        }
         // Whether the agent has the same description as before. `None` if it was neither registered
         // nor recovered.
         let unchanged = match self.agents.get(&id) {

@@ -1,17 +1,25 @@
-//! Limits that keep one client from taking all frameworks or all memory of the master.
+//! Limits that keep one client from taking all agents, all frameworks or all memory of the master.
 //!
-//! They only refuse what is new. Tasks and frameworks that agents report are always taken.
+//! They only refuse what is new. Known agents can always return, and the tasks and frameworks that they
+//! report are always taken.
 
-use model::ids::FrameworkId;
+use model::ids::{AgentId, FrameworkId};
+use runtime_core::Pid;
 use thiserror::Error;
 
 use crate::frameworks::Client;
 use crate::limits::MAX_UNACKNOWLEDGED_TASKS;
 use crate::master::Master;
+use crate::turn::Turn;
 
-/// The limit that a framework has reached.
+/// The limit that a client has reached.
 #[derive(Debug, Error)]
 pub(crate) enum NoRoom {
+    #[error(
+        "The master has {total} agents, {own} of them from this address. Mark unreachable ones as \
+         gone, or raise its --max_agents"
+    )]
+    Agents { total: usize, own: usize },
     #[error(
         "The master has {total} frameworks, {own} of them from this address. Tear down unused \
          ones, or raise its --max_frameworks"
@@ -35,7 +43,34 @@ const fn may_grow(own: usize, total: usize, limit: usize) -> bool {
     total < limit - limit / 4 || (total < limit && own < limit.div_ceil(10))
 }
 
+/// Returns the client that sends an agent's message. The address in `from` is only claimed.
+fn sender(turn: &Turn<'_, '_>, from: &Pid) -> Client {
+    turn.client.or(Some(from.address.ip()))
+}
+
 impl Master {
+    /// Checks that the sender of a message may add an agent.
+    pub(crate) fn check_room_for_agent(
+        &mut self,
+        turn: &Turn<'_, '_>,
+        from: &Pid,
+    ) -> Result<(), NoRoom> {
+        let origins = &self.agents.origins;
+        let (own, total) = (origins.of(sender(turn, from)), origins.total());
+        if may_grow(own, total, self.config.max_agents) {
+            return Ok(());
+        }
+        self.metrics_mut().registrations_over_limit += 1;
+        let error = NoRoom::Agents { total, own };
+        tracing::warn!(%from, %error, "refusing an agent");
+        Err(error)
+    }
+
+    /// Counts a new agent towards the share of its sender, until it can no longer return.
+    pub(crate) fn count_agent(&mut self, turn: &Turn<'_, '_>, from: &Pid, id: &AgentId) {
+        self.agents.origins.add(id, sender(turn, from));
+    }
+
     /// Checks that a client may add a framework.
     pub(crate) fn check_room_for_framework(&mut self, client: Client) -> Result<(), NoRoom> {
         let shares = self.frameworks.shares();

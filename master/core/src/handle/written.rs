@@ -33,6 +33,9 @@ impl Master {
             }
             Stage::Admit { agent, .. } => {
                 tracing::warn!(%agent, "the registry already contains a new agent's ID");
+                if !self.agents.view().may_return(&agent) {
+                    self.agents.origins.remove(&agent);
+                }
             }
             Stage::Readmit {
                 from,

@@ -28,6 +28,11 @@ impl World {
     pub(crate) fn check_books(&self) {
         let snapshot = self.master.snapshot();
         self.check_shares();
+        let (agents, origins) = (&snapshot.agents, &self.master.agents.origins);
+        let known = agents.registered().keys().chain(agents.recovered().keys());
+        let known: Vec<_> = known.chain(agents.unreachable().keys()).collect();
+        assert!(known.iter().all(|id| origins.contains(id)));
+        assert!(origins.total() <= known.len() + self.held.len());
         let mut total = Resources::default();
         for agent in snapshot.agents.registered().values() {
             total += agent.total();

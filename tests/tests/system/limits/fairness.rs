@@ -1,12 +1,12 @@
 //! Tests that agents and frameworks keep working while another client takes all that it can.
 
 use std::io::{self, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread;
 
 use rustix::net::{self, AddressFamily, SocketType};
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, write_credentials};
+use tests::cluster::{Cluster, spawn_agent, write_credentials};
 use tests::http::Connection;
 use tests::scheduler::{Scheduler, command_task, framework_info};
 
@@ -37,6 +37,28 @@ fn subscribe_greedy(master: SocketAddr, label_bytes: usize) -> Value {
     assert_eq!(stream.stream_head().status, 200);
     let record = String::from_utf8(stream.chunk().unwrap()).unwrap();
     serde_json::from_str(record.split_once('\n').unwrap().1).unwrap()
+}
+
+/// Opens a connection for messages, whose responses are discarded.
+fn connect_flood(master: SocketAddr) -> TcpStream {
+    let flood = connect_greedy(master);
+    let mut answers = flood.try_clone().unwrap();
+    thread::spawn(move || io::copy(&mut answers, &mut io::sink()));
+    flood
+}
+
+fn send(flood: &mut TcpStream, from: &str, name: &str, body: &[u8]) {
+    let head = format!(
+        "POST /master/mesos.internal.{name} HTTP/1.1\r\nHost: h\r\n\
+         Libprocess-From: {from}\r\nContent-Length: {}\r\n\r\n",
+        body.len()
+    );
+    flood.write_all(&[head.as_bytes(), body].concat()).unwrap();
+}
+
+/// Returns the registration of an agent without resources.
+fn registration() -> Vec<u8> {
+    [field(1, &field(1, b"greedy")), field(2, b"1.11.0")].concat()
 }
 
 /// Checks that a new agent can register, and that a new framework can run a task on it.
@@ -100,21 +122,14 @@ fn a_flood_of_logins_keeps_no_agent_out_and_fills_no_log() {
     let mut cluster = Cluster::master(&["--authenticate_agents", &credentials]);
 
     // The flood claims to come from the agents' address. The master's answers come back to itself.
-    let mut flood = connect_greedy(cluster.address);
-    let mut answers = flood.try_clone().unwrap();
-    thread::spawn(move || io::copy(&mut answers, &mut io::sink()));
+    let mut flood = connect_flood(cluster.address);
     for number in 0..COUNT {
         let from = format!("flood-{number}@{}", cluster.address);
         for (name, body) in [
             ("AuthenticateMessage", field(1, from.as_bytes())),
             ("UnregisterSlaveMessage", field(1, &field(1, b"agent"))),
         ] {
-            let head = format!(
-                "POST /master/mesos.internal.{name} HTTP/1.1\r\nHost: h\r\n\
-                 Libprocess-From: {from}\r\nContent-Length: {}\r\n\r\n",
-                body.len()
-            );
-            flood.write_all(&[head.as_bytes(), &body].concat()).unwrap();
+            send(&mut flood, &from, name, &body);
         }
     }
     honest_clients_work(&mut cluster, &[&format!("--credential={}", file.display())]);
@@ -123,4 +138,54 @@ fn a_flood_of_logins_keeps_no_agent_out_and_fills_no_log() {
     cluster
         .master
         .wait_for_line("further warnings like this are left out");
+}
+
+#[test]
+fn endless_agents_are_refused() {
+    let mut cluster = Cluster::master(&["--max_agents=40"]);
+    let mute = TcpListener::bind("127.0.0.2:0").unwrap();
+    let mut flood = connect_flood(cluster.address);
+    for number in 0..100 {
+        let from = format!("slave({number})@{}", mute.local_addr().unwrap());
+        send(&mut flood, &from, "RegisterSlaveMessage", &registration());
+    }
+    cluster.wait_for_metric("master/registrations_over_limit", |count| count == 70.0);
+    cluster.wait_for_metric("master/slave_registrations", |count| count == 30.0);
+    honest_clients_work(&mut cluster, &[]);
+}
+
+#[test]
+fn an_agent_above_the_limit_says_why_it_ends() {
+    let mut cluster = Cluster::master(&["--max_agents=1"]);
+    cluster.add_agent(&[]);
+    let agent = spawn_agent(cluster.address, 0, &cluster.folder.path().join("late"), &[]);
+    agent.wait_for_line("raise its --max_agents");
+    cluster.restart_master();
+    cluster.wait_for_metric("master/slaves_connected", |count| count == 1.0);
+}
+
+#[test]
+fn responses_to_claimed_senders_leave_files_for_others() {
+    const COUNT: usize = 400;
+    let script = "ulimit -n 300; exec \"$0\" \"$@\"";
+    let mut cluster = Cluster::wrapped_master(&["sh", "-c", script], &[]);
+    cluster.add_agent(&[]);
+    let mut flood = connect_flood(cluster.address);
+    let mute: Vec<_> = (0..COUNT)
+        .map(|_| TcpListener::bind("127.0.0.2:0").unwrap())
+        .collect();
+    for listener in &mute {
+        let from = format!("flood@{}", listener.local_addr().unwrap());
+        send(
+            &mut flood,
+            &from,
+            "AuthenticateMessage",
+            &field(1, from.as_bytes()),
+        );
+    }
+    cluster.wait_for_metric("runtime/peer_connections_evicted", |count| count > 340.0);
+    cluster.wait_for_metric("runtime/peer_connections", |count| count <= 60.0);
+    honest_clients_work(&mut cluster, &[]);
+    assert_eq!(cluster.metric("master/slaves_connected"), 2.0);
+    assert_eq!(cluster.metric("master/slave_reregistrations"), 0.0);
 }

@@ -1,6 +1,9 @@
+use messages::internal::{RegisterSlaveMessage, UnregisterSlaveMessage};
+use messages::protocol::{AgentToMaster, MasterToAgent};
 use messages::v1::{self, TaskState};
 use model::ids::{AgentId, FrameworkId};
 
+use crate::input::Timer;
 use crate::limits::{MAX_COMPLETED_BYTES, MAX_UNACKNOWLEDGED_TASKS};
 use crate::registry::Registry;
 use crate::testing::*;
@@ -53,6 +56,107 @@ fn refusal(
     };
     let effects = world.accept(framework, &[&offer], vec![launch(vec![task])]);
     statuses(&effects).first()?.message.clone()
+}
+
+fn world_for_agents(max_agents: usize) -> World {
+    let config = Config {
+        max_agents,
+        ..Config::default()
+    };
+    World::with(config, Registry::default())
+}
+
+/// Registers an agent from the address 10.0.0.`host`. Returns the reason if it is shut down.
+fn register(world: &mut World, host: u8, number: u16) -> Option<String> {
+    world.client = Some([10, 0, 0, host].into());
+    let message = RegisterSlaveMessage {
+        slave: agent_info(number, "cpus:1"),
+        version: Some("1.11.0".to_owned()),
+        ..Default::default()
+    };
+    let effects = world.agent_says(number, AgentToMaster::Register(message));
+    to_agents(&effects).into_iter().find_map(|it| match it {
+        MasterToAgent::Shutdown(shutdown) => shutdown.message.clone(),
+        _ => None,
+    })
+}
+
+/// Reregisters an agent, which must not be shut down. Returns whether it is admitted.
+fn returns(world: &mut World, number: u16, id: &AgentId) -> bool {
+    let message = AgentToMaster::Reregister(report(number, id, "cpus:1"));
+    let effects = world.agent_says(number, message);
+    let sent = to_agents(&effects);
+    assert!(
+        !sent
+            .iter()
+            .any(|it| matches!(it, MasterToAgent::Shutdown(_)))
+    );
+    sent.iter()
+        .any(|it| matches!(it, MasterToAgent::Reregistered(_)))
+}
+
+#[test]
+fn a_client_that_adds_agents_without_end_leaves_room_for_others() {
+    let mut world = world_for_agents(40);
+    // Agents count while the registry is still being written.
+    world.hold_writes = true;
+    for number in 1..=30 {
+        assert_eq!(register(&mut world, 1, number), None);
+    }
+    let error = register(&mut world, 1, 31).unwrap();
+    assert!(error.contains("30 of them from this address"), "{error}");
+    world.write();
+    world.hold_writes = false;
+    assert!(!returns(&mut world, 32, &"invented".into()));
+
+    for host in 101..=110 {
+        assert_eq!(register(&mut world, host, host.into()), None);
+    }
+    assert!(register(&mut world, 111, 111).is_some());
+    assert_eq!(world.master.metrics.registrations_over_limit, 3);
+    assert_eq!(world.registry.admitted().len(), 40);
+    world.check_books();
+}
+
+#[test]
+fn known_agents_return_to_a_full_master() {
+    let mut world = world_for_agents(3);
+    let [first, second, _] = [1, 2, 3].map(|number| world.agent(number, "cpus:1"));
+    world.lose(2, &second);
+    assert!(register(&mut world, 4, 4).is_some());
+    assert!(returns(&mut world, 1, &first));
+    assert!(returns(&mut world, 2, &second));
+    // A machine that has lost its agent's ID takes its own place.
+    world.handle(crate::Input::Exited(agent_pid(3)));
+    assert_eq!(register(&mut world, 3, 3), None);
+    world.check_books();
+
+    world.lose(2, &second);
+    world.master.config.max_agents = 1;
+    world.fail_over();
+    assert!(register(&mut world, 4, 4).is_some());
+    assert!(returns(&mut world, 1, &first));
+    assert!(returns(&mut world, 2, &second));
+    world.check_books();
+}
+
+#[test]
+fn agents_that_cannot_return_make_room() {
+    let mut world = world_for_agents(2);
+    let [first, second] = [1, 2].map(|number| world.agent(number, "cpus:1"));
+    let slave_id = first.to_proto();
+    world.agent_says(
+        1,
+        AgentToMaster::Unregister(UnregisterSlaveMessage { slave_id }),
+    );
+    assert_eq!(register(&mut world, 3, 3), None);
+
+    world.lose(2, &second);
+    assert!(register(&mut world, 4, 4).is_some());
+    world.now += 2 * world.master.config.registry_max_agent_age;
+    world.timer(Timer::RegistryGc);
+    assert_eq!(register(&mut world, 4, 4), None);
+    world.check_books();
 }
 
 #[test]
