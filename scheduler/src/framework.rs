@@ -11,11 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use actors::framework::needs_labels;
-use actors::scheduler_driver::{SchedulerActor as _, SchedulerConfig, SchedulerDriver};
+use actors::scheduler_driver::{
+    Acknowledgements, SchedulerActor as _, SchedulerConfig, SchedulerDriver,
+};
 use daemon::flags::Flags;
 use daemon::store::{Store, StoreError};
 use messages::v1::scheduler::call::UpdateFramework;
-use messages::v1::{AgentId, FrameworkId, FrameworkInfo, Labels, TaskId, TaskState};
+use messages::v1::{AgentId, FrameworkId, FrameworkInfo, Labels, TaskId, TaskState, TaskStatus};
 use model::Role;
 use runtime::http::{Help, Request, Responder, Response};
 use runtime::{Actor, Context, Declaration, Timer};
@@ -55,6 +57,10 @@ pub struct Framework<P: Plan> {
     state: State<P>,
     store: Box<dyn Store>,
     journal: Journal,
+    /// Changes that the state has, but not yet the store.
+    unstored: Vec<Entry>,
+    /// Updates of a batch. They are acknowledged together, so that one synced write covers them all.
+    unacknowledged: Vec<TaskStatus>,
     /// Time of the last kill of each unwanted task.
     killed: BTreeMap<String, Duration>,
     is_suppressed: bool,
@@ -100,6 +106,9 @@ impl<P: Plan> Framework<P> {
         } = settings;
         scheduler.framework_info.id = state.id.clone().map(|value| FrameworkId { value });
         scheduler.framework_info.labels = Some(labels(&state.plan));
+        if P::IS_BATCH {
+            scheduler.acknowledgements = Acknowledgements::Explicit;
+        }
         let (over, told) = oneshot::channel();
         let framework = Self {
             driver: SchedulerDriver::new(scheduler),
@@ -109,6 +118,8 @@ impl<P: Plan> Framework<P> {
             state,
             store,
             journal: Journal::Rewrite,
+            unstored: Vec::new(),
+            unacknowledged: Vec::new(),
             waiting: BTreeMap::new(),
             killed: BTreeMap::new(),
             is_suppressed: false,
@@ -187,14 +198,27 @@ impl<P: Plan> Framework<P> {
         change: impl FnOnce(&mut State<P>, Duration) -> R,
     ) -> Option<R> {
         let result = change(&mut self.state, context.wall_time());
+        self.unstored.clear();
         let saved = self.state.save(&mut *self.store);
         self.check_stored(saved, context).map(|()| result)
     }
 
     /// Stores launches and ends that the state has already.
-    fn record(&mut self, entries: &[Entry], context: &mut Context<'_, Self>) -> Option<()> {
-        let stored = self.state.record(entries, &self.journal, &mut *self.store);
+    fn record(&mut self, entries: Vec<Entry>, context: &mut Context<'_, Self>) -> Option<()> {
+        self.unstored.extend(entries);
+        let entries = std::mem::take(&mut self.unstored);
+        let stored = self.state.record(&entries, &self.journal, &mut *self.store);
         self.check_stored(stored, context)
+    }
+
+    /// Stores the updates of a batch, and then acknowledges them.
+    fn acknowledge_updates(&mut self, context: &mut Context<'_, Self>) {
+        if self.record(Vec::new(), context).is_some() {
+            for status in self.unacknowledged.drain(..) {
+                // Updates from the master need none, and an agent repeats its own.
+                let _ = self.driver.acknowledge(&status);
+            }
+        }
     }
 
     fn check_stored(
@@ -225,6 +249,7 @@ impl<P: Plan> Framework<P> {
         error!(reason, "the framework can't continue");
         self.outcome = Err(reason);
         // Stop immediately. Otherwise, the driver would acknowledge an update that was not stored.
+        self.unacknowledged.clear();
         self.driver.stop();
         self.left(context);
     }
@@ -250,6 +275,7 @@ impl<P: Plan> Framework<P> {
 
     /// Removes the framework, which has no tasks left. Otherwise, the master would wait for its return.
     fn finish(&mut self, context: &mut Context<'_, Self>) {
+        self.acknowledge_updates(context);
         // Without a connection, the master removes it after the failover timeout.
         let _ = self.driver.teardown();
         self.forget(context);
@@ -347,5 +373,9 @@ impl<P: Plan> Actor for Framework<P> {
         if !self.teardown {
             self.proceed(context);
         }
+    }
+
+    fn flush(&mut self, context: &mut Context<'_, Self>) {
+        self.acknowledge_updates(context);
     }
 }

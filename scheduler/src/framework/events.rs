@@ -58,6 +58,9 @@ impl<P: Plan> SchedulerActor for Framework<P> {
         if self.teardown {
             return;
         }
+        if P::IS_BATCH {
+            self.unacknowledged.push(status.clone());
+        }
         let id = &status.task_id.value;
         let state = status.state();
         let message = status.message.as_deref().filter(|text| !text.is_empty());
@@ -71,7 +74,11 @@ impl<P: Plan> SchedulerActor for Framework<P> {
             return;
         }
         let stored = match self.state.apply_update(&status, context.wall_time()) {
-            Some(end) => self.record(&[end], context),
+            Some(end) if P::IS_BATCH => {
+                self.unstored.push(end);
+                Some(())
+            }
+            Some(end) => self.record(vec![end], context),
             // The next process learns the other states by reconciliation.
             None if P::IS_BATCH => Some(()),
             None => self.change(context, |_, _| ()),

@@ -47,7 +47,7 @@ impl<P: Plan> Framework<P> {
         let assigned = self.state.assign(offers, &self.role, context.wall_time());
         // Store the tasks before launching them. After a crash in between, reconciliation finds
         // that they don't exist. In the opposite order, they would run twice.
-        if self.record(&assigned.entries, context).is_none() {
+        if self.record(assigned.entries, context).is_none() {
             return;
         }
         self.report_waiting(&assigned.waiting);
