@@ -7,7 +7,7 @@ import { byId, html, request, time } from "./common.js";
  * @typedef {{topics: string[], recording: number, is_on: boolean, traces: Summary[]}} List
  * @typedef {{owner: string, activity: string, phase: string, took_us: number}} Share
  * @typedef {Share & {start_us: number}} Span
- * @typedef {{node: string, actor: string, name: string, is_critical: boolean, spans: Span[]}} Row
+ * @typedef {{parent: number | null, node: string, actor: string, name: string, is_critical: boolean, spans: Span[]}} Row
  * @typedef {{title: string, took_us: number, is_complete: boolean, rows: Row[], shares: Share[],
  *   clocks_ahead_us: Record<string, number>}} Waterfall
  */
@@ -17,7 +17,7 @@ const MAX_SHARES = 6;
 /** Number of rows of a waterfall that are drawn. */
 const MAX_ROWS = 500;
 const PHASES = {
-  handler: "actor works", mailbox: "in a mailbox", network: "network",
+  handler: "actor works", mailbox: "in a mailbox", network: "unread or on its way",
   call: "actor waits for a call", timer: "timer", party: "other program",
 };
 
@@ -51,6 +51,17 @@ function line(owner, name, spans, total) {
   return html("div.row", html("span", html("b", owner), ` ${name}`), html("span.n", took), html("div.track", ...bars));
 }
 
+/**
+ * Names the receiver of the last message, if nothing has come of it.
+ * @param {Row[]} rows
+ */
+function silence(rows) {
+  const last = rows.map((it) => it.name.includes(" → ")).lastIndexOf(true);
+  if (last < 0 || rows.some((it) => it.parent === last)) return [];
+  const [message, receiver] = rows[last].name.split(" → ");
+  return [html("span", " It waits for ", html("b", receiver), `: nothing has come of ${message}.`)];
+}
+
 /** @param {Waterfall} waterfall */
 function drawWaterfall({ title, took_us, is_complete, rows, shares, clocks_ahead_us }) {
   const took = `${title}: ${time(took_us / 1e3)}${is_complete ? "" : " so far, not finished"}.`;
@@ -58,6 +69,7 @@ function drawWaterfall({ title, took_us, is_complete, rows, shares, clocks_ahead
     const share = Math.round((100 * it.took_us) / took_us);
     return html("span", ` The longest part, ${share}%, is `, html("b", it.owner), `: ${it.activity}.`);
   });
+  const waits = is_complete ? [] : silence(rows);
   const longest = shares.slice(0, MAX_SHARES).map((it) => line(it.owner, it.activity, [{ ...it, start_us: 0 }], took_us));
   const total = rows.flatMap((it) => it.spans).reduce((end, it) => Math.max(end, it.start_us + it.took_us), 1);
   const lines = rows.slice(0, MAX_ROWS).map((row) => {
@@ -79,7 +91,7 @@ function drawWaterfall({ title, took_us, is_complete, rows, shares, clocks_ahead
   const live = html("p.controls", is_complete ? "Actors of" : "See what it waits for among the actors of", ...links);
   const legend = Object.entries(PHASES).map(([phase, text]) => html("span", html(`i.${phase}`), text));
   byId("waterfall").replaceChildren(
-    html("div.card", html("p", took, ...most), live, ...longest),
+    html("div.card", html("p", took, ...(waits.length > 0 ? waits : most)), live, ...longest),
     html("div.card", ...lines, html("p.legend", ...legend), html("p.legend", notes.join(" "))),
   );
 }

@@ -56,7 +56,7 @@ pub struct Row {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Span {
-    /// The actor, the party, or `network`.
+    /// The actor or the party. A message between nodes counts for its receiver.
     pub owner: String,
     /// The use of the time, in a few words.
     pub activity: String,
@@ -76,7 +76,7 @@ pub enum Phase {
     Handler,
     /// The event waits in a mailbox.
     Mailbox,
-    /// The message is on its way between nodes.
+    /// The message is on its way between nodes, or the receiving node has not read it yet.
     Network,
     /// An actor waits for a call.
     Call,
@@ -90,7 +90,7 @@ pub enum Phase {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Share {
-    /// The actor, the party, or `network`.
+    /// The actor or the party. A message between nodes counts for its receiver.
     pub owner: String,
     /// The use of the time.
     pub activity: String,
@@ -310,11 +310,10 @@ fn spans(timed: &Timed<'_>, parent: Option<&Timed<'_>>, zero: i64) -> Vec<Span> 
             Arrival::Party(party) => (party.as_str(), Phase::Party, format!("until {name}")),
             Arrival::Timer => (own, Phase::Timer, format!("timer {name}")),
             Arrival::Result => (own, Phase::Call, name.to_owned()),
-            Arrival::Direct if parent.event.node != event.node => (
-                "network",
-                Phase::Network,
-                "messages on their way".to_owned(),
-            ),
+            // The clocks can't tell a slow network from a receiver that has stalled.
+            Arrival::Direct if parent.event.node != event.node => {
+                (own, Phase::Network, format!("{name} unread or on its way"))
+            }
             Arrival::Direct => (actor(parent.event), Phase::Handler, "flush".to_owned()),
         };
         add(owner, phase, activity, timed.queued);

@@ -63,15 +63,24 @@ fn the_critical_path_accounts_for_all_of_the_time() {
     ];
     assert_eq!(rows.collect::<Vec<_>>(), expected);
     assert_eq!((waterfall.start_us, waterfall.took_us), (1000, 5350));
-    let shares = waterfall.shares.iter().take(3);
+    let shares = waterfall.shares.iter().take(2);
     let shares = shares.map(|it| (&*it.owner, &*it.activity, it.took_us));
-    let expected = [
-        ("actor2", "load: fetch", 4000),
-        ("actor2", "load", 1000),
-        ("network", "messages on their way", 200),
-    ];
+    let expected = [("actor2", "load: fetch", 4000), ("actor2", "load", 1000)];
     assert_eq!(shares.collect::<Vec<_>>(), expected);
     assert!(waterfall.is_complete && waterfall.clocks_ahead_us.is_empty());
+}
+
+#[test]
+fn a_node_that_reads_late_is_named() {
+    let events = [
+        event("Ask", None, 1, 1030),
+        event("Work", Some("Ask"), 2, 5_001_060),
+    ];
+    let longest = &Waterfall::new(&events, None, node(1)).unwrap().shares[0];
+    assert_eq!(
+        (&*longest.owner, &*longest.activity, longest.took_us),
+        ("actor2", "Work unread or on its way", 5_000_000)
+    );
 }
 
 #[test]
