@@ -2,7 +2,8 @@
 //!
 //! actix-http loses requests that are pipelined behind one with a body, and Apache Mesos' drivers
 //! send such requests. So the next request is withheld until the response to the present one has
-//! begun. Until then, TCP holds the client back.
+//! begun. Until then, TCP holds the client back. Small responses to pipelined requests are written
+//! together, as long as each follows at once.
 //!
 //! The gate also ends connections for which actix-web would wait forever: when a request's head
 //! does not arrive, and when a client does not read its response.
@@ -27,6 +28,8 @@ use crate::world::Socket;
 
 /// Number of bytes to read ahead while a request waits for its response.
 const READ_AHEAD_BYTES: usize = 4 << 10;
+/// Maximum size of the responses that are written together.
+const MAX_UNSENT_BYTES: usize = 16 << 10;
 
 /// Counters of connections that were ended or held back.
 #[derive(Debug)]
@@ -97,6 +100,10 @@ pub(super) struct Gate {
     node: Node,
     /// Bytes that were read from the socket and not passed on yet.
     buffer: BytesMut,
+    /// Responses that have not been written to the socket yet.
+    unsent: BytesMut,
+    /// Whether the next flush lets the following request have its turn first.
+    defers_flush: bool,
     boundary: Boundary,
     state: State,
     exchange: Rc<Exchange>,
@@ -142,6 +149,8 @@ impl Gate {
             socket,
             node: node.clone(),
             buffer,
+            unsent: BytesMut::new(),
+            defers_flush: false,
             boundary: Boundary::new(node.limits().request()),
             state: State::Open,
             exchange: Rc::default(),
@@ -239,6 +248,20 @@ impl Gate {
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }
 
+    /// Writes to the socket what has been kept back.
+    fn poll_unsent(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.unsent.is_empty() {
+            let write = Pin::new(&mut self.socket).poll_write(cx, &self.unsent);
+            match ready!(self.poll_in_time(write, cx))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                // Idle connections hold no buffer.
+                all if all == self.unsent.len() => self.unsent = BytesMut::new(),
+                some => self.unsent.advance(some),
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
     /// Notes a write. It began a response if one was ready, and otherwise continued an earlier one.
     fn written(&mut self) {
         if self.exchange.is_responding.take() {
@@ -301,6 +324,17 @@ impl AsyncWrite for Gate {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let gate = self.get_mut();
+        let has_next = gate.exchange.is_responding.get()
+            && gate.state == State::Waiting
+            && !gate.buffer.is_empty();
+        let fits = gate.unsent.len() + bytes.len() <= MAX_UNSENT_BYTES;
+        if fits && !bytes.is_empty() && (has_next || !gate.unsent.is_empty()) {
+            gate.unsent.extend_from_slice(bytes);
+            gate.defers_flush = has_next;
+            gate.written();
+            return Poll::Ready(Ok(bytes.len()));
+        }
+        ready!(gate.poll_unsent(cx))?;
         let write = Pin::new(&mut gate.socket).poll_write(cx, bytes);
         let written = ready!(gate.poll_in_time(write, cx))?;
         if written > 0 {
@@ -311,12 +345,19 @@ impl AsyncWrite for Gate {
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let gate = self.get_mut();
+        if std::mem::take(&mut gate.defers_flush) {
+            // If the next request has no response by the next poll, that one flushes.
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        ready!(gate.poll_unsent(cx))?;
         let flush = Pin::new(&mut gate.socket).poll_flush(cx);
         gate.poll_in_time(flush, cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let gate = self.get_mut();
+        ready!(gate.poll_unsent(cx))?;
         let shutdown = Pin::new(&mut gate.socket).poll_shutdown(cx);
         gate.poll_in_time(shutdown, cx)
     }

@@ -334,6 +334,20 @@ fn pipelined_requests_with_bodies_are_each_answered() {
 }
 
 #[test]
+fn a_response_does_not_wait_for_the_rest_of_the_next_request() {
+    runtime::run(async {
+        let node = node().await;
+        let mut socket = TcpStream::connect(node.address()).await.unwrap();
+        let requests = "GET /nobody HTTP/1.1\r\nHost: h\r\n\r\n\
+                        POST /nobody HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhe";
+        socket.write_all(requests.as_bytes()).await.unwrap();
+        let mut status = [0; 12];
+        socket.read_exact(&mut status).await.unwrap();
+        assert_eq!(&status, b"HTTP/1.1 404");
+    });
+}
+
+#[test]
 fn a_message_among_requests_is_delivered() {
     runtime::run(async {
         let node = node().await;
