@@ -170,6 +170,7 @@ impl<'a, A: Actor> Context<'a, A> {
     }
 
     /// Sends a message of a set.
+    #[inline]
     pub fn send_any<S: MessageSet>(&self, to: &Pid, message: S) {
         message.send(Sender {
             node: &self.core.node,

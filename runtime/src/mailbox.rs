@@ -86,14 +86,15 @@ pub(crate) struct Mailbox {
     pub(crate) pid: Pid,
     pub(crate) declared: Arc<dyn Declared>,
     tracer: Arc<Tracer>,
+    /// The actor's address. `None` when the actor has ended. Locked before `state`. It has a lock of
+    /// its own because sending wakes the actor, which needs `state` at once.
+    recipient: Mutex<Option<Recipient<Event>>>,
     state: Mutex<State>,
     /// Endpoints that are served without asking the actor.
     pub(crate) published: RwLock<Vec<(String, Published)>>,
 }
 
 struct State {
-    /// The actor's address. `None` when the actor has ended.
-    recipient: Option<Recipient<Event>>,
     /// The actor shall end before it handles what waits.
     is_terminating: bool,
     /// Describes the events in actix's mailbox, in their order.
@@ -118,8 +119,8 @@ impl Mailbox {
             pid,
             declared,
             tracer,
+            recipient: Mutex::new(Some(recipient)),
             state: Mutex::new(State {
-                recipient: Some(recipient),
                 is_terminating: false,
                 waiting: VecDeque::new(),
                 bytes: 0,
@@ -164,19 +165,17 @@ impl Mailbox {
             bytes,
             since: Instant::now(),
         };
-        let mut state = lock(&self.state);
-        let State {
-            recipient: Some(recipient),
-            ..
-        } = &*state
-        else {
+        // Held until the event is sent, so that both lists have the same order.
+        let recipient = lock(&self.recipient);
+        let Some(recipient) = &*recipient else {
             return false;
         };
-        // Under the lock, so that both lists have the same order.
-        recipient.do_send(event);
+        let mut state = lock(&self.state);
         state.bytes += waiting.bytes;
         state.waiting.push_back(waiting);
         state.deepest = state.deepest.max(state.waiting.len());
+        drop(state);
+        recipient.do_send(event);
         true
     }
 
@@ -212,18 +211,18 @@ impl Mailbox {
 
     /// Closes the mailbox of an ended actor. Returns the actors that are to be told.
     pub(crate) fn close(&self) -> Links {
+        *lock(&self.recipient) = None;
         let mut state = lock(&self.state);
-        state.recipient = None;
         state.waiting.clear();
         std::mem::take(&mut state.links)
     }
 
     /// Has `linker` told when this actor ends. Returns false if it has ended already.
     pub(crate) fn link(&self, linker: &Arc<Self>) -> bool {
-        let mut state = lock(&self.state);
-        let lives = state.recipient.is_some();
+        let recipient = lock(&self.recipient);
+        let lives = recipient.is_some();
         if lives {
-            state.links.add(linker, &self.pid.id);
+            lock(&self.state).links.add(linker, &self.pid.id);
         }
         lives
     }

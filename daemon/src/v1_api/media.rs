@@ -1,5 +1,7 @@
 //! The media types of the v1 APIs, and decoding of requests.
 
+use std::io::Write as _;
+
 use messages::json::JsonError;
 use messages::table::Described;
 use messages::{binary, json};
@@ -47,9 +49,10 @@ impl Media {
             Self::Json => runtime::recordio::encode(&self.encode(message)),
             Self::Protobuf => {
                 let length = message.encoded_len();
-                let mut record = length.to_string().into_bytes();
-                record.push(b'\n');
-                record.reserve_exact(length);
+                let digits = length.checked_ilog10().unwrap_or(0) as usize + 1;
+                let mut record = Vec::with_capacity(digits + 1 + length);
+                // Writing to a vector does not fail.
+                let _ = writeln!(record, "{length}");
                 message.encode_raw(&mut record);
                 record
             }

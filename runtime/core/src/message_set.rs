@@ -58,6 +58,8 @@ macro_rules! message_set {
                 $(visitor.visit::<$message>($help.trim_start(), Self::$variant);)+
             }
 
+            // Otherwise each message is copied with the size of the largest.
+            #[inline(always)]
             fn send(self, sender: impl $crate::MessageSender) {
                 match self {
                     $(Self::$variant(message) => sender.send(message),)+

@@ -1,5 +1,6 @@
 //! Routing: the endpoints of actors, and the built-in ones.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, RwLock};
@@ -137,11 +138,13 @@ impl Target {
     }
 
     /// Returns the endpoint's name, such as `/metrics/snapshot`.
-    pub(crate) fn endpoint(&self) -> String {
+    pub(crate) fn endpoint(&self) -> Cow<'_, str> {
         match self {
-            Self::Published { name, .. } => name.clone(),
-            Self::Actor { mailbox, name, .. } => endpoint_name(mailbox.pid.id.as_str(), name),
-            Self::Nobody => String::new(),
+            Self::Published { name, .. } => name.into(),
+            Self::Actor { mailbox, name, .. } => {
+                endpoint_name(mailbox.pid.id.as_str(), name).into()
+            }
+            Self::Nobody => "".into(),
         }
     }
 }
@@ -212,7 +215,9 @@ impl Site {
 }
 
 fn endpoint_name(id: &str, path: &str) -> String {
-    format!("/{id}/{path}").trim_end_matches('/').to_owned()
+    let mut name = ["/", id, "/", path].concat();
+    name.truncate(name.trim_end_matches('/').len());
+    name
 }
 
 /// Finds the endpoint of a path. The first segment names an actor. If there is no such actor, the

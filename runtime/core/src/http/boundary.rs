@@ -55,12 +55,20 @@ impl Boundary {
                         .head_bytes
                         .saturating_add(1)
                         .saturating_sub(before);
-                    head.extend_from_slice(rest.get(..room).unwrap_or(rest));
-                    let Some(end) = scan.find(head, &self.limits)? else {
+                    // Only a head that arrives in parts is copied.
+                    let mut seen = rest.get(..room).unwrap_or(rest);
+                    if before > 0 {
+                        head.extend_from_slice(seen);
+                        seen = head;
+                    }
+                    let Some(end) = scan.find(seen, &self.limits)? else {
+                        if before == 0 {
+                            head.extend_from_slice(rest);
+                        }
                         return Ok(data.len());
                     };
                     consumed += end.saturating_sub(before);
-                    let whole = head.get(..end).unwrap_or_default();
+                    let whole = seen.get(..end).unwrap_or_default();
                     let framing = Head::parse(whole, &self.limits)?.framing;
                     self.stage = Stage::Body(BodyDecoder::new(framing, self.limits.body_bytes));
                 }

@@ -33,9 +33,11 @@ pub fn encode_traced(
     encode_if(name, breaks_path, out);
     // Some drivers look for `User-Agent` in the second line.
     out.extend_from_slice(b" HTTP/1.1\r\nUser-Agent: libprocess/");
+    let start = out.len();
     write_sender(from, out);
+    let sender = start..out.len();
     out.extend_from_slice(b"\r\nLibprocess-From: ");
-    write_sender(from, out);
+    out.extend_from_within(sender);
     // Writing to a vector does not fail.
     let _ = write!(
         out,
