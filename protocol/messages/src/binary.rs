@@ -49,6 +49,11 @@ pub fn size_in_memory<T: Described>(message: &T) -> usize {
     decoded_size::<T>(&message.encode_to_vec()).unwrap_or(crate::MAX_DECODED_BYTES)
 }
 
+/// Returns the size of a message once it is encoded, in bytes.
+pub fn encoded_size<T: Described>(message: &T) -> usize {
+    message.encoded_len()
+}
+
 /// Encodes a message.
 pub fn encode<T: Described>(message: &T) -> Bytes {
     message.encode_to_vec().into()

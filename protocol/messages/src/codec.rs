@@ -12,8 +12,11 @@ pub(crate) fn encode<T: Described + Message + Serialize>(
     out: &mut Vec<u8>,
 ) -> Result<(), EncodeError> {
     match codec {
-        Codec::Protobuf => prost::Message::encode(message, out)
-            .map_err(|error| EncodeError::Unwritable(error.to_string())),
+        Codec::Protobuf => {
+            out.reserve(message.encoded_len());
+            message.encode_raw(out);
+            Ok(())
+        }
         Codec::MessagePack | Codec::Json => {
             runtime_core::message::encode_serde(message, codec, out)
         }

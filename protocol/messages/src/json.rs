@@ -111,6 +111,13 @@ pub fn to_json<T: Serialize>(message: &T) -> Result<Vec<u8>, serde_json::Error> 
     serde_json::to_vec(message)
 }
 
+/// Shows binary protobuf with some fields of a `T` as an object, without decoding it. The values of
+/// a repeated field must be adjacent.
+pub fn fields<T: Described>(bytes: &[u8]) -> impl Serialize {
+    let table = T::table();
+    crate::write::Fields(crate::write::MessageView { table, bytes })
+}
+
 /// Reads a message in one pass. Fails on any irregularity, including duplicate keys; [`read_value`]
 /// then determines the error text, because it sees the keys in the same order as Apache Mesos.
 fn read_fast(table: &'static Table, text: &[u8]) -> serde_json::Result<Vec<u8>> {

@@ -4,7 +4,7 @@
 //! shown, bytes are base64, and unknown enum values are omitted. Other formats get exactly the
 //! contents of the message, so that a round trip changes nothing.
 
-use crate::table::{Described, Field, Kind, Label, MAX_FIELDS, Table};
+use crate::table::{Described, Field, FieldSet, Kind, Label, MAX_FIELDS, Table};
 use crate::wire::{Malformed, Reader, Value};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -24,47 +24,33 @@ pub(crate) fn serialize<T: Described, S: Serializer>(
 }
 
 /// A message encoded by `prost`, so the values of a field are adjacent.
-struct MessageView<'a> {
-    table: &'static Table,
-    bytes: &'a [u8],
+#[derive(Clone, Copy)]
+pub(crate) struct MessageView<'a> {
+    pub(crate) table: &'static Table,
+    pub(crate) bytes: &'a [u8],
 }
 
-/// Offsets of the values of a message's fields.
-struct Starts {
-    /// Offset by the field's position, or [`u32::MAX`] if the field is missing.
-    of: [u32; MAX_FIELDS],
-    /// Number of fields present.
-    count: usize,
-}
+/// The fields that an encoded message has, even if required ones are missing.
+pub(crate) struct Fields<'a>(pub(crate) MessageView<'a>);
 
-impl<'a> MessageView<'a> {
-    fn starts(&self) -> Result<Starts, Malformed> {
-        let mut starts = Starts {
-            of: [u32::MAX; MAX_FIELDS],
-            count: 0,
-        };
+impl MessageView<'_> {
+    /// Stores the offset of each field's first value at the field's position. Returns the fields that
+    /// are present.
+    fn find_starts(&self, starts: &mut [u32; MAX_FIELDS]) -> Result<FieldSet, Malformed> {
+        let mut present: FieldSet = 0;
         let mut reader = Reader::new(self.bytes);
         loop {
             let start = self.bytes.len() - reader.rest().len();
             let Some((number, _)) = reader.field()? else {
-                return Ok(starts);
+                return Ok(present);
             };
-            let Some((place, _)) = self.table.by_number(number) else {
-                continue;
-            };
-            if let Some(slot @ &mut u32::MAX) = starts.of.get_mut(place) {
+            if let Some((place, _)) = self.table.by_number(number)
+                && present & (1 << place) == 0
+                && let Some(slot) = starts.get_mut(place)
+            {
                 *slot = u32::try_from(start).map_err(|_| Malformed::TooLong)?;
-                starts.count += 1;
+                present |= 1 << place;
             }
-        }
-    }
-
-    /// Returns the bytes from an offset, or `None` for [`u32::MAX`].
-    fn from(&self, start: u32) -> Option<&'a [u8]> {
-        if start == u32::MAX {
-            None
-        } else {
-            self.bytes.get(usize::try_from(start).ok()?..)
         }
     }
 
@@ -87,21 +73,29 @@ impl Serialize for MessageView<'_> {
         if self.bytes.is_empty() && self.table.required != 0 {
             return self.serialize_omitted(serializer);
         }
+        Fields(*self).serialize(serializer)
+    }
+}
+
+impl Serialize for Fields<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self(message) = self;
         let for_people = serializer.is_human_readable();
-        let starts = self.starts().map_err(S::Error::custom)?;
-        let mut map = serializer.serialize_map((!for_people).then_some(starts.count))?;
-        for (field, start) in self.table.fields.iter().zip(starts.of) {
-            let start = self.from(start);
-            let values = Values {
-                field,
-                rest: start.unwrap_or_default(),
-            };
-            if for_people && (!field.in_json || values.is_unset().map_err(S::Error::custom)?) {
-                if let Some(default) = &field.default {
-                    map.serialize_entry(field.name, default)?;
+        let mut starts = [0; MAX_FIELDS];
+        let present = message.find_starts(&mut starts).map_err(S::Error::custom)?;
+        let count = (!for_people).then_some(present.count_ones() as usize);
+        let mut map = serializer.serialize_map(count)?;
+        for (place, (field, start)) in message.table.fields.iter().zip(&starts).enumerate() {
+            if present & (1 << place) != 0 {
+                let rest = message.bytes.get(*start as usize..).unwrap_or_default();
+                let values = Values { field, rest };
+                if !for_people || (field.in_json && !values.is_unknown()) {
+                    map.serialize_entry(field.name, &values)?;
+                    continue;
                 }
-            } else if start.is_some() {
-                map.serialize_entry(field.name, &values)?;
+            }
+            if for_people && let Some(default) = &field.default {
+                map.serialize_entry(field.name, default)?;
             }
         }
         map.end()
@@ -125,13 +119,18 @@ impl<'a> Values<'a> {
         })
     }
 
-    /// Returns whether JSON treats the field as unset: it is missing, or its enum value is unknown.
-    fn is_unset(self) -> Result<bool, Malformed> {
-        let Some(first) = self.iter().next().transpose()? else {
-            return Ok(true);
-        };
-        let singular = matches!(self.field.label, Label::Optional | Label::Required);
-        Ok(singular && self.field.kind.lacks(first))
+    #[inline(always)]
+    fn first(self) -> Result<Value<'a>, Malformed> {
+        let (_, value) = Reader::new(self.rest).field()?.ok_or(Malformed::CutShort)?;
+        Ok(value)
+    }
+
+    /// Returns whether this is a single enum value that is unknown. JSON treats it as unset.
+    #[inline]
+    fn is_unknown(self) -> bool {
+        matches!(self.field.kind, Kind::Enum(_))
+            && matches!(self.field.label, Label::Optional | Label::Required)
+            && self.first().is_ok_and(|value| self.field.kind.lacks(value))
     }
 }
 
@@ -139,8 +138,7 @@ impl Serialize for Values<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self.field.label {
             Label::Optional | Label::Required => {
-                let value = self.iter().next().unwrap_or(Err(Malformed::CutShort));
-                let value = value.map_err(S::Error::custom)?;
+                let value = self.first().map_err(S::Error::custom)?;
                 ValueView {
                     kind: self.field.kind,
                     value,

@@ -255,7 +255,7 @@ pub(super) fn validate_task(
 fn check_size(task: &v1::TaskInfo) -> Result<(), TaskError> {
     let executor_data = task.executor.as_ref().map_or(0, |it| it.data().len());
     let data = task.data().len() + executor_data;
-    let size = messages::binary::encode(task).len().saturating_sub(data);
+    let size = messages::binary::encoded_size(task).saturating_sub(data);
     if size > MAX_INFO_BYTES {
         return Err(TaskError::TooLarge(size));
     }
