@@ -17,7 +17,7 @@ impl StreamId {
 
     /// Returns whether `text` is this ID.
     pub fn is_text(self, text: &str) -> bool {
-        self.to_string() == text
+        self.0.hyphenated().encode_lower(&mut Uuid::encode_buffer()) == text
     }
 }
 

@@ -18,7 +18,6 @@ pub mod connection;
 mod counts;
 mod description;
 mod effect;
-mod encoded;
 mod events;
 mod executor;
 pub mod frameworks;

@@ -1,5 +1,8 @@
 //! Tasks.
 
+mod encoding;
+mod statuses;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -11,8 +14,8 @@ use model::secrets::Secrets as _;
 use model::task_state::TaskStateExt as _;
 use uuid::Uuid;
 
-use crate::encoded::Encoded;
-use crate::limits::{MAX_STATUSES_PER_TASK, RECORD_BYTES};
+use self::statuses::Statuses;
+use crate::limits::RECORD_BYTES;
 
 /// Maximum length of the command line that is kept for a task.
 const MAX_COMMAND_BYTES: usize = 1024;
@@ -29,15 +32,21 @@ pub struct Task {
     unacknowledged: Option<(v1::TaskState, Uuid)>,
     is_acknowledged: bool,
     resources: Arc<Resources>,
-    /// The task's statuses, oldest first, without data. Of consecutive statuses with the same
-    /// state, only the latest is kept.
-    statuses: Vec<Encoded<v1::TaskStatus>>,
+    statuses: Statuses,
     /// Time of the latest status, so that lists can be sorted without decoding statuses.
     changed: Option<f64>,
     command: Option<Arc<str>>,
     details: Arc<TaskDetails>,
     /// Approximate memory of `details`.
-    detail_bytes: usize,
+    detail_bytes: u32,
+}
+
+/// The parts of a framework's latest task. The next task shares those that it has, too, as the
+/// instances of a service and the tasks of a batch do.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LatestParts {
+    resources: Arc<Resources>,
+    details: Arc<TaskDetails>,
 }
 
 /// Properties of a task that the master mainly keeps for output.
@@ -60,7 +69,7 @@ pub struct TaskDetails {
 }
 
 impl TaskDetails {
-    fn bytes(&self) -> usize {
+    fn bytes(&self) -> u32 {
         let messages = [
             self.labels.as_ref().map(size_in_memory),
             self.discovery.as_deref().map(size_in_memory),
@@ -68,11 +77,8 @@ impl TaskDetails {
             self.health_check.as_deref().map(size_in_memory),
         ];
         let names = self.user.iter().chain(self.limits.keys());
-        messages
-            .into_iter()
-            .flatten()
-            .chain(names.map(String::len))
-            .sum()
+        let sizes = messages.into_iter().flatten().chain(names.map(String::len));
+        u32::try_from(sizes.sum::<usize>()).unwrap_or(u32::MAX)
     }
 }
 
@@ -82,7 +88,7 @@ impl Task {
         info: &v1::TaskInfo,
         framework: &FrameworkId,
         agent: &AgentId,
-        resources: Arc<Resources>,
+        resources: Resources,
     ) -> Self {
         let executor = info.executor.as_ref();
         let commands = [
@@ -101,17 +107,18 @@ impl Task {
             kill_policy: info.kill_policy,
             limits: info.limits.clone(),
         };
+        let (id, name) = id_and_name(&info.task_id, &info.name);
         Self {
-            id: TaskId::from(&info.task_id),
-            name: info.name.as_str().into(),
+            id,
+            name,
             framework: framework.clone(),
             agent: agent.clone(),
             executor: executor.map(|executor| ExecutorId::from(&executor.executor_id)),
             state: v1::TaskState::TaskStaging,
             unacknowledged: None,
             is_acknowledged: false,
-            resources,
-            statuses: Vec::new(),
+            resources: Arc::new(resources),
+            statuses: Statuses::default(),
             detail_bytes: details.bytes(),
             changed: None,
             command: commands.into_iter().flatten().next().and_then(command_line),
@@ -151,12 +158,10 @@ impl Task {
             }
         };
         let changed = task.statuses.last().and_then(|status| status.timestamp);
-        // `collect` would keep the allocation for the decoded statuses, which is 20 times as large.
-        let mut statuses = Vec::with_capacity(task.statuses.len());
-        statuses.extend(task.statuses.into_iter().map(without_data));
+        let (id, name) = id_and_name(&task.task_id, &task.name);
         Self {
-            id: TaskId::from(&task.task_id),
-            name: task.name.into(),
+            id,
+            name,
             framework,
             agent,
             executor: task
@@ -167,7 +172,7 @@ impl Task {
             unacknowledged,
             is_acknowledged: false,
             resources: shared(resources, before.map(|task| &task.resources)),
-            statuses,
+            statuses: Statuses::new(&task.statuses),
             details,
             detail_bytes,
             changed,
@@ -175,10 +180,17 @@ impl Task {
         }
     }
 
+    /// Replaces parts of a new record by equal ones that its framework has already, to save memory.
+    pub(crate) fn share(&mut self, framework: &FrameworkId, latest: &mut LatestParts) {
+        self.framework = framework.clone();
+        share(&mut self.resources, &mut latest.resources);
+        share(&mut self.details, &mut latest.details);
+    }
+
     /// Returns the approximate memory of the record, which stays the same when statuses are added.
     pub(crate) fn bytes(&self) -> usize {
         let texts = self.id.as_str().len() + self.name.len() + self.command().map_or(0, str::len);
-        RECORD_BYTES + texts + self.detail_bytes
+        RECORD_BYTES + texts + self.detail_bytes as usize
     }
 
     /// Returns the task's ID, which is unique among the framework's live tasks.
@@ -257,17 +269,17 @@ impl Task {
     /// Returns the task's statuses, oldest first. Of consecutive statuses with the same state, only
     /// the latest is kept.
     pub fn statuses(&self) -> impl Iterator<Item = v1::TaskStatus> {
-        self.statuses.iter().map(Encoded::decode)
+        self.statuses.iter()
     }
 
     /// Returns the first status.
     pub fn first_status(&self) -> Option<v1::TaskStatus> {
-        self.statuses.first().map(Encoded::decode)
+        self.statuses.iter().next()
     }
 
     /// Returns the latest status.
     pub fn last_status(&self) -> Option<v1::TaskStatus> {
-        self.statuses.last().map(Encoded::decode)
+        self.statuses.last()
     }
 
     /// Returns the time of the latest status, in seconds since 1970.
@@ -318,17 +330,8 @@ impl Task {
         if !self.state.is_terminal() {
             self.state = latest;
         }
-        let is_new = self
-            .last_status()
-            .is_none_or(|last| last.state != status.state);
-        if !is_new {
-            self.statuses.pop();
-        } else if self.statuses.len() >= MAX_STATUSES_PER_TASK {
-            self.statuses.remove(0);
-        }
-        self.statuses.push(without_data(status.clone()));
         self.changed = status.timestamp;
-        is_new
+        self.statuses.push(status)
     }
 
     /// Sets the update that the framework must acknowledge next.
@@ -362,11 +365,21 @@ fn command_line(command: &v1::CommandInfo) -> Option<Arc<str>> {
     (!line.is_empty()).then(|| line.trim_start().into())
 }
 
-fn without_data(status: v1::TaskStatus) -> Encoded<v1::TaskStatus> {
-    Encoded::new(&v1::TaskStatus {
-        data: None,
-        ..status
-    })
+/// Converts the ID and the name of a task. They share their memory if they are equal.
+fn id_and_name(id: &v1::TaskId, name: &str) -> (TaskId, Arc<str>) {
+    let name = Arc::<str>::from(name);
+    match *name == id.value {
+        true => (TaskId::new(Arc::clone(&name)), name),
+        false => (TaskId::from(id), name),
+    }
+}
+
+/// Replaces `new` by `latest` if they are equal. Otherwise `new` becomes the latest.
+fn share<T: PartialEq>(new: &mut Arc<T>, latest: &mut Arc<T>) {
+    match new == latest {
+        true => *new = Arc::clone(latest),
+        false => *latest = Arc::clone(new),
+    }
 }
 
 /// Returns `before` if it equals `value`, to save memory.

@@ -34,6 +34,8 @@ impl Turn<'_, '_> {
         self.push(Effect::Allocator(input.into()));
     }
 
+    /// Inlined, so that a small message is not copied with the size of the largest, which is 3 kB.
+    #[inline(always)]
     pub(crate) fn tell_agent(&mut self, to: &Pid, message: MasterToAgent) {
         self.push(Effect::Agent {
             to: to.clone(),

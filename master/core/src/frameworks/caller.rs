@@ -20,9 +20,9 @@ impl FrameworksView {
         principal: Option<&str>,
         call: &Call,
     ) -> Result<FrameworkId, Outcome> {
-        let id = call.framework_id.as_ref().map(FrameworkId::from);
+        let id = call.framework_id.as_ref();
         let framework = id
-            .and_then(|id| self.get(&id))
+            .and_then(|id| self.registered().get(id.value.as_str()))
             .ok_or_else(|| Outcome::BadRequest("Framework cannot be found".to_owned()))?;
         let own = framework.info().principal();
         if let Some(principal) = principal

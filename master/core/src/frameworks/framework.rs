@@ -18,7 +18,7 @@ use crate::connection::Connection;
 use crate::counts::TaskCounts;
 use crate::executor::Executor;
 use crate::limits::MAX_COMPLETED_BYTES;
-use crate::task::Task;
+use crate::task::{LatestParts, Task};
 
 /// A framework, with its description, connection, tasks and executors.
 #[derive(Debug, Clone)]
@@ -52,8 +52,7 @@ pub struct Framework {
     pub(super) offered: Resources,
     pub(super) counts: TaskCounts,
     pub(super) metrics: Arc<FrameworkMetrics>,
-    /// Resources of the last task, shared with the next one if it has the same.
-    pub(super) last_resources: Option<Arc<Resources>>,
+    pub(super) latest_parts: LatestParts,
     /// Whether the scheduler has ever sent the framework's ID, and so knows it.
     pub(super) has_said_id: bool,
     /// Cached message that describes the framework to agents. It is sent to each agent that
@@ -127,7 +126,7 @@ impl Framework {
             offered: Resources::default(),
             counts: TaskCounts::default(),
             metrics: Arc::default(),
-            last_resources: None,
+            latest_parts: LatestParts::default(),
             has_said_id: false,
             update: OnceLock::new(),
         }
@@ -379,14 +378,21 @@ impl Framework {
     }
 
     pub(crate) fn use_resources(&mut self, resources: &Resources) {
-        self.used += amounts(resources);
-        self.beyond_amounts += u32::from(!are_amounts(resources));
+        if are_amounts(resources) {
+            self.used += resources;
+        } else {
+            self.used += amounts(resources);
+            self.beyond_amounts += 1;
+        }
     }
 
     pub(crate) fn release(&mut self, resources: &Resources) {
-        self.used -= amounts(resources);
-        let gone = u32::from(!are_amounts(resources));
-        self.beyond_amounts = self.beyond_amounts.saturating_sub(gone);
+        if are_amounts(resources) {
+            self.used -= resources;
+        } else {
+            self.used -= amounts(resources);
+            self.beyond_amounts = self.beyond_amounts.saturating_sub(1);
+        }
     }
 
     pub(crate) fn add_task(&mut self, task: Arc<Task>) {
@@ -419,7 +425,7 @@ impl Framework {
     }
 
     pub(crate) fn add_completed(&mut self, task: Arc<Task>) {
-        *self.completed_ids.entry(task.id().clone()).or_default() += 1;
+        increment(&mut self.completed_ids, task.id());
         self.memory.completed += task.bytes();
         self.completed_tasks.push_back(task);
         while (self.completed_tasks.len() > self.completed_limit
@@ -503,16 +509,9 @@ impl Framework {
         self.offered -= amounts(resources);
     }
 
-    /// Wraps `resources` in an `Arc`. Reuses that of the previous task if it is equal.
-    pub(crate) fn share(&mut self, resources: Resources) -> Arc<Resources> {
-        match &self.last_resources {
-            Some(last) if **last == resources => Arc::clone(last),
-            _ => {
-                let shared = Arc::new(resources);
-                self.last_resources = Some(Arc::clone(&shared));
-                shared
-            }
-        }
+    /// Lets a new task share what it has in common with the previous one.
+    pub(crate) fn share(&mut self, task: &mut Task) {
+        task.share(&self.id, &mut self.latest_parts);
     }
 
     /// Removes other tasks and executors than those for which the functions return true.
@@ -539,7 +538,7 @@ impl Framework {
     }
 
     fn appear(&mut self, agent: &AgentId) {
-        *self.presence.entry(agent.clone()).or_default() += 1;
+        increment(&mut self.presence, agent);
     }
 
     fn disappear(&mut self, agent: &AgentId) {
@@ -551,6 +550,13 @@ impl Framework {
 thread_local! {
     /// Number of calls of [`Framework::task`], to test the cost of operations on many tasks.
     pub(crate) static TASK_LOOKUPS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+/// Increments the count of `key`. Unlike `entry`, it searches a new key only once.
+fn increment<K: Ord + Clone>(counts: &mut OrdMap<K, u32>, key: &K) {
+    if let Some(count) = counts.insert(key.clone(), 1) {
+        counts.insert(key.clone(), count + 1);
+    }
 }
 
 /// Decrements the count of `key`, and removes it when it reaches zero.

@@ -118,7 +118,6 @@ impl Master {
         }
         if let Some(framework) = self.frameworks.get_mut(framework_id) {
             framework.metrics_mut().operated(Type::Launch);
-            let resources = framework.share(resources);
             let record = Task::launched(task, framework_id, agent_id, resources);
             self.add_task(turn, record);
         }

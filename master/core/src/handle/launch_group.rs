@@ -131,11 +131,8 @@ impl Master {
             sharing.add(&message.executor.executor_id, task);
             let resources = Resources::from_proto_lossy(&task.resources);
             pool.take(&resources);
-            if let Some(framework) = self.frameworks.get_mut(framework_id) {
-                let resources = framework.share(resources);
-                let record = Task::launched(task, framework_id, agent_id, resources);
-                self.add_task(turn, record);
-            }
+            let record = Task::launched(task, framework_id, agent_id, resources);
+            self.add_task(turn, record);
         }
         if old_form {
             resources_to_old_form(&mut message.executor.resources);

@@ -58,11 +58,12 @@ impl Master {
     }
 
     /// Adds a task to its framework and agent. Its resources count as used if it is live.
-    pub(crate) fn add_task(&mut self, turn: &mut Turn<'_, '_>, task: Task) {
+    pub(crate) fn add_task(&mut self, turn: &mut Turn<'_, '_>, mut task: Task) {
         let live = task.is_live();
         let Some(framework) = self.frameworks.get_mut(task.framework()) else {
             return;
         };
+        framework.share(&mut task);
         let task = Arc::new(task);
         if live {
             framework.use_resources(task.resources());
@@ -146,9 +147,10 @@ impl Master {
             Some(reason) if reason == i32::from(Reason::TaskCheckStatusUpdated)
                 || reason == i32::from(Reason::TaskHealthCheckStatusUpdated)
         );
-        let framework = self.frameworks.get(framework_id);
         if (is_new || checked)
-            && let Some(task) = framework.and_then(|it| it.task(task_id))
+            && self.operators.len() > 0
+            && let Some(framework) = self.frameworks.get(framework_id)
+            && let Some(task) = framework.task(task_id)
         {
             self.tell_of_task(turn, task, || v1::master::Event {
                 task_updated: Some(operator_event::TaskUpdated {

@@ -58,6 +58,7 @@ impl Master {
             .and_then(|state| TaskState::try_from(state).ok());
         let framework_id = FrameworkId::from(&update.framework_id);
         let task_id = TaskId::from(&status.task_id);
+        let is_awaited = agent.awaited_by(&framework_id, &task_id).is_some();
         let task = self
             .frameworks
             .get_mut(&framework_id)
@@ -70,7 +71,9 @@ impl Master {
             task.set_unacknowledged(told, uuid);
             self.update_task(turn, &framework_id, &task_id, &status, latest);
         }
-        self.update_executor_from_status(turn, agent_id, (&framework_id, &task_id), &status);
+        if is_awaited {
+            self.update_executor_from_status(turn, agent_id, (&framework_id, &task_id), &status);
+        }
         let detail = DriverDetail::Update(Some(acknowledgee));
         let told_framework = self.tell(turn, &framework_id, events::update(status), detail);
         is_known && told_framework

@@ -3,7 +3,10 @@
 use std::pin::pin;
 use std::task::{Context, Waker};
 
+use model::Resources;
 use serde::Serialize;
+
+use crate::task::{Task, TaskDetails};
 
 /// A destination for a response.
 pub trait Output: Send {
@@ -36,11 +39,50 @@ pub fn whole(view: impl AsyncFnOnce(&mut Vec<u8>)) -> Vec<u8> {
 /// it holds an iterator with closures.
 pub(super) type Items<'a, T> = Box<dyn Iterator<Item = T> + Send + 'a>;
 
+/// The encoded resources and details of the previous task of a list. Tasks often share them with
+/// their neighbours, and then they are encoded only once.
+#[derive(Default)]
+pub(super) struct SharedParts<'a> {
+    resources: Part<'a, Resources>,
+    details: Part<'a, TaskDetails>,
+}
+
+impl<'a> SharedParts<'a> {
+    /// Returns the bytes that `encode` writes for the task's resources.
+    pub(super) fn resources(&mut self, task: &'a Task, encode: impl FnOnce(&mut Vec<u8>)) -> &[u8] {
+        self.resources.get(task.resources(), encode)
+    }
+
+    /// Returns the bytes that `encode` writes for the task's details.
+    pub(super) fn details(&mut self, task: &'a Task, encode: impl FnOnce(&mut Vec<u8>)) -> &[u8] {
+        self.details.get(task.details(), encode)
+    }
+}
+
+#[derive(Default)]
+struct Part<'a, T> {
+    value: Option<&'a T>,
+    encoded: Vec<u8>,
+}
+
+impl<'a, T> Part<'a, T> {
+    fn get(&mut self, value: &'a T, encode: impl FnOnce(&mut Vec<u8>)) -> &[u8] {
+        let previous = self.value.replace(value);
+        if !previous.is_some_and(|previous| std::ptr::eq(previous, value)) {
+            self.encoded.clear();
+            encode(&mut self.encoded);
+        }
+        &self.encoded
+    }
+}
+
 /// A JSON writer that writes value by value.
 pub(super) struct Json<'a, W> {
     out: &'a mut W,
     /// Whether the next value follows another one in its object or list.
     needs_comma: bool,
+    /// The text of the latest value. Kept to reuse its memory.
+    buffer: Vec<u8>,
 }
 
 impl<'a, W: Output> Json<'a, W> {
@@ -48,6 +90,7 @@ impl<'a, W: Output> Json<'a, W> {
         Self {
             out,
             needs_comma: false,
+            buffer: Vec::new(),
         }
     }
 
@@ -67,7 +110,15 @@ impl<'a, W: Output> Json<'a, W> {
 
     /// Adds all members of `object`, which must serialize as an object.
     pub(super) fn members(&mut self, object: &impl Serialize) {
-        if let [b'{', members @ .., b'}'] = text(object).as_slice()
+        let mut text = std::mem::take(&mut self.buffer);
+        write_text(object, &mut text);
+        self.members_in(&text);
+        self.buffer = text;
+    }
+
+    /// Adds all members in the text of an object.
+    pub(super) fn members_in(&mut self, object: &[u8]) {
+        if let [b'{', members @ .., b'}'] = object
             && !members.is_empty()
         {
             self.separate();
@@ -80,7 +131,8 @@ impl<'a, W: Output> Json<'a, W> {
         self.begin_list(name);
         for item in items {
             self.separate();
-            self.out.write(&text(&item));
+            write_text(&item, &mut self.buffer);
+            self.out.write(&self.buffer);
             self.pause().await;
         }
         self.end_list();
@@ -119,10 +171,13 @@ impl<'a, W: Output> Json<'a, W> {
     }
 }
 
-/// Returns a value as JSON.
-fn text(value: &impl Serialize) -> Vec<u8> {
+/// Replaces the content of `text` by a value as JSON.
+pub(super) fn write_text(value: &impl Serialize, text: &mut Vec<u8>) {
+    text.clear();
     // Serialization only fails for maps with keys that are not strings, which no view has.
-    serde_json::to_vec(value).unwrap_or_else(|_| b"null".to_vec())
+    if serde_json::to_writer(&mut *text, value).is_err() {
+        *text = b"null".to_vec();
+    }
 }
 
 #[cfg(test)]

@@ -9,11 +9,11 @@ use model::endpoint::V0;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use serde::Serialize;
 
-use super::output::{Json, Output};
+use super::output::{Items, Json, Output, SharedParts, write_text};
 use super::v0;
 use crate::frameworks::Framework;
 use crate::snapshot::Snapshot;
-use crate::task::Task;
+use crate::task::{Task, TaskDetails};
 
 /// Filters, order and paging of `/tasks`.
 #[derive(Debug, Clone, Default)]
@@ -60,13 +60,33 @@ pub async fn tasks<W: Output>(snapshot: &Snapshot, query: &TaskQuery, out: &mut 
     let shown = shown.take(query.limit.unwrap_or(usize::MAX));
     let mut json = Json::new(out);
     json.begin_object();
-    json.list("tasks", Box::new(shown.map(|(_, task)| TaskView::of(task))))
-        .await;
+    task_list("tasks", Box::new(shown.map(|(_, task)| task)), &mut json).await;
     json.end_object();
 }
 
+/// Adds a list of tasks as a member.
+pub(super) async fn task_list<W: Output>(
+    name: &str,
+    tasks: Items<'_, &Task>,
+    json: &mut Json<'_, W>,
+) {
+    let mut shared = SharedParts::default();
+    json.begin_list(name);
+    for task in tasks {
+        json.begin_object();
+        json.members(&TaskView::of(task));
+        json.members_in(shared.details(task, |text| {
+            write_text(&DetailsView::of(task.details()), text);
+        }));
+        json.end_object();
+        json.pause().await;
+    }
+    json.end_list();
+}
+
+/// The fields of a task before those of [`DetailsView`].
 #[derive(Serialize)]
-pub(super) struct TaskView<'a> {
+struct TaskView<'a> {
     id: &'a TaskId,
     name: &'a str,
     framework_id: &'a FrameworkId,
@@ -79,6 +99,10 @@ pub(super) struct TaskView<'a> {
     role: &'a str,
     #[serde(serialize_with = "v0")]
     statuses: Vec<v1::TaskStatus>,
+}
+
+#[derive(Serialize)]
+struct DetailsView<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     user: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -92,7 +116,7 @@ pub(super) struct TaskView<'a> {
 }
 
 impl<'a> TaskView<'a> {
-    pub(super) fn of(task: &'a Task) -> Self {
+    fn of(task: &'a Task) -> Self {
         let details = task.details();
         Self {
             id: task.id(),
@@ -105,6 +129,13 @@ impl<'a> TaskView<'a> {
             limits: (!details.limits.is_empty()).then_some(V0(&details.limits)),
             role: task.role().map_or("", |role| role.as_str()),
             statuses: task.statuses().collect(),
+        }
+    }
+}
+
+impl<'a> DetailsView<'a> {
+    fn of(details: &'a TaskDetails) -> Self {
+        Self {
             user: details.user.as_deref(),
             labels: details.labels.as_ref().map(V0),
             discovery: details.discovery.as_deref(),

@@ -12,22 +12,22 @@ use crate::snapshot::Snapshot;
 use crate::task::Task;
 use crate::views::output::Items;
 
-pub(super) fn tasks(snapshot: &Snapshot) -> Items<'_, v1::Task> {
+pub(super) fn tasks(snapshot: &Snapshot) -> Items<'_, &Task> {
     let frameworks = snapshot.all_frameworks();
     let tasks = frameworks.flat_map(|it| it.tasks().values());
-    Box::new(tasks.map(|task| Task::to_proto(task)))
+    Box::new(tasks.map(|task| &**task))
 }
 
-pub(super) fn unreachable_tasks(snapshot: &Snapshot) -> Items<'_, v1::Task> {
+pub(super) fn unreachable_tasks(snapshot: &Snapshot) -> Items<'_, &Task> {
     let frameworks = snapshot.all_frameworks();
     let tasks = frameworks.flat_map(|it| it.unreachable_tasks().values());
-    Box::new(tasks.map(|task| Task::to_proto(task)))
+    Box::new(tasks.map(|task| &**task))
 }
 
-pub(super) fn completed_tasks(snapshot: &Snapshot) -> Items<'_, v1::Task> {
+pub(super) fn completed_tasks(snapshot: &Snapshot) -> Items<'_, &Task> {
     let frameworks = snapshot.all_frameworks();
     let tasks = frameworks.flat_map(Framework::completed_tasks);
-    Box::new(tasks.map(|task| Task::to_proto(task)))
+    Box::new(tasks.map(|task| &**task))
 }
 
 pub(super) fn executors(snapshot: &Snapshot) -> Items<'_, get_executors::Executor> {

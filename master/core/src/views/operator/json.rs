@@ -1,10 +1,13 @@
 //! Large responses of the operator API in Mesos' JSON format.
 
+use messages::json::fields;
+use messages::v1;
 use messages::v1::master::response::Type;
 
 use super::items;
 use crate::snapshot::Snapshot;
-use crate::views::output::{Json, Output};
+use crate::task::Task;
+use crate::views::output::{Items, Json, Output, SharedParts, write_text};
 
 pub(super) async fn answer<W: Output>(snapshot: &Snapshot, kind: Type, out: &mut W) {
     let mut json = Json::new(out);
@@ -43,12 +46,38 @@ async fn write_state<W: Output>(snapshot: &Snapshot, json: &mut Json<'_, W>) {
 
 async fn write_tasks<W: Output>(snapshot: &Snapshot, json: &mut Json<'_, W>) {
     json.begin_member("get_tasks");
-    json.list("tasks", items::tasks(snapshot)).await;
-    json.list("unreachable_tasks", items::unreachable_tasks(snapshot))
-        .await;
-    json.list("completed_tasks", items::completed_tasks(snapshot))
-        .await;
+    task_list("tasks", items::tasks(snapshot), json).await;
+    task_list(
+        "unreachable_tasks",
+        items::unreachable_tasks(snapshot),
+        json,
+    )
+    .await;
+    task_list("completed_tasks", items::completed_tasks(snapshot), json).await;
     json.end_object();
+}
+
+async fn task_list<W: Output>(name: &str, tasks: Items<'_, &Task>, json: &mut Json<'_, W>) {
+    let (mut binary, mut text) = (Vec::new(), Vec::new());
+    let mut shared = SharedParts::default();
+    json.begin_list(name);
+    for task in tasks {
+        let mut write = |encode: fn(&Task, &mut Vec<u8>), text: &mut Vec<u8>| {
+            binary.clear();
+            encode(task, &mut binary);
+            write_text(&fields::<v1::Task>(&binary), text);
+        };
+        json.begin_object();
+        write(Task::encode_head, &mut text);
+        json.members_in(&text);
+        json.members_in(shared.resources(task, |text| write(Task::encode_resources, text)));
+        write(Task::encode_statuses, &mut text);
+        json.members_in(&text);
+        json.members_in(shared.details(task, |text| write(Task::encode_details, text)));
+        json.end_object();
+        json.pause().await;
+    }
+    json.end_list();
 }
 
 async fn write_executors<W: Output>(snapshot: &Snapshot, json: &mut Json<'_, W>) {

@@ -1,131 +1,113 @@
 //! Large responses of the operator API as protobuf.
 //!
 //! They are written in parts. Each part is a complete message with a single item of one list.
-//! Parsers merge consecutive messages.
+//! Parsers merge consecutive messages. A *path* has the numbers of the fields that lead from the
+//! outermost message to an inner one.
 
-use std::iter::{empty, once};
-
-use messages::v1::master::response::{
-    GetAgents, GetExecutors, GetFrameworks, GetState, GetTasks, Type,
-};
-use messages::v1::master::{Response, event::Subscribed};
+use messages::v1::master::response::Type;
 use prost::Message;
+use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
 
 use super::items;
 use crate::snapshot::Snapshot;
-use crate::views::output::{Items, Output};
+use crate::task::Task;
+use crate::views::output::{Items, Output, SharedParts};
 
 pub(super) async fn answer<W: Output>(snapshot: &Snapshot, kind: Type, out: &mut W) {
-    let parts: Items<'_, Response> = match kind {
-        Type::GetState => Box::new(state(snapshot).map(|part| Response {
-            get_state: Some(part),
-            ..Response::default()
-        })),
-        Type::GetTasks => Box::new(tasks(snapshot).map(|part| Response {
-            get_tasks: Some(part),
-            ..Response::default()
-        })),
-        Type::GetExecutors => Box::new(executors(snapshot).map(|part| Response {
-            get_executors: Some(part),
-            ..Response::default()
-        })),
-        Type::GetFrameworks => Box::new(frameworks(snapshot).map(|part| Response {
-            get_frameworks: Some(part),
-            ..Response::default()
-        })),
-        Type::GetAgents => Box::new(agents(snapshot).map(|part| Response {
-            get_agents: Some(part),
-            ..Response::default()
-        })),
-        _ => Box::new(empty()),
-    };
-    write(Box::new(once(super::empty(kind)).chain(parts)), out).await;
+    out.write(&super::empty(kind).encode_to_vec());
+    // The fields of `Response`.
+    match kind {
+        Type::GetState => write_state(snapshot, &[9], out).await,
+        Type::GetAgents => write_agents(snapshot, &[10], out).await,
+        Type::GetFrameworks => write_frameworks(snapshot, &[11], out).await,
+        Type::GetExecutors => write_executors(snapshot, &[12], out).await,
+        Type::GetTasks => write_tasks(snapshot, &[13], out).await,
+        _ => {}
+    }
 }
 
 pub(super) async fn subscribed<W: Output>(snapshot: &Snapshot, out: &mut W) {
-    let parts = state(snapshot).map(|part| Subscribed {
-        get_state: Some(part),
-        ..Subscribed::default()
-    });
-    let parts = once(super::heartbeat()).chain(parts);
-    let events = parts.map(|part| super::subscribed_event(Some(part)));
-    write(Box::new(events), out).await;
+    out.write(&super::subscribed_event(Some(super::heartbeat())).encode_to_vec());
+    // `Event.subscribed.get_state`.
+    write_state(snapshot, &[2, 1], out).await;
 }
 
-async fn write<W: Output, M: Message>(parts: Items<'_, M>, out: &mut W) {
-    for part in parts {
-        out.write(&part.encode_to_vec());
+async fn write_state<W: Output>(snapshot: &Snapshot, path: &[u32], out: &mut W) {
+    write_tasks(snapshot, &below(path, 1), out).await;
+    write_executors(snapshot, &below(path, 2), out).await;
+    write_frameworks(snapshot, &below(path, 3), out).await;
+    write_agents(snapshot, &below(path, 4), out).await;
+}
+
+async fn write_tasks<W: Output>(snapshot: &Snapshot, path: &[u32], out: &mut W) {
+    write_empty(path, out);
+    task_list(&below(path, 2), items::tasks(snapshot), out).await;
+    task_list(&below(path, 5), items::unreachable_tasks(snapshot), out).await;
+    task_list(&below(path, 3), items::completed_tasks(snapshot), out).await;
+}
+
+async fn write_executors<W: Output>(snapshot: &Snapshot, path: &[u32], out: &mut W) {
+    write_empty(path, out);
+    list(&below(path, 1), items::executors(snapshot), out).await;
+}
+
+async fn write_frameworks<W: Output>(snapshot: &Snapshot, path: &[u32], out: &mut W) {
+    write_empty(path, out);
+    list(&below(path, 1), items::frameworks(snapshot), out).await;
+    list(&below(path, 2), items::completed_frameworks(snapshot), out).await;
+}
+
+async fn write_agents<W: Output>(snapshot: &Snapshot, path: &[u32], out: &mut W) {
+    write_empty(path, out);
+    list(&below(path, 1), items::agents(snapshot), out).await;
+    list(&below(path, 2), items::recovered_agents(snapshot), out).await;
+}
+
+async fn list<W: Output, M: Message>(path: &[u32], items: Items<'_, M>, out: &mut W) {
+    let (mut head, mut body) = (Vec::new(), Vec::new());
+    for item in items {
+        body.clear();
+        item.encode_raw(&mut body);
+        write_part(path, &body, &mut head, out);
         out.pause().await;
     }
 }
 
-fn state(snapshot: &Snapshot) -> impl Iterator<Item = GetState> + Send {
-    let tasks = tasks(snapshot).map(|part| GetState {
-        get_tasks: Some(part),
-        ..GetState::default()
-    });
-    let executors = executors(snapshot).map(|part| GetState {
-        get_executors: Some(part),
-        ..GetState::default()
-    });
-    let frameworks = frameworks(snapshot).map(|part| GetState {
-        get_frameworks: Some(part),
-        ..GetState::default()
-    });
-    let agents = agents(snapshot).map(|part| GetState {
-        get_agents: Some(part),
-        ..GetState::default()
-    });
-    tasks.chain(executors).chain(frameworks).chain(agents)
+async fn task_list<W: Output>(path: &[u32], tasks: Items<'_, &Task>, out: &mut W) {
+    let (mut head, mut body) = (Vec::new(), Vec::new());
+    let mut shared = SharedParts::default();
+    for task in tasks {
+        body.clear();
+        task.encode_head(&mut body);
+        body.extend_from_slice(shared.resources(task, |out| task.encode_resources(out)));
+        task.encode_statuses(&mut body);
+        body.extend_from_slice(shared.details(task, |out| task.encode_details(out)));
+        write_part(path, &body, &mut head, out);
+        out.pause().await;
+    }
 }
 
-/// Returns the tasks in parts. Like the other functions, it begins with an empty part, so that the
-/// message is present even without items.
-fn tasks(snapshot: &Snapshot) -> impl Iterator<Item = GetTasks> + Send {
-    let tasks = items::tasks(snapshot).map(|task| GetTasks {
-        tasks: vec![task],
-        ..GetTasks::default()
-    });
-    let unreachable = items::unreachable_tasks(snapshot).map(|task| GetTasks {
-        unreachable_tasks: vec![task],
-        ..GetTasks::default()
-    });
-    let completed = items::completed_tasks(snapshot).map(|task| GetTasks {
-        completed_tasks: vec![task],
-        ..GetTasks::default()
-    });
-    let parts = tasks.chain(unreachable).chain(completed);
-    once(GetTasks::default()).chain(parts)
+/// Writes an empty message, so that it is present even if its lists have no items.
+fn write_empty(path: &[u32], out: &mut impl Output) {
+    write_part(path, &[], &mut Vec::new(), out);
 }
 
-fn executors(snapshot: &Snapshot) -> impl Iterator<Item = GetExecutors> + Send {
-    let parts = items::executors(snapshot).map(|executor| GetExecutors {
-        executors: vec![executor],
-        ..GetExecutors::default()
-    });
-    once(GetExecutors::default()).chain(parts)
+/// Writes an encoded message inside those of its path. `head` is a buffer.
+fn write_part(path: &[u32], body: &[u8], head: &mut Vec<u8>, out: &mut impl Output) {
+    head.clear();
+    let mut inner = path;
+    while let Some((number, rest)) = inner.split_first() {
+        let length = rest.iter().rfold(body.len(), |length, number| {
+            key_len(*number) + encoded_len_varint(length as u64) + length
+        });
+        encode_key(*number, WireType::LengthDelimited, head);
+        encode_varint(length as u64, head);
+        inner = rest;
+    }
+    out.write(head);
+    out.write(body);
 }
 
-fn frameworks(snapshot: &Snapshot) -> impl Iterator<Item = GetFrameworks> + Send {
-    let registered = items::frameworks(snapshot).map(|framework| GetFrameworks {
-        frameworks: vec![framework],
-        ..GetFrameworks::default()
-    });
-    let completed = items::completed_frameworks(snapshot).map(|framework| GetFrameworks {
-        completed_frameworks: vec![framework],
-        ..GetFrameworks::default()
-    });
-    once(GetFrameworks::default()).chain(registered.chain(completed))
-}
-
-fn agents(snapshot: &Snapshot) -> impl Iterator<Item = GetAgents> + Send {
-    let registered = items::agents(snapshot).map(|agent| GetAgents {
-        agents: vec![agent],
-        ..GetAgents::default()
-    });
-    let recovered = items::recovered_agents(snapshot).map(|agent| GetAgents {
-        recovered_agents: vec![agent],
-        ..GetAgents::default()
-    });
-    once(GetAgents::default()).chain(registered.chain(recovered))
+fn below(path: &[u32], number: u32) -> Vec<u32> {
+    [path, &[number]].concat()
 }

@@ -9,14 +9,19 @@ use serde_json::{Value, json as value};
 
 use super::{json, sample};
 use crate::snapshot::Snapshot;
+use crate::testing::{World, launch, task_info};
 use crate::views::operator::{self, Form};
 use crate::views::whole;
 
 /// Reads a message in both forms, and checks that they are equal.
 fn read<M: Described + Serialize>(write: impl Fn(&Snapshot, Form) -> Vec<u8>) -> M {
-    let snapshot = sample().snapshot;
-    let message: M = binary::decode(&write(&snapshot, Form::Protobuf)).unwrap();
-    let shown: M = mesos_json::from_json(&write(&snapshot, Form::Json)).unwrap();
+    read_of(&sample().snapshot, write)
+}
+
+/// Like [`read`], for another cluster than the sample.
+fn read_of<M: Described>(snapshot: &Snapshot, write: impl Fn(&Snapshot, Form) -> Vec<u8>) -> M {
+    let message: M = binary::decode(&write(snapshot, Form::Protobuf)).unwrap();
+    let shown: M = mesos_json::from_json(&write(snapshot, Form::Json)).unwrap();
     assert_eq!(print(&message), print(&shown));
     message
 }
@@ -48,6 +53,59 @@ fn the_state_is_the_same_in_both_forms() {
     let agent = sample.snapshot.agents.get(&sample.agent).unwrap();
     assert_eq!(agents, [agent.to_proto()]);
     assert!(!agents[0].allocated_resources.is_empty());
+}
+
+#[test]
+fn each_part_of_the_state_can_be_read_alone() {
+    let get = |kind| read::<Response>(answer(kind));
+    let parts = response::GetState {
+        get_tasks: get(response::Type::GetTasks).get_tasks,
+        get_executors: get(response::Type::GetExecutors).get_executors,
+        get_frameworks: get(response::Type::GetFrameworks).get_frameworks,
+        get_agents: get(response::Type::GetAgents).get_agents,
+    };
+    assert_eq!(get(response::Type::GetState).get_state, Some(parts));
+}
+
+#[test]
+fn unreachable_tasks_and_recovered_agents_have_their_own_lists() {
+    let state = |world: &World| {
+        let write = answer(response::Type::GetState);
+        let response: Response = read_of(&world.master.snapshot(), write);
+        response.get_state.unwrap()
+    };
+    let mut world = World::new();
+    let lost = world.agent(1, "cpus:4;mem:256");
+    world.agent(2, "cpus:4;mem:256");
+    let (framework, _) = world.framework();
+    world.task(&framework, &lost, "task");
+    world.lose(1, &lost);
+    assert_eq!(state(&world).get_tasks.unwrap().unreachable_tasks.len(), 1);
+    world.fail_over();
+    assert_eq!(state(&world).get_agents.unwrap().recovered_agents.len(), 1);
+}
+
+#[test]
+fn tasks_share_only_equal_details() {
+    let mut world = World::new();
+    let agent = world.agent(1, "cpus:8;mem:1024");
+    let (framework, _) = world.framework();
+    let users = [Some("ann"), Some("ann"), Some("bob"), None];
+    let tasks = users.iter().zip(["a", "b", "c", "d"]).map(|(user, id)| {
+        let mut task = task_info(id, &agent);
+        task.command.as_mut().unwrap().user = user.map(str::to_owned);
+        task
+    });
+    let offer = world.offer(&framework, &agent, "cpus:8;mem:1024");
+    world.accept(&framework, &[&offer], vec![launch(tasks.collect())]);
+    let snapshot = world.master.snapshot();
+
+    let records = snapshot.frameworks.get(&framework).unwrap().tasks();
+    let details: Vec<_> = records.values().map(|it| it.details()).collect();
+    assert!(std::ptr::eq(details[0], details[1]));
+    let response: Response = read_of(&snapshot, answer(response::Type::GetTasks));
+    let shown: Vec<_> = response.get_tasks.unwrap().tasks;
+    assert!(shown.iter().map(|it| it.user.as_deref()).eq(users));
 }
 
 #[test]
@@ -86,7 +144,7 @@ fn statuses_of_command_tasks_have_an_executor_id() {
 
 #[test]
 fn empty_lists_are_shown() {
-    let world = crate::testing::World::new();
+    let world = World::new();
     let snapshot = world.master.snapshot();
     assert_eq!(
         json(&answer(response::Type::GetState)(&snapshot, Form::Json)),
