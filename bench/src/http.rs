@@ -15,6 +15,8 @@ pub struct Connection {
     /// Number of unread bytes in the body or its current chunk.
     unread: usize,
     is_chunked: bool,
+    /// The latest line. Kept to reuse its memory, since the master shares the processors.
+    line: String,
 }
 
 /// The first line of a request or response, and the only header that is needed.
@@ -40,6 +42,7 @@ impl Connection {
             socket: BufReader::with_capacity(BUFFER_BYTES, Socket { stream, peer }),
             unread: 0,
             is_chunked: false,
+            line: String::new(),
         })
     }
 
@@ -64,7 +67,7 @@ impl Connection {
     /// Reads the head of a request or response.
     pub fn head(&mut self) -> io::Result<Head> {
         let mut head = Head {
-            first_line: self.line()?,
+            first_line: self.line()?.to_owned(),
             stream_id: None,
         };
         (self.unread, self.is_chunked) = (0, false);
@@ -73,11 +76,12 @@ impl Connection {
             let Some((name, value)) = line.split_once(':') else {
                 return Ok(head);
             };
-            match name.to_ascii_lowercase().as_str() {
-                "content-length" => self.unread = value.trim().parse().map_err(io::Error::other)?,
-                "transfer-encoding" => self.is_chunked = true,
-                "mesos-stream-id" => head.stream_id = Some(value.trim().to_owned()),
-                _ => {}
+            if name.eq_ignore_ascii_case("content-length") {
+                self.unread = value.trim().parse().map_err(io::Error::other)?;
+            } else if name.eq_ignore_ascii_case("transfer-encoding") {
+                self.is_chunked = true;
+            } else if name.eq_ignore_ascii_case("mesos-stream-id") {
+                head.stream_id = Some(value.trim().to_owned());
             }
         }
     }
@@ -105,11 +109,10 @@ impl Connection {
         self.response("200", body)
     }
 
-    fn line(&mut self) -> io::Result<String> {
-        let mut line = String::new();
-        self.socket.read_line(&mut line)?;
-        line.truncate(line.trim_end().len());
-        Ok(line)
+    fn line(&mut self) -> io::Result<&str> {
+        self.line.clear();
+        self.socket.read_line(&mut self.line)?;
+        Ok(self.line.trim_ascii_end())
     }
 }
 
@@ -121,7 +124,7 @@ impl BufRead for Connection {
                 // The empty line was the end of the previous chunk.
                 size = self.line()?;
             }
-            self.unread = usize::from_str_radix(&size, 16).map_err(io::Error::other)?;
+            self.unread = usize::from_str_radix(size, 16).map_err(io::Error::other)?;
             if self.unread == 0 {
                 self.line()?;
                 self.is_chunked = false;

@@ -97,13 +97,26 @@ impl Master {
 
     /// Returns the resident memory of the master in bytes.
     pub fn resident_bytes(&self) -> Result<f64> {
-        // The other master may be a child process of a script.
-        let port = self.address.port();
-        let process = listener(port).ok_or_else(|| format!("no process listens at {port}"))?;
-        let status = fs::read_to_string(process.join("status"))?;
+        let status = fs::read_to_string(self.process()?.join("status"))?;
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
         let kilobytes = line.and_then(|line| line.split_whitespace().next());
         Ok(kilobytes.ok_or("no VmRSS")?.parse::<f64>()? * 1024.0)
+    }
+
+    /// Returns the processor time that the master has used, also in the kernel.
+    pub fn processor_seconds(&self) -> Result<f64> {
+        let stat = fs::read_to_string(self.process()?.join("stat"))?;
+        let (_, after_name) = stat.rsplit_once(')').ok_or("no name in stat")?;
+        // `utime` and `stime`, in hundredths of a second.
+        let times = after_name.split_whitespace().skip(11).take(2);
+        times.map(|it| Ok(it.parse::<f64>()? / 100.0)).sum()
+    }
+
+    /// Returns the master's folder in /proc.
+    fn process(&self) -> Result<PathBuf> {
+        // The other master may be a child process of a script.
+        let port = self.address.port();
+        Ok(listener(port).ok_or_else(|| format!("no process listens at {port}"))?)
     }
 
     /// Waits until a metric has the given value.

@@ -13,6 +13,7 @@ mod scheduler_deploy;
 mod state_read;
 mod task_latency;
 mod task_rate;
+mod task_watched;
 
 use std::collections::BTreeMap;
 
@@ -36,6 +37,12 @@ pub const CASES: &[Case] = &[
         about: "tasks run to their ends on 200 simulated agents, per second",
         has_reference: true,
         run: task_rate::run,
+    },
+    Case {
+        name: "task.watched",
+        about: "task.rate alone, and while pages, `mesos top` and Prometheus watch the master",
+        has_reference: false,
+        run: task_watched::run,
     },
     Case {
         name: "task.latency",

@@ -11,20 +11,31 @@ use crate::report::Figures;
 use crate::scheduler::Scheduler;
 
 const AGENTS: usize = 200;
+const TASKS: usize = 40_000;
 const TASKS_PER_OFFER: usize = 20;
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
     let master = Master::start(side)?;
-    let tasks = if side.reference.is_none() {
-        100_000
-    } else {
-        4_000
-    };
-    agents::join(&master, AGENTS, 0)?;
+    run_tasks(&master, subscribe(&master)?, TASKS)
+}
+
+/// Adds the agents, and returns a scheduler that has its first offers.
+pub(super) fn subscribe(master: &Master) -> Result<Scheduler> {
+    agents::join(master, AGENTS, 0)?;
     let mut scheduler = Scheduler::subscribe(master.address, "task.rate")?;
     while scheduler.offers.is_empty() {
         scheduler.event()?;
     }
+    Ok(scheduler)
+}
+
+/// Runs tasks to their ends. Returns their rate, and the master's processor time for each.
+pub(super) fn run_tasks(
+    master: &Master,
+    mut scheduler: Scheduler,
+    tasks: usize,
+) -> Result<Figures> {
+    let seconds_before = master.processor_seconds()?;
     let started = Instant::now();
     let (mut launched, mut finished) = (0, 0);
     while finished < tasks {
@@ -38,5 +49,9 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
         }
     }
     let rate = tasks as f64 / started.elapsed().as_secs_f64();
-    Ok(Figures::from([("tasks/s".to_owned(), rate)]))
+    let seconds = master.processor_seconds()? - seconds_before;
+    Ok(Figures::from([
+        ("tasks/s".to_owned(), rate),
+        ("processor µs/task".to_owned(), seconds * 1e6 / tasks as f64),
+    ]))
 }
