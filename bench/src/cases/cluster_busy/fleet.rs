@@ -213,7 +213,14 @@ impl Fleet {
 impl State {
     /// Handles a request such as "POST /slave(7)/mesos.internal.PingSlaveMessage HTTP/1.1".
     fn receive(&mut self, line: &str, body: &[u8], replies: &mut Vec<u8>) -> Result<()> {
-        let number: usize = line.split(['(', ')']).nth(1).unwrap_or(line).parse()?;
+        let Some((number, _)) = line
+            .strip_prefix("POST /slave(")
+            .and_then(|it| it.split_once(')'))
+        else {
+            // Pages make the master ask for usage, which these agents don't measure.
+            return Ok(());
+        };
+        let number: usize = number.parse()?;
         let name = line.split(['/', ' ']).nth(3).unwrap_or_default();
         if number < self.left.len() {
             return Ok(());
