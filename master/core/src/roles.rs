@@ -1,6 +1,6 @@
 //! Roles for views.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use model::ids::FrameworkId;
 use model::{Quantities, Resources, Role};
@@ -118,15 +118,24 @@ impl Snapshot {
         for offer in self.offers.all().values() {
             tally.add(offer.resources().allocations(), |it| &mut it.offered);
         }
+        // A framework has the sum of what it uses, but without ranges, and with hidden roles.
+        let mut summed = HashSet::new();
+        for (id, framework) in self.frameworks.registered() {
+            if framework.uses_amounts_only() && self.hidden_roles.is_empty() {
+                tally.add_used(framework.used());
+                summed.insert(id);
+            }
+        }
         for agent in self.agents.registered().values() {
             tally.add_reservations(agent);
-            agent.used().values().for_each(|used| tally.add_used(used));
+            let others = agent.used().iter().filter(|(id, _)| !summed.contains(id));
+            others.for_each(|(_, used)| tally.add_used(used));
         }
         tally.0
     }
 
-    /// Returns what each role consumes, without the ports and other ranges that its tasks use. Much
-    /// cheaper than [`Self::usage`], because frameworks have the sums of their scalars.
+    /// Returns what each role consumes, without the ports and other ranges that its tasks use. Cheaper
+    /// than [`Self::usage`], because it visits neither offers nor the frameworks of each agent.
     pub fn consumed_scalars(&self) -> BTreeMap<Role, Quantities> {
         let mut tally = Tally::default();
         for agent in self.agents.registered().values() {

@@ -272,6 +272,11 @@ impl Task {
         self.statuses.iter()
     }
 
+    /// Returns the time of the first status, in seconds since 1970.
+    pub(crate) fn started(&self) -> Option<f64> {
+        self.statuses.first_time()
+    }
+
     /// Returns the first status.
     pub fn first_status(&self) -> Option<v1::TaskStatus> {
         self.statuses.iter().next()

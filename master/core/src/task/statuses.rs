@@ -13,6 +13,8 @@ use crate::limits::MAX_STATUSES_PER_TASK;
 const STATUSES: u32 = 8;
 /// Number of the field `state` in `v1::TaskStatus`.
 const STATE: u32 = 2;
+/// Number of the field `timestamp` in `v1::TaskStatus`.
+const TIMESTAMP: u32 = 6;
 
 /// Statuses without their data, oldest first. Cheap to clone.
 ///
@@ -40,6 +42,15 @@ impl Statuses {
 
     pub(super) fn last(&self) -> Option<TaskStatus> {
         self.entries().last().map(|(_, status)| decode(status))
+    }
+
+    /// Returns the time of the first status without decoding it, or 0 if it has none.
+    pub(super) fn first_time(&self) -> Option<f64> {
+        let (_, first) = self.entries().next()?;
+        match field(first, TIMESTAMP) {
+            Some(Value::Fixed64(bits)) => Some(f64::from_bits(bits)),
+            _ => Some(0.0),
+        }
     }
 
     /// Adds a status. It replaces the last one if that has the same state. Returns whether the state
@@ -93,10 +104,18 @@ fn decode(status: &[u8]) -> TaskStatus {
 
 /// Returns the state of an encoded status.
 fn state(status: &[u8]) -> Option<i32> {
+    match field(status, STATE)? {
+        Value::Varint(state) => Some(state as i32),
+        _ => None,
+    }
+}
+
+fn field(status: &[u8], wanted: u32) -> Option<Value<'_>> {
     let mut reader = Reader::new(status);
     loop {
-        if let (STATE, Value::Varint(state)) = reader.field().ok()?? {
-            return Some(state as i32);
+        let (number, value) = reader.field().ok()??;
+        if number == wanted {
+            return Some(value);
         }
     }
 }
@@ -125,6 +144,7 @@ mod tests {
         }));
         let expected = [status(TaskStarting, 1), status(TaskRunning, 3)];
         assert_eq!(statuses.iter().collect::<Vec<_>>(), expected);
+        assert_eq!(statuses.first_time(), Some(1.0));
     }
 
     #[test]

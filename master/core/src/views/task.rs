@@ -1,6 +1,5 @@
 //! Tasks in V0's JSON.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use messages::v1;
@@ -41,26 +40,41 @@ pub enum Order {
     Ascending,
 }
 
+/// A task with the time of its first status, and its position among the matching tasks.
+type Found<'a> = (f64, usize, &'a Task);
+
 /// Writes the response of `/tasks`.
 pub async fn tasks<W: Output>(snapshot: &Snapshot, query: &TaskQuery, out: &mut W) {
     let is_wanted = |id: &str, only: &Option<String>| only.as_ref().is_none_or(|only| only == id);
     let frameworks = snapshot.all_frameworks();
-    let mut found: Vec<(Option<f64>, &Task)> = frameworks
+    let mut found: Vec<Found<'_>> = frameworks
         .filter(|framework| is_wanted(framework.id().as_str(), &query.framework))
         .flat_map(Framework::all_tasks)
         .filter(|task| is_wanted(task.id().as_str(), &query.task))
-        .map(|task| (task.first_status().map(|status| status.timestamp()), task))
+        .enumerate()
+        .map(|(position, task)| (task.started().unwrap_or(f64::NEG_INFINITY), position, task))
         .collect();
-    found.sort_by(|a, b| a.0.partial_cmp(&b.0).unwrap_or(Ordering::Equal));
     // One order is the exact reverse of the other, even for equal times.
-    if query.order == Order::Descending {
-        found.reverse();
+    let order = |a: &Found<'_>, b: &Found<'_>| {
+        let ascending = a.0.total_cmp(&b.0).then(a.1.cmp(&b.1));
+        match query.order {
+            Order::Ascending => ascending,
+            Order::Descending => ascending.reverse(),
+        }
+    };
+    let end = query
+        .limit
+        .unwrap_or(usize::MAX)
+        .saturating_add(query.offset);
+    if end < found.len() {
+        found.select_nth_unstable_by(end, order);
+        found.truncate(end);
     }
+    found.sort_unstable_by(order);
     let shown = found.into_iter().skip(query.offset);
-    let shown = shown.take(query.limit.unwrap_or(usize::MAX));
     let mut json = Json::new(out);
     json.begin_object();
-    task_list("tasks", Box::new(shown.map(|(_, task)| task)), &mut json).await;
+    task_list("tasks", Box::new(shown.map(|(.., task)| task)), &mut json).await;
     json.end_object();
 }
 
