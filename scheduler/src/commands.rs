@@ -389,8 +389,8 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::bool(
         "share_executors",
-        "Run many commands in one container where the agent enforces no limits, which is\n\
-         much faster for short ones. By default, for more than 100 commands.",
+        "Run many commands in one container where the agent does not isolate them, which\n\
+         is much faster for short ones. By default, for more than 100 commands.",
     ),
 ];
 

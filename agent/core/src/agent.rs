@@ -17,6 +17,7 @@ use crate::gc::Gc;
 use crate::handle::operation_queue::OperationQueue;
 use crate::handle::recovery::Recovery;
 use crate::handle::registration;
+use crate::handle::sharing::Sharing;
 use crate::handle::volume_files::VolumeFiles;
 use crate::input::Input;
 use crate::limits::TOTAL_PING_TIMEOUT;
@@ -64,6 +65,7 @@ pub struct Agent {
     /// Executors with tasks that ended during this input. The resources of their containers are
     /// updated once, after the input, because that requires a look at all remaining tasks.
     pub(crate) to_grant: BTreeSet<(FrameworkId, ExecutorId)>,
+    pub(crate) sharing: Sharing,
     /// The state that a restarted agent would find.
     pub(crate) written: Written,
     pub(crate) recovery: Recovery,
@@ -120,6 +122,7 @@ impl Agent {
             streams_by_call: BTreeMap::new(),
             exited_executors: VecDeque::new(),
             to_grant: BTreeSet::new(),
+            sharing: Sharing::default(),
             written: Written::default(),
             recovery: Recovery::FindingContainers,
             is_rebooted: false,
@@ -263,6 +266,7 @@ impl Agent {
             Timer::ExecutorReregistration => self.executor_reregistration_timeout(turn),
             Timer::ExecutorShutdown(id) => self.executor_shutdown_timeout(turn, &id),
             Timer::TaskKill(id) => self.task_kill_timeout(turn, &id),
+            Timer::SharedTaskKill(id, task) => self.shared_kill_timeout(turn, id, task),
             Timer::ExecutorIdle(id) => self.executor_idle_timeout(turn, &id),
             Timer::ExecutorHeartbeat(id) => self.heartbeat(turn, &id),
             Timer::StatusRetry => self.retry_status_updates(turn),

@@ -1,6 +1,6 @@
 //! The agent's timers.
 
-use model::ids::ContainerId;
+use model::ids::{ContainerId, TaskId};
 
 /// The name of a timer. There is at most one timer of each name, and setting it again moves it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -17,6 +17,8 @@ pub enum Timer {
     ExecutorShutdown(ContainerId),
     /// The command executor in this container has not killed its task in time.
     TaskKill(ContainerId),
+    /// The shared executor in this container has not killed this task in time.
+    SharedTaskKill(ContainerId, TaskId),
     /// The shared executor in this container has had no tasks for some time.
     ExecutorIdle(ContainerId),
     /// The next heartbeat for the executor in this container.
@@ -44,7 +46,7 @@ impl Timer {
             Self::ExecutorRegistration(_) => "executor registration timeout",
             Self::ExecutorReregistration => "executor reregistration timeout",
             Self::ExecutorShutdown(_) => "executor shutdown timeout",
-            Self::TaskKill(_) => "kill timeout",
+            Self::TaskKill(_) | Self::SharedTaskKill(..) => "kill timeout",
             Self::ExecutorIdle(_) => "executor idle timeout",
             Self::ExecutorHeartbeat(_) => "executor heartbeat",
             Self::StatusRetry => "status update retry",

@@ -104,6 +104,13 @@ impl Isolation {
         self.contains("cgroups/mem")
     }
 
+    /// Returns whether an isolator gives each container limits or namespaces of its own.
+    pub fn separates_containers(&self) -> bool {
+        let separates =
+            |name: &&str| name.starts_with("cgroups/") || name.starts_with("namespaces/");
+        self.names.iter().any(separates)
+    }
+
     /// Returns whether an isolator assigns GPUs to containers.
     pub fn assigns_gpus(&self) -> bool {
         self.contains(super::gpu::NAME)

@@ -1,5 +1,8 @@
 //! Shutdown of executors. They are asked to end, and killed after a grace period.
 
+use std::sync::Arc;
+
+use imbl::Vector;
 use messages::internal;
 use model::ids::{ContainerId, ExecutorId, FrameworkId};
 use runtime_core::Pid;
@@ -8,7 +11,7 @@ use crate::agent::Agent;
 use crate::effect::Effect;
 use crate::environment::shutdown_grace_period;
 use crate::gc::SandboxPath;
-use crate::state::{ExecutorConnection, ExecutorPhase, FrameworkPhase, Phase};
+use crate::state::{Executor, ExecutorConnection, ExecutorPhase, FrameworkPhase, Phase};
 use crate::timer::Timer;
 use crate::turn::Turn;
 use crate::{events, paths};
@@ -110,9 +113,7 @@ impl Agent {
             .iter()
             .any(|launch| launch.executor_info.executor_id.value == executor_id.as_str());
         framework.completed_executors.push_back(executor);
-        while framework.completed_executors.len() > limit {
-            framework.completed_executors.pop_front();
-        }
+        forget_oldest(&mut framework.completed_executors, limit);
         let delay = self.config.gc_delay;
         let (framework_id, executor_id) = (framework_id.clone(), executor_id.clone());
         let run = SandboxPath::Run(framework_id.clone(), executor_id.clone(), container_id);
@@ -143,6 +144,24 @@ impl Agent {
         for virtual_path in names {
             turn.push(Effect::DetachFile { virtual_path });
         }
+    }
+}
+
+/// Keeps the latest `limit` completed executors. A shared one counts as the executors that its tasks would have had,
+/// since the agent reports all these tasks to a new master.
+fn forget_oldest(completed: &mut Vector<Arc<Executor>>, limit: usize) {
+    let weight = |executor: &Executor| match executor.is_shared() {
+        true => executor.completed.len().max(1),
+        false => 1,
+    };
+    let mut room = limit;
+    let kept = completed.iter().rev().take_while(|executor| {
+        let has_room = room > 0;
+        room = room.saturating_sub(weight(executor));
+        has_room
+    });
+    for _ in kept.count()..completed.len() {
+        completed.pop_front();
     }
 }
 

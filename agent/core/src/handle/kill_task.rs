@@ -74,7 +74,7 @@ impl Agent {
             }
             (ExecutorPhase::Registering | ExecutorPhase::Running, None) => {
                 turn.tell(executor, events::kill(task_id, policy));
-                self.set_kill_deadline(turn, framework_id, &executor_id, policy);
+                self.set_kill_deadline(turn, framework_id, &executor_id, task_id, policy);
             }
         }
     }
@@ -86,6 +86,7 @@ impl Agent {
         turn: &mut Turn<'_, '_>,
         framework_id: &FrameworkId,
         executor_id: &ExecutorId,
+        task_id: &TaskId,
         policy: Option<v1::KillPolicy>,
     ) {
         let config = self.config.clone();
@@ -93,8 +94,7 @@ impl Agent {
             return;
         };
         let runs_command = executor.generated && !is_docker(executor.info.container.as_ref());
-        // The container of a shared executor has other tasks, too.
-        if !runs_command || executor.is_shared() {
+        if !runs_command {
             return;
         }
         let grace = match policy.and_then(|policy| policy.grace_period) {
@@ -102,6 +102,10 @@ impl Agent {
             None => shutdown_grace_period(&config, &executor.info),
         };
         let after = grace + TASK_KILL_MARGIN;
+        if executor.is_shared() {
+            let container_id = executor.container_id.clone();
+            return self.set_shared_kill_deadline(turn, container_id, task_id.clone(), after);
+        }
         let deadline = turn.env.now + after;
         // Schedulers may repeat a kill, so it can only bring the deadline forward.
         if executor

@@ -20,7 +20,7 @@ pub(crate) mod recovery;
 pub(crate) mod registration;
 mod reservations;
 mod run_task;
-mod sharing;
+pub(crate) mod sharing;
 mod shutdown;
 mod status;
 mod subscribe;

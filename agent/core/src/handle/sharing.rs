@@ -4,19 +4,34 @@
 //! just a process of an executor that it shares with others. The agent alone decides that: for the master it is a
 //! command task like any other, and an agent that can't or won't share gives it an executor of its own.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use messages::v1;
-use model::ids::{ContainerId, ExecutorId, FrameworkId};
+use model::ids::{ContainerId, ExecutorId, FrameworkId, TaskId};
 use model::sandbox::SHARE_EXECUTOR_LABEL;
 
 use crate::agent::Agent;
 use crate::command_executor::{self, SHARED_FLAG};
-use crate::config::Config;
 use crate::limits::{MAX_TASKS_PER_SHARED_EXECUTOR, SHARED_EXECUTOR_IDLE_TIME};
 use crate::state::Executor;
 use crate::timer::Timer;
 use crate::turn::Turn;
 
+/// The part of the agent's state that is about shared executors.
+#[derive(Debug, Default)]
+pub(crate) struct Sharing {
+    is_forbidden: bool,
+    /// The tasks whose [`Timer::SharedTaskKill`] is set.
+    kills: BTreeSet<(ContainerId, TaskId)>,
+}
+
 impl Agent {
+    /// Gives each further command task its own container, for an operator who limits or separates containers.
+    pub const fn forbid_shared_executors(&mut self) {
+        self.sharing.is_forbidden = true;
+    }
+
     /// Returns the executor that a command task shares with others: one that has room, or else a new one. Returns
     /// `None` if the task needs its own.
     pub(crate) fn shared_executor(
@@ -25,20 +40,52 @@ impl Agent {
         framework_id: &FrameworkId,
         task: &v1::TaskInfo,
     ) -> Option<v1::ExecutorInfo> {
-        if !asks_to_share(task) || !is_plain(task) || !may_share(&self.config) {
+        let may_share = !self.sharing.is_forbidden
+            && self.config.default_container_info.is_none()
+            && self.config.command_executor.is_ok();
+        if !may_share || !asks_to_share(task) || !is_plain(task) {
             return None;
         }
         // All resources of an executor must be allocated to one role.
         let overhead = command_executor::overhead(task).to_proto();
         let framework = self.framework(framework_id);
         let mut executors = framework.iter().flat_map(|it| it.executors.values());
-        match executors.find(|it| it.has_room() && it.info.resources == overhead) {
+        match executors.find(|it| it.has_room_for(task) && it.info.resources == overhead) {
             Some(executor) => Some((*executor.info).clone()),
             None => {
                 let id = format!("shared-{}", turn.env.uuid());
                 Some(command_executor::shared(&self.config, id, overhead))
             }
         }
+    }
+
+    /// Limits the time for which a shared executor may try to kill a task. A repeated kill doesn't move the deadline.
+    pub(crate) fn set_shared_kill_deadline(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        container_id: ContainerId,
+        task_id: TaskId,
+        after: Duration,
+    ) {
+        let kill = (container_id.clone(), task_id.clone());
+        if self.sharing.kills.insert(kill) {
+            turn.set_timer(Timer::SharedTaskKill(container_id, task_id), after);
+        }
+    }
+
+    /// Destroys the container of a shared executor if a task has outlived its kill.
+    pub(crate) fn shared_kill_timeout(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        container_id: ContainerId,
+        task_id: TaskId,
+    ) {
+        let owner = self.owner_of(&container_id);
+        let executor = owner.and_then(|(framework, executor)| self.executor(&framework, &executor));
+        if executor.is_some_and(|it| it.launched.contains_key(&task_id)) {
+            self.task_kill_timeout(turn, &container_id);
+        }
+        self.sharing.kills.remove(&(container_id, task_id));
     }
 
     /// Gives a shared executor without tasks some time to get further ones.
@@ -79,10 +126,15 @@ impl Executor {
         self.generated && arguments.any(|it| it == SHARED_FLAG)
     }
 
-    fn has_room(&self) -> bool {
+    fn has_room_for(&self, task: &v1::TaskInfo) -> bool {
         let tasks =
             self.queued.len() + self.launched.len() + self.terminated.len() + self.completed.len();
-        self.is_shared() && self.phase.is_live() && tasks < MAX_TASKS_PER_SHARED_EXECUTOR
+        // A task that reuses an ID must not find the folder of its predecessor.
+        let is_new = || self.completed.iter().all(|it| it.task_id != task.task_id);
+        self.is_shared()
+            && self.phase.is_live()
+            && tasks < MAX_TASKS_PER_SHARED_EXECUTOR
+            && is_new()
     }
 
     fn is_idle(&self) -> bool {
@@ -108,23 +160,15 @@ fn is_plain(task: &v1::TaskInfo) -> bool {
         && task.limits.is_empty()
 }
 
-/// Returns whether sharing weakens no limit or container that the operator has set for each task.
-fn may_share(config: &Config) -> bool {
-    !config.cpu_limits
-        && !config.mem_limits
-        && config.default_container_info.is_none()
-        && config.command_executor.is_ok()
-}
-
 #[cfg(test)]
 mod tests {
     use messages::protocol::AgentToMaster;
-    use v1::TaskState::TaskFinished;
+    use v1::TaskState::{TaskFinished, TaskKilled};
     use v1::executor::event::Type;
 
     use super::*;
     use crate::state::ExecutorPhase;
-    use crate::testing::{World, command_task, config, uuid};
+    use crate::testing::{World, command_task, uuid};
 
     fn sharing(id: &str) -> v1::TaskInfo {
         let labels = vec![v1::Label {
@@ -182,10 +226,7 @@ mod tests {
         for task in ["unasked", "fetching"] {
             assert_eq!(executor_of(&world, task), task);
         }
-        let mut world = World::registered_with(Config {
-            mem_limits: true,
-            ..config()
-        });
+        world.agent.forbid_shared_executors();
         world.run(sharing("limited"));
         assert_eq!(executor_of(&world, "limited"), "limited");
     }
@@ -212,11 +253,48 @@ mod tests {
     }
 
     #[test]
-    fn the_kill_of_a_task_never_destroys_the_container_of_the_others() {
-        let (mut world, _, container) = running();
+    fn the_container_is_destroyed_only_if_a_task_outlives_its_kill() {
+        let (mut world, executor, container) = running();
+        world.run(sharing("b"));
+        let deadline = |task: &str| Timer::SharedTaskKill(container.clone(), task.into());
         world.kill("a");
-        assert_eq!(world.event_types(), [Type::Kill]);
-        assert_eq!(world.timer_set(&Timer::TaskKill(container)), None);
+        world.update(&executor, "a", TaskKilled, uuid(1));
+        world.timer(deadline("a"));
+        assert!(!world.destroyed(&container));
+        world.kill("b");
+        assert!(world.timer_set(&deadline("b")).is_some());
+        world.timer(deadline("b"));
+        assert!(world.destroyed(&container));
+    }
+
+    #[test]
+    fn a_reused_task_id_gets_another_executor() {
+        let (mut world, executor, _) = running();
+        world.update(&executor, "a", TaskFinished, uuid(1));
+        world.acknowledge("a", uuid(1));
+        world.run(sharing("a"));
+        assert_ne!(executor_of(&world, "a"), executor);
+    }
+
+    #[test]
+    fn the_history_is_limited_by_the_number_of_tasks() {
+        let mut world = World::registered_with(crate::Config {
+            max_completed_executors_per_framework: 3,
+            ..crate::testing::config()
+        });
+        world.running_command_task("keeps the framework");
+        for tasks in [["a", "b"], ["c", "d"], ["e", "f"]] {
+            tasks.iter().for_each(|task| world.run(sharing(task)));
+            let executor = executor_of(&world, tasks[0]);
+            let container = world.launched(&executor);
+            world.subscribe(&executor);
+            for task in tasks {
+                world.update(&executor, task, TaskFinished, uuid(1));
+                world.acknowledge(task, uuid(1));
+            }
+            world.exited(container, Default::default());
+        }
+        assert_eq!(world.framework().completed_executors.len(), 2);
     }
 
     #[test]
