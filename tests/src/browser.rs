@@ -190,6 +190,8 @@ impl Browser {
     /// Shows the page light and dark, wide and narrow, and takes screenshots. Asserts that it fits
     /// the window and follows the colour scheme.
     pub fn check_looks(&mut self, name: &str) {
+        // The elements of a page are there before its style sheet.
+        self.wait_until("document.readyState == 'complete'");
         for (look, width, is_dark) in LOOKS {
             self.set_look(width, is_dark);
             self.screenshot(&format!("{name}-{look}"));

@@ -157,7 +157,8 @@ pub(super) fn inject(faults: &[Fault], site: &mut Site, random: &mut Random) {
         fault.begin(site, *victim);
     }
     random.wait(4000);
-    aimed.sort_by_key(|(fault, _)| fault.waits());
+    // A server of ZooKeeper can take so long to start that an agent would become unreachable meanwhile.
+    aimed.sort_by_key(|(fault, _)| (fault.waits(), matches!(fault, Fault::KillZooKeeper(_))));
     for (fault, victim) in aimed {
         fault.end(site, victim);
     }

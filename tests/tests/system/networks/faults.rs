@@ -147,13 +147,9 @@ fn the_address_is_given_back_when_the_agent_or_the_machine_dies() {
     ] {
         site.script(step, script);
         site.launch_in_net(step, "true");
-        if state == "TASK_FINISHED" {
-            assert_has(&site.end_of(step), state);
-        }
+        // The agent may die before it has forwarded the task's last update.
         site.restart_agent();
-        if state != "TASK_FINISHED" {
-            assert_has(&site.end_of(step), state);
-        }
+        assert_has(&site.end_of(step), state);
         site.assert_nothing_is_left();
     }
     let hanging = fs::read_to_string(site.networks.path("plugins/hanging")).unwrap();

@@ -85,15 +85,12 @@ fn a_pod_with_two_images_shares_its_network_and_outlives_the_agent() {
     assert!(printed.contains("Read-only"), "{printed}");
     exec("server", "test ! -e /only-in-client && touch /shared/end");
     let ends = std::iter::repeat_with(|| next_status(&mut site.scheduler));
-    let ends = ends.filter(|it| it["state"] != "TASK_RUNNING").take(2);
-    let ends: Vec<_> = ends
-        .map(|it| (it["state"].clone(), it["message"].clone()))
-        .collect();
-    assert_eq!(
-        ends[0],
-        (json!("TASK_FAILED"), json!("Command exited with status 7"))
-    );
-    assert_eq!(ends[1].0, "TASK_KILLED");
+    let ends = Vec::from_iter(ends.filter(|it| it["state"] != "TASK_RUNNING").take(2));
+    // Only the updates of one task have an order.
+    let end_of = |id: &str| ends.iter().find(|it| it["task_id"]["value"] == id).unwrap();
+    assert_eq!(end_of("client")["state"], "TASK_FAILED");
+    assert_eq!(end_of("client")["message"], "Command exited with status 7");
+    assert_eq!(end_of("server")["state"], "TASK_KILLED");
     site.assert_nothing_is_left();
 }
 

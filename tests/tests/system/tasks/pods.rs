@@ -139,6 +139,7 @@ fn a_task_has_only_a_user_and_host_paths_that_its_framework_has_named() {
     framework.launch(&[], &[&[plain, other], &[beside, root]]);
     framework.assert_healthy("other");
     framework.pid("other");
+    let parent = framework.container("plain")["parent"].take();
     assert_eq!(framework.mesos(&["logs", "other"]), "daemon\n");
     assert_eq!(framework.mesos(&["exec", "other", "id", "-un"]), "daemon\n");
     assert_eq!(framework.mesos(&["exec", "plain", "id", "-un"]), "nobody\n");
@@ -146,7 +147,6 @@ fn a_task_has_only_a_user_and_host_paths_that_its_framework_has_named() {
     assert!(message.contains("only if its executor is"), "{message}");
     framework.end("beside", "TASK_KILLED");
 
-    let parent = framework.container("plain")["parent"].take();
     let agent = framework.cluster.agents[0].1;
     let containers = http::get(agent, "/containers").json();
     let mut containers = containers.as_array().unwrap().iter();
