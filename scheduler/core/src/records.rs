@@ -138,6 +138,13 @@ impl WorkloadRecord {
     }
 }
 
+/// Returns all records of a state.
+pub fn dump(state: &State) -> Records {
+    let all = state.workloads.keys().cloned().collect();
+    let writes = changes(&State::default(), state, &all).into_iter();
+    writes.filter_map(|it| Some((it.key, it.value?))).collect()
+}
+
 /// Returns the writes that lead from `old` to `new`, in which only the `touched` workloads differ.
 pub(crate) fn changes(old: &State, new: &State, touched: &BTreeSet<Name>) -> Vec<Write> {
     let mut writes = Vec::new();

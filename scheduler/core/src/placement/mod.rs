@@ -1,14 +1,16 @@
-//! The placement of a task: constraints, the resources of an offer, and the task as Mesos wants it.
+//! The placement of a task: constraints, spreading, the resources of an offer, and the task as Mesos wants it.
 
 mod constraints;
 mod container;
 mod pod;
 mod room;
+mod spread;
 mod task_info;
 
 pub(crate) use constraints::{Constraints, whole_match};
 pub(crate) use pod::task_group;
 pub(crate) use room::{Allotment, Room, shortage_on_idle_agent};
+pub(crate) use spread::{Candidates, Placing};
 pub(crate) use task_info::{TaskParts, inner_port, task_info};
 
 use std::collections::BTreeMap;

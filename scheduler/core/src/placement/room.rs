@@ -55,10 +55,9 @@ impl Room {
                 None => free.add_one(resource.clone()),
             }
         }
-        let (id, domain) = (&offer.agent_id.value, offer.domain.as_ref());
         Self {
             offer: offer.id.clone(),
-            agent: Arc::new(Agent::new(id, &offer.hostname, &offer.attributes, domain)),
+            agent: Agent::of(offer),
             role: role.clone(),
             principal,
             free,

@@ -24,7 +24,7 @@ const MAINTENANCE_LEAD: Duration = Duration::from_secs(300);
 /// Time for which a drain holds unless it is confirmed. The master repeats inverse offers.
 const DRAIN_LEASE: Duration = Duration::from_secs(60);
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Agents {
     /// The agents that make offers, by their IDs.
     pub(super) known: BTreeMap<String, KnownAgent>,
@@ -44,7 +44,7 @@ pub(super) struct Agents {
     drains: BTreeMap<String, Timestamp>,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(super) struct KnownAgent {
     pub(super) agent: Arc<Agent>,
     /// All its resources that the scheduler's role may use, if the master has told them.

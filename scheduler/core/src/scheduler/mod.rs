@@ -8,6 +8,7 @@ mod agents;
 mod apply;
 mod deploy;
 mod deployments;
+mod external;
 mod fit;
 mod launch;
 mod offers;
@@ -116,7 +117,7 @@ pub struct TaskRef {
 }
 
 /// The decision core. All fields but `state` are rebuilt after a failover.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Scheduler {
     config: Config,
     state: State,
@@ -145,7 +146,7 @@ pub struct Scheduler {
 }
 
 /// The launches of a workload that wait for offers.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Demand {
     revision: Arc<Revision>,
     launches: Vec<Launch>,

@@ -1,17 +1,15 @@
 //! Places the waiting launches on offers, and asks for offers only while there are any.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1::Offer;
 
 use super::{Demand, Effect, Scheduler, Timer, Turn};
-use crate::placement::{Constraints, Room};
+use crate::placement::{Candidates, Placing, Room};
 use crate::plan::Launch;
-use crate::spec::Count;
-use crate::state::{Goal, Instance, Phase, Revision, Shortage, Workload};
+use crate::state::{Instance, Revision, Shortage, Workload};
 use crate::{Name, Timestamp};
 
 /// Time for which offers are requested in order to find a discarded volume.
@@ -21,7 +19,7 @@ const VOLUME_SEARCH_TIME: Duration = Duration::from_secs(300);
 const VOLUME_MEMORY: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// The need for offers, as the master last heard it.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct OfferFlow {
     /// Time of the latest subscription.
     pub(super) subscribed: Timestamp,
@@ -53,21 +51,6 @@ struct Market {
     rooms: Vec<Room>,
     /// The room that has each persistent volume.
     volumes: BTreeMap<String, usize>,
-    /// The room to try next. It moves on, so that workloads don't all begin on the same agent.
-    cursor: usize,
-}
-
-/// The placement of one workload's launches.
-struct Placing<'a> {
-    workload: &'a Workload,
-    revision: &'a Revision,
-    constraints: Constraints<'a>,
-    /// Number of its instances of this configuration on each agent.
-    load: BTreeMap<String, u32>,
-    /// Number of times that an offer was of use.
-    used: u64,
-    /// The reason why each room that was tried has no place for one more.
-    shortages: BTreeMap<usize, Shortage>,
 }
 
 impl Scheduler {
@@ -108,7 +91,6 @@ impl Scheduler {
         let mut market = Market {
             rooms: Vec::new(),
             volumes: BTreeMap::new(),
-            cursor: 0,
         };
         for (index, offer) in offers.iter().enumerate() {
             let room = Room::new(offer, &self.config.role, self.config.principal.clone());
@@ -120,23 +102,15 @@ impl Scheduler {
         }
         self.plan_all(turn);
         self.destroy_volumes(&mut market, turn.now);
-        let mut names: Vec<_> = self.demands.keys().cloned().collect();
-        names.sort_by_cached_key(|name| {
-            let workload = self.state.workloads.get(name);
-            let is_urgent = workload
-                .and_then(|it| it.spec().job())
-                .is_some_and(|job| job.high_priority);
-            (
-                !is_urgent,
-                workload.and_then(|it| Some(it.waiting.as_ref()?.since)),
-            )
-        });
-        for name in names {
+        let agents = market.rooms.iter().map(|it| Arc::clone(&it.agent));
+        let mut candidates = Candidates::new(agents.collect());
+        for name in self.demands_by_urgency() {
             if let (Some(mut demand), Some(workload)) = (
                 self.demands.remove(&name),
                 self.state.workloads.get(&name).cloned(),
             ) {
-                demand.launches = self.place(&workload, &demand, &mut market, turn);
+                demand.launches =
+                    self.place(&workload, &demand, &mut market, &mut candidates, turn);
                 self.demands.insert(name, demand);
             }
         }
@@ -150,6 +124,22 @@ impl Scheduler {
         if !unused.is_empty() {
             turn.effects.push(Effect::Decline(unused));
         }
+    }
+
+    /// Returns the workloads that wait for offers, in the order in which they get them.
+    pub(super) fn demands_by_urgency(&self) -> Vec<Name> {
+        let mut names: Vec<_> = self.demands.keys().cloned().collect();
+        names.sort_by_cached_key(|name| {
+            let workload = self.state.workloads.get(name);
+            let is_urgent = workload
+                .and_then(|it| it.spec().job())
+                .is_some_and(|job| job.high_priority);
+            (
+                !is_urgent,
+                workload.and_then(|it| Some(it.waiting.as_ref()?.since)),
+            )
+        });
+        names
     }
 
     /// Destroys the discarded volumes among the offers, and forgets those that are gone.
@@ -179,51 +169,24 @@ impl Scheduler {
         workload: &Workload,
         demand: &Demand,
         market: &mut Market,
+        candidates: &mut Candidates,
         turn: &mut Turn<'_, '_>,
     ) -> Vec<Launch> {
-        let mut placing = Placing::new(workload, &demand.revision);
+        let revision = &*demand.revision;
+        let mut placing = Placing::new(workload, revision);
         let (mut left, mut free) = (Vec::new(), Vec::new());
         for launch in demand.launches.iter().rev() {
             match launch {
-                Launch::Again(id) if self.relaunch(&mut placing, id, market, turn) => {}
+                Launch::Again(id)
+                    if self.relaunch(workload, revision, &mut placing, id, market, turn) => {}
                 Launch::Again(_) => left.push(launch.clone()),
                 _ => free.push(launch.clone()),
             }
         }
-        // Agents without an instance come first, so small services need not look at every offer.
-        let mut loaded = BinaryHeap::new();
-        for _ in 0..market.rooms.len() {
-            let index = market.cursor;
-            let Some(room) = market.rooms.get_mut(index).filter(|_| !free.is_empty()) else {
-                break;
-            };
-            if placing.load_of(room) > 0
-                || self.try_room(&mut placing, &mut free, index, room, turn)
-            {
-                loaded.push(Reverse((placing.load_of(room), index)));
-            }
-            market.cursor = (index + 1) % market.rooms.len();
-        }
-        // `GROUP_BY` may allow an agent after others got an instance.
-        let mut used_before = 0;
-        while !free.is_empty() {
-            let Some(Reverse((_, index))) = loaded.pop() else {
-                if std::mem::replace(&mut used_before, placing.used) == placing.used {
-                    break;
-                }
-                let refused = placing
-                    .shortages
-                    .iter()
-                    .filter(|(_, it)| **it == Shortage::Constraint);
-                loaded.extend(refused.map(|(index, _)| Reverse((0, *index))));
-                continue;
-            };
-            if let Some(room) = market.rooms.get_mut(index)
-                && self.try_room(&mut placing, &mut free, index, room, turn)
-            {
-                loaded.push(Reverse((placing.load_of(room), index)));
-            }
-        }
+        placing.spread(free.len(), candidates, |index| {
+            let room = market.rooms.get_mut(index).ok_or(Shortage::Constraint)?;
+            self.launch_next(&workload.name, revision, &mut free, room, turn)
+        });
         if let Some(waiting) = self
             .edit_quietly(&workload.name)
             .and_then(|it| it.waiting.as_mut())
@@ -239,65 +202,42 @@ impl Scheduler {
         left
     }
 
-    /// Places the last of `launches` in a room. Returns whether it fits.
-    fn try_room(
+    /// Launches the last of `launches` in a room, if it fits.
+    fn launch_next(
         &mut self,
-        placing: &mut Placing<'_>,
+        name: &Name,
+        revision: &Revision,
         launches: &mut Vec<Launch>,
-        index: usize,
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
-    ) -> bool {
-        let spec = &placing.revision.spec;
-        let is_per_agent = spec.service().is_some_and(|it| it.count == Count::PerAgent);
-        let allotment = if self.agents.is_draining(&room.agent.id) {
-            Err(Shortage::Maintenance)
-        } else if !placing.constraints.allow(&room.agent)
-            || (is_per_agent && placing.load_of(room) > 0)
-        {
-            Err(Shortage::Constraint)
-        } else {
-            room.take(&spec.task, &BTreeMap::new(), turn.env)
-        };
-        let allotment = match allotment {
-            Ok(allotment) => allotment,
-            Err(shortage) => {
-                placing.shortages.insert(index, shortage);
-                return false;
-            }
-        };
+    ) -> Result<(), Shortage> {
+        if self.agents.is_draining(&room.agent.id) {
+            return Err(Shortage::Maintenance);
+        }
+        let allotment = room.take(&revision.spec.task, &BTreeMap::new(), turn.env)?;
         let mut instance = Instance {
             created: turn.now,
             ..Instance::default()
         };
         match launches.pop() {
             Some(Launch::Run(number)) => instance.run = Some(number),
-            _ => {
-                instance.id = format!(
-                    "{}.instance-{}",
-                    id_prefix(&placing.workload.name),
-                    turn.env.uuid()
-                )
-            }
+            _ => instance.id = format!("{}.instance-{}", id_prefix(name), turn.env.uuid()),
         }
-        placing.shortages.remove(&index);
-        placing.constraints.add(&room.agent);
-        *placing.load.entry(room.agent.id.clone()).or_default() += 1;
-        placing.used += 1;
-        let (name, revision) = (&placing.workload.name, placing.revision);
         self.launch(name, revision, &instance, allotment, room, turn);
-        true
+        Ok(())
     }
 
     /// Launches an instance where its volumes are. Returns whether an offer has them, and room.
     fn relaunch(
         &mut self,
+        workload: &Workload,
+        revision: &Revision,
         placing: &mut Placing<'_>,
         id: &str,
         market: &mut Market,
         turn: &mut Turn<'_, '_>,
     ) -> bool {
-        let Some(instance) = placing.workload.instances.get(id) else {
+        let Some(instance) = workload.instances.get(id) else {
             return false;
         };
         // The agent may have a new ID, so the volumes tell which one it is.
@@ -316,7 +256,7 @@ impl Scheduler {
                     .iter()
                     .any(|it| it.agent.id == instance.agent.id)
                 && self.lacks_volumes(instance)
-                && let Some(workload) = self.edit(&placing.workload.name)
+                && let Some(workload) = self.edit(&workload.name)
             {
                 workload.instances.remove(id);
                 self.offers.revive();
@@ -328,11 +268,10 @@ impl Scheduler {
             );
             return false;
         };
-        match room.take(&placing.revision.spec.task, &instance.volumes, turn.env) {
+        match room.take(&revision.spec.task, &instance.volumes, turn.env) {
             Ok(allotment) => {
                 placing.used += 1;
-                let (name, revision) = (&placing.workload.name, placing.revision);
-                self.launch(name, revision, instance, allotment, room, turn);
+                self.launch(&workload.name, revision, instance, allotment, room, turn);
                 true
             }
             Err(shortage) => {
@@ -340,38 +279,6 @@ impl Scheduler {
                 false
             }
         }
-    }
-}
-
-impl<'a> Placing<'a> {
-    fn new(workload: &'a Workload, revision: &'a Revision) -> Self {
-        let mut constraints = Constraints::new(&revision.spec.task.constraints);
-        let mut load = BTreeMap::new();
-        // Outdated instances don't count, or a service with one on each host could never be updated.
-        let counts = |instance: &&Arc<Instance>| match instance.volumes.is_empty() {
-            true => {
-                instance.config == revision.config
-                    && instance.goal == Goal::Run
-                    && instance.phase != Phase::Unreachable
-            }
-            false => instance.goal != Goal::Wipe,
-        };
-        for instance in workload.instances.values().filter(counts) {
-            constraints.add(&instance.agent);
-            *load.entry(instance.agent.id.clone()).or_default() += 1;
-        }
-        Self {
-            workload,
-            revision,
-            constraints,
-            load,
-            used: 0,
-            shortages: BTreeMap::new(),
-        }
-    }
-
-    fn load_of(&self, room: &Room) -> u32 {
-        self.load.get(&room.agent.id).copied().unwrap_or(0)
     }
 }
 
