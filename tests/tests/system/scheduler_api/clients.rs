@@ -156,14 +156,17 @@ fn traefik_loses_no_request_in_a_good_and_a_broken_upgrade() {
         return skip::because("busybox is missing");
     }
     let site = Site::start(30_100);
-    let web = |command: &str, version: u8| {
+    // Traefik applies at most one change in 2 seconds, so the usual handover of 3 leaves a busy
+    // machine too little time. Nor may a slow start or response count as a failed check.
+    let web = |command: &str, version: u8, grace: u8| {
         format!(
             "service: web\ninstances: 2\ncommand: {command}\nenv: {{VERSION: {version}}}\n\
-             health: {{path: /, interval: 100ms, grace: 3, failures: 1}}\nrollout: {{max_failures: 1}}\n\
+             health: {{path: /, interval: 100ms, timeout: 60, grace: {grace}, failures: 1}}\n\
+             rollout: {{max_failures: 1, handover: 15}}\n\
              labels: {{traefik.http.routers.web.rule: PathPrefix(`/`)}}"
         )
     };
-    site.deploy(0, &web(WEB_SERVER, 1));
+    site.deploy(0, &web(WEB_SERVER, 1, 60));
     let address: SocketAddr = TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr()
@@ -188,9 +191,9 @@ fn traefik_loses_no_request_in_a_good_and_a_broken_upgrade() {
     let mut versions = Vec::new();
     thread::scope(|scope| {
         let upgrades = scope.spawn(|| {
-            site.deploy(0, &web(&format!("sleep 1; {WEB_SERVER}"), 2));
+            site.deploy(0, &web(&format!("sleep 1; {WEB_SERVER}"), 2, 60));
             // This version runs, but never listens.
-            assert_has(&site.deploy(1, &web("sleep 600", 3)), "It was reverted.");
+            assert_has(&site.deploy(1, &web("sleep 600", 3, 3)), "It was reverted.");
         });
         while !upgrades.is_finished() {
             let answer = http::get(address, "/");
