@@ -269,6 +269,7 @@ impl<P: Plan> Framework<P> {
             return;
         }
         self.kill_unwanted(now);
+        self.ask_about_tasks();
         self.ask_for_offers(now);
         self.set_timer(now, context);
     }
@@ -314,6 +315,19 @@ impl<P: Plan> Framework<P> {
             let agent = self.state.tasks.get(&id).map(|task| task.agent.clone());
             self.killed.insert(id.clone(), now);
             self.kill(id, agent);
+        }
+    }
+
+    fn ask_about_tasks(&mut self) {
+        let ids = self.state.plan.take_questions().into_iter();
+        let with_agent = |id: String| {
+            let value = self.state.tasks.get(&id)?.agent.clone();
+            Some((TaskId { value: id }, Some(AgentId { value })))
+        };
+        let tasks: Vec<_> = ids.filter_map(with_agent).collect();
+        if !tasks.is_empty() {
+            // Without a connection, the next subscription reconciles all tasks.
+            let _ = self.driver.reconcile(tasks);
         }
     }
 

@@ -1,52 +1,37 @@
-//! Runs jobs at their times or after other jobs.
+//! Runs jobs at their times or after other jobs. The scheduler's core decides when.
 
 mod job;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use daemon::flags::{Flag, FlagError, Flags, Program};
-use model::task_state::TaskStateExt as _;
-use scheduler_core::Timestamp;
-use scheduler_core::state::{self, Instance, Runs};
+use messages::v1::Offer;
+use scheduler_core::Name;
+use scheduler_core::request::{Change, Refusal};
+use scheduler_core::spec::Trigger;
+use scheduler_core::state::State;
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use crate::ended::Ended;
 use crate::flags::COMMON;
 use crate::plan::{Needs, Plan, Run, program};
 use crate::tasks::{Task, Tasks};
+use crate::workloads::{Workloads, put};
 
 pub use job::{BadJob, Every, Job, When, check};
+use stored::Stored;
 
 /// Jobs and their progress.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
 pub struct Jobs {
     jobs: BTreeMap<String, Job>,
-    progress: BTreeMap<String, Progress>,
-}
-
-/// Progress of a job.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-struct Progress {
-    /// Time since 1970 when the job was added. Its periods start at this time.
-    met: Duration,
-    /// Number of the last period for which the job became due.
-    time: Option<u64>,
-    /// For jobs that run after others: number of successes of each other job that previous runs
-    /// have used.
-    used: BTreeMap<String, u64>,
-    /// Whether a run is due or in progress.
-    due: bool,
-    /// Number of failures of the current run.
-    failures: u32,
-    /// Earliest time of the next attempt, since 1970.
-    not_before: Duration,
-    /// Number of successful runs.
-    successes: u64,
-    /// Number of runs that failed in all attempts.
-    losses: u64,
-    /// Result of the last run.
-    last: Option<String>,
+    /// Whether the core has yet to learn the jobs. That needs the time, so it waits for a tick.
+    is_unsent: bool,
+    core: Workloads,
 }
 
 impl Jobs {
@@ -57,41 +42,63 @@ impl Jobs {
     /// [`BadJob`] if a job is invalid or would never run.
     pub fn set(&mut self, jobs: BTreeMap<String, Job>) -> Result<(), BadJob> {
         check(&jobs)?;
-        self.progress.retain(|name, _| jobs.contains_key(name));
+        self.is_unsent |= self.jobs != jobs;
         self.jobs = jobs;
         Ok(())
     }
-}
 
-impl Progress {
-    /// Returns the progress in the terms of the scheduler's core. `successes` counts those of a job.
-    fn runs(&self, job: &Job, successes: impl Fn(&String) -> u64) -> Runs {
-        let scheduled = Timestamp::from(self.met);
-        let mut runs = Runs {
-            scheduled,
-            ..Runs::default()
-        };
-        match &job.when {
-            When::Every(every) => {
-                runs.next = Some(every.start_of(self.time.map_or(0, |time| time + 1), scheduled))
-            }
-            When::After(others) => {
-                let has_finished = |other: &&String| {
-                    successes(other) > self.used.get(*other).copied().unwrap_or(0)
-                };
-                runs.finished_parents = others
-                    .iter()
-                    .filter(has_finished)
-                    .filter_map(|it| it.parse().ok())
-                    .collect();
+    /// Gives the core the jobs, if they have changed.
+    fn submit(&mut self) -> Result<(), Refusal> {
+        if !std::mem::take(&mut self.is_unsent) {
+            return Ok(());
+        }
+        let before = self.core.scheduler.state().clone();
+        let names = before.jobs().map(|it| it.name.clone());
+        let removed = names.filter(|name| !self.jobs.contains_key(name.as_str()));
+        let jobs = self.jobs.iter();
+        let jobs =
+            Vec::from_iter(jobs.filter_map(|(name, job)| Some((name.parse::<Name>().ok()?, job))));
+        let present = jobs
+            .iter()
+            .map(|(name, job)| put(name.clone(), job.to_core()));
+        self.core
+            .deploy(removed.map(Change::Remove).chain(present).collect())?;
+        for (name, job) in jobs {
+            let parents = job.parents().iter().filter_map(|it| it.parse().ok());
+            for parent in parents.filter(|it| has_unused_success(&before, &name, it)) {
+                self.core.scheduler.credit_success(&name, parent);
             }
         }
-        runs.active.extend(self.due.then(|| state::Run {
-            failures: self.failures,
-            ..state::Run::default()
-        }));
-        runs
+        Ok(())
     }
+
+    fn advance(&mut self, tasks: &Tasks, now: Duration) -> Result<(), Refusal> {
+        self.core.adopt_all(tasks, now);
+        let submitted = self.submit();
+        self.core.advance(tasks, now);
+        submitted
+    }
+
+    /// Returns the plan as it would be after a tick, which the caller may have left out.
+    fn preview(&self, tasks: &Tasks, now: Duration) -> Self {
+        let mut plan = self.clone();
+        let _ = plan.advance(tasks, now);
+        plan
+    }
+}
+
+/// Returns whether `parent` has a success that no run of `child` has used. In a file, unlike in the
+/// daemon, that includes those from before it became a parent.
+fn has_unused_success(state: &State, child: &Name, parent: &Name) -> bool {
+    if let Some(child) = state.workload(child)
+        && let Some(Trigger::Parents(parents)) = child.spec().job().map(|it| &it.trigger)
+        && parents.contains(parent)
+    {
+        return child.runs.finished_parents.contains(parent);
+    }
+    state
+        .workload(parent)
+        .is_some_and(|it| it.runs.successes > 0)
 }
 
 impl Plan for Jobs {
@@ -103,107 +110,49 @@ impl Plan for Jobs {
         Ok(self.set(jobs)?)
     }
 
-    fn tick(&mut self, _tasks: &Tasks, now: Duration) {
-        let successes: BTreeMap<_, _> = self
-            .progress
-            .iter()
-            .map(|(name, progress)| (name.clone(), progress.successes))
-            .collect();
-        let of = |name: &String| successes.get(name).copied().unwrap_or_default();
-        for (name, job) in &self.jobs {
-            let progress = self
-                .progress
-                .entry(name.clone())
-                .or_insert_with(|| Progress {
-                    met: now,
-                    ..Progress::default()
-                });
-            let mut runs = progress.runs(job, of);
-            runs.advance(&job.to_core(), now.into());
-            if progress.due || runs.active.is_empty() {
-                continue;
-            }
-            match &job.when {
-                When::Every(every) => {
-                    progress.time = Some(every.period_at(now.into(), runs.scheduled))
-                }
-                When::After(others) => {
-                    progress.used = others.iter().map(|it| (it.clone(), of(it))).collect()
-                }
-            }
-            progress.due = true;
-            progress.failures = 0;
-            progress.not_before = now;
+    fn tick(&mut self, tasks: &Tasks, now: Duration) {
+        if let Err(error) = self.advance(tasks, now) {
+            warn!(%error, "ignoring the changed file");
         }
     }
 
     fn wanted(&self, tasks: &Tasks, now: Duration) -> Vec<Run> {
-        let run = |(name, progress): (&String, &Progress)| {
-            let job = self.jobs.get(name)?;
-            let is_ready = progress.due && now >= progress.not_before;
-            let is_running = tasks.of(name).next().is_some();
-            (is_ready && !is_running).then(|| Run {
-                name: name.clone(),
-                command: job.command.clone(),
-                needs: job.resources.clone(),
-            })
-        };
-        self.progress.iter().filter_map(run).collect()
+        self.preview(tasks, now).core.wanted()
+    }
+
+    fn place(
+        &mut self,
+        tasks: &Tasks,
+        offers: &[Offer],
+        now: Duration,
+        take: impl FnMut(&Run, usize) -> bool,
+    ) -> Option<Vec<Run>> {
+        self.tick(tasks, now);
+        Some(self.core.place(offers, take))
+    }
+
+    fn take_questions(&mut self) -> Vec<String> {
+        self.core.take_questions()
+    }
+
+    fn unwanted(&self, tasks: &Tasks) -> Vec<String> {
+        self.preview(tasks, self.core.now).core.unwanted(tasks)
     }
 
     fn needs(&self) -> Vec<&Needs> {
         self.jobs.values().map(|job| &job.resources).collect()
     }
 
-    fn unwanted(&self, tasks: &Tasks) -> Vec<String> {
-        let is_unwanted = |task: &Task| !self.jobs.contains_key(&task.name);
-        let unwanted = tasks.iter().filter(|(_, task)| is_unwanted(task));
-        unwanted.map(|(id, _)| id.clone()).collect()
-    }
-
     fn ended(&mut self, task: &Task, end: &Ended, now: Duration) {
-        let (Some(job), Some(progress)) =
-            (self.jobs.get(&task.name), self.progress.get_mut(&task.name))
-        else {
-            return;
-        };
-        match end {
-            Ended::Finished => {
-                progress.due = false;
-                progress.successes += 1;
-                progress.last = Some("finished".to_owned());
-            }
-            Ended::Failed { state, message } => {
-                progress.last = Some(format!("{}: {message}", state.name()));
-                let mut runs = progress.runs(job, |_| 0);
-                let attempt = Instance {
-                    run: Some(0),
-                    ..Instance::default()
-                };
-                runs.fail(&job.to_core(), &attempt, message.clone(), now.into());
-                progress.failures += 1;
-                match runs.active.first() {
-                    Some(run) => progress.not_before = run.not_before.since(Timestamp(0)),
-                    None => {
-                        progress.due = false;
-                        progress.losses += 1;
-                    }
-                }
-            }
-            // The run is still due.
-            Ended::Lost { .. } => {}
+        if self.is_unsent && self.core.get(&task.name).is_none() {
+            self.core.now = now;
+            self.is_unsent = self.submit().is_err();
         }
+        self.core.ended(task, end, now);
     }
 
-    fn next(&self, _tasks: &Tasks, now: Duration) -> Option<Duration> {
-        let next = |(name, progress): (&String, &Progress)| {
-            if progress.due {
-                return Some(progress.not_before).filter(|retry| *retry > now);
-            }
-            let next = progress.runs(self.jobs.get(name)?, |_| 0).next?;
-            Some(next.since(Timestamp(0)))
-        };
-        self.progress.iter().filter_map(next).min()
+    fn next(&self, tasks: &Tasks, now: Duration) -> Option<Duration> {
+        self.preview(tasks, now).core.next()
     }
 }
 
@@ -218,7 +167,8 @@ const FLAGS: &[Flag] = &[Flag::json(
 
 #[cfg(test)]
 mod tests {
-    use messages::v1::{Offer, TaskState};
+    use messages::v1::TaskState;
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -315,6 +265,42 @@ mod tests {
         };
         end(&mut table, "fetch", &lost, START);
         assert_eq!(names(&mut table, START), ["fetch"]);
+    }
+
+    #[test]
+    fn a_job_that_is_added_later_uses_the_success_of_its_parent() {
+        let mut table = timetable(r#"{"fetch": {"command": "", "every": "10secs"}}"#);
+        assert_eq!(names(&mut table, START), ["fetch"]);
+        end(&mut table, "fetch", &Ended::Finished, START);
+        table.set(serde_json::from_str(CHAIN).unwrap()).unwrap();
+        assert_eq!(names(&mut table, seconds(1)), ["count"]);
+    }
+
+    #[test]
+    fn a_state_from_before_the_core_keeps_its_progress_and_its_task() {
+        let progress = |time: Option<u64>, used, due: bool, successes: u64, last: Option<&str>| {
+            json!({"met": START, "time": time, "used": used, "due": due, "failures": u8::from(due),
+                "not_before": START, "successes": successes, "losses": 1, "last": last})
+        };
+        let progress = json!({
+            "fetch": progress(Some(3), json!({}), true, 2, Some("TASK_FAILED: no")),
+            "count": progress(None, json!({"fetch": 2}), false, 2, Some("finished")),
+            "send": progress(None, json!({"fetch": 1, "count": 2}), false, 0, None),
+        });
+        let jobs: Value = serde_json::from_str(CHAIN).unwrap();
+        let old = json!({"jobs": jobs, "progress": progress});
+        let mut table: Jobs = serde_json::from_value(old).unwrap();
+        let mut tasks = Tasks::default();
+        tasks.add("fetch", &Offer::default(), seconds(31));
+        table.tick(&tasks, seconds(32));
+        assert_eq!(json!(table)["progress"], progress);
+        assert_eq!(table.wanted(&tasks, seconds(32)), []);
+        assert_eq!(table.unwanted(&tasks), [""; 0]);
+
+        // That was its last attempt.
+        table.ended(&tasks.clear()[0], &failed(), seconds(33));
+        assert_eq!(names(&mut table, seconds(39)), [""; 0]);
+        assert_eq!(names(&mut table, seconds(40)), ["fetch"]);
     }
 
     #[test]

@@ -9,8 +9,8 @@
 //!
 //! Each has a [`Plan`], a pure state machine that decides what to run. The actor [`Framework`]
 //! launches and monitors the tasks for all of them. It stores each step before performing it, so a
-//! framework that was killed continues after a restart. Rollouts, backoff, due runs and retries are
-//! decided by the same functions as in the daemon, those of `scheduler_core::plan`.
+//! framework that was killed continues after a restart. The plans for services and jobs wrap the
+//! daemon's core, [`scheduler_core::Scheduler`], which makes their decisions (`workloads.rs`).
 
 pub mod commands;
 mod ended;
@@ -25,6 +25,7 @@ pub mod server;
 pub mod services;
 mod shell;
 mod tasks;
+mod workloads;
 
 pub use ended::Ended;
 pub use framework::{Framework, Settings};

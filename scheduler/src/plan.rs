@@ -4,7 +4,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use daemon::flags::{Flag, Flags, Program};
-use messages::v1::TaskInfo;
+use messages::v1::{Offer, TaskInfo};
 use model::resources::advice;
 use model::{Resources, Role};
 use serde::de::DeserializeOwned;
@@ -46,6 +46,25 @@ pub trait Plan:
     /// Iterates over the same tasks as [`Self::wanted`], for a caller that may not need all.
     fn each_wanted(&self, tasks: &Tasks, now: Duration) -> impl Iterator<Item = Run> {
         self.wanted(tasks, now).into_iter()
+    }
+
+    /// Chooses an offer for each wanted task, and returns those that are left. `take` gets a task
+    /// and the index of an offer, and has it launched there if it fits.
+    ///
+    /// `None` leaves the choice to the framework, which prefers agents with few tasks of the same name.
+    fn place(
+        &mut self,
+        _tasks: &Tasks,
+        _offers: &[Offer],
+        _now: Duration,
+        _take: impl FnMut(&Run, usize) -> bool,
+    ) -> Option<Vec<Run>> {
+        None
+    }
+
+    /// Returns the IDs of the tasks to ask the master about, each once.
+    fn take_questions(&mut self) -> Vec<String> {
+        Vec::new()
     }
 
     /// Adds to a task what [`Run`] does not describe.

@@ -48,25 +48,33 @@ impl<P: Plan> State<P> {
     /// Places the wanted tasks on offers, and adds them to the state.
     pub(super) fn assign(&mut self, offers: Vec<Offer>, role: &Role, now: Duration) -> Assignment {
         let placement = |offer| Placement {
-            room: Room::of(&offer, role),
+            room: Room::of(offer, role),
             offer,
             runs: Vec::new(),
         };
-        let mut offers: Vec<_> = offers.into_iter().map(placement).collect();
+        let mut placements: Vec<_> = offers.iter().map(placement).collect();
         let Self { tasks, plan, .. } = self;
-        let left = plan
-            .each_wanted(tasks, now)
-            .filter_map(|run| place(run, &mut offers, tasks, &*plan));
-        // If one task of a batch does not fit, none does.
-        let most = if P::IS_BATCH { 1 } else { usize::MAX };
+        let take = |run: &Run, index: usize| {
+            let placement = placements.get_mut(index);
+            placement.is_some_and(|it| it.take(run))
+        };
+        let waiting = plan.place(tasks, &offers, now, take).unwrap_or_else(|| {
+            let left = plan
+                .each_wanted(tasks, now)
+                .filter(|run| !place(run, &mut placements, tasks, &*plan));
+            // If one task of a batch does not fit, none does.
+            left.take(if P::IS_BATCH { 1 } else { usize::MAX })
+                .collect()
+        });
         let mut assigned = Assignment {
-            waiting: left.take(most).collect(),
+            waiting,
             ..Assignment::default()
         };
-        for Placement { offer, runs, .. } in offers.into_iter().filter(|it| !it.runs.is_empty()) {
+        placements.retain(|it| !it.runs.is_empty());
+        for Placement { offer, runs, .. } in placements {
             let mut infos = Vec::new();
             for (run, resources) in runs {
-                let id = tasks.add(&run.name, &offer, now);
+                let id = tasks.add(&run.name, offer, now);
                 let entry = tasks.get(&id).cloned().map(Entry::Launched);
                 assigned.entries.extend(entry);
                 let mut info = TaskInfo {
@@ -83,7 +91,7 @@ impl<P: Plan> State<P> {
                 plan.complete(&mut info);
                 infos.push(info);
             }
-            assigned.launches.push((offer.id, infos));
+            assigned.launches.push((offer.id.clone(), infos));
         }
         assigned
     }
@@ -106,16 +114,27 @@ impl<P: Plan> State<P> {
 }
 
 /// An offer, and the tasks that were placed on it.
-struct Placement {
-    offer: Offer,
+struct Placement<'a> {
+    offer: &'a Offer,
     room: Room,
     runs: Vec<(Run, Vec<Resource>)>,
 }
 
-/// Places a task on an offer with enough room, on the agent with the fewest tasks of the same name.
-/// Returns the task if there is none.
-fn place<P: Plan>(run: Run, offers: &mut [Placement], tasks: &Tasks, plan: &P) -> Option<Run> {
-    let load = |it: &Placement| {
+impl Placement<'_> {
+    /// Places a task on the offer. Returns whether it fits.
+    fn take(&mut self, run: &Run) -> bool {
+        let Some(resources) = self.room.take(run.needs.resources()) else {
+            return false;
+        };
+        self.runs.push((run.clone(), resources));
+        true
+    }
+}
+
+/// Places a task of a plan that does not choose itself, on the agent with enough room and the fewest
+/// tasks of the same name. Returns whether there is one.
+fn place<P: Plan>(run: &Run, offers: &mut [Placement<'_>], tasks: &Tasks, plan: &P) -> bool {
+    let load = |it: &Placement<'_>| {
         let running = tasks
             .of(&run.name)
             .filter(|(_, task)| task.agent == it.offer.agent_id.value && !plan.is_leaving(task));
@@ -129,13 +148,7 @@ fn place<P: Plan>(run: Run, offers: &mut [Placement], tasks: &Tasks, plan: &P) -
     if !P::IS_BATCH {
         offers.sort_by_cached_key(load);
     }
-    for placement in offers {
-        if let Some(resources) = placement.room.take(run.needs.resources()) {
-            placement.runs.push((run, resources));
-            return None;
-        }
-    }
-    Some(run)
+    offers.iter_mut().any(|it| it.take(run))
 }
 
 #[cfg(test)]

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use runtime::units::{DurationText, parse_duration};
 use scheduler_core::Timestamp;
-use scheduler_core::spec::{self, Repeat, Schedule, Trigger};
+use scheduler_core::spec::{self, Kind, Repeat, Schedule, Spec, Trigger};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
 use crate::plan::Needs;
+use crate::workloads::{definition, task};
 
 /// Minimum time between two runs of a job.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,7 +35,7 @@ pub struct Job {
 
 impl Job {
     /// Returns the job in the terms of the scheduler's core.
-    pub(super) fn to_core(&self) -> spec::Job {
+    pub(super) fn to_core(&self) -> Spec {
         let trigger = match &self.when {
             When::Every(Every(period)) => {
                 let expression =
@@ -48,11 +49,20 @@ impl Job {
                 Trigger::Parents(others.iter().filter_map(|it| it.parse().ok()).collect())
             }
         };
-        spec::Job {
+        let job = spec::Job {
             trigger,
             retries: self.retries,
             retry_delay: RETRY_DELAY,
             ..spec::Job::default()
+        };
+        definition(task(&self.command, &self.resources), Kind::Job(job))
+    }
+
+    /// Returns the jobs that it runs after.
+    pub(super) fn parents(&self) -> &[String] {
+        match &self.when {
+            When::After(others) => others,
+            When::Every(_) => &[],
         }
     }
 }

@@ -1,235 +1,252 @@
-//! Puts a service of `mesos-services` into the terms of the scheduler's core, which plans it.
+//! Submits services to the core, and finds the order in which their instances can be replaced.
+//!
+//! A file does not say whether two instances can run side by side. So a change starts the new
+//! instance first, and is submitted again in the other order once that proves impossible.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use scheduler_core::Timestamp;
-use scheduler_core::plan::{self, Situation};
-use scheduler_core::spec::{self, Count, KillOrder, Kind, Spec};
-use scheduler_core::state::{Failure, Instance, Phase, Revision, Workload};
+use scheduler_core::request::{Change, Refusal};
+use scheduler_core::spec::{self, Constraint, Count, KillOrder, Kind, Operator, Rollout, Spec};
+use scheduler_core::state::{Deployment, Failure, Outcome, Phase, Workload};
+use scheduler_core::{Name, Timestamp};
 use serde::{Deserialize, Serialize};
-use tracing::warn;
+use tracing::{info, warn};
 
-use super::{Service, Services};
-use crate::tasks::{Task, Tasks};
-
-/// The core's versions for the two definitions that a service's tasks can have.
-const OUTDATED: Timestamp = Timestamp(1);
-const CURRENT: Timestamp = Timestamp(2);
+use super::Services;
+use crate::workloads::{definition, needs, put, task};
 
 /// Time for which a new instance waits for room beside the old ones.
 const ROOM_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The order in which an instance and its successor stop and start.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-enum Order {
-    #[default]
+/// Time for which a trial must run. It is well above the 3 seconds within which the new instances
+/// have failed.
+const TRIAL_UPTIME: Duration = Duration::from_secs(10);
+
+/// Time after which a trial ends without a result, for example for lack of room.
+const TRIAL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The state of a change of a service's command or resources.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Stage {
+    /// Each new instance starts before an old one stops.
     StartFirst,
-    /// The successor starts first, and has waited for an offer since this time.
-    Waiting(Duration),
-    /// The successor starts first, and the user was told that it finds no room.
+    /// The same, and the user was told that it finds no room.
     Stalled,
+    /// Each old instance stops before its successor starts.
     StopFirst,
+    /// New instances have failed beside an old one, for this reason. A further task of the former
+    /// definition runs there. If that fails too, the old instance is in the way, as with a fixed port.
+    Trial(String),
+    /// The change has failed, and the former definition stays.
+    Reverted { has_stopped_first: bool },
 }
 
-/// The change of a service, from the last definition that was good.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) struct Rollout {
-    former: Service,
-    /// The number of the last task that may have the former definition. `None` until the next tick.
-    last_former: Option<u64>,
-    /// Time of the latest change since 1970. `None` until the next tick.
-    started: Option<Duration>,
-    /// Number of new instances that have ended.
-    pub(super) failures: u32,
-    is_reverted: bool,
-    #[serde(default)]
-    order: Order,
-}
-
-impl Rollout {
-    pub(super) fn new(former: Service) -> Self {
-        Self {
-            former,
-            last_former: None,
-            started: None,
-            failures: 0,
-            is_reverted: false,
-            order: Order::StartFirst,
-        }
-    }
-
-    /// Records a further change.
-    pub(super) fn restart(&mut self) {
-        (self.started, self.failures, self.is_reverted) = (None, 0, false);
-        self.order = Order::StartFirst;
-    }
-
-    pub(super) fn begin(&mut self, last_task: u64, now: Duration) {
-        self.last_former.get_or_insert(last_task);
-        self.started.get_or_insert(now);
-    }
-
-    pub(super) fn revert(&mut self) {
-        self.is_reverted = true;
-    }
-
+impl Stage {
     pub(super) fn stops_first(&self) -> bool {
-        self.order == Order::StopFirst
-    }
-
-    /// Has old instances stop first. Returns whether that restarts a rollout that failed in the other order.
-    pub(super) fn stop_first(&mut self) -> bool {
-        let retries = self.is_reverted && !self.stops_first();
-        if retries {
-            self.restart();
-        }
-        self.order = Order::StopFirst;
-        retries
-    }
-
-    /// Returns the time until which a new instance waits for room.
-    pub(super) fn room_deadline(&self) -> Option<Duration> {
-        match self.order {
-            Order::Waiting(since) => Some(since + ROOM_TIMEOUT),
-            _ => None,
+        match self {
+            Self::Reverted { has_stopped_first } => *has_stopped_first,
+            stage => *stage == Self::StopFirst,
         }
     }
 
-    /// Returns the former definition if the new one has failed.
-    pub(super) fn reverted_to(&self) -> Option<&Service> {
-        self.is_reverted.then_some(&self.former)
+    fn is_rolling_out(&self) -> bool {
+        matches!(self, Self::StartFirst | Self::Stalled | Self::StopFirst)
     }
 }
 
 impl Services {
-    pub(super) fn is_reverted(&self, name: &str) -> bool {
-        self.rollouts.get(name).is_some_and(|it| it.is_reverted)
+    /// Gives the core a service as the file and its stage have it.
+    pub(super) fn submit(&mut self, name: &str) -> Result<(), Refusal> {
+        let stage = self.stages.get(name).cloned();
+        if !matches!(stage, Some(Stage::Trial(_))) {
+            self.remove(&trial_name(name))?;
+        }
+        let (Some(service), Ok(parsed)) = (self.services.get(name), name.parse::<Name>()) else {
+            return self.remove(name);
+        };
+        let new = task(&service.command, &service.resources);
+        let former = stage.as_ref().and(self.core.get(name)).and_then(former);
+        let former = former.unwrap_or(&new).clone();
+        let stops_first = stage.as_ref().is_some_and(Stage::stops_first);
+        // The former definition comes first, so that a revert keeps the file's number of instances.
+        let settled = settled(service.instances, stops_first);
+        let spec = definition(former, Kind::Service(settled.clone()));
+        self.core.deploy(vec![put(parsed.clone(), spec)])?;
+        self.core.scheduler.mark_stable(&parsed);
+        if stage.is_some_and(|it| it.is_rolling_out()) {
+            let spec = definition(new, Kind::Service(on_probation(settled)));
+            self.core.deploy(vec![put(parsed, spec)])?;
+        }
+        Ok(())
     }
 
-    pub(super) fn is_outdated(&self, task: &Task) -> bool {
-        let reverted = self.rollouts.get(&task.name).filter(|it| it.is_reverted);
-        let is_good = reverted
-            .and_then(|it| it.last_former)
-            .is_some_and(|last| task.number <= last);
-        let last = self.changed.get(&task.name);
-        !is_good && last.is_some_and(|last| last.is_none_or(|last| task.number <= last))
-    }
-
-    /// Notices a new instance that finds no room. If it is certain to fit into that of an old one, the
-    /// old ones stop first from then on.
-    pub(super) fn watch_room(&mut self, name: &str, tasks: &Tasks, now: Duration) {
-        let is_waiting = !self.is_paused(name, now)
-            && tasks.of(name).any(|(_, task)| self.is_outdated(task))
-            && !self.plan(name, tasks, now).launch.is_empty();
-        let (Some(service), Some(rollout)) = (self.services.get(name), self.rollouts.get_mut(name))
-        else {
+    /// Moves a change to its next stage, by what the core has made of it.
+    pub(super) fn review(&mut self, name: &str) {
+        let (Some(stage), Some(workload)) = (self.stages.get(name), self.core.get(name)) else {
             return;
         };
-        let is_late = rollout.room_deadline().is_some_and(|it| it <= now);
-        let (old, new) = (&rollout.former.resources, &service.resources);
-        rollout.order = match rollout.order {
-            Order::StopFirst => Order::StopFirst,
-            _ if !is_waiting || rollout.is_reverted => Order::StartFirst,
-            Order::StartFirst => Order::Waiting(now),
-            order if !is_late => order,
-            _ if old.resources().contains(new.resources()) => {
+        let next = match stage {
+            Stage::Reverted { .. } => return,
+            Stage::Trial(reason) => match self.core.get(&trial_name(name)) {
+                Some(trial) if trial.deployment.is_some() => return,
+                Some(trial) if trial.rollout_failures > 0 && could_conflict(trial).is_some() => {
+                    warn!("'{name}' can't run twice on one host, so each old instance stops first");
+                    Stage::StopFirst
+                }
+                _ => reverted(name, reason, false),
+            },
+            _ if !is_on_probation(workload) => self.after_failure(name),
+            _ if workload.deployment.is_none() => {
+                info!("all instances of '{name}' are up to date");
+                self.stages.remove(name);
+                return;
+            }
+            _ if self.room_deadline(name).is_none_or(|it| it > self.core.now) => return,
+            _ if fits_into_former(workload) => {
                 warn!("'{name}' finds no room for a further instance, so each old one stops first");
-                Order::StopFirst
+                Stage::StopFirst
             }
             _ => {
                 warn!(
                     "'{name}' finds no room for a new instance. To give it that of an old one, use --stop_first"
                 );
-                Order::Stalled
+                self.stages.insert(name.to_owned(), Stage::Stalled);
+                return;
             }
         };
+        self.stages.insert(name.to_owned(), next);
+        self.unsent.insert(name.to_owned());
     }
 
-    /// Returns what has to change about a service.
-    pub(super) fn plan(&self, name: &str, tasks: &Tasks, now: Duration) -> plan::Plan {
-        let (Some(service), Ok(parsed)) = (self.services.get(name), name.parse()) else {
-            return plan::Plan::default();
-        };
-        let is_changing = tasks.of(name).any(|(_, task)| self.is_outdated(task));
-        let has_ports = service
-            .resources
-            .resources()
-            .iter()
-            .any(|it| it.name() == "ports");
-        // A change without a rollout was begun by a release in which instances always stopped first.
-        let stops_first = has_ports || self.rollouts.get(name).is_none_or(Rollout::stops_first);
-        let revision = Arc::new(revision(service.instances, is_changing, stops_first));
-        let mut workload = Workload::new(parsed, Arc::clone(&revision));
-        for (id, task) in tasks.of(name) {
-            workload
-                .instances
-                .insert(id.clone(), Arc::new(self.instance(id, task)));
+    /// Returns the time since 1970 until which a new instance waits for room beside the old ones.
+    pub(super) fn room_deadline(&self, name: &str) -> Option<Duration> {
+        let workload = self.core.get(name)?;
+        let current = &workload.current;
+        if self.stages.get(name) != Some(&Stage::StartFirst)
+            || workload.tasks().all(|it| it.config == current.config)
+        {
+            return None;
         }
-        let rollout = self.rollouts.get(name).filter(|it| !it.is_reverted);
-        workload.rollout_failures = rollout.map_or(0, |it| it.failures);
-        let failure = self.backoffs.get(name).map(|it| it.last.clone());
-        workload.last_failure = failure.map(|message| Failure {
-            message,
-            ..Failure::default()
-        });
-        let situation = Situation {
-            target: Some(&revision),
-            rollout_started: rollout.and_then(|it| it.started).map(Timestamp::from),
-            agents: None,
-            is_draining: &|_| false,
-            now: now.into(),
-        };
-        plan::plan(&workload, &situation)
+        let since = workload.waiting.as_ref()?.since.max(current.version);
+        let since = workload.delay.map_or(since, |it| since.max(it.until));
+        Some((since + ROOM_TIMEOUT).since(Timestamp(0)))
     }
 
-    fn instance(&self, id: &str, task: &Task) -> Instance {
-        Instance {
-            id: id.to_owned(),
-            config: if self.is_outdated(task) {
-                OUTDATED
-            } else {
-                CURRENT
-            },
-            phase: if task.is_running() {
-                Phase::Running
-            } else {
-                Phase::Staging
-            },
-            // Only the order matters, and tasks of one offer have the same time.
-            staged: Timestamp(task.number),
-            started: Some(task.started.unwrap_or(task.launched).into()),
-            ..Instance::default()
+    /// Returns the stage of a change that the core has reverted, and starts its trial if it needs one.
+    fn after_failure(&mut self, name: &str) -> Stage {
+        let mut past = self.core.scheduler.state().past_deployments.iter().rev();
+        let reason = past.find_map(|it| failure_of(it, name));
+        let reason = reason.unwrap_or("the new one has failed").to_owned();
+        let has_stopped_first = self.stages.get(name).is_some_and(Stage::stops_first);
+        let trial = self.core.get(name).and_then(trial);
+        let trial = trial.zip(trial_name(name).parse().ok());
+        if let Some((spec, trial)) = trial.filter(|_| !has_stopped_first)
+            && self.core.deploy(vec![put(trial, spec)]).is_ok()
+        {
+            info!("'{name}' fails beside an old instance; trying its former definition there");
+            return Stage::Trial(reason);
+        }
+        reverted(name, &reason, has_stopped_first)
+    }
+
+    fn remove(&mut self, name: &str) -> Result<(), Refusal> {
+        match self.core.get(name).map(|it| it.name.clone()) {
+            Some(name) => self.core.deploy(vec![Change::Remove(name)]),
+            None => Ok(()),
         }
     }
 }
 
-/// Returns a service whose instances are replaced one at a time.
-fn revision(instances: u32, is_changing: bool, stops_first: bool) -> Revision {
+/// Returns a service that replaces one instance at a time, and keeps trying.
+pub(super) fn settled(instances: u32, stops_first: bool) -> spec::Service {
     let may_miss = f64::from(u8::from(stops_first));
-    let service = spec::Service {
+    spec::Service {
         count: Count::Fixed(instances),
-        rollout: spec::Rollout {
+        rollout: Rollout {
             min_healthy: 1.0 - may_miss / f64::from(instances.max(1)),
             max_over: 0.0,
-            ..spec::Rollout::default()
+            max_failures: None,
+            progress_timeout: None,
+            ..Rollout::default()
         },
-        kill_order: if is_changing {
-            KillOrder::OldestFirst
-        } else {
-            KillOrder::YoungestFirst
-        },
+        // The framework gives tasks up after `--unreachable_timeout`.
+        unreachable: None,
         ..spec::Service::default()
-    };
-    let spec = Spec {
-        task: spec::Task::default(),
-        kind: Kind::Service(service),
-        notes: BTreeMap::new(),
-    };
-    Revision {
-        version: CURRENT,
-        config: CURRENT,
-        spec,
     }
+}
+
+/// Returns a service whose rollout can fail, and is then reverted.
+fn on_probation(mut service: spec::Service) -> spec::Service {
+    let usual = Rollout::default();
+    service.rollout.max_failures = usual.max_failures;
+    service.rollout.progress_timeout = usual.progress_timeout;
+    service.kill_order = KillOrder::OldestFirst;
+    service
+}
+
+fn is_on_probation(workload: &Workload) -> bool {
+    let service = workload.spec().service();
+    service.is_some_and(|it| it.rollout.max_failures.is_some())
+}
+
+fn former(workload: &Workload) -> Option<&spec::Task> {
+    Some(&workload.revisions.get(&workload.stable?)?.spec.task)
+}
+
+/// Returns whether a new instance is certain to fit into the room of an old one.
+fn fits_into_former(workload: &Workload) -> bool {
+    let both = former(workload).and_then(needs);
+    let both = both.zip(needs(&workload.spec().task));
+    both.is_some_and(|(old, new)| old.resources().contains(new.resources()))
+}
+
+/// Returns the name of a service's trial. No service can have it.
+fn trial_name(name: &str) -> String {
+    format!("{name}.trial")
+}
+
+/// Returns the trial for a reverted service, if its new version has failed beside another instance.
+fn trial(workload: &Workload) -> Option<Spec> {
+    let failure = could_conflict(workload)?;
+    let mut running = workload.tasks().filter(|it| it.phase == Phase::Running);
+    if !running.any(|it| it.agent.host == failure.host) {
+        return None;
+    }
+    let mut task = former(workload)?.clone();
+    task.constraints.push(Constraint {
+        field: "hostname".to_owned(),
+        operator: Operator::Is(failure.host.clone()),
+    });
+    let mut service = settled(1, false);
+    service.rollout = Rollout {
+        min_uptime: TRIAL_UPTIME,
+        max_failures: Some(1),
+        progress_timeout: Some(TRIAL_TIMEOUT),
+        auto_revert: false,
+        ..service.rollout
+    };
+    Some(definition(task, Kind::Service(service)))
+}
+
+/// Returns the last failure, unless the shell could not find or start the program.
+fn could_conflict(workload: &Workload) -> Option<&Failure> {
+    let ends = ["exited with status 126", "exited with status 127"];
+    let failure = workload.last_failure.as_ref();
+    failure.filter(|it| !ends.iter().any(|end| it.message.ends_with(end)))
+}
+
+/// Returns the reason why a deployment has failed, if it has failed for this service.
+fn failure_of<'a>(deployment: &'a Deployment, name: &str) -> Option<&'a str> {
+    let Some((_, Outcome::Failed { reason, .. })) = &deployment.end else {
+        return None;
+    };
+    reason.strip_prefix(name)?.strip_prefix(": ")
+}
+
+fn reverted(name: &str, reason: &str, has_stopped_first: bool) -> Stage {
+    warn!("'{name}' returns to its former definition until the file changes: {reason}");
+    if !has_stopped_first {
+        warn!("if it needs the port or the room of an old instance, use --stop_first");
+    }
+    Stage::Reverted { has_stopped_first }
 }

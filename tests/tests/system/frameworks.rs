@@ -294,7 +294,9 @@ fn services_outlast_a_bad_version_spread_beside_a_waiting_one_and_report_a_stall
 
     write(json!({"command": "exec sleep 600", "resources": "cpus:32"}));
     framework.wait_for_line("'web' waits for an offer of cpus:32");
-    assert!(!framework.printed().contains("killing a task"));
+    let printed = framework.printed();
+    let mut kills = printed.lines().filter(|it| it.contains("killing a task"));
+    assert!(kills.all(|it| it.contains("web.trial.")), "{printed}");
 
     write(good(4));
     framework.wait_for_line("all instances of 'web' are up to date");
@@ -359,4 +361,47 @@ fn a_service_is_updated_in_a_full_cluster() {
     framework.wait_for_line("so each old one stops first");
     framework.wait_for_line("all instances of 'web' are up to date");
     assert_ne!(until_running(&cluster, 1), old);
+}
+
+#[test]
+fn a_service_that_cannot_run_twice_on_a_host_is_updated_without_a_flag() {
+    let cluster = Cluster::start();
+    let port = cluster.folder.path().join("port").display().to_string();
+    let start = |seconds: u32| {
+        // The lock stands in for a fixed port.
+        let command = format!("exec flock --nonblock --no-fork {port} sleep {seconds}");
+        let services = json!({"web": {"command": command}});
+        Tool::new(&cluster, "mesos-services", "http").start(&[&format!("--services={services}")])
+    };
+    let mut framework = start(600);
+    let old = until_running(&cluster, 1);
+    until("the port was never taken", || {
+        fs::metadata(&port).map_err(|error| error.to_string())
+    });
+    assert_eq!(framework.terminate().code(), Some(0));
+    let framework = start(601);
+    framework.wait_for_line("all instances of 'web' are up to date");
+    assert_ne!(until_running(&cluster, 1), old);
+}
+
+#[test]
+fn running_tasks_in_a_state_from_before_the_core_are_adopted() {
+    let cluster = Cluster::start();
+    let tool = Tool::new(&cluster, "mesos-services", "http");
+    let services = |instances: u8| {
+        let services = json!({"web": {"command": "exec sleep 600", "instances": instances}});
+        format!("--services={services}")
+    };
+    let mut framework = tool.start(&[&services(2)]);
+    let old = until_running(&cluster, 2);
+    assert_eq!(framework.terminate().code(), Some(0));
+    let mut state = tool.stored();
+    state["plan"] = json!({"services": state["plan"]["services"], "trouble": {}, "changed": {}});
+    fs::write(&tool.state, state.to_string()).unwrap();
+
+    let framework = tool.start(&[&services(3)]);
+    framework.wait_for_lines(1, &["update", "web.3", "TASK_RUNNING"]);
+    let all = until_running(&cluster, 3);
+    assert!(old.iter().all(|task| all.contains(task)), "{all:?}");
+    assert!(!framework.printed().contains("killing a task"));
 }
