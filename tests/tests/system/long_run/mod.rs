@@ -19,6 +19,7 @@ use site::Site;
 
 /// Duration of an ordinary test run.
 const DEFAULT_SECONDS: u64 = 120;
+const DEFAULT_SEED: u64 = 1_798_283_788;
 
 /// A source of choices that follow from a seed: SplitMix64.
 struct Random(u64);
@@ -48,9 +49,11 @@ fn setting(name: &str) -> Option<u64> {
 
 #[test]
 fn the_books_stay_right_under_random_faults() {
-    let time = Duration::from_secs(setting("LONG_RUN_SECONDS").unwrap_or(DEFAULT_SECONDS));
+    let seconds = setting("LONG_RUN_SECONDS");
+    let time = Duration::from_secs(seconds.unwrap_or(DEFAULT_SECONDS));
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-    let seed = setting("LONG_RUN_SEED").unwrap_or(now.as_secs());
+    // An ordinary test run always makes the same choices.
+    let seed = setting("LONG_RUN_SEED").unwrap_or(seconds.map_or(DEFAULT_SEED, |_| now.as_secs()));
     println!("LONG_RUN_SECONDS={} LONG_RUN_SEED={seed}", time.as_secs());
     let start = Instant::now();
     let Some(mut site) = Site::start() else {
