@@ -111,6 +111,27 @@ impl Processes {
             .await
     }
 
+    /// Returns whether a task would have had a command executor of its own, but shares one.
+    const fn is_shared_by(&self, task: &TaskInfo) -> bool {
+        self.shared.is_some() && task.executor.is_none()
+    }
+
+    /// Starts a task's command. As make(1) does, a shared executor saves the shell if the command needs none. If
+    /// that fails, the shell reports why, with its usual message and status.
+    fn spawn_task(
+        &self,
+        command: &Command,
+        task: &TaskInfo,
+    ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
+        if self.is_shared_by(task)
+            && let Some(direct) = command.without_shell()
+            && let Ok(started) = self.spawn(&direct, Purpose::Task)
+        {
+            return Ok(started);
+        }
+        self.spawn(command, Purpose::Task)
+    }
+
     /// Starts a command in a new process group, and in the folder of its task if that has one.
     fn spawn(
         &self,
@@ -135,9 +156,9 @@ impl Processes {
                     Purpose::Task => stdout,
                     Purpose::Check => stderr.try_clone()?,
                 };
-                starting
-                    .env("MESOS_SANDBOX", &folder.path)
-                    .env("MESOS_DIRECTORY", &folder.path);
+                for name in ["MESOS_SANDBOX", "MESOS_DIRECTORY", "PWD"] {
+                    starting.env(name, &folder.path);
+                }
                 starting.stdout(stdout).stderr(stderr);
                 return folder.enter(|| self.children.spawn(&mut starting));
             }
@@ -222,7 +243,7 @@ impl Machine for Processes {
         let mut command = self.setting.command_of(task);
         if let Ok(command) = &mut command {
             // Scripts use this to tell command tasks apart, since their own executors have their IDs.
-            if self.shared.is_some() && task.executor.is_none() {
+            if self.is_shared_by(task) {
                 let id = task.task_id.value.clone();
                 command
                     .variables
@@ -236,7 +257,7 @@ impl Machine for Processes {
             // Starting the command blocks this thread for a while, so send the TASK_STARTING update first.
             tokio::task::yield_now().await;
             processes.prepare(&task).await?;
-            let (pid, exit) = processes.spawn(&command, Purpose::Task)?;
+            let (pid, exit) = processes.spawn_task(&command, &task)?;
             // Each machine starts one task.
             let _ = processes.task.leader.set(pid);
             let name = format!("process {pid}");

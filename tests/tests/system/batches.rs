@@ -30,6 +30,8 @@ fn each_command_has_its_own_folder_output_and_end() {
         "exec sleep 1000",
         "sleep 1000 & echo $!",
         "exec sleep 1000",
+        "/bin/echo without  a shell",
+        "./missing",
     ];
     fs::write(folder.join("commands"), commands.join("\n")).unwrap();
     let flags = ["--share_executors", "--env=WHO=me", "--no-quiet"];
@@ -43,6 +45,8 @@ fn each_command_has_its_own_folder_output_and_end() {
         (3, "RUNNING"),
         (4, "FINISHED"),
         (5, "RUNNING"),
+        (6, "FINISHED"),
+        (7, "FAILED"),
     ] {
         run.wait_for_lines(1, &[&format!("command-{task}."), &format!("TASK_{state}")]);
     }
@@ -53,13 +57,15 @@ fn each_command_has_its_own_folder_output_and_end() {
     );
     let why = printed(&cluster, &["why", "command-2"]);
     assert!(why.contains("status 3") && why.ends_with("broken"), "{why}");
+    assert_eq!(printed(&cluster, &["logs", "command-6"]), "without a shell");
+    assert!(printed(&cluster, &["why", "command-7"]).contains("status 127"));
     wait_for_end(printed(&cluster, &["logs", "command-4"]).parse().unwrap());
 
     printed(&cluster, &["kill", "command-3"]);
     assert!(printed(&cluster, &["ps"]).contains("command-5"));
     printed(&cluster, &["kill", "command-5"]);
     assert_eq!(run.wait().code(), Some(2));
-    assert!(run.printed().contains("2 of 5 commands finished"));
+    assert!(run.printed().contains("3 of 7 commands finished"));
     wait_for_metric(agent, "slave/executors_terminated", |count| count == 1.0);
 }
 
