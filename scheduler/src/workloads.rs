@@ -1,6 +1,8 @@
 //! The scheduler's core inside a [`Plan`](crate::Plan). `mesos-services` and `mesos-jobs` give it
 //! their definitions and tell it of the framework's tasks, and it makes their decisions.
 
+mod stored;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,20 +10,17 @@ use std::time::Duration;
 use messages::v1::{Offer, TaskId, TaskState, TaskStatus};
 use model::Role;
 use runtime::{Env, Time};
-use scheduler_core::records;
 use scheduler_core::request::{Change, Expect, Refusal, Request};
 use scheduler_core::spec::{self, Command, Kind, Spec};
 use scheduler_core::state::{Agent, Goal, Instance, Revision, State, Workload};
 use scheduler_core::{Config, Effect, Input, Name, Scheduler, Timestamp, Version};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::ended::Ended;
 use crate::plan::{Needs, Run};
 use crate::tasks::{Task, Tasks};
 
-/// Version of [`Stored`].
-const FORMAT: u32 = 1;
+use stored::{Stored, StoredTask};
 
 /// The label of a definition that has its resources. They can be any that Mesos knows, so the
 /// framework matches them with offers.
@@ -40,22 +39,13 @@ pub(crate) struct Workloads {
     pub(crate) now: Duration,
     /// The number of the last task that the core was told of.
     adopted: u64,
+    /// The earlier tasks of a state file, by their IDs, until the core has adopted them again.
+    restored: BTreeMap<String, StoredTask>,
     inherited: Inherited,
     /// The core's source of IDs for deployments. They only have to differ.
     serial: u64,
     /// The tasks whose state the core wants to know.
     questions: BTreeSet<String>,
-}
-
-/// The stored form of [`Workloads`].
-#[derive(PartialEq, Serialize, Deserialize)]
-struct Stored {
-    format: u32,
-    adopted: u64,
-    inherited: Inherited,
-    serial: u64,
-    /// The same records as in the daemon's store.
-    records: BTreeMap<String, Value>,
 }
 
 /// Returns the core's form of a command with its resources.
@@ -124,6 +114,7 @@ impl Workloads {
             scheduler: Scheduler::new(config, state, Timestamp(0)),
             now: Duration::ZERO,
             adopted: 0,
+            restored: BTreeMap::new(),
             inherited,
             serial: 0,
             questions: BTreeSet::new(),
@@ -164,6 +155,7 @@ impl Workloads {
     pub(crate) fn advance(&mut self, tasks: &Tasks, now: Duration) {
         self.adopt_all(tasks, now);
         self.adopted = tasks.launched();
+        self.restored.clear();
         self.inherited.clear();
         for (id, task) in tasks.iter() {
             let state = task.state.as_deref().and_then(TaskState::from_str_name);
@@ -255,14 +247,17 @@ impl Workloads {
     }
 
     fn adopt(&mut self, id: &str, task: &Task, started: Option<Duration>) {
-        if task.number <= self.adopted || self.instance(&task.name, id).is_some() {
+        let restored = self.restored.remove(id);
+        let is_new = task.number > self.adopted && self.instance(&task.name, id).is_none();
+        if !is_new && restored.is_none() {
             return;
         }
         let Ok(name) = task.name.parse() else {
             return;
         };
         let mut versions = self.inherited.get(&task.name).into_iter().flatten();
-        let version = versions.find(|(last, _)| task.number <= *last);
+        let inherited = versions.find(|(last, _)| task.number <= *last);
+        let version = restored.map(|it| it.version).or(inherited.map(|it| it.1));
         let instance = Instance {
             id: id.to_owned(),
             task_id: id.to_owned(),
@@ -274,9 +269,13 @@ impl Workloads {
             // Only the order matters, and tasks of one offer have the same time.
             staged: Timestamp(task.number),
             started: started.map(Timestamp::from),
+            goal: match restored.is_some_and(|it| it.is_stopping) {
+                true => Goal::Stop,
+                false => Goal::Run,
+            },
             ..Instance::default()
         };
-        let (version, now) = (version.map(|it| it.1), self.now.into());
+        let now = self.now.into();
         self.scheduler.adopt(&name, instance, version, now);
     }
 
@@ -305,62 +304,5 @@ impl Workloads {
 impl Default for Workloads {
     fn default() -> Self {
         Self::new(State::default(), Inherited::new())
-    }
-}
-
-impl PartialEq for Workloads {
-    /// Compares the parts that are stored.
-    fn eq(&self, other: &Self) -> bool {
-        (self.adopted, &self.inherited) == (other.adopted, &other.inherited)
-            && (self.scheduler.state() == other.scheduler.state()
-                || Stored::from(self.clone()) == Stored::from(other.clone()))
-    }
-}
-
-// === impl Stored ===
-
-impl From<Workloads> for Stored {
-    /// Leaves out the history, since the whole file is written at each change.
-    fn from(workloads: Workloads) -> Self {
-        let mut state = workloads.scheduler.state().clone();
-        state.past_deployments.clear();
-        for (name, workload) in &workloads.scheduler.state().workloads {
-            let mut workload = Workload::clone(workload);
-            workload.runs.history.clear();
-            let mut used = BTreeSet::from([workload.current.version]);
-            used.extend(workload.instances.values().map(|it| it.version));
-            used.extend(workload.stable);
-            let revisions = workload.revisions.into_iter();
-            workload.revisions = revisions.filter(|it| used.contains(&it.0)).collect();
-            state.workloads.insert(name.clone(), Arc::new(workload));
-        }
-        let parse = |(key, json): (_, Vec<u8>)| Some((key, serde_json::from_slice(&json).ok()?));
-        let records = records::dump(&state).into_iter().filter_map(parse);
-        Self {
-            format: FORMAT,
-            adopted: workloads.adopted,
-            inherited: workloads.inherited,
-            serial: workloads.serial,
-            records: records.collect(),
-        }
-    }
-}
-
-impl TryFrom<Stored> for Workloads {
-    type Error = String;
-
-    fn try_from(stored: Stored) -> Result<Self, String> {
-        if stored.format > FORMAT {
-            let format = stored.format;
-            return Err(format!("it has the format {format} of a later release"));
-        }
-        let encode = |(key, value): (_, Value)| (key, value.to_string().into_bytes());
-        let records = stored.records.into_iter().map(encode).collect();
-        let state = records::load(&records).map_err(|error| error.to_string())?;
-        Ok(Self {
-            adopted: stored.adopted,
-            serial: stored.serial,
-            ..Self::new(state, stored.inherited)
-        })
     }
 }

@@ -344,6 +344,23 @@ fn a_state_with_a_rollout_continues_it_or_stays_reverted() {
 }
 
 #[test]
+fn a_change_has_the_same_result_if_the_program_restarts_after_each_step() {
+    for (command, result) in [("listen better", "listen better"), ("bad", "listen")] {
+        let mut cluster = Cluster::new(&[9, 9], "listen", 2);
+        cluster.plan.set(file(command, 2)).unwrap();
+        cluster.fewest = 2;
+        for _ in 0..60 {
+            cluster.step();
+            let restored = serde_json::from_value(json!(cluster.plan)).unwrap();
+            assert_eq!(cluster.plan, restored);
+            cluster.plan = restored;
+        }
+        assert_eq!(cluster.running(), [result; 2]);
+        assert_eq!(cluster.fewest, 1);
+    }
+}
+
+#[test]
 fn a_state_of_a_later_release_is_refused() {
     let mut plan = json!(Services::default());
     plan["core"]["format"] = json!(2);
