@@ -4,8 +4,7 @@
 //! when nothing has been sent for a while.
 //!
 //! Messages name their own senders, so anybody can make a node connect to any address by asking for
-//! a response. Therefore all connections share one client's [`Places`], until they are both made
-//! and linked.
+//! a response. Therefore all connections share one client's [`Places`], until they are linked.
 
 mod connection;
 mod queue;

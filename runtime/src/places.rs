@@ -14,13 +14,13 @@ use crate::sync::lock;
 const FAIR_FRACTION: usize = 10;
 
 /// The address of the other side. `None` stands for all clients of a domain socket, and for all
-/// outgoing connections that are no established links: anybody can name their addresses.
+/// outgoing connections that are no links: anybody can name their addresses.
 type Client = Option<IpAddr>;
 
 /// The use of a connection. A client loses its connections in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Use {
-    /// No request has arrived, or an outgoing connection is no established link.
+    /// No request has arrived, or an outgoing connection is no link.
     Silent,
     /// The first request only reads.
     Reads,

@@ -381,7 +381,7 @@ fn id_and_name(id: &v1::TaskId, name: &str) -> (TaskId, Arc<str>) {
 
 /// Replaces `new` by `latest` if they are equal. Otherwise `new` becomes the latest.
 fn share<T: PartialEq>(new: &mut Arc<T>, latest: &mut Arc<T>) {
-    match new == latest {
+    match Arc::ptr_eq(new, latest) || new == latest {
         true => *new = Arc::clone(latest),
         false => *latest = Arc::clone(new),
     }

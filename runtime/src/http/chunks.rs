@@ -89,6 +89,8 @@ impl Chunks {
         let (mut finish, finished) = oneshot::channel::<()>();
         thread.spawn(async move {
             tokio::select! {
+                // An abandoned response must not begin.
+                biased;
                 () = finish.closed() => {}
                 () = write => {}
             }

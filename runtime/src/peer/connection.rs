@@ -59,10 +59,10 @@ impl State {
         self.update_place(peer.address);
     }
 
-    /// Counts an established link for its own address, so that floods of other connections can't close it.
+    /// Counts a link for its own address, so that floods of other connections can't close it. This holds before
+    /// it is established, too: after a failover, a master connects to all its agents at once.
     fn update_place(&mut self, address: SocketAddr) {
-        if self.is_connected
-            && self.was_linked
+        if self.was_linked
             && let Some(place) = &mut self.place
         {
             place.assign(Some(address.ip()), Use::Calls);
@@ -87,6 +87,7 @@ impl Peer {
     ) -> Arc<Self> {
         let (place, evicted) = node.inner.peers.places.take_anyway(None);
         state.place = Some(place);
+        state.update_place(address);
         let peer = Arc::new(Self {
             address,
             created: Instant::now(),
@@ -171,11 +172,7 @@ impl Peer {
             connected = connect => connected.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??,
             () = self.replaced.notified() => return Ok(End::Replaced),
         };
-        {
-            let mut state = lock(&self.state);
-            state.is_connected = true;
-            state.update_place(self.address);
-        }
+        lock(&self.state).is_connected = true;
         let (reader, writer) = tokio::io::split(socket);
         tokio::select! {
             biased;

@@ -7,7 +7,7 @@ use model::ids::AgentId;
 use crate::frameworks::Client;
 
 /// The client of each agent that is being admitted, is registered, or may return. It is `None` for
-/// those of earlier masters.
+/// those of earlier masters, until they return.
 #[derive(Debug, Default)]
 pub(crate) struct Origins {
     agents: BTreeMap<AgentId, Client>,
@@ -25,6 +25,11 @@ impl Origins {
 
     pub(crate) fn contains(&self, id: &AgentId) -> bool {
         self.agents.contains_key(id)
+    }
+
+    /// Returns whether an agent is from an earlier master, and has not returned.
+    pub(crate) fn is_inherited(&self, id: &AgentId) -> bool {
+        self.agents.get(id) == Some(&None)
     }
 
     pub(crate) fn add(&mut self, id: &AgentId, client: Client) {

@@ -73,6 +73,8 @@ impl Master {
                 return;
             }
             self.count_agent(turn, from, &id);
+        } else if self.agents.origins.is_inherited(&id) {
+            self.count_agent(turn, from, &id);
         }
         // Whether the agent has the same description as before. `None` if it was neither registered
         // nor recovered.

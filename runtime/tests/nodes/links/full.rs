@@ -110,6 +110,33 @@ fn messages_queued_for_a_broken_connection_count_as_lost() {
 }
 
 #[test]
+fn a_burst_of_links_to_different_machines_may_exceed_the_limit() {
+    runtime::run(async {
+        let near = node_with(Limits {
+            connections: 5,
+            ..Limits::default()
+        })
+        .await;
+        let linker = Linker::on(&near, "linker");
+        let mut listeners = Vec::new();
+        for host in 1..=20 {
+            let address = std::net::Ipv4Addr::new(127, 0, 0, host);
+            listeners.push(TcpListener::bind((address, 0)).await.unwrap());
+        }
+        for listener in &listeners {
+            linker.link(&Pid::new("agent", listener.local_addr().unwrap()));
+        }
+        let mut connections = Vec::new();
+        while metric(&near, "runtime/peer_connections_evicted") == 0.0
+            && let Some(listener) = listeners.pop()
+        {
+            connections.push(listener.accept().await.unwrap());
+        }
+        assert_eq!(connections.len(), 20);
+    });
+}
+
+#[test]
 fn connections_to_ever_more_addresses_are_limited_and_end_no_link() {
     runtime::run(async {
         let near = node_with(Limits {
