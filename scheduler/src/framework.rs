@@ -257,6 +257,7 @@ impl<P: Plan> Framework<P> {
     /// Updates the plan after a change of the state or after some time, and acts on the result.
     fn proceed(&mut self, context: &mut Context<'_, Self>) {
         let now = context.wall_time();
+        self.state.plan.set_connected(self.is_connected, now);
         let has_changed = self.state.advance(self.unreachable_timeout, now);
         if has_changed && self.change(context, |_, _| ()).is_none() {
             return;
@@ -305,7 +306,7 @@ impl<P: Plan> Framework<P> {
     }
 
     fn kill_unwanted(&mut self, now: Duration) {
-        let unwanted = self.state.plan.unwanted(&self.state.tasks);
+        let unwanted = BTreeSet::from_iter(self.state.plan.unwanted(&self.state.tasks));
         self.killed.retain(|id, _| unwanted.contains(id));
         for id in unwanted {
             let last = self.killed.get(&id);

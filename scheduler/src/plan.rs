@@ -62,6 +62,9 @@ pub trait Plan:
         None
     }
 
+    /// Tells the plan before each tick whether the framework has a master.
+    fn set_connected(&mut self, _is_connected: bool, _now: Duration) {}
+
     /// Returns the IDs of the tasks to ask the master about, each once.
     fn take_questions(&mut self) -> Vec<String> {
         Vec::new()

@@ -23,7 +23,7 @@ use crate::plan::{Needs, Plan, Run, program};
 use crate::tasks::{Task, Tasks};
 use crate::workloads::{Workloads, task_id};
 
-use rollout::Stage;
+use rollout::{Connection, Stage};
 use stored::Stored;
 
 /// A service.
@@ -66,6 +66,7 @@ pub struct Services {
     /// The changed services whose new definition has not proved good.
     stages: BTreeMap<String, Stage>,
     core: Workloads,
+    connection: Connection,
 }
 
 /// The reason why a service is invalid.
@@ -153,6 +154,14 @@ impl Plan for Services {
             self.stop_first();
         }
         Ok(())
+    }
+
+    fn set_connected(&mut self, is_connected: bool, now: Duration) {
+        self.connection = match (is_connected, self.connection) {
+            (false, _) => Connection::Missing,
+            (true, Connection::Missing) => Connection::Since(now),
+            (true, unchanged) => unchanged,
+        };
     }
 
     fn tick(&mut self, tasks: &Tasks, now: Duration) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use scheduler_core::request::{Change, Refusal};
 use scheduler_core::spec::{self, Constraint, Count, KillOrder, Kind, Operator, Rollout, Spec};
 use scheduler_core::state::{Deployment, Failure, Outcome, Phase, Workload};
-use scheduler_core::{Name, Timestamp};
+use scheduler_core::{Name, Timestamp, Version};
 use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
 
@@ -41,6 +41,27 @@ pub(super) enum Stage {
     Reverted { has_stopped_first: bool },
 }
 
+/// The framework's connection to a master.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Connection {
+    /// The caller has never said that there is none.
+    #[default]
+    Assumed,
+    Missing,
+    /// Made at this time since 1970.
+    Since(Duration),
+}
+
+impl Connection {
+    const fn since(self) -> Option<Duration> {
+        match self {
+            Self::Assumed => Some(Duration::ZERO),
+            Self::Missing => None,
+            Self::Since(time) => Some(time),
+        }
+    }
+}
+
 impl Stage {
     pub(super) fn stops_first(&self) -> bool {
         match self {
@@ -49,7 +70,7 @@ impl Stage {
         }
     }
 
-    fn is_rolling_out(&self) -> bool {
+    pub(super) fn is_rolling_out(&self) -> bool {
         matches!(self, Self::StartFirst | Self::Stalled | Self::StopFirst)
     }
 }
@@ -129,16 +150,21 @@ impl Services {
         }
         let since = workload.waiting.as_ref()?.since.max(current.version);
         let since = workload.delay.map_or(since, |it| since.max(it.until));
+        // Without a master there are no offers, however much room there is.
+        let since = since.max(self.connection.since()?.into());
         Some((since + ROOM_TIMEOUT).since(Timestamp(0)))
     }
 
     /// Returns the stage of a change that the core has reverted, and starts its trial if it needs one.
     fn after_failure(&mut self, name: &str) -> Stage {
         let mut past = self.core.scheduler.state().past_deployments.iter().rev();
-        let reason = past.find_map(|it| failure_of(it, name));
-        let reason = reason.unwrap_or("the new one has failed").to_owned();
+        let failed = past.find_map(|it| Some((it.version, failure_of(it, name)?)));
+        let reason = failed
+            .map_or("the new one has failed", |it| it.1)
+            .to_owned();
         let has_stopped_first = self.stages.get(name).is_some_and(Stage::stops_first);
-        let trial = self.core.get(name).and_then(trial);
+        let trial = self.core.get(name).zip(failed);
+        let trial = trial.and_then(|(workload, (version, _))| self::trial(workload, version));
         let trial = trial.zip(trial_name(name).parse().ok());
         if let Some((spec, trial)) = trial.filter(|_| !has_stopped_first)
             && self.core.deploy(vec![put(trial, spec)]).is_ok()
@@ -189,7 +215,7 @@ fn is_on_probation(workload: &Workload) -> bool {
     service.is_some_and(|it| it.rollout.max_failures.is_some())
 }
 
-fn former(workload: &Workload) -> Option<&spec::Task> {
+pub(super) fn former(workload: &Workload) -> Option<&spec::Task> {
     Some(&workload.revisions.get(&workload.stable?)?.spec.task)
 }
 
@@ -206,8 +232,8 @@ fn trial_name(name: &str) -> String {
 }
 
 /// Returns the trial for a reverted service, if its new version has failed beside another instance.
-fn trial(workload: &Workload) -> Option<Spec> {
-    let failure = could_conflict(workload)?;
+fn trial(workload: &Workload, new: Version) -> Option<Spec> {
+    let failure = could_conflict(workload).filter(|it| it.version >= new)?;
     let mut running = workload.tasks().filter(|it| it.phase == Phase::Running);
     if !running.any(|it| it.agent.host == failure.host) {
         return None;

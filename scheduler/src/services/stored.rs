@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use scheduler_core::spec::Kind;
+use scheduler_core::spec::{Command, Kind};
 use scheduler_core::state::{Delay, Failure, State, Workload};
 use scheduler_core::{Timestamp, Version};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::rollout::{Stage, settled};
+use super::rollout::{Connection, Stage, former, settled};
 use super::{Service, Services};
-use crate::workloads::{Inherited, Workloads, definition, revision, task};
+use crate::workloads::{Inherited, Workloads, definition, needs, revision, task};
 
 /// The versions of migrated tasks: of a definition that the file lacks, of the last good one, and of
 /// its replacement.
@@ -29,12 +29,13 @@ pub(super) struct Stored {
     unsent: BTreeSet<String>,
     #[serde(default)]
     stages: BTreeMap<String, Stage>,
-    /// `None` in a file from before the core, which has the next two fields instead.
+    /// `None` in a file from before the core, which has the next two fields instead. Since then they are
+    /// summaries, like `trouble`.
     core: Option<Workloads>,
     /// The number of the last outdated task of each changed service. `None` means all tasks.
-    #[serde(default, skip_serializing)]
+    #[serde(default)]
     changed: BTreeMap<String, Option<u64>>,
-    #[serde(default, skip_serializing)]
+    #[serde(default)]
     rollouts: BTreeMap<String, FormerRollout>,
 }
 
@@ -50,11 +51,13 @@ struct Backoff {
 }
 
 /// A change in a file from before the core.
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct FormerRollout {
     former: Service,
     /// The number of the last task with that definition. `None` means all tasks.
     last_former: Option<u64>,
+    #[serde(default)]
+    failures: u32,
     is_reverted: bool,
     /// `None` if a release wrote it in which instances always stopped first.
     order: Option<Value>,
@@ -71,14 +74,18 @@ impl From<Services> for Stored {
             Some((workload.name.to_string(), backoff))
         };
         let trouble = plan.core.scheduler.state().services().filter_map(backoff);
+        let rollout = |(name, stage): (&String, &Stage)| {
+            Some((name.clone(), FormerRollout::of(&plan, name, stage)?))
+        };
+        let changed = plan.stages.iter().filter(|it| it.1.is_rolling_out());
         Self {
             trouble: trouble.collect(),
+            changed: changed.map(|(name, _)| (name.clone(), None)).collect(),
+            rollouts: plan.stages.iter().filter_map(rollout).collect(),
             services: plan.services,
             unsent: plan.unsent,
             stages: plan.stages,
             core: Some(plan.core),
-            changed: BTreeMap::new(),
-            rollouts: BTreeMap::new(),
         }
     }
 }
@@ -90,6 +97,7 @@ impl From<Stored> for Services {
             services: stored.services,
             unsent: stored.unsent,
             stages: stored.stages,
+            connection: Connection::default(),
             core,
         }
     }
@@ -143,6 +151,25 @@ impl Stored {
 }
 
 impl FormerRollout {
+    fn of(plan: &Services, name: &str, stage: &Stage) -> Option<Self> {
+        let workload = plan.core.get(name)?;
+        let task = former(workload)?;
+        let Command::Shell(command) = &task.command else {
+            return None;
+        };
+        Some(Self {
+            former: Service {
+                command: command.clone(),
+                instances: plan.services.get(name)?.instances,
+                resources: needs(task)?,
+            },
+            last_former: None,
+            failures: workload.rollout_failures,
+            is_reverted: matches!(stage, Stage::Reverted { .. }),
+            order: None,
+        })
+    }
+
     fn stage(&self, service: &Service) -> Stage {
         let has_stopped_first =
             service.has_ports() || self.order.as_ref().is_none_or(|it| it == "StopFirst");

@@ -240,6 +240,36 @@ fn in_a_full_cluster_an_old_instance_stops_first_if_the_new_one_fits_into_its_ro
 }
 
 #[test]
+fn an_earlier_failure_is_no_reason_to_stop_for_a_version_that_never_fits() {
+    let mut cluster = Cluster::new(&[9], "listen", 1);
+    cluster.end("web.1", &failed(1));
+    cluster.pass(60);
+    let mut services = file("listen", 1);
+    services.get_mut("web").unwrap().resources = "cpus:64".to_owned().try_into().unwrap();
+    cluster.plan.set(services).unwrap();
+    cluster.pass(1);
+    assert_eq!(json!(cluster.plan)["changed"], json!({"web": null}));
+    cluster.pass(700);
+    assert_eq!(cluster.ids(), ["web.2"]);
+    let shown = json!(cluster.plan);
+    assert_eq!(shown["changed"], json!({}));
+    assert_eq!(shown["rollouts"]["web"]["is_reverted"], true);
+}
+
+#[test]
+fn the_time_without_a_master_is_no_lack_of_room() {
+    let mut cluster = Cluster::new(&[1], "serve", 1);
+    cluster.plan.set_connected(false, cluster.now);
+    cluster.plan.set(file("serve better", 1)).unwrap();
+    cluster.pass(14);
+    cluster.plan.set_connected(true, cluster.now);
+    cluster.pass(9);
+    assert_eq!(cluster.ids(), ["web.1"]);
+    cluster.pass(14);
+    assert_eq!(cluster.running(), ["serve better"]);
+}
+
+#[test]
 fn scaling_waits_for_room_without_a_limit() {
     let mut cluster = Cluster::new(&[1], "serve", 1);
     cluster.change("serve", 2);
