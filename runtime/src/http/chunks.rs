@@ -29,6 +29,8 @@ impl BodyWriter {
     pub async fn pause(&mut self) {
         if self.buffer.len() >= CHUNK_BYTES {
             self.send().await;
+            // If each chunk is taken at once, the other responses of this thread would wait for all of this one.
+            tokio::task::yield_now().await;
         }
     }
 
