@@ -31,13 +31,13 @@ pub(super) fn publish(
         sampler.call_as("page", move |sampler, context| {
             let (history, latest) = (sampler.history(None), sampler.latest());
             let now = context.wall_time().as_secs_f64();
-            context.node().run_blocking(move || {
+            context.node().compute_response(responder, move || {
                 let (acls, principal) = (&acls, request.principal());
                 let viewer = Viewer { acls, principal };
                 let visible = snapshot.visible_to(viewer);
                 let page = view(&visible, viewer, &history, &latest, &request, now);
                 let page = Response::html(webui::render(&page));
-                responder.answer(page.with("Cache-Control", "no-store"));
+                page.with("Cache-Control", "no-store")
             });
         });
     });

@@ -1,4 +1,4 @@
-//! The web pages and their assets. Pages are made from snapshots, on threads that may block.
+//! The web pages and their assets. Pages are made from snapshots, on threads with a low priority.
 
 mod details;
 mod lists;
@@ -125,7 +125,7 @@ impl Site {
             };
             history = self.usage.history(agent.pid(), task, limit).await;
         }
-        self.node.clone().run_blocking(move || {
+        self.node.clone().compute_response(responder, move || {
             let visit = Visit {
                 site: &self,
                 request: &request,
@@ -144,7 +144,7 @@ impl Site {
                     }))
                 },
             };
-            responder.answer(response.with("Cache-Control", "no-store"));
+            response.with("Cache-Control", "no-store")
         });
     }
 }

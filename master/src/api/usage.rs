@@ -43,10 +43,10 @@ pub(super) fn publish(
         let (published, usage, node) = sources.clone();
         tokio::task::spawn_local(async move {
             let reports = usage.reports(AGENT_TIMEOUT).await;
-            node.run_blocking(move || {
+            node.compute_response(responder, move || {
                 let seen = Seen::new(&published, reports, &request);
                 let respond = || top(&seen, &request).unwrap_or_else(|refusal| *refusal);
-                responder.answer(not_leading(&seen.snapshot).unwrap_or_else(respond));
+                not_leading(&seen.snapshot).unwrap_or_else(respond)
             });
         });
     });

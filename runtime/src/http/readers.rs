@@ -13,23 +13,51 @@ use bytes::Bytes;
 use futures_core::Stream;
 
 use crate::http::chunks::{CHUNK_BYTES, Chunks};
-use crate::http::response::Response;
+use crate::http::response::{Responder, Response};
 use crate::metrics::{Counter, Metrics};
 use crate::node::Node;
 use crate::sync::lock;
 
-/// Maximum number of responses that are written in chunks for one address at the same time.
+/// Maximum number of responses that are computed or written in chunks for one address at a time.
 const MAX_READS_PER_CLIENT: usize = 100;
-/// Number of threads that write such responses.
-const WRITING_THREADS: usize = 2;
+/// Number of threads in a [`Pool`].
+const THREADS: usize = 2;
 /// Their niceness. When cores are scarce, each gets a third of the time of a thread with messages.
-const WRITING_NICENESS: i32 = 5;
+const NICENESS: i32 = 5;
+
+impl Node {
+    /// Responds with the result of work that grows with the cluster, such as a page of all tasks.
+    ///
+    /// The work runs on one of a few threads with a low priority, so it must not wait for anything.
+    /// It counts towards the client's limit of large responses. In a simulation, it runs at once.
+    pub fn compute_response(
+        &self,
+        responder: Responder,
+        compute: impl FnOnce() -> Response + Send + 'static,
+    ) {
+        let readers = &self.inner.readers;
+        let read = match readers.admit(responder.peer().map(|peer| peer.ip())) {
+            Ok(read) => read,
+            Err(refusal) => return responder.answer(refusal),
+        };
+        let work = move || {
+            let response = compute();
+            drop(read);
+            responder.answer(response);
+        };
+        match readers.computing.next(self) {
+            Some(thread) => _ = thread.spawn_fn(work),
+            None => work(),
+        }
+    }
+}
 
 /// The large responses of a node.
 pub(crate) struct Readers {
-    /// Each is started when it is first needed.
-    threads: [OnceLock<ArbiterHandle>; WRITING_THREADS],
-    next_thread: AtomicUsize,
+    /// Writes chunks of many responses in turns.
+    writing: Pool,
+    /// Computes one whole response after another.
+    computing: Pool,
     /// The number of responses that each client is reading.
     reads: Mutex<BTreeMap<Option<IpAddr>, usize>>,
     refused: Counter,
@@ -38,8 +66,8 @@ pub(crate) struct Readers {
 impl Readers {
     pub(crate) fn new(metrics: &Metrics) -> Arc<Self> {
         Arc::new(Self {
-            threads: Default::default(),
-            next_thread: AtomicUsize::new(0),
+            writing: Pool::default(),
+            computing: Pool::default(),
             reads: Mutex::default(),
             refused: metrics.counter("runtime/requests_refused_too_many_reads"),
         })
@@ -48,11 +76,8 @@ impl Readers {
     /// Has a response written on a thread that receives no messages, since sorting or counting all
     /// tasks of a cluster can take a second before the first chunk.
     pub(super) fn start_writing(&self, node: &Node, chunks: &mut Chunks) {
-        let turn = self.next_thread.fetch_add(1, Ordering::Relaxed);
-        if node.world().has_threads()
-            && let Some(thread) = self.threads.get(turn % WRITING_THREADS)
-        {
-            chunks.write_on(thread.get_or_init(|| start_writing_thread(node)));
+        if let Some(thread) = self.writing.next(node) {
+            chunks.write_on(thread);
         }
     }
 
@@ -74,11 +99,28 @@ impl Readers {
     }
 }
 
-fn start_writing_thread(node: &Node) -> ArbiterHandle {
+/// Threads with a low priority that receive no messages. Each starts when it is first needed.
+#[derive(Default)]
+struct Pool {
+    threads: [OnceLock<ArbiterHandle>; THREADS],
+    turn: AtomicUsize,
+}
+
+impl Pool {
+    /// Returns the thread whose turn it is, or `None` in a simulation.
+    fn next(&self, node: &Node) -> Option<&ArbiterHandle> {
+        let turn = self.turn.fetch_add(1, Ordering::Relaxed);
+        let thread = self.threads.get(turn % THREADS)?;
+        let start = || thread.get_or_init(|| start_nice_thread(node));
+        node.world().has_threads().then(start)
+    }
+}
+
+fn start_nice_thread(node: &Node) -> ArbiterHandle {
     let thread = node.start_thread();
     thread.spawn_fn(|| {
         // On Linux this affects only the calling thread. If it fails, the priority stays.
-        let _ = rustix::process::nice(WRITING_NICENESS);
+        let _ = rustix::process::nice(NICENESS);
     });
     thread
 }

@@ -36,8 +36,8 @@ impl Master {
         self.answer_some(turn, id, asked);
     }
 
-    /// Answers the first part of a request. Schedules the rest as a new input, so that other inputs
-    /// are not delayed.
+    /// Answers the first part of a request. Schedules the rest as a new input, so that the updates
+    /// for all tasks are never in memory together.
     pub(crate) fn answer_some(
         &self,
         turn: &mut Turn<'_, '_>,

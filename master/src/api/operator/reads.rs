@@ -90,8 +90,8 @@ impl Reads {
             // These responses are small, but visit all agents.
             Type::GetRoles | Type::GetMetrics => {
                 let (reads, principal) = (self.clone(), principal.map(str::to_owned));
-                return self.node.run_blocking(move || {
-                    responder.answer(reads.small(kind, call, media, principal.as_deref()));
+                return self.node.compute_response(responder, move || {
+                    reads.small(kind, call, media, principal.as_deref())
                 });
             }
             _ => return responder.answer(self.small(kind, call, media, principal)),

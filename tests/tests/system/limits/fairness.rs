@@ -96,17 +96,19 @@ fn endless_frameworks_and_reads_are_refused() {
     assert_eq!(cluster.metric("master/subscriptions_over_limit"), 1.0);
 
     // The state is now larger than the buffers of a socket, so no response ends.
-    let read = || {
+    let read = |path| {
         let mut reader = Connection::over(connect_greedy(cluster.address));
-        reader.request("GET", "/state", &[], b"");
+        reader.request("GET", path, &[], b"");
         (reader.stream_head().status, reader)
     };
-    let readers: Vec<_> = (0..101).map(|_| read()).collect();
+    assert_eq!(read("/").0, 200);
+    let readers: Vec<_> = (0..101).map(|_| read("/state")).collect();
     let statuses: Vec<_> = readers.iter().map(|(status, _)| *status).collect();
     assert_eq!(statuses, [[200; 100].as_slice(), &[429]].concat());
+    assert_eq!(read("/").0, 429);
     assert_eq!(
         cluster.metric("runtime/requests_refused_too_many_reads"),
-        1.0
+        2.0
     );
     assert!(cluster.get("/slaves")["slaves"].is_array());
     honest_clients_work(&mut cluster, &[]);
