@@ -10,17 +10,26 @@ from pathlib import Path
 from hyperqueue import Client, Job, LocalCluster
 from hyperqueue.cluster import WorkerConfig
 
+# The worker forks this process for each command. One large job would make it large, and that slow.
+JOB_SIZE = 2000
+
 
 def run(client: Client, commands: int) -> None:
-    """Runs one job to its end. Raises an exception if a command fails."""
-    job = Job()
-    for _ in range(commands):
-        job.program(["/bin/true"])
-    client.wait_for_jobs([client.submit(job)])
+    """Runs commands to their ends, with the next job always waiting. Raises if one fails."""
+    jobs = []
+    for first in range(0, commands, JOB_SIZE):
+        job = Job()
+        for number in range(first, min(first + JOB_SIZE, commands)):
+            job.program(["/bin/true"], stdout=f"{number}.stdout", stderr=f"{number}.stderr")
+        jobs.append(client.submit(job))
+        if len(jobs) > 1:
+            client.wait_for_jobs(jobs[:1])
+            client.forget(jobs.pop(0))
+    client.wait_for_jobs(jobs)
 
 
 def main(commands: int, at_once: int) -> None:
-    """Starts a server with one worker, and times one job."""
+    """Starts a server with one worker, and times the commands."""
     with LocalCluster(str(Path.cwd()), WorkerConfig(cores=at_once)) as cluster:
         client = cluster.client()
         run(client, 1)  # Waits for the worker.
