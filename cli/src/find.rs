@@ -196,7 +196,10 @@ fn find<'a, T>(
     let rules: [fn(&str, &str, &str) -> bool; 3] = [
         |id, _, text| id == text,
         |_, name, text| name == text,
-        |id, _, text| !text.is_empty() && (id.starts_with(text) || id.ends_with(text)),
+        |id, name, text| {
+            let is_part = !text.is_empty() && (id.starts_with(text) || id.ends_with(text));
+            is_part && !has_other_number(name, text)
+        },
     ];
     for is_match in rules {
         let matches = |it: &&'a T| {
@@ -210,6 +213,14 @@ fn find<'a, T>(
         }
     }
     Ok(None)
+}
+
+/// Returns whether a name goes on with the number that ends a text. `build-1` is not short for
+/// `build-12`, even if the master has forgotten it.
+fn has_other_number(name: &str, text: &str) -> bool {
+    let is_digit = |it: char| it.is_ascii_digit();
+    let rest = name.strip_prefix(text);
+    text.ends_with(is_digit) && rest.is_some_and(|rest| rest.starts_with(is_digit))
 }
 
 /// Returns the only candidate, or `None` if there are none.
@@ -261,6 +272,18 @@ mod tests {
                 ..TaskStatus::default()
             }],
             ..Task::default()
+        }
+    }
+
+    #[test]
+    fn the_name_of_a_forgotten_task_selects_no_other() {
+        let tasks = GetTasks {
+            tasks: vec![made("w-1100.1100", "w-1100", TaskState::TaskRunning, 1.0)],
+            ..GetTasks::default()
+        };
+        assert!(matches!(task(&tasks, "w-1"), Err(FindError::None { .. })));
+        for part in ["w-", "w-1100", "w-1100.1"] {
+            assert!(task(&tasks, part).is_ok(), "{part}");
         }
     }
 
