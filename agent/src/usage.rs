@@ -67,7 +67,8 @@ struct Target {
     /// Its own container, if it has one in that of its executor.
     nested: Option<ContainerId>,
     executor: ContainerId,
-    has_neighbours: bool,
+    /// Number of tasks of its executor.
+    executor_tasks: usize,
     /// Whether its own container is in the cgroups of its executor, if there are any.
     shares_cgroups: bool,
 }
@@ -157,8 +158,15 @@ impl Sampler {
             let task = self.tasks.entry(target.key).or_default();
             let has_cgroups = usage.mem_total_bytes.is_some() || usage.cpus_nr_periods.is_some();
             let is_executors = own.is_none() || (has_cgroups && target.shares_cgroups);
-            task.is_shared = is_executors && target.has_neighbours;
-            task.series.push(Reading::of_container(id, usage));
+            task.is_shared = is_executors && target.executor_tasks > 1;
+            // With the figures of the whole, each would rank above tasks that really use more.
+            let parts = if is_executors {
+                target.executor_tasks
+            } else {
+                1
+            };
+            task.series
+                .push_part(Reading::of_container(id, usage), parts);
         }
     }
 
@@ -236,7 +244,7 @@ fn targets(executor: &Executor) -> impl Iterator<Item = Target> {
         nested: container(task)
             .filter(|it| it.parent().is_some() && it.root() == executor.container_id),
         executor: executor.container_id.clone(),
-        has_neighbours: executor.launched.len() > 1,
+        executor_tasks: executor.launched.len(),
         shares_cgroups: linux_info(task).is_none_or(|it| it.share_cgroups()),
     })
 }

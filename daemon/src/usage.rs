@@ -65,7 +65,7 @@ impl From<&Resources> for Amounts {
 pub struct History {
     /// The samples, oldest first.
     pub samples: Vec<Sample>,
-    /// Whether they are those of an executor with several tasks.
+    /// Whether they are an equal part of the use of an executor with several tasks.
     pub is_shared: bool,
 }
 
@@ -103,7 +103,7 @@ pub struct TaskUsage {
     pub requested: Amounts,
     /// The latest sample. It has no figures if there is none.
     pub used: Sample,
-    /// Whether the sample is that of an executor with several tasks.
+    /// Whether the sample is an equal part of the use of an executor with several tasks.
     pub is_shared: bool,
 }
 
@@ -149,7 +149,7 @@ pub struct TaskReport {
     pub task_id: TaskId,
     /// The latest sample.
     pub used: Sample,
-    /// Whether the sample is that of an executor with several tasks.
+    /// Whether the sample is an equal part of the use of an executor with several tasks.
     pub is_shared: bool,
 }
 

@@ -82,7 +82,8 @@ impl Graphs {
     pub fn of_task(history: &History, requested: &Amounts) -> Self {
         let mut graphs = Self::of(&[CPUS, MEMORY, DISK, THROTTLED], history, requested);
         if history.is_shared {
-            graphs.note = "These are the figures of the task's executor, with all its tasks.";
+            graphs.note =
+                "These are the figures of the task's executor, divided equally among its tasks.";
         }
         graphs
     }

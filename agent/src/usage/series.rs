@@ -58,13 +58,20 @@ pub(super) struct Series {
 
 impl Series {
     pub(super) fn push(&mut self, reading: Reading) {
+        self.push_part(reading, 1);
+    }
+
+    /// Adds a sample with one of several equal parts of the use.
+    pub(super) fn push_part(&mut self, reading: Reading, parts: usize) {
+        let parts = parts.max(1);
         let before = self.last.as_ref();
         let before = before.filter(|it| it.source == reading.source && it.time < reading.time);
+        let cpus = before.and_then(|before| reading.cpus_since(before));
         let sample = Sample {
             time: reading.time,
-            cpus: before.and_then(|before| reading.cpus_since(before)),
-            mem_bytes: reading.mem_bytes,
-            disk_bytes: reading.disk_bytes,
+            cpus: cpus.map(|cpus| cpus / parts as f64),
+            mem_bytes: reading.mem_bytes.map(|bytes| bytes / parts as u64),
+            disk_bytes: reading.disk_bytes.map(|bytes| bytes / parts as u64),
             throttled: before.and_then(|before| reading.throttled_since(before)),
         };
         // Later ones exist if the clock was set back.
@@ -119,6 +126,20 @@ mod tests {
         assert_eq!(idle, (Some(0.0), Some(0.0)));
         assert_eq!(rates(reading("b", 25.0, 99.0, (99, 99))), (None, None));
         assert_eq!(rates(reading("b", 25.0, 99.0, (99, 99))), (None, None));
+    }
+
+    #[test]
+    fn parts_divide_the_use_but_not_the_throttling() {
+        let mut series = Series::default();
+        series.push_part(reading("a", 10.0, 3.0, (10, 0)), 2);
+        let second = Reading {
+            mem_bytes: Some(400),
+            ..reading("a", 15.0, 13.0, (60, 25))
+        };
+        series.push_part(second, 4);
+        let sample = series.latest();
+        assert_eq!((sample.cpus, sample.mem_bytes), (Some(0.5), Some(100)));
+        assert_eq!(sample.throttled, Some(0.5));
     }
 
     #[test]

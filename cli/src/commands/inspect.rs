@@ -180,7 +180,7 @@ fn use_table(history: &History, requested: &Amounts, scale: &Amounts) -> String 
         &Vec::from_iter(rows),
     );
     match history.is_shared {
-        true => text + "The use is that of an executor with several tasks.\n",
+        true => text + "The use is that of its executor, divided equally among its tasks.\n",
         false => text,
     }
 }

@@ -124,7 +124,10 @@ impl Top {
             writeln!(text, "These are {shown} of {total}. --limit shows more.")?;
         }
         if !self.agents && usage.tasks.iter().any(|it| it.is_shared) {
-            writeln!(text, "* The use is that of an executor with several tasks.")?;
+            writeln!(
+                text,
+                "* The use is that of an executor, divided equally among its tasks."
+            )?;
         }
         let silent = usage.agents_total.saturating_sub(usage.agents_reporting);
         if silent > 0 {
