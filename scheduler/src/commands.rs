@@ -22,6 +22,8 @@ use crate::tasks::{Task, Tasks};
 
 /// Number of commands above which they share executors by default.
 const LARGE_BATCH: usize = 100;
+/// Number of a framework's ended tasks that a master remembers by default.
+const REMEMBERED_TASKS: usize = 1000;
 
 /// The commands and their results.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -146,6 +148,13 @@ impl Commands {
             true => writeln!(text, "`mesos logs NAME` shows the output of a command."),
             false => writeln!(text, "`mesos why NAME` shows why a command failed."),
         };
+        if self.jobs.len() > REMEMBERED_TASKS {
+            let _ = writeln!(
+                text,
+                "By default, the master remembers only the last {REMEMBERED_TASKS} commands. The output \
+                 of the others is on their hosts: run `find WORK_DIR -name 'NAME.*'` there."
+            );
+        }
         text
     }
 
@@ -228,6 +237,9 @@ impl Plan for Commands {
         let resources: String = flags.get("resources")?;
         let attempts: u32 = flags.get("attempts")?;
         self.at_most = flags.get("at_most")?;
+        if self.at_most == Some(0) {
+            return Err("--at_most=0 would run nothing: give 1 or more, or leave it out".into());
+        }
         self.image = flags.get("image")?;
         let env: Option<String> = flags.get("env")?;
         self.env = env

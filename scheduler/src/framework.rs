@@ -383,6 +383,10 @@ impl<P: Plan> Actor for Framework<P> {
             );
             return;
         }
+        if self.state.id.is_none() && self.state.plan.is_over(&self.state.tasks) {
+            // A subscription would leave a framework behind that waits for its scheduler.
+            return self.left(context);
+        }
         self.driver.start(context);
         context.after(START_TIMEOUT, Self::check_start);
         if !self.teardown {

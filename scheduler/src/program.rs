@@ -18,11 +18,13 @@ use tracing::{Level, warn};
 use crate::flags::Common;
 use crate::framework::Framework;
 use crate::journal::{Journal, State};
-use crate::plan::Plan;
+use crate::plan::{Needs, Plan};
 use crate::progress_bar;
 
 /// Exit status if a task of the framework has failed.
 const SOME_FAILED: u8 = 2;
+/// Exit status if a signal has ended a plan that was not complete.
+const INTERRUPTED: u8 = 130;
 
 /// Interval at which the files that flags name are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
@@ -36,21 +38,14 @@ pub fn main<P: Plan>() -> ExitCode {
         Ok(flags) => flags,
         Err(code) => return code,
     };
-    let result = runtime::run(run::<P>(&flags));
-    match result {
-        Ok(None) => ExitCode::SUCCESS,
-        Ok(Some(true)) => ExitCode::SUCCESS,
-        Ok(Some(false)) => ExitCode::from(SOME_FAILED),
-        Err(error) => {
-            let _ = writeln!(io::stderr(), "{error}");
-            ExitCode::FAILURE
-        }
-    }
+    runtime::run(run::<P>(&flags)).unwrap_or_else(|error| {
+        let _ = writeln!(io::stderr(), "{error}");
+        ExitCode::FAILURE
+    })
 }
 
-/// Runs the framework until its plan is complete, and reports. Returns whether all tasks succeeded,
-/// or `None` if it was interrupted or torn down.
-async fn run<P: Plan>(flags: &Flags) -> Result<Option<bool>, Box<dyn Error>> {
+/// Runs the framework until its plan is complete, and reports.
+async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let name = P::PROGRAM.name;
     let common = Common::read(name, flags)?;
     let is_quiet = flags.get::<Option<bool>>("quiet")?;
@@ -75,10 +70,12 @@ async fn run<P: Plan>(flags: &Flags) -> Result<Option<bool>, Box<dyn Error>> {
         }
         None => Box::new(MemoryStore::default()),
     };
+    let mut needs = Vec::new();
     let update = |plan: &mut P| {
         if !is_teardown {
             plan.update(flags)?;
-            if plan.needs().is_empty() {
+            needs.extend(plan.needs().into_iter().cloned());
+            if needs.is_empty() {
                 warn!("there is nothing to run: the file has no command");
             }
         }
@@ -98,11 +95,11 @@ async fn run<P: Plan>(flags: &Flags) -> Result<Option<bool>, Box<dyn Error>> {
     };
     tracing::info!("state at {}{name}/state", runtime::tls::url(node.address()));
     let framework: Handle<_> = node.spawn(name, framework, Placement::Here)?;
-    let reload = reload::<P>(
-        &framework,
-        flags,
-        Cluster::new(&common.master, common.authorization.clone()),
-    );
+    let cluster = Cluster::new(&common.master, common.authorization.clone());
+    let reload = async {
+        check_needs(&needs, &cluster).await;
+        reload(&framework, flags, &cluster).await
+    };
     tokio::pin!(over, reload);
     let (outcome, was_interrupted) = tokio::select! {
         outcome = &mut over => (outcome, false),
@@ -119,16 +116,21 @@ async fn run<P: Plan>(flags: &Flags) -> Result<Option<bool>, Box<dyn Error>> {
     };
     node.flush(FLUSH_TIMEOUT).await;
     let state = outcome.unwrap_or_else(|_| Err("the framework ended".to_owned()))?;
-    if was_interrupted || is_teardown {
-        return Ok(None);
+    if is_teardown || P::RUNS_FOREVER && was_interrupted {
+        return Ok(ExitCode::SUCCESS);
     }
-    Ok(Some(
-        report(
-            &state,
-            &Cluster::new(&common.master, common.authorization.clone()),
-        )
-        .await,
-    ))
+    if was_interrupted {
+        let consequence = match has_state {
+            true => "Running commands go on. Start it again with this --state to continue.",
+            false => "Running commands were killed.",
+        };
+        let _ = writeln!(io::stderr(), "Interrupted. {consequence}");
+        return Ok(ExitCode::from(INTERRUPTED));
+    }
+    Ok(match report(&state, &cluster).await {
+        true => ExitCode::SUCCESS,
+        false => ExitCode::from(SOME_FAILED),
+    })
 }
 
 /// Prints the plan's report, then the output of a single command. Returns whether all succeeded.
@@ -175,13 +177,10 @@ async fn copy_file(
 }
 
 /// Warns of tasks for which no agent is large enough.
-async fn check_needs<P: Plan>(flags: &Flags, cluster: &Cluster) {
-    let mut plan = P::default();
-    if plan.update(flags).is_ok() {
-        for needs in plan.needs() {
-            if let Some(warning) = cluster.warn_if_too_large(needs.resources()).await {
-                warn!("{warning}");
-            }
+async fn check_needs(needs: impl IntoIterator<Item = &Needs>, cluster: &Cluster) {
+    for needs in needs {
+        if let Some(warning) = cluster.warn_if_too_large(needs.resources()).await {
+            warn!("{warning}");
         }
     }
 }
@@ -190,9 +189,8 @@ async fn check_needs<P: Plan>(flags: &Flags, cluster: &Cluster) {
 async fn reload<P: Plan>(
     framework: &Handle<Framework<P>>,
     flags: &Flags,
-    cluster: Cluster,
+    cluster: &Cluster,
 ) -> Infallible {
-    check_needs::<P>(flags, &cluster).await;
     let mut known = Ok(flags.shown());
     loop {
         tokio::time::sleep(RELOAD_INTERVAL).await;
@@ -204,7 +202,10 @@ async fn reload<P: Plan>(
         known = shown;
         match flags {
             Ok(flags) => {
-                check_needs::<P>(&flags, &cluster).await;
+                let mut plan = P::default();
+                if plan.update(&flags).is_ok() {
+                    check_needs(plan.needs(), cluster).await;
+                }
                 framework.call(move |framework, context| framework.update_plan(&flags, context));
             }
             Err(error) => warn!(error, "ignoring the changed file"),

@@ -12,8 +12,12 @@ use crate::plan::Tally;
 /// Minimum time between two drawings.
 const DRAW_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Number of characters of the bar. A line that wraps could not be drawn again.
+/// Number of characters of the bar.
 const WIDTH: usize = 16;
+
+/// Turn wrapping off and on. A line that wraps could not be drawn again.
+const NO_WRAP: &str = "\x1b[?7l";
+const WRAP: &str = "\x1b[?7h";
 
 /// Erases the rest of the line, and returns to its start. A warning then overwrites the bar.
 const END_OF_LINE: &str = "\x1b[K\r";
@@ -42,7 +46,8 @@ pub(crate) async fn show(
         let (done_before, _) = first.get_or_insert_with(|| (tally.done, Drawn));
         let seconds = start.elapsed().as_secs_f64().max(1.0);
         let rate = tally.done.saturating_sub(*done_before) as f64 / seconds;
-        let _ = io::stderr().write_all(format!("{}{END_OF_LINE}", line(tally, rate)).as_bytes());
+        let text = format!("{NO_WRAP}{}{END_OF_LINE}{WRAP}", line(tally, rate));
+        let _ = io::stderr().write_all(text.as_bytes());
         sleep(DRAW_INTERVAL).await;
     }
     std::future::pending().await

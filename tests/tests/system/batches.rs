@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use serde_json::json;
 use tests::cluster::{Cluster, metric, wait_for_metric};
 use tests::gated::Gated;
 use tests::process::{Process, program, wait_for_end};
@@ -99,4 +100,50 @@ fn a_large_batch_survives_restarts_of_its_agent() {
     }
     assert!(run.wait().success(), "{}", run.printed());
     gated.assert_each_ran_once();
+}
+
+#[test]
+fn an_interrupted_batch_fails_and_a_finished_one_starts_no_framework() {
+    let cluster = Cluster::start();
+    let gated = Gated::new(cluster.folder.path(), 2);
+    let arguments = ["run", "--commands=commands", "--state=state", "--no-quiet"];
+    let mut run = mesos(&cluster, &arguments);
+    run.wait_for_lines(2, &["TASK_RUNNING"]);
+    assert_eq!(run.terminate().code(), Some(130));
+    assert!(run.printed().contains("Running commands go on"));
+
+    gated.open();
+    for _ in 0..2 {
+        assert!(printed(&cluster, &arguments).contains("2 of 2 commands finished"));
+    }
+    gated.assert_each_ran_once();
+    cluster.wait_for_metric("master/frameworks_connected", |count| count == 0.0);
+    let state = cluster.get("/state");
+    assert_eq!(state["frameworks"], json!([]));
+    assert_eq!(state["completed_frameworks"].as_array().unwrap().len(), 1);
+}
+
+#[test]
+fn commands_may_come_from_a_named_pipe() {
+    let cluster = Cluster::start();
+    let pipe = cluster.folder.path().join("pipe");
+    assert!(
+        Command::new("mkfifo")
+            .arg(&pipe)
+            .status()
+            .unwrap()
+            .success()
+    );
+    let mut run = mesos(&cluster, &["run", "--commands=pipe"]);
+    fs::write(pipe, "true\ntrue\n").unwrap();
+    assert!(run.wait().success(), "{}", run.printed());
+    assert!(run.printed().contains("2 of 2 commands finished"));
+}
+
+#[test]
+fn a_batch_that_could_never_start_is_refused() {
+    let cluster = Cluster::master(&[]);
+    let mut run = mesos(&cluster, &["run", "--at_most=0", "true"]);
+    assert_eq!(run.wait().code(), Some(1));
+    assert!(run.printed().contains("give 1 or more"));
 }
