@@ -182,9 +182,17 @@ impl Place {
 
     /// Like [`Self::note`], and counts the connection for `client` from now on.
     pub(crate) fn assign(&mut self, client: Client, purpose: Use) {
-        if purpose <= self.purpose {
-            return;
+        if purpose > self.purpose {
+            self.move_to(client, purpose);
         }
+    }
+
+    /// Makes an outgoing connection one of the first to be closed, as if it were no link.
+    pub(crate) fn demote(&mut self) {
+        self.move_to(None, Use::Silent);
+    }
+
+    fn move_to(&mut self, client: Client, purpose: Use) {
         let mut table = lock(&self.places.table);
         let keep = table.change(self.client, |connections| connections.remove(&self.rank()));
         (self.client, self.purpose) = (client, purpose);
@@ -243,6 +251,20 @@ mod tests {
             (table.open, table.clients.len(), table.sizes.len()),
             (0, 0, 0)
         );
+    }
+
+    #[test]
+    fn replaced_links_are_closed_before_their_successor() {
+        let places = Places::outgoing(3, &Metrics::new());
+        let link = || {
+            let (mut place, evicted) = places.take_anyway(None);
+            place.assign(Some([10, 0, 0, 1].into()), Use::Calls);
+            (place, evicted)
+        };
+        let mut links = [link(), link(), link()];
+        links[..2].iter_mut().for_each(|it| it.0.demote());
+        let _other = places.take_anyway(None);
+        assert_eq!(evicted(&mut links), [true, false, false]);
     }
 
     #[test]

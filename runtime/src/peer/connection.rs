@@ -134,6 +134,10 @@ impl Peer {
     pub(super) fn replace(&self) -> State {
         let mut state = lock(&self.state);
         state.replaced = Some(Instant::now());
+        // Otherwise, many replaced connections that have not ended yet could push out the new one.
+        if let Some(place) = &mut state.place {
+            place.demote();
+        }
         self.news.notify_one();
         self.replaced.notify_one();
         State {
