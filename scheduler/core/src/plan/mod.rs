@@ -6,6 +6,7 @@
 mod backoff;
 pub mod runs;
 mod service;
+mod triggers;
 
 pub use backoff::delay_after_end;
 

@@ -59,10 +59,8 @@ impl Scheduler {
             .as_ref()
             .filter(|it| !it.is_removed)
             .and_then(|it| it.spec().job());
-        if let Some(job) = revision.spec.job()
-            && before.is_none_or(|it| (&it.trigger, it.disabled) != (&job.trigger, job.disabled))
-        {
-            workload.runs.set_trigger(job, turn.now);
+        if let Some(job) = revision.spec.job() {
+            workload.runs.redefine(before, job, turn.now);
         }
         let in_use = workload
             .instances

@@ -17,6 +17,7 @@ mod pods;
 mod probes;
 mod reconcile;
 mod requests;
+mod service_ports;
 mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
