@@ -1,13 +1,12 @@
 //! The data that the release has stored. `d97c432/README.md` describes its cluster.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use flate2::read::GzDecoder;
 use redb::{Database, ReadableTable as _, TableDefinition};
 use regex::bytes::{NoExpand, Regex};
 use serde_json::{Value, json};
@@ -19,21 +18,11 @@ use tests::scheduler::Scheduler;
 use tests::zookeeper::ZooKeeperServer;
 use zookeeper::NodeKind;
 
-use super::{fixture, fixture_text};
+use super::{fixture, fixture_json, fixture_text, unpack};
 
 /// The work directory and boot in which the release's agent ran.
 const FORMER_WORK_DIR: &str = "/srv/mesos/agent";
 const FORMER_BOOT_ID: &str = "00000000-0000-4000-8000-000000000000";
-
-fn fixture_json(name: &str) -> Value {
-    serde_json::from_str(&fixture_text(name)).unwrap()
-}
-
-fn unpack(name: &str, path: &Path) {
-    fs::create_dir_all(path.parent().unwrap()).unwrap();
-    let mut packed = GzDecoder::new(File::open(fixture(name)).unwrap());
-    io::copy(&mut packed, &mut File::create(path).unwrap()).unwrap();
-}
 
 /// Starts a master with a packed registry file.
 fn upgraded_master(registry: &str) -> Cluster {

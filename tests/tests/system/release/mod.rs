@@ -2,9 +2,14 @@
 
 mod data;
 mod interfaces;
+mod scheduler_state;
 
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
+
+use flate2::read::GzDecoder;
+use serde_json::Value;
 
 /// Returns the path of a file that the release has written.
 fn fixture(name: &str) -> PathBuf {
@@ -14,4 +19,14 @@ fn fixture(name: &str) -> PathBuf {
 
 fn fixture_text(name: &str) -> String {
     fs::read_to_string(fixture(name)).unwrap()
+}
+
+fn fixture_json(name: &str) -> Value {
+    serde_json::from_str(&fixture_text(name)).unwrap()
+}
+
+fn unpack(name: &str, path: &Path) {
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    let mut packed = GzDecoder::new(File::open(fixture(name)).unwrap());
+    io::copy(&mut packed, &mut File::create(path).unwrap()).unwrap();
 }

@@ -1,0 +1,335 @@
+//! The state that the scheduler of e09da0ff has stored, opened while its tasks run. `e09da0ff/README.md` describes it.
+//!
+//! The stored bytes are used as they are. A real agent returns with the ID that they name, and the test repeats the
+//! former scheduler's reservations and launches on it before it starts today's scheduler.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::Read as _;
+use std::net::SocketAddr;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use flate2::read::GzDecoder;
+use serde_json::{Value, json};
+use tests::cluster::{Cluster, address, spawn_agent};
+use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::scheduler::Scheduler;
+use tests::zookeeper::ZooKeeperServer;
+use tests::{http, leftovers};
+use zookeeper::NodeKind;
+
+use super::{fixture, fixture_json, unpack};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The value of the secret `shop/token`.
+const TOKEN: &str = "sesame";
+
+/// The content of a file in each volume.
+const FORMER_DATA: &str = "written before the upgrade\n";
+
+/// A cluster in which the release's tasks run under today's scheduler.
+struct Upgrade {
+    _scheduler: Process,
+    address: SocketAddr,
+    cluster: Cluster,
+    /// The answers of the release's scheduler, by path.
+    responses: BTreeMap<String, Value>,
+    /// The IDs of the tasks that ran at the upgrade.
+    former_tasks: BTreeSet<String>,
+}
+
+fn name_of(folder: &str, file: &str) -> String {
+    format!("../e09da0ff/{folder}/{file}")
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap().to_owned()
+}
+
+/// Repeats an attempt until it succeeds.
+#[track_caller]
+fn until(mut attempt: impl FnMut() -> Result<(), String>) {
+    let deadline = Instant::now() + 2 * EVENT_TIMEOUT;
+    while let Err(reason) = attempt() {
+        assert!(Instant::now() < deadline, "{reason}");
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Returns whether a value equals the expected one, apart from additional fields.
+fn includes(value: &Value, expected: &Value) -> bool {
+    match (value, expected) {
+        (_, Value::Object(fields)) => fields.iter().all(|(key, it)| includes(&value[key], it)),
+        (Value::Array(found), Value::Array(wanted)) => {
+            let mut pairs = found.iter().zip(wanted);
+            found.len() == wanted.len() && pairs.all(|(found, wanted)| includes(found, wanted))
+        }
+        _ => value == expected,
+    }
+}
+
+/// Starts a master and the release's agent, which has the 50 ports from `first_port`.
+fn start_cluster(form: &str, first_port: u16) -> Cluster {
+    let mut cluster = Cluster::master(&["--allocation_interval=50ms"]);
+    let work_dir = cluster.folder.path().join("agent");
+    let checkpoints = work_dir.join("meta/agent.redb");
+    unpack(&name_of(form, "agent.redb.gz"), &checkpoints);
+    let ports = format!("ports:[{first_port}-{}]", first_port + 48);
+    let flags = [
+        &format!("--resources=cpus:8;mem:4096;disk:1000;{ports}"),
+        "--hostname=127.0.0.1",
+        "--launcher=posix",
+        "--isolation=posix/cpu,posix/mem",
+        "--containerizers=mesos",
+    ];
+    let agent = spawn_agent(cluster.address, first_port + 49, &work_dir, &flags);
+    let at = address(&agent);
+    agent.wait_for_line("Re-registered with master");
+    cluster.agents.push((agent, at));
+    cluster
+}
+
+/// Repeats the operations of the release's scheduler, and waits until their tasks run. Returns the tasks' IDs.
+fn repeat_calls(cluster: &Cluster, calls: &Value) -> BTreeSet<String> {
+    let mut former = Scheduler::subscribe(cluster.address, &calls["framework_info"]);
+    let accept = json!({"offer_ids": [former.offer()["id"]], "operations": calls["operations"]});
+    let answer = former.call(json!({"type": "ACCEPT", "accept": accept}));
+    assert_eq!(answer.status, 202, "{}", answer.text());
+
+    let tasks = items(&calls["operations"]).flat_map(|it| {
+        items(&it["launch"]["task_infos"]).chain(items(&it["launch_group"]["task_group"]["tasks"]))
+    });
+    let ids = BTreeSet::from_iter(tasks.map(|it| text(&it["task_id"]["value"])));
+    let mut starting = ids.clone();
+    while !starting.is_empty() {
+        let status = former.wait_for("UPDATE", |_| true)["update"]["status"].take();
+        match status["state"].as_str() {
+            Some("TASK_RUNNING") => drop(starting.remove(&text(&status["task_id"]["value"]))),
+            state => assert_eq!(state, Some("TASK_STARTING"), "{status:#}"),
+        }
+        let acknowledge = json!({"agent_id": status["agent_id"], "task_id": status["task_id"], "uuid": status["uuid"]});
+        former.call(json!({"type": "ACKNOWLEDGE", "acknowledge": acknowledge}));
+    }
+    ids
+}
+
+/// Returns the folders of the agent's persistent volumes.
+fn volumes(cluster: &Cluster) -> Vec<PathBuf> {
+    let folder = cluster.folder.path().join("agent/volumes/roles/scheduler");
+    Vec::from_iter(leftovers::entries(&folder).into_iter().map(PathBuf::from))
+}
+
+impl Upgrade {
+    /// Runs the tasks of the fixture in the folder `form`, and then starts a scheduler with these flags for its store.
+    fn start(form: &str, first_port: u16, store: &[String]) -> Self {
+        let cluster = start_cluster(form, first_port);
+        let former_tasks = repeat_calls(&cluster, &fixture_json(&name_of(form, "calls.json")));
+        until(|| match volumes(&cluster) {
+            all if all.len() == 3 => Ok(()),
+            all => Err(format!("not all volumes are created: {all:?}")),
+        });
+        for volume in volumes(&cluster) {
+            fs::write(volume.join("former"), FORMER_DATA).unwrap();
+        }
+        let scheduler = Process::start(
+            Command::new(program("mesos-scheduler"))
+                .args(["--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=0"])
+                .arg(format!("--master={}", cluster.address))
+                .args(store),
+        );
+        let responses = fixture_json(&name_of(form, "responses.json"));
+        Self {
+            address: address(&scheduler),
+            _scheduler: scheduler,
+            cluster,
+            responses: serde_json::from_value(responses).unwrap(),
+            former_tasks,
+        }
+    }
+
+    fn status(&self, name: &str) -> Value {
+        http::get(self.address, &format!("/v1/workloads/{name}")).json()
+    }
+
+    /// Waits until the scheduler's response includes the expected one.
+    #[track_caller]
+    fn wait_for(&self, path: &str, expected: &Value) {
+        until(|| {
+            let answer = http::get(self.address, path);
+            match answer.status == 200 && includes(&answer.json(), expected) {
+                true => Ok(()),
+                false => Err(format!("{path} is {} and not {expected}", answer.text())),
+            }
+        });
+    }
+
+    /// Runs `mesos` in the folder of the definitions, and returns its output. It must succeed.
+    fn mesos(&self, arguments: &str) -> String {
+        let output = Command::new(program("mesos"))
+            .args(arguments.split(' '))
+            .env("MESOS_MASTER", self.cluster.address.to_string())
+            .current_dir(fixture(&name_of("definitions", "")))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{arguments}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Deploys a file with this number of definitions, and asserts that none has changed.
+    #[track_caller]
+    fn assert_unchanged(&self, file: &str, count: usize) {
+        let output = self.mesos(&format!("deploy --timeout=60 {file}"));
+        assert_eq!(output.matches(": unchanged").count(), count, "{output}");
+    }
+
+    /// Returns the IDs of the tasks that the master has seen, and whether each one runs.
+    fn tasks(&self) -> BTreeMap<String, bool> {
+        let all = self.cluster.get("/tasks");
+        let tasks = items(&all["tasks"]).map(|it| (text(&it["id"]), it["state"] == "TASK_RUNNING"));
+        tasks.collect()
+    }
+
+    /// Asserts that everything is as the release has left it.
+    #[track_caller]
+    fn assert_untouched(&self) {
+        for (path, expected) in &self.responses {
+            self.wait_for(path, expected);
+        }
+        let running = self.former_tasks.iter().map(|id| (id.clone(), true));
+        assert_eq!(self.tasks(), running.collect());
+    }
+
+    /// Creates a file in the sandbox of a workload's newest task.
+    fn touch(&self, name: &str, file: &str) {
+        let status = self.status(name);
+        let newest = items(&status["instances"]).max_by_key(|it| text(&it["version"]));
+        let state = http::get(self.cluster.agents[0].1, "/state").json();
+        let mut executors = items(&state["frameworks"][0]["executors"]);
+        let executor = executors.find(|it| it["tasks"][0]["id"] == newest.unwrap()["task_id"]);
+        let sandbox = text(&executor.unwrap()["directory"]);
+        fs::write(Path::new(&sandbox).join(file), "").unwrap();
+    }
+
+    /// Returns the response of each instance of a service.
+    fn served(&self, name: &str, path: &str) -> Vec<String> {
+        let status = self.status(name);
+        let addresses = items(&status["instances"]).map(|it| text(&it["addresses"][0]));
+        Vec::from_iter(addresses.map(|it| http::get(it.parse().unwrap(), path).text()))
+    }
+
+    fn check(&self) {
+        self.assert_untouched();
+        // Once the discarded volume is destroyed, the scheduler has made its plans and has had offers.
+        until(|| match volumes(&self.cluster) {
+            left if left.len() == 2 => Ok(()),
+            left => Err(format!("only the database's volumes should stay: {left:?}")),
+        });
+        self.assert_unchanged("shop.yaml", 5);
+        self.assert_unchanged("jobs.yaml", 7);
+        self.assert_unchanged("chronos.json", 1);
+        self.assert_unchanged("group.json", 2);
+        self.assert_unchanged("pod.json", 1);
+        self.assert_untouched();
+        self.finish_work();
+        self.restart_services();
+    }
+
+    /// Lets the deployment and the job's attempt end, and checks that nothing else starts or stops.
+    fn finish_work(&self) {
+        let id = text(&self.responses["/v2/deployments"][0]["id"]);
+        self.touch("chain/second", "ready");
+        self.wait_for(
+            &format!("/v1/deployments/{id}"),
+            &json!({"outcome": "Succeeded"}),
+        );
+        assert_eq!(self.served("chain/third", "/"), [format!("{TOKEN}\n")]);
+        self.assert_unchanged("chain.yaml", 3);
+
+        self.touch("import", "finish");
+        let one_run = json!({"runs": [{"number": 1, "attempts": 1, "has_succeeded": true}]});
+        self.wait_for("/v1/workloads/import", &one_run);
+        // The success of its other parent was stored.
+        self.wait_for("/v1/workloads/report", &one_run);
+
+        let (former, new): (Vec<_>, Vec<_>) =
+            (self.tasks().into_iter()).partition(|(id, _)| self.former_tasks.contains(id));
+        let ended = Vec::from_iter(former.into_iter().filter(|(_, runs)| !runs));
+        for (tasks, names) in [
+            (ended, ["chain_second", "chain_third", "import"].as_slice()),
+            (new, &["chain_third", "report"]),
+        ] {
+            let mut pairs = tasks.iter().zip(names);
+            let is_right = pairs.all(|((id, _), name)| id.contains(name));
+            assert!(is_right && tasks.len() == names.len(), "{tasks:?}");
+        }
+    }
+
+    /// Replaces instances that the release has launched.
+    fn restart_services(&self) {
+        let before = volumes(&self.cluster);
+        self.mesos("restart --timeout=60 shop/db");
+        self.mesos("scale --timeout=60 shop/db 2");
+        assert_eq!(self.served("shop/db", "/former"), [FORMER_DATA; 2]);
+        assert_eq!(volumes(&self.cluster), before);
+
+        self.mesos("restart --timeout=60 shop/web");
+        let answers = self.served("shop/web", "/");
+        assert_eq!(answers, vec![format!("{TOKEN}\n"); 2]);
+    }
+}
+
+#[test]
+fn the_file_opens_under_running_tasks() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("scheduler.redb");
+    unpack(&name_of("file", "scheduler.redb.gz"), &file);
+    let store = format!("--work_dir={}", folder.path().display());
+    Upgrade::start("file", 30_900, &[store]).check();
+}
+
+#[test]
+fn the_nodes_in_zookeeper_open_under_running_tasks() {
+    let Some(server) = ZooKeeperServer::start() else {
+        return;
+    };
+    let url = server.url("/mesos/scheduler").parse().unwrap();
+    let packed = File::open(fixture(&name_of("zookeeper", "nodes.tar.gz"))).unwrap();
+    let mut archive = tar::Archive::new(GzDecoder::new(packed));
+    let nodes = archive.entries().unwrap().map(|entry| {
+        let (mut entry, mut data) = (entry.unwrap(), Vec::new());
+        entry.read_to_end(&mut data).unwrap();
+        match entry.path().unwrap().to_str().unwrap() {
+            "head" => ("/state".to_owned(), data),
+            part => (format!("/state/{part}"), data),
+        }
+    });
+    let nodes = Vec::from_iter(nodes);
+    actors::runtime::run(async {
+        let zookeeper = zookeeper::open(&url, EVENT_TIMEOUT);
+        let session = zookeeper.connect().await.unwrap();
+        for (path, data) in &nodes {
+            let created = session.create(path, data, NodeKind::Persistent);
+            created.await.unwrap();
+        }
+    });
+
+    let folder = tempfile::tempdir().unwrap();
+    let key = folder.path().join("key");
+    fs::write(&key, "k".repeat(32)).unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    let store = [
+        format!("--zk={}", server.url("/mesos")),
+        "--zk_session_timeout=30secs".to_owned(),
+        format!("--secrets_key={}", key.display()),
+    ];
+    Upgrade::start("zookeeper", 30_950, &store).check();
+}
