@@ -1,5 +1,6 @@
 //! Fetching of the URIs in a `FetcherInfo`.
 
+use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -7,7 +8,6 @@ use std::time::Duration;
 
 use messages::fetcher::FetcherInfo;
 use messages::fetcher::fetcher_info::Item;
-use messages::v1::command_info::Uri;
 
 use crate::budget::Budget;
 use crate::cache::Cache;
@@ -140,8 +140,18 @@ impl Fetcher {
         };
         let source = uri::source(&uri.value, self.frameworks_home.as_deref())?;
         let cached = cache.map(|cache| cache.get(&uri.value, |file| self.load(&source, file)));
+        let name = path.to_string_lossy();
+        // Apache Mesos extracts a cached file by the name in its URI, whatever the output file is.
+        let cached_name = uri::basename(&uri.value).ok().filter(|_| uri.cache());
+        let by_uri = cached_name.and_then(Packaging::of);
+        let packaging = Packaging::of(&name).or(by_uri);
+        let extracts = uri.extract() && !uri.executable();
         match cached.transpose()? {
             Some(Some(content)) => {
+                // Such an archive stays out of the sandbox, where it would count against the disk quota.
+                if let Some(packaging) = packaging.filter(|_| extracts && by_uri.is_some()) {
+                    return self.extract(packaging, content, &path, log);
+                }
                 // The cache keeps no modes.
                 let mode = match &source {
                     Source::Local(path) => path.metadata().map_or(FILE_MODE, |it| it.mode()),
@@ -159,8 +169,15 @@ impl Fetcher {
         if uri.executable() {
             let made = self.sandbox.make_executable(&path);
             made.map_err(failed("chmod executable", &path))?;
-        } else if uri.extract() {
-            self.extract(uri, &path, log)?;
+        } else if let Some(packaging) = packaging.filter(|_| extracts) {
+            let archive = self.sandbox.read(&path).map_err(failed("extract", &path))?;
+            self.extract(packaging, archive, &path, log)?;
+        } else if extracts {
+            log(&format!(
+                "Copying instead of extracting resource from URI with 'extract' flag, because it \
+                 does not seem to be an archive: {}",
+                uri.value
+            ));
         }
         log(&format!("Fetched '{}' to '{}'", uri.value, path.display()));
         Ok(())
@@ -206,21 +223,16 @@ impl Fetcher {
         Ok(scratch)
     }
 
-    fn extract(&self, uri: &Uri, path: &Path, log: &mut dyn FnMut(&str)) -> Result<(), ItemError> {
-        let name = path.to_string_lossy();
-        // Apache Mesos extracts a cached file by the name in its URI, whatever the output file is.
-        let cached_name = uri::basename(&uri.value).ok().filter(|_| uri.cache());
-        let packaging = Packaging::of(&name).or_else(|| Packaging::of(cached_name?));
-        let Some(packaging) = packaging else {
-            log(&format!(
-                "Copying instead of extracting resource from URI with 'extract' flag, because it \
-                 does not seem to be an archive: {}",
-                uri.value
-            ));
-            return Ok(());
-        };
-        let extracted = self.sandbox.read(path).and_then(|archive| {
-            let mut budget = Budget::of_archive(archive.metadata()?.len());
+    /// Extracts an archive into the sandbox. `path` names it in messages.
+    fn extract(
+        &self,
+        packaging: Packaging<'_>,
+        archive: File,
+        path: &Path,
+        log: &mut dyn FnMut(&str),
+    ) -> Result<(), ItemError> {
+        let extracted = archive.metadata().and_then(|metadata| {
+            let mut budget = Budget::of_archive(metadata.len());
             extract(packaging, archive, &self.sandbox, &mut budget)
         });
         extracted.map_err(failed("extract", path))?;

@@ -63,7 +63,9 @@ fn archives_are_extracted_as_by_bsdtar() {
                 cache: Some(cache),
                 ..uri(archive.path().display().to_string())
             });
-            fs::remove_file(fixture.inside("").join(&name)).unwrap();
+            if !cache {
+                fs::remove_file(fixture.inside("").join(&name)).unwrap();
+            }
             let found = files(&fixture.inside(""));
             if !outcome.success || found != expected {
                 let missing: Vec<_> = expected.difference(&found).take(3).collect();
@@ -134,7 +136,7 @@ fn the_reason_names_what_a_file_is_instead() {
 }
 
 #[test]
-fn with_the_cache_the_name_in_the_uri_counts_too() {
+fn a_cached_archive_is_known_by_its_uri_and_stays_out_of_the_sandbox() {
     for cache in [false, true] {
         let mut fixture = Fixture::with_cache();
         let path = fixture.source("a.tar", &tar());
@@ -142,9 +144,16 @@ fn with_the_cache_the_name_in_the_uri_counts_too() {
         fixture.fetch_well(Uri {
             cache: Some(cache),
             output_file: Some("other".into()),
-            ..uri(path)
+            ..uri(path.clone())
         });
         assert_eq!(fixture.inside("dir").exists(), cache);
+        assert_eq!(fixture.inside("other").exists(), !cache);
+        fixture.fetch_well(Uri {
+            cache: Some(cache),
+            output_file: Some("other".into()),
+            extract: Some(false),
+            ..uri(path)
+        });
         assert_eq!(
             fixture.inside("other").metadata().unwrap().mode() & 0o777,
             0o750
