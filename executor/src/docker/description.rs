@@ -98,9 +98,6 @@ pub(super) enum DescriptionError {
     /// The engine takes only one driver for all volumes.
     #[error("a Docker container can have only one volume driver")]
     SeveralDrivers,
-    /// Docker has nothing that corresponds to a field.
-    #[error("a Docker container can't have {0}")]
-    Unsupported(String),
     /// A variable can't be set.
     #[error(transparent)]
     Variable(#[from] VariableError),
@@ -167,7 +164,7 @@ impl Description {
             this.add_command(command)?;
         }
         this.add_limits(task, setting, agent, &parameters);
-        this.add_linux_settings(container)?;
+        this.add_linux_settings(container);
         this.add_volumes(container, docker, setting)?;
         this.add_network(task, container, docker, &agent.dns, &parameters)?;
         for (name, value) in parameters {

@@ -162,14 +162,13 @@ impl Shared {
         let agent = description::read_settings(&options.variables);
         let agent = agent.map_err(|error| format!("cannot read the agent's settings: {error}"))?;
         let described = Description::new(task, &options.setting, &agent, &options.variables);
-        let mut described = described.map_err(|error| error.to_string())?;
+        let described = described.map_err(|error| error.to_string())?;
         let time = options.pull_timeout.max(REQUEST_TIMEOUT);
         let connected = engine::connect_within(&options.socket, time).await;
         let engine = connected.map_err(|error| error.to_string())?;
         let engine = engine.with_timeout(START_TIMEOUT);
 
-        let of_image = pull::provide(&engine, &described, options, &agent).await?;
-        described.variables.add_defaults(&agent, &of_image);
+        pull::provide(&engine, &described, options, &agent).await?;
         create_folders(&described)?;
         let explained = |error: Error| explain(&error);
         match Client::find(&agent, &options.socket) {

@@ -27,32 +27,30 @@ pub(super) struct Pull<'a> {
     pub(super) stall_timeout: Duration,
 }
 
-/// Pulls a container's image if its policy asks for that. Returns the image's variables.
+/// Pulls a container's image if its policy asks for that.
 pub(super) async fn provide(
     engine: &Docker,
     description: &Description,
     options: &Options,
     agent: &ExecutorSettings,
-) -> Result<Vec<String>, String> {
+) -> Result<(), String> {
     let image = &description.image;
-    let mut found = engine.inspect_image(image).await;
+    let found = engine.inspect_image(image).await;
     let is_needed = match description.pull {
         PullPolicy::Always => true,
         PullPolicy::Missing => found.as_ref().is_err_and(is_missing),
         PullPolicy::Never => false,
     };
-    if is_needed {
-        let pull = Pull {
-            image,
-            platform: description.get("platform"),
-            stall_timeout: options.pull_timeout,
-        };
-        let pulled = pull.run(engine, options, agent).await;
-        pulled.map_err(|reason| format!("cannot pull the image '{image}': {reason}"))?;
-        found = engine.inspect_image(image).await;
+    if !is_needed {
+        return found.map(drop).map_err(|error| explain(&error));
     }
-    let config = found.map_err(|error| explain(&error))?.config;
-    Ok(config.and_then(|config| config.env).unwrap_or_default())
+    let pull = Pull {
+        image,
+        platform: description.get("platform"),
+        stall_timeout: options.pull_timeout,
+    };
+    let pulled = pull.run(engine, options, agent).await;
+    pulled.map_err(|reason| format!("cannot pull the image '{image}': {reason}"))
 }
 
 impl Pull<'_> {

@@ -224,28 +224,39 @@ fn fields_that_docker_lacks_are_named() {
     assert!(refusal(&with_volume(json!({}), secret)).contains("'source.secret'"));
     let image = json!({"image": {"type": "DOCKER"}});
     assert!(refusal(&with_volume(json!({}), image)).contains("'image'"));
-    let profile = json!({"linux_info": {"seccomp": {"profile_name": "strict"}}});
-    assert!(refusal(&task(json!({}), profile)).contains("profile_name"));
-    let space = json!({"rlimit_info": {"rlimits": [{"type": "RLMT_AS"}]}});
-    assert!(refusal(&task(json!({}), space)).contains("RLMT_AS"));
 }
 
 #[test]
-fn secrets_that_docker_cannot_take_are_named_but_not_shown() {
+fn linux_settings_take_nothing_away_and_fail_no_task() {
+    let linux = json!({
+        "effective_capabilities": {"capabilities": ["NET_ADMIN"]},
+        "bounding_capabilities": {"capabilities": ["NET_ADMIN", "SYS_ADMIN"]},
+        "seccomp": {"profile_name": "strict"},
+    });
+    let rlimits = json!([
+        {"type": "RLMT_AS"},
+        {"type": "RLMT_NOFILE"},
+        {"type": "RLMT_CPU", "soft": 1},
+        {"type": "RLMT_STACK", "soft": 2, "hard": 1},
+        {"type": "RLMT_CORE"},
+    ]);
+    let fields = json!({"linux_info": linux, "rlimit_info": {"rlimits": rlimits}});
+    let described = describe(&task(json!({}), fields));
+    assert_eq!(all(&described, "cap-add"), ["NET_ADMIN"]);
+    assert_eq!(all(&described, "ulimit"), ["core=-1:-1"]);
+    assert_eq!(described.get("cap-drop"), None);
+    assert_eq!(described.get("security-opt"), None);
+}
+
+#[test]
+fn secrets_that_docker_cannot_take_are_empty() {
     let value = |data| json!({"type": "VALUE", "value": {"data": data}});
     let reference = json!({"type": "REFERENCE", "reference": {"name": "n"}});
-    for (secret, problem) in [
-        (reference, "is a secret without 'secret.value'"),
-        (value("/w=="), "is not UTF-8, which Docker needs"),
-        (value("YQBi"), "contains a zero byte"),
-    ] {
+    for secret in [reference, value("/w=="), value("YQBi")] {
         let variables = json!({"variables": [{"name": "A", "type": "SECRET", "secret": secret}]});
         let mut task = task(json!({}), json!({}));
         task.command.as_mut().unwrap().environment = Some(from_value(&variables).unwrap());
-        assert_eq!(
-            refusal(&task),
-            format!("the environment variable 'A' {problem}")
-        );
+        assert_eq!(describe(&task).variables.values["A"].as_deref(), Some(""));
     }
 }
 
@@ -261,8 +272,7 @@ fn the_agents_settings_stay_out_of_containers() {
     let agent = read_settings(&own).unwrap();
     let asked = with_parameters(&[("e", "MESOS_DOCKER_SETTINGS"), ("e", "MESOS_SLAVE_ID")]);
     let described = Description::new(&task(asked, json!({})), &setting(), &agent, &own);
-    let mut variables = described.unwrap().variables;
-    variables.add_defaults(&agent, &["HOME=/image".to_owned()]);
+    let variables = described.unwrap().variables;
     let found = [
         "MESOS_DOCKER_SETTINGS",
         "MESOS_SLAVE_ID",
@@ -271,7 +281,7 @@ fn the_agents_settings_stay_out_of_containers() {
         "HOME",
     ];
     let found = found.map(|name| variables.values.get(name).and_then(Option::as_deref));
-    assert_eq!(found, [None, Some("s"), Some("a"), None, None]);
+    assert_eq!(found, [None, Some("s"), None, None, None]);
 
     let command = custom_executor_task(&ExecutorInfo::default(), &own).command;
     let variables = command.unwrap().environment.unwrap().variables;

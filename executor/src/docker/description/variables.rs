@@ -9,6 +9,7 @@ use messages::v1::TaskInfo;
 use messages::v1::environment::variable::Type;
 use model::docker_variables::SETTINGS;
 pub(crate) use model::docker_variables::is_private;
+use tracing::warn;
 
 use super::Setting;
 use crate::command::Variables;
@@ -35,8 +36,16 @@ impl ContainerVariables {
         let mut this = Self::default();
         let environment = task.command.iter().flat_map(|it| &it.environment);
         for variable in environment.flat_map(|it| &it.variables) {
-            this.set(&variable.name, engine::value_of(variable)?);
-            if variable.r#type() == Type::Secret {
+            let is_secret = variable.r#type() == Type::Secret;
+            match engine::value_of(variable) {
+                // Apache Mesos leaves every secret empty.
+                Err(error) if is_secret => {
+                    warn!("{error}, so it is empty");
+                    this.set(&variable.name, "");
+                }
+                value => this.set(&variable.name, value?),
+            }
+            if is_secret {
                 this.secrets.insert(variable.name.clone());
             }
         }
@@ -64,17 +73,5 @@ impl ContainerVariables {
         let value = own.get(OsStr::new(text)).filter(|_| !is_private(text));
         let value = value.and_then(|value| value.to_str()).map(str::to_owned);
         self.values.entry(text.to_owned()).or_insert(value);
-    }
-
-    /// Adds those of `--executor_environment_variables` that neither the task nor its image sets. `PATH` is left
-    /// out, because it names folders of the host. `image` has entries such as `A=1`.
-    pub(crate) fn add_defaults(&mut self, agent: &ExecutorSettings, image: &[String]) {
-        let of_image = image.iter().filter_map(|it| Some(it.split_once('=')?.0));
-        let taken: BTreeSet<_> = of_image.chain(["PATH"]).collect();
-        for (name, value) in &agent.executor_variables {
-            if !taken.contains(name.as_str()) && !self.values.contains_key(name) {
-                self.set(name, value);
-            }
-        }
     }
 }

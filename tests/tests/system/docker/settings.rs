@@ -21,14 +21,14 @@ fn the_settings_of_the_agent_and_the_task_hold_in_the_container() {
     ]) else {
         return;
     };
-    let command = "cat /etc/resolv.conf; echo $SITE $FROM_IMAGE files=$(ulimit -n); \
-                   grep CapEff /proc/self/status; until stty size | grep '30 100'; do sleep 0.1; done";
+    let command = "cat /etc/resolv.conf; echo site=$SITE $FROM_IMAGE files=$(ulimit -n); \
+                   touch /f && chown 1:1 /f && ip link set lo mtu 2000 && echo capable; until stty size | grep '30 100'; do sleep 0.1; done";
     let mut info = task(command, json!({"network": "BRIDGE"}));
     let container = &mut info["container"];
     container["rlimit_info"]["rlimits"] =
         json!([{"type": "RLMT_NOFILE", "soft": 300, "hard": 400}]);
     container["linux_info"] = json!({
-        "effective_capabilities": {"capabilities": ["CHOWN", "KILL"]},
+        "effective_capabilities": {"capabilities": ["NET_ADMIN"]},
         "ipc_mode": "PRIVATE",
         "shm_size": 8,
     });
@@ -39,8 +39,8 @@ fn the_settings_of_the_agent_and_the_task_hold_in_the_container() {
         "nameserver 127.0.0.1",
         "search site.test",
         "options ndots:2",
-        "agent image files=300",
-        "0000000000000021",
+        "site= image files=300",
+        "capable",
     ] {
         assert!(output.contains(words), "{words}: {output}");
     }
