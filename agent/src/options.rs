@@ -8,7 +8,7 @@ pub(crate) mod modules;
 pub(crate) mod networks;
 pub(crate) mod oversubscription;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -187,6 +187,7 @@ impl Options {
         crate::resources::add_gpus(&mut core.resources, gpus, &default_role(flags)?)?;
         core.cpu_limits = isolators.isolation.limits_cpus();
         core.mem_limits = isolators.isolation.limits_mem();
+        core.isolators.clone_from(isolators.isolation.names());
         let docker = core.docker.as_ref();
         let docker = docker.map(|docker| docker::options(flags, &core, docker));
         let credential: Option<PathBuf> = flags.get("credential")?;
@@ -301,6 +302,7 @@ fn core(
         http_command_executor: flags.get("http_command_executor")?,
         cpu_limits: false,
         mem_limits: false,
+        isolators: BTreeSet::new(),
         registration_backoff_factor: flags.get("registration_backoff_factor")?,
         login_timeout: login_timeout(flags)?,
         executor_registration_timeout: flags.get("executor_registration_timeout")?,

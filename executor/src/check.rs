@@ -108,7 +108,7 @@ impl Schedule {
         let http = check.http.as_ref().filter(|_| is(Type::Http));
         let tcp = check.tcp.as_ref().filter(|_| is(Type::Tcp));
         let target = command
-            .map(|it| Target::Command(Box::new(it.command.clone())))
+            .map(|it| command_target(&it.command))
             .or_else(|| {
                 http.map(|it| http_target(None, Protocol::IPv4, it.port, it.path.as_deref()))
             })
@@ -125,7 +125,7 @@ impl Schedule {
         let http = check.http.as_ref().filter(|_| is(Type::Http));
         let tcp = check.tcp.as_ref().filter(|_| is(Type::Tcp));
         let target = command
-            .map(|it| Target::Command(Box::new(it.clone())))
+            .map(command_target)
             .or_else(|| {
                 http.map(|it| {
                     http_target(
@@ -152,6 +152,20 @@ impl Schedule {
             interval: seconds(interval),
         }
     }
+}
+
+/// As in Apache Mesos, a variable with a reference to a secret is empty. The agent warns of it.
+fn command_target(command: &CommandInfo) -> Target {
+    let mut command = command.clone();
+    let variables = command
+        .environment
+        .iter_mut()
+        .flat_map(|it| &mut it.variables);
+    for variable in variables.filter(|it| model::secrets::value_of(it).is_err()) {
+        (variable.r#type, variable.secret) = (None, None);
+        variable.value = Some(String::new());
+    }
+    Target::Command(Box::new(command))
 }
 
 fn http_target(

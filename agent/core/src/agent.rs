@@ -24,6 +24,7 @@ use crate::limits::TOTAL_PING_TIMEOUT;
 use crate::metrics::Counters;
 use crate::state::{Executor, Framework, Phase, State};
 use crate::streams::StatusStreams;
+use crate::support::Warnings;
 use crate::timer::Timer;
 use crate::turn::Turn;
 
@@ -66,6 +67,7 @@ pub struct Agent {
     /// updated once, after the input, because that requires a look at all remaining tasks.
     pub(crate) to_grant: BTreeSet<(FrameworkId, ExecutorId)>,
     pub(crate) sharing: Sharing,
+    pub(crate) warnings: Warnings,
     /// The state that a restarted agent would find.
     pub(crate) written: Written,
     pub(crate) recovery: Recovery,
@@ -123,6 +125,7 @@ impl Agent {
             exited_executors: VecDeque::new(),
             to_grant: BTreeSet::new(),
             sharing: Sharing::default(),
+            warnings: Warnings::default(),
             written: Written::default(),
             recovery: Recovery::FindingContainers,
             is_rebooted: false,

@@ -1,6 +1,6 @@
 //! The agent's settings: parsed flags, and detected properties of the machine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -129,6 +129,8 @@ pub struct Config {
     pub cpu_limits: bool,
     /// Whether an isolator enforces memory limits above the requested resources.
     pub mem_limits: bool,
+    /// The isolators that `--isolation` selects.
+    pub isolators: BTreeSet<&'static str>,
     /// `--registration_backoff_factor`.
     pub registration_backoff_factor: Duration,
     /// The time for a login. `None` without `--credential`.

@@ -43,6 +43,9 @@ pub const EXECUTOR_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(30 * 60);
 /// Maximum number of ended executors to remember while there is no master to tell.
 pub const MAX_EXITED_EXECUTORS: usize = 10_000;
 
+/// Maximum number of remembered warnings about a framework's ignored field. One that is forgotten is logged again.
+pub const MAX_REMEMBERED_WARNINGS: usize = 4096;
+
 /// Maximum number of completed frameworks to remember.
 pub const MAX_COMPLETED_FRAMEWORKS: usize = 50;
 

@@ -1,20 +1,22 @@
 //! The fields of tasks and executors that this agent can't honour. A task that sets one fails with the field's
-//! name. `docs/tasks.md` lists all fields.
+//! name, unless Apache Mesos would run it: then the agent warns. `docs/tasks.md` lists all fields.
 //!
 //! The volumes and Linux settings of an executor's container are checked by the isolators, and Docker containers by
 //! their executor.
 
 mod group;
+mod ignored;
 
 use std::fmt::Display;
 
-use messages::v1::{self, container_info, executor_info};
-use model::secrets;
+use messages::v1::{self, executor_info};
+use model::secrets::{self, UnresolvedSecret};
 
 use crate::config::Config;
 use crate::docker_executor::is_docker;
 
 pub(crate) use group::check_further_tasks;
+pub use ignored::{Ignored, Nesting, Warnings, remove_ignored};
 
 /// A field that this agent can't honour.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -54,38 +56,72 @@ pub(crate) fn check_launch(
 ) -> Result<(), Unsupported> {
     let runs_groups = executor.r#type() == executor_info::Type::Default;
     let default = config.default_container_info.as_ref();
-    if executor.container.is_none() {
-        let checked = match is_docker(default) && runs_groups {
+    if executor.container.is_none() && runs_groups {
+        let checked = match is_docker(default) {
             true => refuse("container.type", "groups of tasks can't run in Docker"),
-            false if runs_groups && default.is_some_and(has_root_image) => refuse(
+            false if default.is_some_and(has_root_image) => refuse(
                 "container.mesos.image",
                 "the executor for groups can't run in an image; give the image to the tasks",
             ),
-            false => default.map_or(Ok(()), check_container),
+            false => Ok(()),
         };
         checked.map_err(|it| it.of("--default_container_info"))?;
     }
-    if !is_generated {
-        let checked = check_secrets("command.environment", executor.command.as_ref())
-            .and(executor.container.iter().try_for_each(check_container));
-        checked.map_err(|it| it.of("the executor"))?;
+    if is_docker(container_of(config, executor)) {
+        return Ok(());
     }
-    for task in tasks {
-        let mut checked = match is_generated || runs_groups {
-            true => check_task(task),
-            // A framework's own executor decides what the other fields of its tasks mean.
-            false => Ok(()),
-        };
-        if runs_groups && task.container.as_ref().is_some_and(has_named_network) {
-            let reason = "the tasks of a group share the network of their executor; name it there";
-            checked = checked.and(refuse("container.network_infos", reason));
-        }
-        if runs_groups {
-            checked = checked.and(group::check_task(config, task));
-        }
-        checked.map_err(|it| it.of_task(task))?;
+    if !is_generated {
+        check_secrets(executor.command.as_ref()).map_err(|it| it.of("the executor"))?;
+    }
+    // A framework's own executor decides what the fields of its tasks mean.
+    for task in tasks.iter().filter(|_| is_generated || runs_groups) {
+        check_secrets(task.command.as_ref()).map_err(|it| it.of_task(task))?;
     }
     Ok(())
+}
+
+/// Returns the fields of tasks and their executor that have no effect.
+pub(crate) fn ignored_fields(
+    config: &Config,
+    executor: &v1::ExecutorInfo,
+    is_generated: bool,
+    tasks: &[v1::TaskInfo],
+) -> Vec<Ignored> {
+    let runs_groups = executor.r#type() == executor_info::Type::Default;
+    let of_container = |container: Option<&v1::ContainerInfo>, nesting| {
+        container.map_or_else(Vec::new, |it| {
+            remove_ignored(config, &mut it.clone(), nesting)
+        })
+    };
+    let container = container_of(config, executor);
+    let mut ignored = of_container(container, Nesting::outermost(executor, tasks));
+    let empty_secret = |field, command| {
+        let reason = "there is no secret resolver, so a variable with a reference is empty";
+        unresolved_secret(command).map(|_| Ignored { field, reason })
+    };
+    ignored.extend(empty_secret(
+        "command.environment",
+        executor.command.as_ref(),
+    ));
+    for task in tasks.iter().filter(|_| is_generated || runs_groups) {
+        ignored.extend(empty_secret("command.environment", task.command.as_ref()));
+        for (field, command) in check_commands(task) {
+            ignored.extend(empty_secret(field, command));
+        }
+        if runs_groups {
+            ignored.extend(of_container(task.container.as_ref(), Nesting::Nested));
+            ignored.extend(group::ignored_user(config, task));
+        }
+    }
+    ignored
+}
+
+fn container_of<'a>(
+    config: &'a Config,
+    executor: &'a v1::ExecutorInfo,
+) -> Option<&'a v1::ContainerInfo> {
+    let default = config.default_container_info.as_ref();
+    executor.container.as_ref().or(default)
 }
 
 fn has_root_image(container: &v1::ContainerInfo) -> bool {
@@ -94,94 +130,33 @@ fn has_root_image(container: &v1::ContainerInfo) -> bool {
 
 /// Returns whether the launch of an executor's container includes pulling images.
 pub(crate) fn pulls_images(config: &Config, executor: &v1::ExecutorInfo) -> bool {
-    let default = config.default_container_info.as_ref();
-    let container = executor.container.as_ref().or(default);
+    let container = container_of(config, executor);
     let has_image = |it: &v1::ContainerInfo| {
         has_root_image(it) || it.volumes.iter().any(|volume| volume.image.is_some())
     };
     !is_docker(container) && container.is_some_and(has_image)
 }
 
-/// Checks a task for one of the agent's own executors.
-fn check_task(task: &v1::TaskInfo) -> Result<(), Unsupported> {
-    check_secrets("command.environment", task.command.as_ref())?;
-    for (field, command) in check_commands(task) {
-        check_secrets(field, command)?;
-    }
-    task.container.iter().try_for_each(check_container)
-}
-
-/// Returns the commands of a task's checks, each with the name of its field.
+/// Returns the commands of a task's checks, each with the name of its field for variables.
 fn check_commands(task: &v1::TaskInfo) -> [(&'static str, Option<&v1::CommandInfo>); 2] {
     let health = task.health_check.as_ref();
     let check = task.check.as_ref().and_then(|it| it.command.as_ref());
     [
         (
-            "health_check.command",
+            "health_check.command.environment",
             health.and_then(|it| it.command.as_ref()),
         ),
-        ("check.command", check.map(|it| &it.command)),
+        ("check.command.environment", check.map(|it| &it.command)),
     ]
 }
 
-fn check_secrets(
-    field: &'static str,
-    command: Option<&v1::CommandInfo>,
-) -> Result<(), Unsupported> {
-    let environment = command.and_then(|command| command.environment.as_ref());
-    let mut variables = environment.iter().flat_map(|it| &it.variables);
-    let unresolved = variables.find_map(|it| secrets::value_of(it).err());
-    unresolved.map_or(Ok(()), |error| refuse(field, error))
+fn unresolved_secret(command: Option<&v1::CommandInfo>) -> Option<UnresolvedSecret> {
+    let mut variables = command?.environment.as_ref()?.variables.iter();
+    variables.find_map(|it| secrets::value_of(it).err())
 }
 
-/// Checks a container of the type `MESOS` that is not a session's. Accepts those of other types.
-///
-/// # Errors
-///
-/// Fails with the first field that can't be honoured.
-pub fn check_container(container: &v1::ContainerInfo) -> Result<(), Unsupported> {
-    if container.r#type() != container_info::Type::Mesos {
-        return Ok(());
-    }
-    if container.docker.iter().any(|it| !it.image.is_empty()) {
-        return refuse(
-            "container.docker",
-            "it needs a container of the type DOCKER",
-        );
-    }
-    let mut unnamed = container
-        .network_infos
-        .iter()
-        .filter(|it| it.name.is_none());
-    unnamed.try_for_each(check_host_network)?;
-    if !container.hostname().is_empty() && !has_named_network(container) {
-        let reason =
-            "it needs a named network in network_infos; remove it to use the agent's hostname";
-        return refuse("container.hostname", reason);
-    }
-    if container.tty_info.is_some() {
-        let reason = "only sessions and containers of the type DOCKER can have a terminal";
-        return refuse("container.tty_info", reason);
-    }
-    Ok(())
-}
-
-fn has_named_network(container: &v1::ContainerInfo) -> bool {
-    container.network_infos.iter().any(|it| it.name.is_some())
-}
-
-/// Checks the agent's network, which has no name.
-fn check_host_network(network: &v1::NetworkInfo) -> Result<(), Unsupported> {
-    let reason = "they need a network with a name; remove them to use the agent's network";
-    let mut addresses = network.ip_addresses.iter();
-    if addresses.any(|it| !it.ip_address().is_empty()) {
-        return refuse("container.network_infos.ip_addresses", reason);
-    }
-    let mut mappings = network.port_mappings.iter();
-    if mappings.any(|it| it.host_port != it.container_port) {
-        return refuse("container.network_infos.port_mappings", reason);
-    }
-    Ok(())
+fn check_secrets(command: Option<&v1::CommandInfo>) -> Result<(), Unsupported> {
+    unresolved_secret(command).map_or(Ok(()), |error| refuse("command.environment", error))
 }
 
 #[cfg(test)]

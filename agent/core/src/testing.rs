@@ -59,6 +59,7 @@ pub(crate) fn config() -> Config {
         http_command_executor: false,
         cpu_limits: false,
         mem_limits: false,
+        isolators: [].into(),
         registration_backoff_factor: Duration::from_secs(1),
         login_timeout: None,
         executor_registration_timeout: Duration::from_secs(60),

@@ -1,13 +1,15 @@
 //! Calls that run containers within those of executors: `LAUNCH_CONTAINER` and its companions. Executors of
 //! task groups use them.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
+use agent_core::Snapshot;
 use agent_core::state::ExecutorPhase;
-use agent_core::{Snapshot, support};
+use agent_core::support::{Nesting, Warnings, remove_ignored};
 use containerizer::{ContainerConfig, ContainerResources, Containerizer, LaunchError, Termination};
 use daemon::v1_api::Media;
 use messages::v1::agent::{Call, Response as Message, call, response};
+use messages::v1::executor_info;
 use messages::v1::{
     CommandInfo, ContainerId as ContainerIdProto, ContainerInfo, TaskResourceLimitation, TaskState,
 };
@@ -29,6 +31,7 @@ const MEGABYTE: f64 = (1_u64 << 20) as f64;
 pub(super) struct Nested {
     published: SharedSnapshot,
     pub(super) containerizer: Arc<dyn Containerizer>,
+    warnings: Arc<Mutex<Warnings>>,
 }
 
 impl Nested {
@@ -36,6 +39,7 @@ impl Nested {
         Self {
             published: Arc::clone(published),
             containerizer: Arc::clone(containerizer),
+            warnings: Arc::default(),
         }
     }
 
@@ -111,7 +115,8 @@ impl Nested {
         &self,
         id: &ContainerIdProto,
         command: Option<CommandInfo>,
-        container_info: Option<ContainerInfo>,
+        mut container_info: Option<ContainerInfo>,
+        nesting: Nesting,
     ) -> Result<ContainerConfig, Response> {
         let container_id = ContainerId::from(id);
         let Some(parent) = container_id.parent() else {
@@ -127,6 +132,15 @@ impl Nested {
             .iter()
             .try_for_each(|it| owner.check_volumes(it));
         checked.map_err(|text| Response::text(400, text))?;
+        if let Some(info) = &mut container_info {
+            let ignored = remove_ignored(&snapshot.config, info, nesting);
+            // The core has warned of the tasks of a group.
+            let runs_groups = owner.executor.info.r#type() == executor_info::Type::Default;
+            if !runs_groups || nesting == Nesting::Session {
+                let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+                warnings.log(&owner.executor.framework_id, ignored);
+            }
+        }
         let command = command.unwrap_or_default();
         let user = command.user.as_deref();
         let user = user.unwrap_or_else(|| owner.user_of(&container_id));
@@ -150,10 +164,7 @@ impl Nested {
         resources: ContainerResources,
         responder: Responder,
     ) {
-        if let Some(Err(unsupported)) = info.as_ref().map(support::check_container) {
-            return responder.answer(Response::text(400, unsupported.to_string()));
-        }
-        let config = match self.config(id, command, info) {
+        let config = match self.config(id, command, info, Nesting::Nested) {
             Ok(config) => ContainerConfig {
                 resources,
                 ..config

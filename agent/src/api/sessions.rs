@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use agent_core::support::Nesting;
 use containerizer::{Session, SessionInput, SessionOutput, WindowSize};
 use daemon::v1_api::Media;
 use messages::v1::agent::{Call, ProcessIo, call, process_io};
@@ -84,9 +85,12 @@ impl Sessions {
             return responder.answer(Response::text(503, text));
         };
         let terminal = call.container.as_ref().and_then(terminal);
-        let config = self
-            .nested
-            .config(&call.container_id, call.command, call.container);
+        let config = self.nested.config(
+            &call.container_id,
+            call.command,
+            call.container,
+            Nesting::Session,
+        );
         let config = match config {
             Ok(config) => config,
             Err(refusal) => return responder.answer(refusal),

@@ -94,6 +94,11 @@ impl FromStr for Isolation {
 }
 
 impl Isolation {
+    /// Returns the selected isolators.
+    pub const fn names(&self) -> &BTreeSet<&'static str> {
+        &self.names
+    }
+
     /// Returns whether an isolator enforces limits on processors.
     pub fn limits_cpus(&self) -> bool {
         self.contains("cgroups/cpu")

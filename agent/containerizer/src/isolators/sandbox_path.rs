@@ -41,9 +41,6 @@ fn sandbox<'a>(new: NewContainer<'a>, kind: Type, target: &Path) -> Result<&'a P
     let own = new.launch.directory.as_path();
     let seen = new.launch.root.as_ref().map_or(own, |root| &root.sandbox);
     match kind {
-        Type::Self_ if target.is_relative() => Err(
-            "a relative host_path, or a sandbox_path of type SELF, needs an absolute container_path",
-        ),
         Type::Self_ if seen.starts_with(target) => {
             Err("it would hide the sandbox; choose another container_path, or another --work_dir")
         }
@@ -86,6 +83,9 @@ impl Isolator for SandboxPaths {
                 ));
             }
             let target = PathBuf::from(&volume.container_path);
+            if volume.host_path.is_some() && target.is_relative() {
+                return Err("a relative host_path needs an absolute container_path".to_owned());
+            }
             let sandbox = sandbox(new, kind, &target)?.to_owned();
             // Such an agent still starts, as in Apache Mesos.
             if !geteuid().is_root() {

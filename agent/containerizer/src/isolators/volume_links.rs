@@ -68,7 +68,7 @@ impl VolumeLink {
                 Source::Host(path.to_owned())
             }
             Origin::Sandbox(_, path) if !stays_inside(path) => return None,
-            // The isolator mounts these only at absolute paths.
+            // At a relative path, these need no mount.
             Origin::Sandbox(Type::Self_, path) => Source::Own(path.to_owned()),
             Origin::Sandbox(Type::Parent, path) if !mounts("volume/sandbox_path") => {
                 let persistent = persistent_volumes::locate(parent, path);

@@ -49,6 +49,17 @@ async fn a_relative_host_path_is_a_folder_of_the_sandbox() {
 }
 
 #[tokio::test]
+async fn a_sandbox_path_can_be_at_another_place_of_the_sandbox() {
+    let Some(fixture) = limited("volume/sandbox_path") else {
+        return;
+    };
+    let volumes = [from(sandbox_path("SELF", "own"), "other", "RW")];
+    let command = "echo kept > other/file; cat own/file";
+    let (_, output) = fixture.run(config(&fixture, "c", command, &volumes)).await;
+    assert_eq!(output, "kept\n");
+}
+
+#[tokio::test]
 async fn a_task_that_hides_files_of_the_system_gains_no_privileges() {
     let Some(fixture) = limited("volume/sandbox_path") else {
         return;

@@ -219,12 +219,17 @@ impl Agent {
             v1::executor_info::Type::Default => Some(default_executor(&self.config)),
             _ => executor_info.command.clone(),
         };
+        let mut container_info = executor_info.container.clone();
+        if let Some(info) = &mut container_info {
+            let nesting = support::Nesting::outermost(&executor_info, launch.work.tasks());
+            support::remove_ignored(&self.config, info, nesting);
+        }
         let container = ContainerLaunch {
             container_id: container_id.clone(),
             framework_id: framework_id.clone(),
             executor_id: executor_id.clone(),
             command: in_docker.or(own_command).unwrap_or_default(),
-            container_info: executor_info.container.clone(),
+            container_info,
             executor_info,
             resources: granted.clone(),
             limits: container_limits(

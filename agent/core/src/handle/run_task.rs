@@ -16,6 +16,7 @@ use crate::gc::SandboxPath;
 use crate::handle::admission::Refusal;
 use crate::limits::MAX_PENDING_LAUNCHES_PER_FRAMEWORK;
 use crate::state::{Framework, PendingLaunch, Phase, Work};
+use crate::support::ignored_fields;
 use crate::turn::Turn;
 
 /// A request to run tasks, before any checks.
@@ -178,6 +179,9 @@ impl Agent {
             self.remove_framework_if_idle(turn, &framework_id);
             return;
         }
+        let (executor, tasks) = (&request.executor, request.work.tasks());
+        let ignored = ignored_fields(&self.config, executor, request.generated, tasks);
+        self.warnings.log(&framework_id, ignored);
         let resources = self.demand(&request);
         waits_for.extend(self.awaited_volumes(&resources));
         let launch = Arc::new(PendingLaunch {

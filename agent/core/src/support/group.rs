@@ -2,19 +2,18 @@
 
 use messages::v1::{self, executor_info};
 
-use super::{Unsupported, check_commands, refuse};
+use super::{Ignored, Unsupported, check_commands, refuse};
 use crate::config::Config;
 use crate::state::Executor;
 
-/// Checks that the checks of a task name no other user than the task's.
-pub(super) fn check_task(config: &Config, task: &v1::TaskInfo) -> Result<(), Unsupported> {
-    for (field, command) in check_commands(task) {
-        let own = command.and_then(|it| it.user.as_deref());
-        if config.switch_user && own.is_some() && own != user(task) {
-            return refuse(field, "a check runs as its task's user; remove its 'user'");
-        }
-    }
-    Ok(())
+/// Returns the user of a check, if that is another than its task's.
+pub(super) fn ignored_user(config: &Config, task: &v1::TaskInfo) -> Option<Ignored> {
+    let commands = check_commands(task).into_iter();
+    let mut users = commands.filter_map(|(_, command)| command?.user.as_deref());
+    (config.switch_user && users.any(|it| Some(it) != user(task))).then_some(Ignored {
+        field: "check.command.user",
+        reason: "a check or health check runs as its task's user",
+    })
 }
 
 /// Checks further tasks for an executor that runs already.
@@ -67,6 +66,4 @@ fn needs_container(container: &v1::ContainerInfo) -> bool {
             .rlimit_info
             .iter()
             .any(|it| !it.rlimits.is_empty())
-        || container.network_infos.iter().any(|it| it.name.is_some())
-        || !container.hostname().is_empty()
 }

@@ -46,8 +46,17 @@ fn assert_names(failure: Option<String>, words: &str) {
     assert!(message.contains(words), "{words}: {message}");
 }
 
+/// Returns the fields of which the agent has warned. The tasks must be starting.
+fn warned(config: Config, launch: impl FnOnce(&mut World)) -> Vec<&'static str> {
+    let mut world = World::registered_with(config);
+    launch(&mut world);
+    assert!(!world.launches().is_empty());
+    let warnings = world.agent.warnings.0.iter();
+    warnings.map(|(_, field)| *field).collect()
+}
+
 #[test]
-fn a_field_of_a_container_is_refused_wherever_it_is_set() {
+fn a_field_that_apache_mesos_ignores_causes_a_warning_wherever_it_is_set() {
     let mapping = json!([{"host_port": 31000, "container_port": 80}]);
     for (field, fields) in [
         ("hostname", json!({"hostname": "web"})),
@@ -61,38 +70,101 @@ fn a_field_of_a_container_is_refused_wherever_it_is_set() {
             "network_infos.ip_addresses",
             json!({"network_infos": [{"ip_addresses": [{"ip_address": "192.0.2.1"}]}]}),
         ),
+        (
+            "linux_info.ipc_mode",
+            json!({"linux_info": {"ipc_mode": "PRIVATE"}}),
+        ),
+        (
+            "linux_info.shm_size",
+            json!({"linux_info": {"shm_size": 8}}),
+        ),
     ] {
-        let of = |owner| format!("'container.{field}' of {owner}");
+        let expected = [format!("container.{field}")];
         let task = task_in(fields.clone());
-        assert_names(
-            failure(config(), |it| it.run(task.clone())),
-            &of("task 't'"),
-        );
-        let in_group = failure(config(), |it| {
-            it.run_group(group_executor(), vec![task.clone()])
-        });
-        assert_names(in_group, &of("task 't'"));
+        assert_eq!(warned(config(), |it| it.run(task.clone())), expected);
+        let in_group = warned(config(), |it| it.run_group(group_executor(), vec![task]));
+        assert_eq!(in_group, expected);
         let mut custom = executor_task("t", "e");
         custom.container = container(fields.clone());
-        assert_eq!(failure(config(), |it| it.run(custom.clone())), None);
+        assert_eq!(warned(config(), |it| it.run(custom.clone())), [""; 0]);
         custom.executor.as_mut().unwrap().container = container(fields.clone());
-        assert_names(failure(config(), |it| it.run(custom)), &of("the executor"));
+        assert_eq!(warned(config(), |it| it.run(custom)), expected);
         let config = Config {
             default_container_info: container(fields),
             ..config()
         };
-        let plain = failure(config.clone(), |it| it.run(command_task("t", "true")));
-        assert_names(plain, &of("--default_container_info"));
-        assert_eq!(failure(config, |it| it.run(task_in(json!({})))), None);
+        let plain = warned(config.clone(), |it| it.run(command_task("t", "true")));
+        assert_eq!(plain, expected);
+        assert_eq!(warned(config, |it| it.run(task_in(json!({})))), [""; 0]);
+    }
+}
+
+#[test]
+fn the_memory_of_warnings_is_bounded() {
+    let (mut warnings, max) = (Warnings::default(), crate::limits::MAX_REMEMBERED_WARNINGS);
+    let (field, reason) = ("a", "b");
+    for number in 0..max + 10 {
+        let framework = format!("f{number}").into();
+        warnings.log(&framework, vec![Ignored { field, reason }; 2]);
+        assert_eq!(warnings.0.len(), max.min(number + 1));
     }
 }
 
 #[test]
 fn a_named_network_is_for_whole_executors() {
     let task = task_in(json!({"network_infos": [{}, {"name": "overlay"}], "hostname": "web"}));
-    assert_eq!(failure(config(), |it| it.run(task.clone())), None);
-    let in_group = failure(config(), |it| it.run_group(group_executor(), vec![task]));
-    assert_names(in_group, "'container.network_infos' of task 't'");
+    assert_eq!(warned(config(), |it| it.run(task.clone())), [""; 0]);
+    let in_group = warned(config(), |it| it.run_group(group_executor(), vec![task]));
+    assert_eq!(
+        in_group,
+        ["container.hostname", "container.network_infos.name"]
+    );
+}
+
+#[test]
+fn a_volume_without_its_isolator_is_left_out_unless_data_would_be_lost() {
+    let volume = |mut volume: Value| {
+        (volume["mode"], volume["container_path"]) = (json!("RW"), json!("/data"));
+        json!({"volumes": [volume]})
+    };
+    let mounts = |config, task| {
+        let mut world = World::registered_with(config);
+        world.run(task);
+        let container = world.launches()[0].container_info.clone();
+        container.unwrap().volumes.len()
+    };
+    let source = |kind: &str, field: &str, value| json!({"source": {"type": kind, field: value}});
+    for (isolator, origin) in [
+        ("volume/sandbox_path", json!({"host_path": "tmp"})),
+        (
+            "volume/sandbox_path",
+            source("SANDBOX_PATH", "sandbox_path", json!({"path": "a"})),
+        ),
+        ("volume/secret", source("SECRET", "secret", json!({}))),
+        ("volume/image", json!({"image": {"type": "DOCKER"}})),
+        (
+            "docker/volume",
+            source("DOCKER_VOLUME", "docker_volume", json!({"name": "a"})),
+        ),
+    ] {
+        let mut fields = volume(origin);
+        assert_eq!(mounts(config(), task_in(fields.clone())), 0);
+        let with_isolator = Config {
+            isolators: [isolator].into(),
+            ..config()
+        };
+        assert_eq!(mounts(with_isolator, task_in(fields.clone())), 1);
+
+        let mut kept = container(fields.clone()).unwrap();
+        let nesting = Nesting::Outermost {
+            has_persistent_volume: true,
+        };
+        assert_eq!(remove_ignored(&config(), &mut kept, nesting), []);
+        fields["mesos"] = json!({"image": {"type": "DOCKER", "docker": {"name": "busybox"}}});
+        assert_eq!(mounts(config(), task_in(fields)), 1);
+    }
+    let of_host = task_in(volume(json!({"host_path": "/srv"})));
+    assert_eq!(mounts(config(), of_host), 1);
 }
 
 #[test]
@@ -116,11 +188,11 @@ fn a_network_without_a_name_is_the_agents() {
     let mapping = json!([{"host_port": 31000, "container_port": 31000}]);
     let network = json!({"ip_addresses": [{"protocol": "IPv4"}], "port_mappings": mapping});
     let task = task_in(json!({"network_infos": [network], "mesos": {}, "hostname": ""}));
-    assert_eq!(failure(config(), |it| it.run(task)), None);
+    assert_eq!(warned(config(), |it| it.run(task)), [""; 0]);
 }
 
 #[test]
-fn a_reference_to_a_secret_is_refused_with_its_variable() {
+fn a_reference_to_a_secret_is_refused_except_in_checks_and_in_docker() {
     let secret = json!({"type": "REFERENCE", "reference": {"name": "/db"}});
     let variables = json!([{"name": "KEY", "type": "SECRET", "secret": secret}]);
     let command = json!({"value": "true", "environment": {"variables": variables}});
@@ -130,8 +202,17 @@ fn a_reference_to_a_secret_is_refused_with_its_variable() {
     tasks[2].check = Some(from_value(&json!({"command": {"command": command}})).unwrap());
     let mut custom = executor_task("t", "e");
     custom.executor.as_mut().unwrap().command = tasks[0].command.clone();
-    for task in tasks.into_iter().chain([custom]) {
+    let [mut task, with_health_check, with_check] = tasks;
+    for task in [task.clone(), custom] {
         assert_names(failure(config(), |it| it.run(task)), "variable 'KEY'");
+    }
+    task.container = Some(from_value(&json!({"type": "DOCKER"})).unwrap());
+    for (task, field) in [
+        (task, "command.environment"),
+        (with_health_check, "health_check.command.environment"),
+        (with_check, "check.command.environment"),
+    ] {
+        assert_eq!(warned(config(), |it| it.run(task)), [field]);
     }
 }
 

@@ -123,29 +123,63 @@ fn a_task_that_needs_a_missing_feature_fails_with_its_field() {
         task["container"] = container(field, value);
         task
     };
-    let tasks = [
-        task("hostname", json!("web")),
-        task("network_infos", json!([{"name": "overlay"}])),
-        framework.task("parent", "sleep 1000"),
-    ];
+    let tasks = [task("network_infos", json!([{"name": "overlay"}]))];
     let volumes = json!([{"container_path": "/mnt", "host_path": "/tmp", "mode": "RW"}]);
     framework.launch(&tasks, &[&[task("volumes", volumes)]]);
     for (id, field) in [
-        ("hostname", "'container.hostname'"),
         ("network_infos", "--network_cni_config_dir"),
         ("volumes", "volume/host_path"),
     ] {
         let message = framework.end(id, "TASK_FAILED");
         assert!(message.contains(field), "{message}");
     }
+}
+
+#[test]
+fn tasks_with_fields_that_apache_mesos_ignores_run_with_one_warning_for_each() {
+    let mut framework = Framework::start();
+    let mappings = json!([{"host_port": 31000, "container_port": 8888}]);
+    let container = json!({
+        "type": "MESOS",
+        "hostname": "web",
+        "tty_info": {},
+        "docker": {"image": "busybox"},
+        "network_infos": [{"port_mappings": mappings}],
+        "linux_info": {"ipc_mode": "PRIVATE", "shm_size": 8},
+    });
+    let task = |id: &str, command: &str| {
+        let mut task = framework.task(id, command);
+        task["container"] = container.clone();
+        task
+    };
+    let mut with_volume = task("volume", "true");
+    with_volume["container"]["volumes"] =
+        json!([{"container_path": "/tmp", "host_path": "tmp", "mode": "RW"}]);
+    let mut member = task("member", "true");
+    member["container"]["network_infos"] = json!([{"name": "overlay"}]);
+    let tasks = [with_volume, task("parent", "sleep 1000")];
+    framework.launch(&tasks, &[&[member]]);
+    for id in ["volume", "member"] {
+        framework.end(id, "TASK_FINISHED");
+    }
     let running = framework.status("parent", |it| it["state"] == "TASK_RUNNING");
+    let (agent, address) = &framework.cluster.agents[0];
+    agent.wait_for_line("Ignoring 'container.network_infos.name'");
+    for field in [
+        "hostname",
+        "tty_info",
+        "docker",
+        "linux_info.ipc_mode",
+        "volumes.host_path",
+    ] {
+        let warning = format!("Ignoring 'container.{field}'");
+        assert_eq!(agent.printed().matches(&warning).count(), 1, "{field}");
+    }
     let nested = json!({
         "container_id": {"value": "inner", "parent": running["container_status"]["container_id"]},
         "command": {"value": "true"},
-        "container": container("hostname", json!("web")),
+        "container": container,
     });
     let call = json!({"type": "LAUNCH_CONTAINER", "launch_container": nested});
-    let answer = tests::http::post(framework.cluster.agents[0].1, "/api/v1", &call);
-    assert_eq!(answer.status, 400);
-    assert!(answer.text().contains("'container.hostname'"));
+    assert_eq!(tests::http::post(*address, "/api/v1", &call).status, 200);
 }

@@ -1,0 +1,250 @@
+//! The fields that have no effect on this agent. Apache Mesos runs tasks that set them, and frameworks set them on
+//! every task, so they only cause a warning.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use messages::v1::volume::source::Type as Source;
+use messages::v1::{self, container_info, linux_info, mount_propagation, r_limit_info};
+use model::ids::FrameworkId;
+
+use super::has_root_image;
+use crate::config::Config;
+use crate::limits::MAX_REMEMBERED_WARNINGS;
+
+/// A field without effect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Ignored {
+    pub(super) field: &'static str,
+    pub(super) reason: &'static str,
+}
+
+/// The position of a container among others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Nesting {
+    /// The container of an executor, or of a task with a command.
+    Outermost {
+        /// Whether its resources include a persistent volume.
+        has_persistent_volume: bool,
+    },
+    /// A task of a group, or another container within that of an executor.
+    Nested,
+    /// A nested container whose input and output belong to a client.
+    Session,
+}
+
+impl Nesting {
+    /// Returns the position of an executor's container.
+    pub(crate) fn outermost(executor: &v1::ExecutorInfo, tasks: &[v1::TaskInfo]) -> Self {
+        let resources = tasks.iter().flat_map(|it| &it.resources);
+        let mut disks = resources.chain(&executor.resources).flat_map(|it| &it.disk);
+        Self::Outermost {
+            has_persistent_volume: disks.any(|it| it.persistence.is_some()),
+        }
+    }
+}
+
+/// The fields of which the agent has warned, for each framework.
+#[derive(Debug, Default)]
+pub struct Warnings(pub(super) BTreeSet<(FrameworkId, &'static str)>);
+
+impl Warnings {
+    /// Logs a warning for each field that the framework has not set before.
+    pub fn log(&mut self, framework: &FrameworkId, fields: Vec<Ignored>) {
+        for Ignored { field, reason } in fields {
+            let key = (framework.clone(), field);
+            if self.0.contains(&key) {
+                continue;
+            }
+            if self.0.len() >= MAX_REMEMBERED_WARNINGS {
+                self.0.pop_first();
+            }
+            self.0.insert(key);
+            tracing::warn!(%framework, "Ignoring '{field}' of this framework's tasks: {reason}");
+        }
+    }
+}
+
+/// Returns the fields of a container that have no effect, and removes those that the containerizer would refuse.
+pub fn remove_ignored(
+    config: &Config,
+    container: &mut v1::ContainerInfo,
+    nesting: Nesting,
+) -> Vec<Ignored> {
+    let mut ignored = Vec::new();
+    let note = &mut |is_set: bool, field, reason| {
+        ignored.extend(is_set.then_some(Ignored { field, reason }));
+    };
+    if container.r#type() == container_info::Type::Docker {
+        in_docker(container, note);
+        return ignored;
+    }
+    note(
+        container.docker.iter().any(|it| !it.image.is_empty()),
+        "container.docker",
+        "it needs a container of the type DOCKER; the command runs outside of that image",
+    );
+    note(
+        container.tty_info.is_some() && nesting != Nesting::Session,
+        "container.tty_info",
+        "only sessions and containers of the type DOCKER have a terminal",
+    );
+    networks(container, nesting, note);
+    namespaces(config, container, nesting, note);
+    volumes(config, container, nesting, note);
+    ignored
+}
+
+/// Takes whether a field is set in vain, its name, and the reason.
+trait Note: FnMut(bool, &'static str, &'static str) {}
+
+impl<F: FnMut(bool, &'static str, &'static str)> Note for F {}
+
+/// The executor leaves these out. It also reports them, and rarer ones, in each task's `stderr`.
+fn in_docker(container: &v1::ContainerInfo, note: &mut impl Note) {
+    let linux = container.linux_info.as_ref();
+    note(
+        linux.is_some_and(|it| it.bounding_capabilities.is_some()),
+        "container.linux_info.bounding_capabilities",
+        "a container keeps Docker's capabilities; use the parameter 'cap-drop'",
+    );
+    let seccomp = linux.and_then(|it| it.seccomp.as_ref());
+    note(
+        seccomp.is_some_and(|it| it.profile_name.is_some()),
+        "container.linux_info.seccomp.profile_name",
+        "a container has Docker's profile; use the parameter 'security-opt'",
+    );
+    let mut rlimits = container.rlimit_info.iter().flat_map(|it| &it.rlimits);
+    note(
+        rlimits.any(|it| it.r#type() == r_limit_info::r_limit::Type::RlmtAs),
+        "container.rlimit_info: RLMT_AS",
+        "Docker has no such limit",
+    );
+}
+
+fn networks(container: &mut v1::ContainerInfo, nesting: Nesting, note: &mut impl Note) {
+    let networks = &mut container.network_infos;
+    if !matches!(nesting, Nesting::Outermost { .. }) {
+        note(
+            networks.iter().any(|it| it.name.is_some()),
+            "container.network_infos.name",
+            "a nested container shares the network of its executor; name it there",
+        );
+        networks.retain(|it| it.name.is_none());
+    }
+    let reason = "it needs a named network in the 'network_infos' of a task or an executor";
+    let unnamed = || networks.iter().filter(|it| it.name.is_none());
+    let mut addresses = unnamed().flat_map(|it| &it.ip_addresses);
+    note(
+        addresses.any(|it| !it.ip_address().is_empty()),
+        "container.network_infos.ip_addresses",
+        reason,
+    );
+    let mut mappings = unnamed().flat_map(|it| &it.port_mappings);
+    note(
+        mappings.any(|it| it.host_port != it.container_port),
+        "container.network_infos.port_mappings",
+        reason,
+    );
+    let has_named = networks.iter().any(|it| it.name.is_some());
+    let has_hostname = !container.hostname().is_empty();
+    note(has_hostname && !has_named, "container.hostname", reason);
+}
+
+fn namespaces(
+    config: &Config,
+    container: &mut v1::ContainerInfo,
+    nesting: Nesting,
+    note: &mut impl Note,
+) {
+    let Some(linux) = &mut container.linux_info else {
+        return;
+    };
+    if !config.isolators.contains("namespaces/ipc") {
+        let reason = "it needs namespaces/ipc in --isolation";
+        let private = i32::from(linux_info::IpcMode::Private);
+        let mode = linux.ipc_mode.take_if(|it| *it == private);
+        note(mode.is_some(), "container.linux_info.ipc_mode", reason);
+        let size = linux.shm_size.take();
+        note(size.is_some(), "container.linux_info.shm_size", reason);
+    }
+    if nesting == Nesting::Session {
+        note(
+            linux.share_pid_namespace.take() == Some(false),
+            "container.linux_info.share_pid_namespace",
+            "a session shares the PID namespace of its parent",
+        );
+    }
+}
+
+fn volumes(
+    config: &Config,
+    container: &mut v1::ContainerInfo,
+    nesting: Nesting,
+    note: &mut impl Note,
+) {
+    let Nesting::Outermost {
+        has_persistent_volume,
+    } = nesting
+    else {
+        return;
+    };
+    let sources = container.volumes.iter_mut().flat_map(|it| &mut it.source);
+    for path in sources.flat_map(|it| &mut it.host_path) {
+        let propagation = &mut path.mount_propagation;
+        let removed = propagation.take_if(|it| it.mode() == mount_propagation::Mode::Bidirectional);
+        note(
+            removed.is_some(),
+            "container.volumes.source.host_path.mount_propagation",
+            "the host doesn't see the mounts of a container",
+        );
+    }
+    // Without its volumes, such a container would write its data to a place that doesn't last. So it is refused.
+    if has_persistent_volume || has_root_image(container) {
+        return;
+    }
+    container
+        .volumes
+        .retain(|volume| match isolator_of(volume) {
+            Some((isolator, field, reason)) if !config.isolators.contains(isolator) => {
+                note(true, field, reason);
+                false
+            }
+            _ => true,
+        });
+}
+
+/// Returns the isolator that mounts a volume, the field that asks for it, and the reason to give without it. Returns
+/// `None` for a path of the host, which is never left out.
+fn isolator_of(volume: &v1::Volume) -> Option<(&'static str, &'static str, &'static str)> {
+    macro_rules! needs {
+        ($isolator:literal, $field:literal) => {
+            Some((
+                $isolator,
+                concat!("container.volumes.", $field),
+                concat!(
+                    "the volume is not mounted without ",
+                    $isolator,
+                    " in --isolation"
+                ),
+            ))
+        };
+    }
+    if volume
+        .host_path
+        .iter()
+        .any(|it| Path::new(it).is_relative())
+    {
+        return needs!("volume/sandbox_path", "host_path");
+    }
+    if volume.image.is_some() {
+        return needs!("volume/image", "image");
+    }
+    match volume.source.as_ref()?.r#type() {
+        Source::SandboxPath => needs!("volume/sandbox_path", "source.sandbox_path"),
+        Source::Secret => needs!("volume/secret", "source.secret"),
+        Source::DockerVolume => needs!("docker/volume", "source.docker_volume"),
+        Source::CsiVolume => needs!("volume/csi", "source.csi_volume"),
+        Source::HostPath | Source::Unknown => None,
+    }
+}
