@@ -98,26 +98,20 @@ pub(crate) fn check(given: &str) -> Result<(), String> {
         // Otherwise it would be taken for the other form, and refused for its colons.
         json::parse(given.as_bytes()).map_err(|error| error.to_string())?;
     }
-    if let Err(error) = Resources::parse(given, &Role::any()) {
-        return Err(advice(given).unwrap_or_else(|| error.to_string()));
-    }
-    names(given).iter().try_for_each(|name| check_name(name))
+    let parsed = Resources::parse(given, &Role::any()).map(drop);
+    parsed.map_err(|error| advice(given).unwrap_or_else(|| error.to_string()))
 }
 
 /// Checks the text of `--attributes`.
 pub(crate) fn check_attributes(given: &str) -> Result<(), String> {
-    let all = attributes::parse(given).map_err(|error| error.to_string())?;
-    all.iter().try_for_each(|it| check_name(&it.name))
+    let parsed = attributes::parse(given).map(drop);
+    parsed.map_err(|error| error.to_string())
 }
 
-/// Refuses a name that no framework would ask for, because it has caught a part of a file's syntax.
-fn check_name(name: &str) -> Result<(), String> {
-    match name.contains(['"', '\'', '\u{feff}', '\n']) || name.starts_with('#') {
-        true => Err(format!(
-            "the name {name:?} has a quote, a comment or an invisible character"
-        )),
-        false => Ok(()),
-    }
+/// Returns a warning about a name that no framework would ask for, because it has caught a part of a file's syntax.
+fn odd_name(name: &str) -> Option<String> {
+    let is_odd = name.contains(['"', '\'', '\u{feff}', '\n']) || name.starts_with('#');
+    is_odd.then(|| format!("the name {name:?} has a quote, a comment or an invisible character"))
 }
 
 /// Returns warnings about names that are repeated, or look like misspelled standard ones.
@@ -131,6 +125,7 @@ fn doubts(given: &str) -> Vec<String> {
         Some(format!("{advice} It is offered as a custom resource"))
     };
     let mut doubts: Vec<_> = names(given).iter().filter_map(doubt).collect();
+    doubts.extend(names(given).iter().filter_map(|name| odd_name(name)));
     if !given.starts_with('[') {
         doubts.extend(
             repeated(given).map(|name| format!("'{name}' is there twice, so both are offered")),
@@ -143,6 +138,10 @@ fn doubts(given: &str) -> Vec<String> {
 pub(crate) fn warn_of_attributes(given: &str) {
     for name in repeated(given) {
         warn!("--attributes: '{name}' is there twice; offers have both, and /state shows the last");
+    }
+    let all = attributes::parse(given).unwrap_or_default();
+    for warning in all.iter().filter_map(|it| odd_name(&it.name)) {
+        warn!("--attributes: {warning}");
     }
     if given.contains('"') {
         warn!("--attributes: quotes within a value are part of it, so constraints need them, too");
@@ -261,15 +260,17 @@ mod tests {
     #[test]
     fn mistakes_are_explained() {
         for (given, words) in [
-            ("\"cpus:1;mem:2", "has a quote"),
-            ("\u{feff}cpus:1", "invisible"),
             ("mem:2GB", "mem:2048"),
             (r#"[{"name": "cpus"},]"#, "syntax error"),
         ] {
             let error = check(given).unwrap_err();
             assert!(error.contains(words), "{error}");
         }
-        assert!(check_attributes("'rack:r1'").is_err());
+        assert_eq!(check_attributes("'rack:r1'"), Ok(()));
+        for given in ["\"cpus:1;mem:2", "\u{feff}cpus:1"] {
+            assert_eq!(check(given), Ok(()));
+            assert!(doubts(given).concat().contains("has a quote"), "{given}");
+        }
         assert_eq!(
             doubts("CPUS:1;memory:512;disk:1;gold:1;disk(a):1;gold:2").len(),
             3

@@ -40,6 +40,11 @@ pub fn main() -> ExitCode {
     for warning in flags.warnings() {
         say(&mut io::stderr(), warning);
     }
+    if flags.is_given("task") && flags.is_given("networks") {
+        let warning =
+            "Ignoring '--networks' beside '--task'; name them in its 'container.network_infos'";
+        say(&mut io::stderr(), warning);
+    }
     let options = match Options::read(&flags) {
         Ok(options) => options,
         Err(error) => return misused(&error.to_string()),

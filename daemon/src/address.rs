@@ -113,6 +113,9 @@ impl Address {
         if hostname.take_if(|name| name.is_empty()).is_some() {
             warn!("ignoring --hostname, which is empty");
         }
+        if hostname.iter().any(|it| it.contains(char::is_whitespace)) {
+            warn!("--hostname has a space, so others can't connect to that name");
+        }
         let hostname = match hostname {
             Some(hostname) => hostname,
             None if flags.get::<bool>("hostname_lookup")? => host_name(public_ip),

@@ -20,11 +20,7 @@ pub const COMMON: &[Flag] = &[
     Flag::text(
         "hostname",
         "Host name to advertise. By default it is looked up from the IP address.",
-    )
-    .checked(|name| match name.contains(char::is_whitespace) {
-        true => Err("a host name has no spaces".to_owned()),
-        false => Ok(()),
-    }),
+    ),
     Flag::bool(
         "hostname_lookup",
         "Look up the host name. If disabled, the IP address is used as the name.",
@@ -38,7 +34,8 @@ pub const COMMON: &[Flag] = &[
     Flag::text(
         "ip_discovery_command",
         "Shell command that prints the IP address to listen on, instead of --ip.",
-    ),
+    )
+    .free_text(),
 ];
 
 /// Returns the handler of `/flags`.

@@ -50,7 +50,11 @@ pub(crate) enum Reason {
 
 /// Principals and their secrets.
 #[derive(Default, PartialEq, Eq)]
-pub struct Credentials(BTreeMap<String, String>);
+pub struct Credentials {
+    secrets: BTreeMap<String, String>,
+    /// The lines of their file that look like mistakes.
+    doubts: Vec<LineError>,
+}
 
 /// A file with several principals in JSON.
 #[derive(Deserialize)]
@@ -78,19 +82,36 @@ impl Credentials {
             }
         } else {
             for line in file.lines()? {
+                // It must not become a login that anybody can guess.
+                if line.text.starts_with("//") || line.text.starts_with(';') {
+                    let doubt = line.error("ignoring it; comments begin with '#'");
+                    all.doubts.push(doubt);
+                    continue;
+                }
                 let (principal, secret) = credential(line)?;
+                if principal.starts_with(['"', '\'']) {
+                    let doubt =
+                        "quotes are part of the login; remove them, or write the file as JSON";
+                    all.doubts.push(line.error(doubt));
+                }
                 let added = all.add(principal, secret);
                 added.map_err(|reason| line.error(reason.to_string()))?;
             }
         }
-        match all.0.is_empty() {
+        match all.secrets.is_empty() {
             true => Err(Reason::Empty),
             false => Ok(all),
         }
     }
 
+    fn warn_of_doubts(&self, path: &Path) {
+        for doubt in &self.doubts {
+            warn!("'{}': {doubt}", path.display());
+        }
+    }
+
     fn add(&mut self, principal: &str, secret: &str) -> Result<(), Reason> {
-        match self.0.insert(principal.to_owned(), secret.to_owned()) {
+        match self.secrets.insert(principal.to_owned(), secret.to_owned()) {
             Some(_) => Err(Reason::Twice(principal.to_owned())),
             None => Ok(()),
         }
@@ -98,7 +119,7 @@ impl Credentials {
 
     /// Returns whether the secret is that of the principal. The time for it tells nothing about either.
     pub fn are_valid(&self, principal: &str, secret: &str) -> bool {
-        let known = self.0.get(principal);
+        let known = self.secrets.get(principal);
         let expected = Sha256::digest(known.map_or("", String::as_str));
         let is_same = expected.ct_eq(&Sha256::digest(secret));
         known.is_some() && bool::from(is_same)
@@ -106,14 +127,14 @@ impl Credentials {
 
     /// Returns the only principal and its secret, or `None` if there are others.
     pub fn only(&self) -> Option<(&str, &str)> {
-        let mut all = self.0.iter();
-        let (principal, secret) = all.next().filter(|_| self.0.len() == 1)?;
+        let mut all = self.secrets.iter();
+        let (principal, secret) = all.next().filter(|_| self.secrets.len() == 1)?;
         Some((principal, secret))
     }
 
     /// Returns the secret of a principal.
     pub fn secret(&self, principal: &str) -> Option<&str> {
-        self.0.get(principal).map(String::as_str)
+        self.secrets.get(principal).map(String::as_str)
     }
 }
 
@@ -133,12 +154,6 @@ fn credential(line: Line<'_>) -> Result<(&str, &str), LineError> {
     let (principal, secret) = (words.next(), words.next());
     let is_all = words.next().is_none_or(|word| word.starts_with('#'));
     match principal.zip(secret) {
-        _ if line.text.starts_with(['"', '\'']) => {
-            Err(line.error("remove the quotes, or write the file as JSON"))
-        }
-        _ if line.text.starts_with("//") || line.text.starts_with(';') => {
-            Err(line.error("comments begin with '#'"))
-        }
         Some(credential) if is_all => Ok(credential),
         _ => Err(line.error("expected a principal and its secret, separated by a space")),
     }
@@ -147,7 +162,7 @@ fn credential(line: Line<'_>) -> Result<(&str, &str), LineError> {
 /// Lists only the principals.
 impl std::fmt::Debug for Credentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_set().entries(self.0.keys()).finish()
+        f.debug_set().entries(self.secrets.keys()).finish()
     }
 }
 
@@ -205,7 +220,7 @@ impl CredentialsFile {
         }
         let path = without_scheme(path);
         warn_if_open(&path);
-        match Credentials::read(&path) {
+        match Credentials::read(&path).inspect(|it| it.warn_of_doubts(&path)) {
             Ok(credentials) => Ok(Self {
                 path,
                 current: Arc::new(ArcSwap::from_pointee(credentials)),
@@ -238,7 +253,10 @@ impl CredentialsFile {
     /// Reads the file again whenever it has changed. Never returns.
     pub async fn watch(self, node: Node) {
         let read = || Credentials::read(&self.path);
-        let changed = |_| info!(path = %self.path.display(), "the credentials have changed");
+        let changed = |new: Arc<Credentials>| {
+            info!(path = %self.path.display(), "the credentials have changed");
+            new.warn_of_doubts(&self.path);
+        };
         reload("credentials", &self.current, node, read, changed).await;
     }
 }
@@ -249,6 +267,13 @@ mod tests {
 
     fn parse(text: &str) -> Result<Credentials, Reason> {
         Credentials::parse(&TextFile::decode(text.as_bytes()))
+    }
+
+    #[test]
+    fn doubtful_lines_cause_warnings() {
+        let credentials = parse("// production\n; old\n'p' 'one'").unwrap();
+        assert_eq!(credentials.only(), Some(("'p'", "'one'")));
+        assert_eq!(credentials.doubts.len(), 3);
     }
 
     #[test]
@@ -279,8 +304,6 @@ mod tests {
         for (text, error) in [
             ("p one\nq", "line 2"),
             ("p one\np two", "line 2: 'p' is there twice"),
-            ("p one\n// production", "line 2: comments begin with"),
-            ("\"p\" \"one\"", "line 1: remove the quotes"),
             ("{\n\"credentials\": [{}]}", "line 2"),
             ("{\n\"credentials\": [}", "line 2"),
             ("", "the file is empty"),

@@ -20,10 +20,11 @@ pub enum ExitReason {
 /// Loads a daemon's flags from the process's arguments and environment. Returns an exit code if the
 /// process must end: help was printed, or a flag is invalid.
 pub fn load_flags(program: &Program) -> Result<Flags, ExitCode> {
-    if let Some(text) = not_unicode(program) {
-        complain(&format!("'{text}' is not UTF-8"));
+    if let Some(argument) = std::env::args_os().find(|it| it.to_str().is_none()) {
+        complain(&format!("'{}' is not UTF-8", argument.display()));
         return Err(ExitCode::FAILURE);
     }
+    complain_of_variables(program);
     match program.load_all(std::env::args().skip(1), environment()) {
         Ok(Loaded::Run(flags)) => {
             if program.arguments.is_empty()
@@ -75,14 +76,15 @@ pub fn log_ignored(flags: &Flags) {
     }
 }
 
-/// Returns an argument that is not UTF-8, or the name of a flag's variable that isn't.
-fn not_unicode(program: &Program) -> Option<String> {
-    let argument = std::env::args_os().find(|argument| argument.to_str().is_none());
-    let variable = std::env::vars_os().find_map(|(name, value)| {
-        let flag = name.to_str()?.strip_prefix(program.environment_prefix)?;
-        (value.to_str().is_none() && program.takes(&format!("--{flag}"))).then_some(name)
-    });
-    Some(argument.or(variable)?.to_string_lossy().into_owned())
+/// Reports the variables of flags that are ignored because they are not UTF-8.
+fn complain_of_variables(program: &Program) {
+    for (name, _) in std::env::vars_os().filter(|(_, value)| value.to_str().is_none()) {
+        let name = name.to_string_lossy();
+        let flag = name.strip_prefix(program.environment_prefix);
+        if flag.is_some_and(|flag| program.takes(&format!("--{flag}"))) {
+            complain(&format!("Ignoring the variable {name}, which is not UTF-8"));
+        }
+    }
 }
 
 /// Returns the environment variables that are valid UTF-8.

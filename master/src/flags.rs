@@ -75,7 +75,7 @@ const FLAGS: &[Flag] = &[
         "Require frameworks that use HTTP to authenticate.",
     )
     .default("false"),
-    Flag::text("cluster", "Name of the cluster, shown in the web UI."),
+    Flag::text("cluster", "Name of the cluster, shown in the web UI.").free_text(),
     Flag::path(
         "credentials",
         "File with the principals and secrets of clients: one pair per line, or JSON such\n\
@@ -585,7 +585,6 @@ mod tests {
             ("--role_sorter=fifo", "drf or random"),
             ("--weights=a", "role=weight"),
             ("--roles=a b", "roles"),
-            ("--offer_timeout=0secs", "more than 0"),
             ("--domain={}", "fault_domain"),
             (
                 r#"--domain={"fault_domain":{"zone":{"name":"z"}}}"#,

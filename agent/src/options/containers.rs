@@ -29,6 +29,7 @@ pub(crate) const FLAGS: &[Flag] = &[
         "frameworks_home",
         "Base directory for relative URIs of commands.",
     )
+    .free_text()
     .default(""),
     Flag::text(
         "hadoop_home",

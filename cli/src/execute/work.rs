@@ -46,8 +46,6 @@ pub(crate) enum WorkError {
     NoCommand,
     #[error("'--{0}' can only be set when both '--task' and '--task_group' are not set")]
     WithTask(&'static str),
-    #[error("'--networks' can't be set with '--task'; name them in its 'container.network_infos'")]
-    NetworksWithTask,
     #[error("Failed to parse '--{flag}': {error}")]
     BadMessage {
         flag: &'static str,
@@ -80,7 +78,6 @@ impl Work {
         }
         match (task, group) {
             (Some(_), Some(_)) => Err(WorkError::TaskAndGroup),
-            (Some(_), None) if flags.is_given("networks") => Err(WorkError::NetworksWithTask),
             (Some(mut task), None) => {
                 fill_agent_in(&mut task);
                 Self::of(vec![parse("task", &task)?], false, role)

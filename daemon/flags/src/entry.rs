@@ -6,7 +6,7 @@ use runtime_core::text_file::check_json;
 
 use super::given::Given;
 use super::refusal::Problem;
-use super::{Flag, FlagError, Kind, Support, Value, ValueError, file};
+use super::{Flag, FlagError, Kind, Support, Value, file};
 
 #[derive(Debug)]
 pub(super) struct Entry {
@@ -48,15 +48,16 @@ impl Entry {
         let path = path_in(flag.kind, text.trim());
         let content = match path {
             None => text.clone(),
-            Some(path) => {
-                file::read(flag, Path::new(path)).map_err(|error| FlagError::Unreadable {
+            Some(path) => file::read(flag, Path::new(path), warnings).map_err(|error| {
+                FlagError::Unreadable {
                     name: name.clone(),
                     path: path.to_owned(),
                     error,
-                })?
-            }
+                }
+            })?,
         };
         let value = parse(flag, &name, content.trim(), &text)?;
+        warnings.extend(doubt(&value, &content).map(|doubt| format!("Flag '{name}': {doubt}")));
         if flag.kind == Kind::Json && text.starts_with('/') {
             warnings.push(format!(
                 "Giving flag '{name}' the path of a file is deprecated; put 'file://' before it"
@@ -100,17 +101,6 @@ impl Entry {
             _ if flag.support == Support::MissingProtection && self.is_in_use() => {
                 ("supported", flag.help.to_owned())
             }
-            Value::Path(path) if path.to_string_lossy().starts_with(['"', '\'']) => {
-                ("a path", "remove the quotes".to_owned())
-            }
-            Value::Path(path)
-                if path.starts_with("~") || path.to_string_lossy().starts_with('$') =>
-            {
-                (
-                    "a path",
-                    "only a shell expands it; write it in full".to_owned(),
-                )
-            }
             Value::Path(path) if flag.required && path.as_os_str().is_empty() => {
                 ("a path", "it is empty".to_owned())
             }
@@ -128,6 +118,19 @@ impl Entry {
     }
 }
 
+/// Returns what looks like a mistake in a valid value. `text` is the value as it was written.
+fn doubt(value: &Value, text: &str) -> Option<String> {
+    let advice = match value {
+        Value::Json(_) => return Some(format!("{}; the last counts", check_json(text).err()?)),
+        Value::Path(_) if text.starts_with(['"', '\'']) => "remove the quotes",
+        Value::Path(path) if path.starts_with("~") || text.starts_with('$') => {
+            "only a shell expands it, so write it in full"
+        }
+        _ => return None,
+    };
+    Some(format!("{text} is a relative path; {advice}"))
+}
+
 /// Returns the file that has the value, if `text` names one.
 fn path_in(kind: Kind, text: &str) -> Option<&str> {
     let path = text.strip_prefix("file://");
@@ -141,13 +144,7 @@ fn path_in(kind: Kind, text: &str) -> Option<&str> {
 
 /// Parses `text`, which was given in place or by the path in `given`.
 fn parse(flag: &Flag, name: &str, text: &str, given: &str) -> Result<Value, FlagError> {
-    let unique = |value| match value {
-        Value::Json(_) => check_json(text)
-            .map(|()| value)
-            .map_err(|error| ValueError::Json(serde::de::Error::custom(error))),
-        _ => Ok(value),
-    };
-    let value = Value::parse(flag.kind, text).and_then(unique);
+    let value = Value::parse(flag.kind, text);
     value.map_err(|error| FlagError::InvalidValue {
         name: name.to_owned(),
         shown: flag.secret.hide(text, Some(given)),

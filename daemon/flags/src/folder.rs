@@ -36,12 +36,12 @@ pub(super) fn read(
             let name = name(&path);
             let given = Given::new(name.strip_prefix('?').unwrap_or(&name), None);
             let value = match (names.get(given.name.as_str()), path.is_dir()) {
-                (Some(flag), true) if flag.folder => pairs(&path, warnings),
+                (Some(flag), true) if flag.folder => pairs(flag, &path, warnings),
                 (_, true) => {
                     warnings.push(format!("Ignoring the folder '{}'", path.display()));
                     continue;
                 }
-                (Some(flag), false) => regular(&path, |path| file::read(flag, path)),
+                (Some(flag), false) => regular(&path, |path| file::read(flag, path, warnings)),
                 // It is refused for its name.
                 (None, false) => Ok(String::new()),
             };
@@ -52,12 +52,13 @@ pub(super) fn read(
 }
 
 /// Returns the value of a flag that has a file for each of its parts, as `name:content;…`.
-fn pairs(folder: &Path, warnings: &mut Vec<String>) -> Result<String, FlagError> {
+fn pairs(flag: &Flag, folder: &Path, warnings: &mut Vec<String>) -> Result<String, FlagError> {
     let mut pairs = Vec::new();
     for path in list(folder)? {
-        match regular(&path, file::read_value)?.as_str() {
+        let name = name(&path);
+        match regular(&path, |path| file::read_part(flag, &name, path, warnings))?.as_str() {
             "" => warnings.push(format!("Ignoring the empty file '{}'", path.display())),
-            value => pairs.push(format!("{}:{value}", name(&path))),
+            value => pairs.push(format!("{name}:{value}")),
         }
     }
     Ok(pairs.join(";"))
@@ -86,7 +87,10 @@ fn name(path: &Path) -> String {
 }
 
 /// Reads a file, but nothing that could block, such as a pipe.
-fn regular(path: &Path, read: impl Fn(&Path) -> io::Result<String>) -> Result<String, FlagError> {
+fn regular(
+    path: &Path,
+    read: impl FnOnce(&Path) -> io::Result<String>,
+) -> Result<String, FlagError> {
     let value = fs::metadata(path).and_then(|metadata| match metadata.is_file() {
         true => read(path),
         false => Err(io::Error::other("it is not a regular file")),
@@ -107,7 +111,7 @@ mod tests {
         CONFIG_DIR,
         Flag::integer("port", "Port.").default("5050"),
         Flag::text("zk", "ZooKeeper."),
-        Flag::text("attributes", "Attributes.").folder(),
+        Flag::text("attributes", "Attributes.").folder().free_text(),
         Flag::bool("hostname_lookup", "Lookup.").default("true"),
     ];
 
@@ -153,6 +157,7 @@ mod tests {
             ("?no-hostname_lookup", ""),
             ("attributes/rack", "r1\n"),
             ("attributes/zone", "z2"),
+            ("attributes/tint", "#ff0000"),
             ("attributes/zone.dpkg-old", "z1"),
             ("attributes/empty", ""),
             ("zk~", "old"),
@@ -163,7 +168,7 @@ mod tests {
         assert!(!flags.get::<bool>("hostname_lookup").unwrap());
         assert_eq!(
             flags.get::<String>("attributes").unwrap(),
-            "rack:r1;zone:z2"
+            "rack:r1;tint:#ff0000;zone:z2"
         );
         assert_eq!(flags.get::<Option<String>>("zk").unwrap(), None);
         assert!(flags.warnings()[0].starts_with("Ignoring the empty file"));
@@ -194,8 +199,8 @@ mod tests {
                 "'/etc/port': Failed to load flag 'port': Failed to load value 'x': Expecting a whole number",
             ),
             (
-                &[("zk", "# Ours\n'zk://a:1/m")],
-                "Cannot read '/etc/zk': line 2: a quote is not closed",
+                &[("port", "# Ours\n'1")],
+                "Cannot read '/etc/port': line 2: a quote is not closed",
             ),
             (
                 &[("?no-hostname_lookup", ""), ("hostname_lookup", "true")],

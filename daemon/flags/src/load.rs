@@ -151,6 +151,16 @@ impl Program {
                 Ok(entry) => flags.entries.entry(flag.name).or_insert(entry).problem(),
                 Err(error) => Some(error.into()),
             };
+            let [arguments, files, _] = sources.map(|it| it.contains_key(flag.name));
+            if let Some(problem) = &problem
+                && flag.is_variable_tolerated
+                && !(arguments || files)
+            {
+                let warning =
+                    format!("Running WITHOUT a protection that a variable asks for. {problem}");
+                flags.warnings.push(warning);
+                continue;
+            }
             problems.extend(problem.map(|problem| match given {
                 Some(given) => Problem {
                     error: given.locate(problem.error),
@@ -491,20 +501,33 @@ mod tests {
     }
 
     #[test]
+    fn likely_mistakes_in_valid_values_cause_warnings() {
+        for (arg, shown, words) in [
+            ("--dir=\"/w\"", "\"/w\"", "remove the quotes"),
+            ("--dir=~/w", "~/w", "only a shell expands it"),
+            ("--dir=$HOME/w", "$HOME/w", "only a shell expands it"),
+            (
+                r#"--acls={"a":1,"a":2}"#,
+                r#"{"a":2}"#,
+                "'a' is there twice",
+            ),
+        ] {
+            let flags = run(&[arg], &[]);
+            assert!(flags.shown().values().any(|it| it == shown), "{arg}");
+            assert!(
+                matches!(flags.warnings(), [one] if one.contains(words)),
+                "{arg}"
+            );
+        }
+    }
+
+    #[test]
     fn a_refusal_names_every_offending_setting() {
-        let args = [
-            "--foo",
-            "--size=1",
-            "--dir=\"/w\"",
-            r#"--acls={"a":1,"a":2}"#,
-        ];
-        let environment = [("MESOS_HOOKS".to_owned(), "h".to_owned())];
-        let refusal = PROGRAM.load_all(args.map(str::to_owned), environment);
+        let args = ["--foo", "--size=1", "--hooks=h"];
+        let refusal = PROGRAM.load_all(args.map(str::to_owned), []);
         let text = refusal.unwrap_err().to_string();
         let expected = [
             "unknown flag 'foo'",
-            "remove the quotes",
-            "'a' is there twice",
             "flag 'size'",
             "Flag 'hooks' with value 'h' is not supported: No hooks.",
         ];

@@ -55,6 +55,7 @@ pub struct Flag {
     pub(super) secret: Secret,
     pub(super) support: Support,
     pub(super) check: Option<Check>,
+    pub(super) is_variable_tolerated: bool,
 }
 
 impl Flag {
@@ -72,6 +73,7 @@ impl Flag {
             secret: Secret::No,
             support: Support::Implemented,
             check: None,
+            is_variable_tolerated: false,
         }
     }
 
@@ -163,6 +165,18 @@ impl Flag {
     pub const fn checked(mut self, check: Check) -> Self {
         self.check = Some(check);
         self
+    }
+
+    /// Lets the program start with a warning if only a variable asks for this [missing
+    /// protection](Support::MissingProtection). A release that didn't know the flag has ignored that variable.
+    pub const fn tolerating_variable(mut self) -> Self {
+        self.is_variable_tolerated = true;
+        self
+    }
+
+    /// Declares that any text is valid. So a `#` in the flag's file is part of the value.
+    pub const fn free_text(self) -> Self {
+        self.checked(|_| Ok(()))
     }
 
     /// The way in which the program treats the flag.

@@ -36,10 +36,10 @@ pub(super) fn master(
             "expected 1 or more",
         );
     }
-    let offer_timeout: Option<Duration> = flags.get("offer_timeout")?;
-    if offer_timeout.is_some_and(|timeout| timeout.is_zero()) {
-        let expected = "expected more than 0; without the flag, offers never time out";
-        return unfit("offer_timeout", "0secs".to_owned(), expected);
+    let mut offer_timeout: Option<Duration> = flags.get("offer_timeout")?;
+    if offer_timeout.take_if(|timeout| timeout.is_zero()).is_some() {
+        let text = "ignoring --offer_timeout=0secs, with which no framework could use an offer";
+        warnings.push(text.to_owned());
     }
     let agent_recovery_factor: f64 = flags.get("allocator_agent_recovery_factor")?;
     if !(0.0..=1.0).contains(&agent_recovery_factor) {

@@ -24,6 +24,8 @@ pub use json::check_json;
 const BYTE_ORDER_MARK: char = '\u{feff}';
 /// Ends some files from Windows.
 const END_OF_FILE: char = '\u{1a}';
+/// Stands for bytes that can't be decoded.
+const NOT_TEXT: char = '\0';
 
 /// The text of a file, with `\n` as its line ends.
 #[derive(Clone, PartialEq, Eq)]
@@ -63,7 +65,7 @@ impl TextFile {
         let text = match bytes {
             [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
             [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-            _ => String::from_utf8_lossy(bytes).into_owned(),
+            _ => utf8(bytes),
         };
         let text = text.trim_end_matches(END_OF_FILE);
         // A file that was converted twice has both of the first two.
@@ -117,22 +119,37 @@ impl TextFile {
     ///
     /// # Errors
     ///
-    /// Fails if the file is not JSON, or an object has a name twice.
+    /// Fails if the file is not JSON. [`check_json`] also finds a name that an object has twice.
     pub fn json(&self) -> Result<String, LineError> {
         let text = json::without_comments(&self.0)?;
         numbered(&text).try_for_each(|line| line.check_encoding())?;
-        check_json(&text)?;
+        json::check_syntax(&text)?;
         Ok(text)
     }
 
+    /// Returns the lines that are not empty, including comments. They may not be text.
+    pub fn raw_lines(&self) -> impl Iterator<Item = Line<'_>> {
+        numbered(&self.0).filter(|line| !line.text.is_empty())
+    }
+
     fn content(&self) -> impl Iterator<Item = Line<'_>> {
-        numbered(&self.0).filter(|line| !line.text.is_empty() && !line.text.starts_with('#'))
+        self.raw_lines().filter(|line| !line.text.starts_with('#'))
     }
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
     let units: Vec<_> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-    String::from_utf16_lossy(&units)
+    let characters = char::decode_utf16(units);
+    characters.map(|it| it.unwrap_or(NOT_TEXT)).collect()
+}
+
+fn utf8(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().first().map(|_| NOT_TEXT));
+    }
+    text
 }
 
 fn numbered(text: &str) -> impl Iterator<Item = Line<'_>> {
@@ -154,14 +171,31 @@ impl<'a> Line<'a> {
         }
     }
 
-    fn check_encoding(&self) -> Result<(), LineError> {
-        match self.text.contains([char::REPLACEMENT_CHARACTER, '\0']) {
+    /// Checks that the line is text.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it has bytes of another encoding.
+    pub fn check_encoding(&self) -> Result<(), LineError> {
+        match self.text.contains(NOT_TEXT) {
             true => Err(self.error("this is not UTF-8; save the file in that encoding")),
             false => Ok(()),
         }
     }
 
-    fn value(self) -> Result<Self, LineError> {
+    /// Returns the line without the comment at its end.
+    #[must_use]
+    pub fn without_comment(self) -> Self {
+        let text = before_comment(self.text);
+        Self { text, ..self }
+    }
+
+    /// Returns the line without quotes around it and a comment after it.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a quote is not closed, or the value has a character that its author can't see.
+    pub fn value(self) -> Result<Self, LineError> {
         let text = match self.quoted()? {
             Some(text) => text,
             None => before_comment(self.text),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Deserialize;
-use serde::de::{Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeOwned, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
 use super::LineError;
 
@@ -59,7 +59,16 @@ fn string_bytes(text: &str) -> usize {
 ///
 /// Returns the first mistake.
 pub fn check_json(text: &str) -> Result<(), LineError> {
-    let Err(error) = serde_json::from_str::<UniqueNames>(text) else {
+    check::<UniqueNames>(text)
+}
+
+/// Checks that a text is JSON.
+pub(super) fn check_syntax(text: &str) -> Result<(), LineError> {
+    check::<serde_json::Value>(text)
+}
+
+fn check<T: DeserializeOwned>(text: &str) -> Result<(), LineError> {
+    let Err(error) = serde_json::from_str::<T>(text) else {
         return Ok(());
     };
     let (line, column) = (error.line(), error.column());
@@ -141,9 +150,16 @@ mod tests {
     }
 
     #[test]
+    fn a_name_twice_is_found_but_no_error() {
+        let text = "[{\"a\": 1,\n\"a\": 2}]";
+        assert_eq!(read(text), Ok(json!([{"a": 2}])));
+        let found = super::check_json(text).unwrap_err().to_string();
+        assert!(found.starts_with("line 2: 'a' is there twice"), "{found}");
+    }
+
+    #[test]
     fn errors_name_the_line_and_the_cause() {
         for (text, error) in [
-            ("#\n[{\"a\": 1,\n\"a\": 2}]", "line 3: 'a' is there twice"),
             ("[1,\n]", "line 2: trailing comma"),
             ("[\"a,\n\"b\"]", "line 1: a quote is not closed"),
             ("\n[/* a ]", "line 2: a comment is not closed"),
