@@ -158,15 +158,15 @@ impl Commands {
         text
     }
 
-    /// Returns the command in the arguments: a program with its arguments after `--`, and otherwise
-    /// the words of a shell command.
+    /// Returns the command in the arguments: a program with its arguments if several words follow `--`, and
+    /// otherwise the words of a shell command.
     fn command_of(&self, words: &[String], flags: &Flags) -> String {
-        let joined = words.join(" ");
-        // A state from before arguments were quoted must still match its command line.
-        let is_stored = self.jobs.first().is_some_and(|job| job.command == joined);
-        match flags.is_rest_verbatim() && !is_stored {
-            true => shell::quote(words),
-            false => joined,
+        let (joined, quoted) = (words.join(" "), shell::quote(words));
+        match self.jobs.first().map(|job| &job.command) {
+            // The state of an earlier version must still match its command line.
+            Some(stored) if [&joined, &quoted].contains(&stored) => stored.clone(),
+            _ if flags.is_rest_verbatim() && words.len() > 1 => quoted,
+            _ => joined,
         }
     }
 

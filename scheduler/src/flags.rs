@@ -9,10 +9,11 @@ use actors::framework::current_user;
 use actors::scheduler_driver::{Acknowledgements, Backoff, SchedulerConfig, Transport};
 use client::http_client::{Authorization, ContentType};
 use client::login::Login;
-use daemon::flags::{Flag, Flags, MasterLocator, Secret};
+use daemon::flags::{Flag, FlagError, Flags, MasterLocator, Secret};
 use messages::v1::FrameworkInfo;
 use messages::v1::framework_info::{Capability, capability::Type};
 use model::Role;
+use serde::de::DeserializeOwned;
 use zookeeper::detector::{default_master, detector};
 
 use crate::framework::Settings;
@@ -159,6 +160,18 @@ impl Common {
             listen: SocketAddr::new(ip, flags.get("port")?),
             master,
         })
+    }
+}
+
+/// Reads the definitions in a required flag. Of a key that is there twice, the last counts.
+pub(crate) fn definitions<T: DeserializeOwned>(
+    flags: &Flags,
+    name: &'static str,
+) -> Result<T, FlagError> {
+    match serde_json::from_value(flags.get(name)?) {
+        Ok(definitions) => Ok(definitions),
+        // Only the text tells the line of a mistake.
+        Err(_) => flags.read_json(name)?.ok_or(FlagError::Required(name)),
     }
 }
 

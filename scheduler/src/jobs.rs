@@ -6,7 +6,7 @@ mod stored;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use daemon::flags::{Flag, FlagError, Flags, Program};
+use daemon::flags::{Flag, Flags, Program};
 use messages::v1::Offer;
 use scheduler_core::Name;
 use scheduler_core::request::{Change, Refusal};
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::ended::Ended;
-use crate::flags::COMMON;
+use crate::flags::{COMMON, definitions};
 use crate::plan::{Needs, Plan, Run, program};
 use crate::tasks::{Task, Tasks};
 use crate::workloads::{Workloads, put};
@@ -105,9 +105,12 @@ impl Plan for Jobs {
     const PROGRAM: Program = program("mesos-jobs", &[FLAGS, COMMON]);
 
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
-        let jobs = flags.read_json("jobs")?;
-        let jobs = jobs.ok_or(FlagError::Required("jobs"))?;
+        let jobs = definitions(flags, "jobs")?;
         Ok(self.set(jobs)?)
+    }
+
+    fn doubts(flags: &Flags) -> Vec<String> {
+        job::ignored_keys(&flags.get("jobs").unwrap_or_default())
     }
 
     fn tick(&mut self, tasks: &Tasks, now: Duration) {

@@ -37,6 +37,11 @@ pub trait Plan:
     /// Fails if the flags are invalid or don't match the stored plan.
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn Error>>;
 
+    /// Returns warnings about the parts of the flags that have no effect.
+    fn doubts(_flags: &Flags) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Updates the plan. Called whenever time has passed or tasks have changed.
     fn tick(&mut self, _tasks: &Tasks, _now: Duration) {}
 

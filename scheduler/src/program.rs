@@ -54,7 +54,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         true => Level::WARN,
         false => Level::INFO,
     })?;
-    log_ignored(flags);
+    log_warnings::<P>(flags);
     let is_teardown = common.settings.teardown;
     let has_state = common.state.is_some();
     let journal = common
@@ -133,6 +133,13 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     })
 }
 
+fn log_warnings<P: Plan>(flags: &Flags) {
+    log_ignored(flags);
+    for doubt in P::doubts(flags) {
+        warn!("{doubt}");
+    }
+}
+
 /// Prints the plan's report, then the output of a single command. Returns whether all succeeded.
 async fn report<P: Plan>(state: &State<P>, cluster: &Cluster) -> bool {
     let (text, succeeded) = state.plan.report();
@@ -202,6 +209,7 @@ async fn reload<P: Plan>(
         known = shown;
         match flags {
             Ok(flags) => {
+                log_warnings::<P>(&flags);
                 let mut plan = P::default();
                 if plan.update(&flags).is_ok() {
                     check_needs(plan.needs(), cluster).await;

@@ -9,7 +9,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use daemon::flags::{Flag, FlagError, Flags, Program};
+use daemon::flags::{Flag, Flags, Program};
 use messages::v1::Offer;
 use scheduler_core::request::Refusal;
 use scheduler_core::spec::MAX_INSTANCES;
@@ -18,7 +18,7 @@ use thiserror::Error;
 use tracing::warn;
 
 use crate::ended::Ended;
-use crate::flags::COMMON;
+use crate::flags::{COMMON, definitions};
 use crate::plan::{Needs, Plan, Run, program};
 use crate::tasks::{Task, Tasks};
 use crate::workloads::{Workloads, task_id};
@@ -146,8 +146,7 @@ impl Plan for Services {
     const PROGRAM: Program = program("mesos-services", &[FLAGS, COMMON]);
 
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
-        let services = flags.read_json("services")?;
-        let services = services.ok_or(FlagError::Required("services"))?;
+        let services = definitions(flags, "services")?;
         let stops_first: bool = flags.get("stop_first")?;
         self.set(services)?;
         if stops_first {

@@ -4,23 +4,29 @@ use std::io;
 use std::path::Path;
 
 use daemon::text_file::{self, LineError, TextFile};
+use tracing::warn;
 
 /// Reads the commands of a file.
 pub(crate) fn read(path: &Path) -> io::Result<Vec<String>> {
-    Ok(parse(&text_file::read(path)?)?)
+    let on_doubt = |doubt| warn!("'{}': {doubt}", path.display());
+    Ok(parse(&text_file::read(path)?, on_doubt)?)
 }
 
 /// Returns a command for each line. As in a script, one that ends with a backslash goes on in the next.
-fn parse(file: &TextFile) -> Result<Vec<String>, LineError> {
+/// `on_doubt` gets the lines that look like half a command. They run as they are.
+fn parse(file: &TextFile, mut on_doubt: impl FnMut(LineError)) -> Result<Vec<String>, LineError> {
     let mut commands = Vec::new();
-    let mut lines = file.lines()?.into_iter();
+    let mut lines = file.lines()?.into_iter().peekable();
     while let Some(first) = lines.next() {
         let (mut command, mut last) = (first.text.to_owned(), first);
         let mut scanner = Scanner::default();
         scanner.scan(last.text);
         while scanner.is_escaped {
-            let next = lines.next().filter(|next| next.number == last.number + 1);
-            last = next.ok_or_else(|| last.error("it ends with '\\', but no command follows"))?;
+            let Some(next) = lines.next_if(|next| next.number == last.number + 1) else {
+                on_doubt(last.error("it ends with '\\', but no command follows"));
+                break;
+            };
+            last = next;
             command.pop();
             if !command.ends_with(' ') && last.is_indented {
                 command.push(' ');
@@ -30,7 +36,7 @@ fn parse(file: &TextFile) -> Result<Vec<String>, LineError> {
             scanner.scan(last.text);
         }
         if scanner.quote.is_some() && !scanner.is_unsure {
-            return Err(first.error("a quote is not closed"));
+            on_doubt(first.error("a quote is not closed"));
         }
         commands.push(command);
     }
@@ -92,7 +98,8 @@ mod tests {
     use super::*;
 
     fn commands(bytes: &[u8]) -> Result<Vec<String>, String> {
-        parse(&TextFile::decode(bytes)).map_err(|error| error.to_string())
+        parse(&TextFile::decode(bytes), |doubt| panic!("{doubt}"))
+            .map_err(|error| error.to_string())
     }
 
     #[test]
@@ -108,15 +115,22 @@ mod tests {
     }
 
     #[test]
-    fn half_a_command_is_refused() {
-        for (text, error) in [
-            (&b"true\necho 'a\nb'"[..], "line 2: a quote is not closed"),
-            (b"echo \\\n\nb", "line 1: it ends with"),
-            (b"true\necho caf\xe9", "line 2: this is not UTF-8"),
-        ] {
-            let message = commands(text).unwrap_err();
-            assert!(message.starts_with(error), "{message}");
-        }
+    fn half_a_command_runs_with_a_warning() {
+        let (file, mut doubts) = (TextFile::decode(b"echo 'a\necho \\\n\nb"), Vec::new());
+        let found = parse(&file, |doubt| doubts.push(doubt.to_string())).unwrap();
+        assert_eq!(found, ["echo 'a", "echo \\", "b"]);
+        assert_eq!(doubts[0], "line 1: a quote is not closed");
+        assert!(doubts[1].starts_with("line 2: it ends with"));
+    }
+
+    #[test]
+    fn only_another_encoding_is_refused() {
+        let message = commands(b"true\necho caf\xe9").unwrap_err();
+        assert!(
+            message.starts_with("line 2: this is not UTF-8"),
+            "{message}"
+        );
+        assert_eq!(commands("echo \u{fffd}".as_bytes()).unwrap().len(), 1);
     }
 
     #[test]

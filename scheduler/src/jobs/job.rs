@@ -67,9 +67,8 @@ impl Job {
     }
 }
 
-/// A job as users write it. With `flatten`, serde would drop unknown keys and lose the place of an error.
+/// A job as users write it. With `flatten`, serde would lose the place of an error.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
 struct WrittenJob {
     command: String,
     every: Option<Every>,
@@ -80,14 +79,38 @@ struct WrittenJob {
     resources: Needs,
 }
 
+/// Returns a warning for each key of written jobs that has no effect.
+pub(super) fn ignored_keys(jobs: &serde_json::Value) -> Vec<String> {
+    const KEYS: [&str; 5] = ["command", "every", "after", "retries", "resources"];
+    let mut warnings = Vec::new();
+    for (name, job) in jobs.as_object().into_iter().flatten() {
+        let keys = job.as_object().into_iter().flat_map(|it| it.keys());
+        for key in keys.filter(|key| !KEYS.contains(&key.as_str())) {
+            let known = KEYS.join(", ");
+            warnings.push(format!(
+                "ignoring '{key}' of job '{name}'; its keys are {known}"
+            ));
+        }
+        let has = |key| job.get(key).is_some_and(|it| !it.is_null());
+        if has("every") && has("after") {
+            warnings.push(format!(
+                "ignoring 'every' of job '{name}', which has 'after'"
+            ));
+        }
+    }
+    warnings
+}
+
 impl TryFrom<WrittenJob> for Job {
     type Error = &'static str;
 
     fn try_from(job: WrittenJob) -> Result<Self, Self::Error> {
         let when = match (job.every, job.after) {
             (Some(every), None) => When::Every(every),
-            (None, Some(others)) => When::After(others),
-            _ => return Err("a job needs either 'every', such as \"10mins\", or 'after'"),
+            (_, Some(others)) => When::After(others),
+            (None, None) => {
+                return Err("a job needs either 'every', such as \"10mins\", or 'after'");
+            }
         };
         Ok(Self {
             command: job.command,
@@ -233,8 +256,18 @@ mod tests {
         assert!(checked(r#"{"a": {"command": "", "every": "1ms"}}"#).is_err());
         assert!(checked(r#"{"a": {"command": ""}}"#).is_err());
         assert!(checked(r#"{"a": {"command": "", "every": "1mins", "after": ["a"]}}"#).is_err());
-        let misspelled = checked(r#"{"a": {"command": "", "every": "1mins", "retry": 1}}"#);
-        assert!(misspelled.unwrap_err().contains("unknown field `retry`"));
+    }
+
+    #[test]
+    fn keys_without_effect_cause_warnings() {
+        let text = r#"{"a": {"command": "", "every": "1mins", "retry": 1},
+                       "b": {"command": "", "every": "1mins", "after": ["a"]}}"#;
+        let jobs: BTreeMap<String, Job> = serde_json::from_str(text).unwrap();
+        assert_eq!(jobs["b"].parents(), ["a"]);
+        let warnings = ignored_keys(&serde_json::from_str(text).unwrap());
+        assert!(warnings[0].starts_with("ignoring 'retry' of job 'a'"));
+        assert!(warnings[1].starts_with("ignoring 'every' of job 'b'"));
+        assert_eq!(warnings.len(), 2);
     }
 
     #[test]

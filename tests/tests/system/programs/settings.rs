@@ -85,19 +85,29 @@ fn old_names_in_variables_turn_authentication_on() {
 }
 
 #[test]
-fn a_daemon_does_not_start_with_half_of_its_variables() {
+fn a_daemon_starts_and_warns_of_variables_that_have_no_effect() {
     for (text, words) in [
         (
             "A=1\nB=\"2\nMESOS_AUTHENTICATE=true\n",
-            "line 2: unexpected EOF",
+            "/etc/default/mesos: line 2: unexpected EOF",
         ),
-        ("A=1\nMESOS_AUTHENTICATE = true\n", "line 2 fails"),
+        (
+            "A=1\nMESOS_AUTHENTICATE = true\n",
+            "/etc/default/mesos: line 2 fails",
+        ),
+        (
+            "MESOS_HOOKS=com_example_Hook",
+            "Running WITHOUT a protection",
+        ),
+        (
+            "MESOS_OFFER_TIMEOUT=0secs",
+            "ignoring --offer_timeout=0secs",
+        ),
     ] {
-        let printed = Site::new(&[("etc/default/mesos", text)]).refusal("master");
-        assert!(
-            printed.contains(&format!("/etc/default/mesos: {words}")),
-            "{printed}"
-        );
+        let site = Site::new(&[("etc/default/mesos", text)]);
+        let master = site.start("master");
+        master.wait_for_line(words);
+        master.wait_for_line("elected: the registry is recovered");
     }
 }
 
@@ -114,10 +124,11 @@ fn an_agent_reads_untidy_files_and_reports_what_has_no_effect() {
         ),
         (
             "etc/mesos-slave/resources",
-            "\u{feff}# Small\r\ncpus:1\r\nmem:64;memory:5\r\n",
+            "\u{feff}# Small\r\ncpus:1 # one\r\nmem:64;memory:5\r\n",
         ),
         ("etc/mesos-slave/attributes/rack", "\"r1\"\r\n"),
         ("etc/mesos-slave/attributes/zone", ""),
+        ("etc/mesos-slave/attributes/row", "row #A"),
         ("etc/mesos-slave/hostname", "\u{feff}'one'\n"),
         ("etc/mesos-slave/launcher", "posix"),
         (
@@ -142,7 +153,7 @@ fn an_agent_reads_untidy_files_and_reports_what_has_no_effect() {
     }
     let state: Value = http::get(address(&agent), "/state").json();
     assert_eq!(state["hostname"], "one");
-    assert_eq!(state["attributes"], json!({"rack": "r1"}));
+    assert_eq!(state["attributes"], json!({"rack": "r1", "row": "row#A"}));
     assert_eq!(state["resources"]["cpus"], 1.0);
     assert_eq!(state["resources"]["mem"], 64.0);
 }
@@ -151,13 +162,13 @@ fn an_agent_reads_untidy_files_and_reports_what_has_no_effect() {
 fn a_refusal_names_every_offending_setting() {
     let printed = Site::new(&[
         ("etc/mesos/zk", "127.0.0.1:1"),
-        ("etc/default/mesos", "MESOS_HOOKS=com_example_Hook"),
+        ("etc/mesos-agent/hooks", "com_example_Hook"),
         ("etc/mesos-agent/authorizer", "com_example_Authorizer"),
         (
             "etc/mesos-agent/isolation",
             "posix/cpu,com_example_Isolator",
         ),
-        ("etc/mesos-agent/attributes", "rack:a\n\n\"zone:b"),
+        ("etc/mesos-agent/attributes", "rack:a\n\nzone"),
         ("etc/mesos-agent/gc_dalay", "1days"),
     ])
     .refusal("agent");
@@ -165,7 +176,7 @@ fn a_refusal_names_every_offending_setting() {
         "'com_example_Hook' is not supported",
         "'com_example_Authorizer' is not supported",
         "com_example_Isolator",
-        "mesos-agent/attributes': line 3: a quote is not closed",
+        "mesos-agent/attributes': line 3: Invalid attribute",
         "did you mean 'gc_delay'",
     ] {
         assert!(printed.contains(words), "{words}: {printed}");
@@ -186,6 +197,7 @@ fn run_keeps_the_arguments_after_two_dashes() {
     assert!(mesos(&["logs", "kept-1"]).contains("[a b][$HOME]"));
     mesos(&["run", "--name=shell", "printf", "[%s]", "a b"]);
     assert!(mesos(&["logs", "shell-1"]).contains("[a][b]"));
+    assert!(mesos(&["run", "--", "true && echo $((6 * 7))"]).contains("\n42"));
     assert!(mesos(&["run", "--commands=/dev/null"]).contains("the file has no command"));
 }
 
