@@ -22,9 +22,31 @@ pub struct Operation {
     pub(crate) latest: OperationStatus,
     /// The updates that the agent has sent, oldest first.
     pub(crate) statuses: Vec<OperationStatus>,
-    /// Whether the master's total of the agent includes the operation's result. That is unknown
-    /// once the agent has reregistered, because its report may have crossed with the operation.
-    pub(crate) is_in_total: bool,
+    pub(crate) accounting: Accounting,
+}
+
+/// How an operation enters the master's total of its agent.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Accounting {
+    /// The master has applied it, and assumes that it succeeds.
+    Assumed,
+    /// The agent's last reregistration includes it, or else the agent will not apply it. If it fails
+    /// later, the agent reregisters by itself.
+    Reported,
+    /// The agent may apply it although its last reregistration lacks it.
+    Unknown,
+}
+
+impl Accounting {
+    /// Returns whether the master's total may be wrong if the operation ends in this state.
+    pub(crate) fn is_contradicted_by(self, end: OperationState) -> bool {
+        let has_finished = end == OperationState::OperationFinished;
+        match self {
+            Self::Assumed => !has_finished,
+            Self::Reported => false,
+            Self::Unknown => has_finished,
+        }
+    }
 }
 
 impl Operation {
@@ -37,7 +59,7 @@ impl Operation {
             info: Arc::new(proto.info),
             latest: proto.latest_status,
             statuses: Vec::new(),
-            is_in_total: false,
+            accounting: Accounting::Reported,
         };
         for status in proto.statuses {
             operation.push_status(status);

@@ -358,6 +358,18 @@ impl Agent {
         self.epoch = self.epoch.wrapping_add(1);
     }
 
+    /// Returns whether the master already has a later reregistration of the same process.
+    ///
+    /// Our agents count their resource version up from a random start, and use a new connection for each
+    /// reregistration. Versions of different processes, or of Apache Mesos, are never this close.
+    pub(crate) fn has_later_report_than(&self, arrival: &Arrival) -> bool {
+        let versions = self.resource_version.zip(arrival.resource_version);
+        versions.is_some_and(|(known, other)| {
+            let lead = known.as_u128().wrapping_sub(other.as_u128());
+            u32::try_from(lead).is_ok_and(|lead| lead > 0)
+        })
+    }
+
     pub(crate) fn set_resource_version(&mut self, version: Option<Uuid>) {
         self.resource_version = version.or(self.resource_version);
     }

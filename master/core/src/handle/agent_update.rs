@@ -16,7 +16,7 @@ use uuid::Uuid;
 use crate::agents::Arrival;
 use crate::allocator::messages::UpdateAgent;
 use crate::master::Master;
-use crate::operations::{Operation, uuid_proto};
+use crate::operations::{Accounting, Operation, uuid_proto};
 use crate::turn::Turn;
 
 impl Master {
@@ -87,12 +87,6 @@ impl Master {
     /// An agent that applies operations knows best, and tells which of them were lost. An older one
     /// may have missed the master's last list without anybody noticing, so that list counts.
     pub(crate) fn compare_checkpointed(&mut self, id: &AgentId, arrival: &mut Arrival) -> bool {
-        let operations: Vec<_> = self.operations.on(id).map(|it| it.uuid).collect();
-        for uuid in operations {
-            if let Some(operation) = self.operations.get_mut(id, uuid) {
-                operation.is_in_total = false;
-            }
-        }
         let agent = self.agents.get(id).filter(|it| !it.applies_operations());
         let Some(agent) = agent.filter(|_| !arrival.capabilities.has(Capability::ResourceProvider))
         else {
@@ -108,6 +102,31 @@ impl Master {
             }
             _ => false,
         }
+    }
+
+    /// Records what the reregistration of a registered agent says about its operations. Returns whether
+    /// it undoes a part of the master's total for good.
+    ///
+    /// With a new resource version, the agent refuses all requests that are still on their way. An agent of
+    /// Apache Mesos keeps its version, so its report may cross with an operation that it then applies.
+    pub(crate) fn account_for_operations(&mut self, id: &AgentId, arrival: &Arrival) -> bool {
+        let Some(agent) = self.agents.get(id) else {
+            return false;
+        };
+        let is_final = agent.resource_version() != arrival.resource_version;
+        let differs = agent.total().non_revocable() != arrival.total.non_revocable();
+        let accounting = match (is_final, differs) {
+            (true, _) => Accounting::Reported,
+            (false, true) => Accounting::Unknown,
+            (false, false) => return false,
+        };
+        let operations: Vec<_> = self.operations.on(id).map(|it| it.uuid).collect();
+        for uuid in operations {
+            if let Some(operation) = self.operations.get_mut(id, uuid) {
+                operation.accounting = accounting;
+            }
+        }
+        is_final && differs
     }
 
     /// Adds the operations that only the agent knows, as after a failover. Asks the agent about those

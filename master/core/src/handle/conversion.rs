@@ -32,7 +32,7 @@ use crate::frameworks::Framework;
 use crate::limits::{MAX_CHECKPOINTED_RESOURCES, MAX_OPERATIONS_PER_AGENT};
 use crate::master::Master;
 use crate::operation_checks::{self, Request};
-use crate::operations::{self, uuid_proto};
+use crate::operations::{self, Accounting, uuid_proto};
 use crate::status::explanation;
 use crate::turn::Turn;
 
@@ -341,7 +341,7 @@ impl Master {
             },
             info: Arc::new(operation),
             statuses: Vec::new(),
-            is_in_total: true,
+            accounting: Accounting::Assumed,
         });
     }
 

@@ -87,7 +87,7 @@ impl Master {
         self.metrics_mut().count_operation(kind, before.state(), -1);
         self.metrics_mut().count_operation(kind, state, 1);
         if is_terminal(state)
-            && before.is_in_total != (state == OperationState::OperationFinished)
+            && before.accounting.is_contradicted_by(state)
             && let Some(agent) = self.agents.get(&before.agent)
         {
             tracing::warn!(

@@ -86,6 +86,10 @@ impl Master {
                     shut_down(turn, from, why);
                     return;
                 }
+                if agent.has_later_report_than(&report.arrival) {
+                    tracing::info!(agent = %id, "ignoring a reregistration that a later one has overtaken");
+                    return;
+                }
                 Some(agent.is_as(&report.arrival))
             }
             None => {
@@ -253,6 +257,7 @@ impl Master {
         self.forgive_missed_pings(id);
         let was_connected = self.agents.get(id).is_some_and(|it| it.is_connected());
         let is_behind = self.compare_checkpointed(id, &mut arrival);
+        let is_undone = self.account_for_operations(id, &arrival);
         self.agents.return_as(id, from, arrival, turn.env.time);
         turn.push(Effect::Link {
             to: from.clone(),
@@ -265,11 +270,14 @@ impl Master {
                 total: Some(Arc::clone(agent.total_shared())),
             });
         }
-        self.rescind_unfit_offers(turn, id);
         let reported: BTreeSet<_> = tasks
             .iter()
             .map(|task| (task.framework().clone(), task.id().clone()))
             .collect();
+        if is_undone {
+            self.release_outdated_launches(turn, id, &reported);
+        }
+        self.rescind_unfit_offers(turn, id);
         let message = SlaveReregisteredMessage {
             slave_id: id.to_proto(),
             reconciliations: self.missing_tasks(turn, id, &reported),
@@ -297,6 +305,45 @@ impl Master {
         let known = self.known_frameworks(&frameworks);
         self.recover_frameworks(turn, &frameworks);
         self.send_frameworks(turn, from, &known);
+    }
+
+    /// Frees the resources of launches that a returned agent has not accepted and never will. They may
+    /// name volumes or reservations that its report has just undone. The tasks stay until the agent has
+    /// confirmed their end to their frameworks.
+    fn release_outdated_launches(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        id: &AgentId,
+        reported: &BTreeSet<(FrameworkId, TaskId)>,
+    ) {
+        let Some(agent) = self.agents.get(id) else {
+            return;
+        };
+        let now = turn.env.time;
+        let dropped = |(framework_id, task_id): &(FrameworkId, TaskId)| {
+            let framework = self.frameworks.get(framework_id)?;
+            let task = framework.task(task_id)?;
+            let verdict = Verdict {
+                state: match framework.capabilities().partition_aware() {
+                    true => v1::TaskState::TaskDropped,
+                    false => v1::TaskState::TaskLost,
+                },
+                reason: Reason::Reconciliation,
+                message: "The agent reregistered with other resources before it had the task",
+            };
+            (task.state() == v1::TaskState::TaskStaging).then(|| {
+                (
+                    framework_id.clone(),
+                    task_id.clone(),
+                    verdict.of_task(task, now),
+                )
+            })
+        };
+        let missing = agent.tasks().iter().filter(|it| !reported.contains(it));
+        let ended: Vec<_> = missing.filter_map(dropped).collect();
+        for (framework, task, status) in ended {
+            self.update_task(turn, &framework, &task, &status, None);
+        }
     }
 
     /// Removes the executors that a returned agent does not report. Keeps an executor if one of its

@@ -1,10 +1,14 @@
+use messages::internal::ReregisterSlaveMessage;
 use messages::protocol::{AgentToMaster, MasterToAgent};
 use messages::v1::scheduler::call::{ReconcileOperations, Type};
 use messages::v1::{self, OperationState};
+use model::Resources;
 use model::ids::{AgentId, FrameworkId};
+use uuid::Uuid;
 
 use crate::effect::Effect;
 use crate::input::OperatorCall;
+use crate::operations::uuid_proto;
 use crate::testing::*;
 
 /// Makes a reservation with the ID `op`. Returns the agent's record of it in this state.
@@ -126,6 +130,70 @@ fn an_unexpected_end_makes_the_agent_report_its_resources() {
     assert!(!asks_to_reregister(
         &world.agent_says(1, status_of(&agent, &finished))
     ));
+}
+
+/// Builds a reregistration with this total and this resource version.
+fn report_of_version(agent: &AgentId, total: &Resources, version: u128) -> AgentToMaster {
+    AgentToMaster::Reregister(ReregisterSlaveMessage {
+        resource_version_uuid: Some(uuid_proto(Uuid::from_u128(version))),
+        ..current_report(agent, total)
+    })
+}
+
+#[test]
+fn an_operation_that_a_reregistration_includes_needs_no_other() {
+    for (fails_over, has_version) in [(false, true), (false, false), (true, true)] {
+        let (mut world, agent, _, finished) = start(OperationState::OperationFinished);
+        let total = world.total(&agent);
+        if fails_over {
+            world.fail_over();
+        }
+        let report = match has_version {
+            true => report_of_version(&agent, &total, 1),
+            false => AgentToMaster::Reregister(current_report(&agent, &total)),
+        };
+        world.agent_says(1, report);
+        let mut pending = finished.clone();
+        (pending.latest_status).set_state(OperationState::OperationPending);
+        world.agent_says(1, listing(&agent, vec![pending]));
+        let effects = world.agent_says(1, status_of(&agent, &finished));
+        assert!(!asks_to_reregister(&effects));
+        assert_eq!(world.metric("operations/finished"), 1.0);
+        assert_eq!(world.total(&agent), total);
+    }
+}
+
+#[test]
+fn an_overtaken_reregistration_undoes_nothing() {
+    let (mut world, agent, ..) = start(OperationState::OperationFinished);
+    let (before, after) = (resources_of(AGENT_RESOURCES), world.total(&agent));
+    world.agent_says(1, report_of_version(&agent, &after, 8 << 64));
+    let overtaken = report_of_version(&agent, &before, (8 << 64) - 1);
+    assert_eq!(world.agent_says(1, overtaken), []);
+    assert_eq!(world.total(&agent), after);
+    // A restarted agent begins with any version.
+    world.agent_says(1, report_of_version(&agent, &before, 7 << 64));
+    assert_eq!(world.total(&agent), before);
+}
+
+#[test]
+fn a_launch_holds_no_volume_that_a_reregistration_has_undone() {
+    let mut world = World::new();
+    let (agent, framework) = (world.current_agent(), world.database());
+    let operations = vec![
+        reserve(reserved("disk", 10)),
+        create(volume("v", 10)),
+        launch(vec![task_with("t", &agent, volume("v", 10))]),
+    ];
+    world.accept_all(&framework, &agent, operations);
+    let used = |world: &World| world.master.agents.get(&agent).unwrap().total_used();
+    assert!(!used(&world).is_empty());
+    let report = report_of_version(&agent, &resources_of(AGENT_RESOURCES), 1);
+    let effects = world.agent_says(1, report);
+    assert!(used(&world).is_empty());
+    let asks_for_the_task = |it: &MasterToAgent| matches!(it, MasterToAgent::Reregistered(it) if it.reconciliations.len() == 1);
+    assert!(to_agents(&effects).into_iter().any(asks_for_the_task));
+    world.check_books();
 }
 
 #[test]
