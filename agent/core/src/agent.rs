@@ -52,6 +52,8 @@ pub struct Agent {
     pub(crate) backoff: Duration,
     /// Number of registration attempts since the master was detected, or last unreachable.
     pub(crate) attempts: u32,
+    /// Whether a request has shown that the master has yet to read the last registration attempt.
+    pub(crate) awaits_response: bool,
     /// Time of the last log line about an unreachable master. `None` while it can be reached.
     pub(crate) unreachable_logged: Option<Duration>,
     /// Time without pings after which the master is detected again. The master can set it.
@@ -109,6 +111,7 @@ impl Agent {
         Self {
             backoff: config.registration_backoff_factor,
             attempts: 0,
+            awaits_response: false,
             unreachable_logged: None,
             host: Arc::new(HostRecord::of(&config)),
             queue: OperationQueue::new(config.resources.clone()),
@@ -278,6 +281,7 @@ impl Agent {
             Timer::LoadCheck => self.check_load(turn),
             Timer::DiskWatch => turn.push(Effect::CheckDisk),
             Timer::Gc => self.gc.remove_due(turn),
+            Timer::LastResponse => self.response_timeout(turn),
         }
     }
 

@@ -11,6 +11,9 @@ pub const MAX_REGISTRATION_INTERVAL: Duration = Duration::from_secs(60);
 /// Shortest wait before the next registration when no connection to the master can be made.
 pub const MIN_RECONNECTION_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Time that the response to a repeated registration may take longer than the response to the first one.
+pub const RESPONSE_MARGIN: Duration = Duration::from_secs(2);
+
 /// Time between two log lines that say that the master can't be reached.
 pub const UNREACHABLE_LOG_INTERVAL: Duration = Duration::from_secs(60);
 

@@ -207,7 +207,11 @@ impl<U: Update> StatusStreams<U> {
     /// Starts sending updates. Returns the heads of all streams, to be sent now.
     pub(crate) fn resume(&mut self, now: Duration) -> Vec<U> {
         self.paused = false;
-        let keys: Vec<U::Key> = self.streams.keys().cloned().collect();
+        self.resend(self.streams.keys().cloned().collect(), now)
+    }
+
+    /// Returns the heads of these streams, to be sent now. The streams must not be paused.
+    pub(crate) fn resend(&mut self, keys: Vec<U::Key>, now: Duration) -> Vec<U> {
         keys.iter()
             .filter_map(|key| self.send_head(key, MIN_STATUS_RETRY_INTERVAL, now))
             .map(|update| *update)

@@ -35,6 +35,8 @@ pub enum Timer {
     DiskWatch,
     /// The next removal of a scheduled folder.
     Gc,
+    /// The response to the last registration attempt is overdue.
+    LastResponse,
 }
 
 impl Timer {
@@ -55,6 +57,7 @@ impl Timer {
             Self::LoadCheck => "load check",
             Self::DiskWatch => "disk check",
             Self::Gc => "garbage collection",
+            Self::LastResponse => "registration response timeout",
         }
     }
 }

@@ -80,6 +80,14 @@ impl Agent {
         }
     }
 
+    /// Sends the unacknowledged updates of one framework's tasks again.
+    pub(crate) fn resend_status_updates(&mut self, turn: &mut Turn<'_, '_>, id: &FrameworkId) {
+        let keys = self.streams.keys_of(id);
+        for update in self.streams.resend(keys, turn.env.now) {
+            self.forward(turn, update);
+        }
+    }
+
     pub(crate) fn retry_status_updates(&mut self, turn: &mut Turn<'_, '_>) {
         for update in self.streams.retry(turn.env.now) {
             tracing::warn!(task = %update.status.task_id.value, "Resending a task status update");

@@ -106,21 +106,17 @@ impl Agent {
             return;
         }
         // The framework may have missed updates while it was disconnected.
-        let mut operations = self.state.operations.values();
-        if operations.any(|it| it.framework_id.as_ref() == Some(&message.framework_id)) {
-            self.resume_operation_updates(turn);
+        self.resend_operation_updates(turn, &message.framework_id);
+        if let Some(framework) = self.framework_mut(&id) {
+            if framework.phase == FrameworkPhase::Terminating {
+                return;
+            }
+            if let Some(info) = message.framework_info {
+                framework.info = Arc::new(info);
+            }
+            framework.pid = message.pid.as_deref().and_then(|pid| pid.parse().ok());
         }
-        let Some(framework) = self.framework_mut(&id) else {
-            return;
-        };
-        if framework.phase == FrameworkPhase::Terminating {
-            return;
-        }
-        if let Some(info) = message.framework_info {
-            framework.info = Arc::new(info);
-        }
-        framework.pid = message.pid.as_deref().and_then(|pid| pid.parse().ok());
-        self.resume_status_updates(turn);
+        self.resend_status_updates(turn, &id);
     }
 
     pub(crate) fn framework_to_executor(
@@ -226,6 +222,42 @@ mod tests {
             world.only_update().status.state(),
             v1::TaskState::TaskRunning
         );
+    }
+
+    #[test]
+    fn a_framework_update_resends_nothing_of_other_frameworks() {
+        use crate::testing::operations::{reserve, reserved};
+        let mut world = World::registered();
+        world.running_command_task("t");
+        world.update("t", "t", v1::TaskState::TaskRunning, uuid(1));
+        world.apply(1, reserve(reserved("cpus:1", &["web"])));
+        let other = FrameworkId::from("other").to_proto();
+        world.message(MasterToAgent::RunTask(internal::RunTaskMessage {
+            framework: v1::FrameworkInfo {
+                id: Some(other.clone()),
+                ..framework_info()
+            },
+            task: command_task("u", "true"),
+            ..Default::default()
+        }));
+        world.message(MasterToAgent::ApplyOperation(
+            internal::ApplyOperationMessage {
+                framework_id: Some(other.clone()),
+                ..world.request(2, reserve(reserved("cpus:1", &["web"])))
+            },
+        ));
+        world.take();
+        world.message(MasterToAgent::UpdateFramework(Arc::new(
+            internal::UpdateFrameworkMessage {
+                framework_id: other.clone(),
+                ..Default::default()
+            },
+        )));
+        let sent = world.sent();
+        let [AgentToMaster::OperationStatus(update)] = &sent[..] else {
+            panic!("{sent:?}")
+        };
+        assert_eq!(update.framework_id, Some(other));
     }
 
     #[test]

@@ -113,8 +113,11 @@ impl Agent {
                 self.state.counters.operations_failed += 1;
                 status.set_state(state);
                 status.message = Some(message);
-                // A master that sends whole lists of resources would only send the same list again.
-                if operation.agent_id.is_some() {
+                if state == OperationState::OperationDropped {
+                    // It is outdated, so the last registration undoes it.
+                    self.await_response(turn);
+                } else if operation.agent_id.is_some() {
+                    // A master that sends whole lists of resources would only send the same list again.
                     self.correct_master(turn);
                 }
             }
@@ -245,6 +248,20 @@ impl Agent {
 
     pub(crate) fn resume_operation_updates(&mut self, turn: &mut Turn<'_, '_>) {
         for update in self.operation_streams.resume(turn.env.now) {
+            self.forward_operation_status(turn, update);
+        }
+    }
+
+    /// Sends the unacknowledged updates of one framework's operations again.
+    pub(crate) fn resend_operation_updates(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        framework: &v1::FrameworkId,
+    ) {
+        let operations = self.state.operations.iter();
+        let own = operations.filter(|(_, it)| it.framework_id.as_ref() == Some(framework));
+        let uuids = own.map(|(uuid, _)| *uuid).collect();
+        for update in self.operation_streams.resend(uuids, turn.env.now) {
             self.forward_operation_status(turn, update);
         }
     }

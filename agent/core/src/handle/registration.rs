@@ -8,6 +8,7 @@ use messages::protocol::AgentToMaster;
 use messages::{internal, v1};
 use model::ids::{AgentId, FrameworkId, TaskId};
 use runtime_core::Pid;
+use uuid::Uuid;
 use v1::agent_info::{Capability, capability};
 
 use crate::agent::Agent;
@@ -18,8 +19,8 @@ use crate::handle::recovery::Recovery;
 use crate::handle::status::NewStatus;
 use crate::input::Master;
 use crate::limits::{
-    MAX_REGISTRATION_INTERVAL, MIN_RECONNECTION_INTERVAL, TOTAL_PING_TIMEOUT, UNANSWERED_BACKOFF,
-    UNREACHABLE_LOG_INTERVAL,
+    MAX_REGISTRATION_INTERVAL, MIN_RECONNECTION_INTERVAL, RESPONSE_MARGIN, TOTAL_PING_TIMEOUT,
+    UNANSWERED_BACKOFF, UNREACHABLE_LOG_INTERVAL,
 };
 use crate::state::{ExecutorPhase, Framework, Phase};
 use crate::task;
@@ -101,6 +102,31 @@ impl Agent {
         self.operation_streams.pause();
         turn.cancel_timer(Timer::Registration);
         turn.cancel_timer(Timer::Ping);
+        self.stop_awaiting_response(turn);
+    }
+
+    /// Waits for the response to the last reregistration, after a request from before it.
+    ///
+    /// The agent took the response to an earlier attempt. The master settles its requests when it
+    /// reads the last one, so only if that was lost must the agent register again.
+    pub(crate) fn await_response(&mut self, turn: &mut Turn<'_, '_>) {
+        if !std::mem::replace(&mut self.awaits_response, true) {
+            // Responses are as far apart as their attempts.
+            turn.set_timer(Timer::LastResponse, self.backoff / 2 + RESPONSE_MARGIN);
+        }
+    }
+
+    fn stop_awaiting_response(&mut self, turn: &mut Turn<'_, '_>) {
+        if std::mem::take(&mut self.awaits_response) {
+            turn.cancel_timer(Timer::LastResponse);
+        }
+    }
+
+    pub(crate) fn response_timeout(&mut self, turn: &mut Turn<'_, '_>) {
+        if self.awaits_response {
+            tracing::info!("The master has missed the last registration; registering again");
+            self.detect_again(turn);
+        }
     }
 
     /// Sends a registration or re-registration, and schedules the next attempt.
@@ -116,9 +142,11 @@ impl Agent {
         let message = match &self.state.id {
             None => AgentToMaster::Register(self.register_message()),
             Some(_) => {
-                // Launches and operations contain the version that the master knows. With a new version,
-                // the agent can recognize requests from before this message.
-                self.state.resource_version = turn.env.uuid();
+                // Requests contain the version that the master knows. A master may take this message for
+                // the whole truth, even if it has answered an earlier attempt, so requests from before it
+                // must be refused. By counting, the master can also tell which message is the latest.
+                let next = self.state.resource_version.as_u128().wrapping_add(1);
+                self.state.resource_version = Uuid::from_u128(next);
                 // The message does not list these executors, so the master learns that they have
                 // ended. If it were told again later, it could confuse them with new executors of
                 // the same ids.
@@ -274,7 +302,7 @@ impl Agent {
         }
         match self.state.phase {
             Phase::Terminating => return,
-            Phase::Running => {}
+            Phase::Running => self.stop_awaiting_response(turn),
             Phase::Disconnected => {
                 tracing::info!(master = %from, "Re-registered with master");
                 self.connected(turn, message.connection.as_ref());

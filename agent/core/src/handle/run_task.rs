@@ -159,10 +159,9 @@ impl Agent {
         }
         if self.is_outdated(&request.resource_versions) {
             // The master may have dropped the task since then, and given its resources to others.
-            // If not, or if it received the agent's messages in another order, the new registration
-            // tells it which tasks are here.
+            // If not, it asks for the task in its response to the last registration.
             tracing::warn!("Ignoring running tasks: the agent has registered again since");
-            self.detect_again(turn);
+            self.await_response(turn);
             return;
         }
         for task in request.work.tasks() {
@@ -518,8 +517,8 @@ mod tests {
         ));
     }
 
-    #[test]
-    fn a_launch_from_before_the_last_registration_is_ignored() {
+    /// Returns an agent that has ignored an outdated launch, and the agent's last registration.
+    fn with_outdated_launch() -> (World, internal::ReregisterSlaveMessage) {
         let mut world = World::registered();
         world.input(crate::Input::MasterDetected(crate::testing::master()));
         world.take();
@@ -528,12 +527,29 @@ mod tests {
         world.timer(Timer::Registration);
         let first = told(&mut world).unwrap();
         world.timer(Timer::Registration);
+        let second = told(&mut world).unwrap();
         welcome(&mut world);
         world.take();
         world.message(MasterToAgent::RunTask(run_message_after(&first, "t1")));
         assert!(world.launches().is_empty());
         assert!(world.agent.snapshot().state.frameworks.is_empty());
-        // The agent registers again, in case the master still expects the task.
+        assert!(world.timer_set(&Timer::LastResponse).is_some());
+        (world, second)
+    }
+
+    #[test]
+    fn a_slow_master_causes_no_further_registration() {
+        let (mut world, last) = with_outdated_launch();
+        welcome(&mut world);
+        world.timer(Timer::LastResponse);
+        world.message(MasterToAgent::RunTask(run_message_after(&last, "t2")));
+        assert_eq!(world.launches().len(), 1);
+    }
+
+    #[test]
+    fn the_agent_registers_again_if_its_last_attempt_was_lost() {
+        let (mut world, _) = with_outdated_launch();
+        world.timer(Timer::LastResponse);
         assert_eq!(world.agent.snapshot().state.phase, Phase::Disconnected);
         world.input(crate::Input::MasterDetected(crate::testing::master()));
         world.timer(Timer::Registration);

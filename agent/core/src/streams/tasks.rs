@@ -43,16 +43,19 @@ impl StatusStreams<StatusUpdate> {
         stream.pending.front().map(|(_, update)| update)
     }
 
-    /// Removes all streams of a framework.
-    pub(crate) fn forget(&mut self, framework: &FrameworkId) {
+    /// Returns the keys of a framework's streams.
+    pub(crate) fn keys_of(&self, framework: &FrameworkId) -> Vec<Key> {
         let first = (framework.clone(), TaskId::from(""));
-        let keys: Vec<Key> = self
-            .streams
+        self.streams
             .range(first..)
             .take_while(|((owner, _), _)| owner == framework)
             .map(|(key, _)| key.clone())
-            .collect();
-        for key in keys {
+            .collect()
+    }
+
+    /// Removes all streams of a framework.
+    pub(crate) fn forget(&mut self, framework: &FrameworkId) {
+        for key in self.keys_of(framework) {
             self.close(key);
         }
     }

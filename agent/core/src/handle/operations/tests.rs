@@ -268,7 +268,7 @@ fn an_operation_from_before_the_last_registration_is_dropped() {
     world.reregister();
     world.message(MasterToAgent::ApplyOperation(late));
     assert!(disk_work(&world).is_empty());
-    world.reregister();
+    assert!(world.timer_set(&Timer::LastResponse).is_some());
     assert_eq!(states(&mut world), [OperationDropped]);
 }
 
