@@ -102,11 +102,15 @@ impl Agent {
             }
             Effect::CreateVolumes(folders) => {
                 let creating = self.ports.disk.create_volumes(folders);
-                context.run_as("create volumes", creating, Self::volumes_changed);
+                context.run_as("create volumes", creating, |agent, result, context| {
+                    agent.input(Input::VolumesChanged(result), context);
+                });
             }
             Effect::EraseVolumes(folders) => {
                 let erasing = self.ports.disk.erase_volumes(folders);
-                context.run_as("erase volumes", erasing, Self::volumes_changed);
+                context.run_as("erase volumes", erasing, |agent, result, context| {
+                    agent.input(Input::VolumesErased(result), context);
+                });
             }
             Effect::CheckLoad => self.input(Input::Load(load()), context),
             Effect::AgentRegistered(id) => {
@@ -120,10 +124,6 @@ impl Agent {
             }
             Effect::Stop { reason, exit_code } => self.stop(Ended { reason, exit_code }, context),
         }
-    }
-
-    fn volumes_changed(&mut self, result: Result<(), String>, context: &mut Context<'_, Self>) {
-        self.input(Input::VolumesChanged(result), context);
     }
 
     fn cancel_timer(&mut self, timer: &agent_core::Timer, context: &mut Context<'_, Self>) {

@@ -191,6 +191,7 @@ impl Agent {
             Input::DiskUsage(usage) => self.disk_usage(turn, usage),
             Input::PathRemoved { path, result } => self.path_removed(turn, &path, result),
             Input::VolumesChanged(result) => self.volumes_changed(turn, result),
+            Input::VolumesErased(result) => self.volumes_erased(turn, result),
             Input::Load(load) => self.load_measured(turn, load),
             Input::Unregister => self.unregister(turn),
         }
@@ -199,6 +200,7 @@ impl Agent {
         }
         self.complete_recovery(turn);
         self.advance_operations(turn);
+        self.advance_erasures(turn);
         self.complete_drain();
         self.streams.arm(turn);
         self.operation_streams.arm(turn);
@@ -282,6 +284,7 @@ impl Agent {
             Timer::DiskWatch => turn.push(Effect::CheckDisk),
             Timer::Gc => self.gc.remove_due(turn),
             Timer::LastResponse => self.response_timeout(turn),
+            Timer::ErasureRetry => self.queue.erasures.retry(),
         }
     }
 

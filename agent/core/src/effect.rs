@@ -118,7 +118,7 @@ pub enum Effect {
     /// [`Input::VolumesChanged`](crate::Input::VolumesChanged).
     CreateVolumes(Vec<VolumeFolder>),
     /// Delete the data of destroyed volumes. The result is an
-    /// [`Input::VolumesChanged`](crate::Input::VolumesChanged).
+    /// [`Input::VolumesErased`](crate::Input::VolumesErased).
     EraseVolumes(Vec<VolumeFolder>),
     /// Measure the load of the machine. The result is an [`Input::Load`](crate::Input::Load).
     CheckLoad,

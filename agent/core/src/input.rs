@@ -113,10 +113,11 @@ pub enum Input {
         /// The reason if the path could not be removed.
         result: Result<(), String>,
     },
-    /// Result of [`Effect::CreateVolumes`](crate::Effect::CreateVolumes) or
-    /// [`Effect::EraseVolumes`](crate::Effect::EraseVolumes), which never overlap. If it is a success,
-    /// the change survives a power failure.
+    /// Result of [`Effect::CreateVolumes`](crate::Effect::CreateVolumes), of which one runs at a time.
+    /// If it is a success, the change survives a power failure.
     VolumesChanged(Result<(), String>),
+    /// The same for [`Effect::EraseVolumes`](crate::Effect::EraseVolumes).
+    VolumesErased(Result<(), String>),
     /// Result of [`Effect::CheckLoad`](crate::Effect::CheckLoad). `None` if the load can't be read.
     Load(Option<Load>),
     /// The operator's request to kill all tasks and leave the cluster (`SIGUSR1`).

@@ -92,5 +92,11 @@ pub const MAX_OPERATIONS: usize = 4096;
 /// Maximum number of volumes and distinct dynamic reservations. Operations that would make more fail.
 pub const MAX_RESERVATIONS_AND_VOLUMES: usize = 10_000;
 
+/// Delay before the agent tries again to delete the data of a destroyed volume.
+pub const ERASURE_RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Maximum number of waiting operations that a later one can overtake.
+pub const MAX_OVERTAKEN_OPERATIONS: usize = 32;
+
 /// Minimum time between two checks of the machine's load, or of the revocable resources.
 pub const MIN_LOAD_CHECK_INTERVAL: Duration = Duration::from_secs(1);

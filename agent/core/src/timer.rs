@@ -37,6 +37,8 @@ pub enum Timer {
     Gc,
     /// The response to the last registration attempt is overdue.
     LastResponse,
+    /// The next attempt to delete the data of destroyed volumes.
+    ErasureRetry,
 }
 
 impl Timer {
@@ -58,6 +60,7 @@ impl Timer {
             Self::DiskWatch => "disk check",
             Self::Gc => "garbage collection",
             Self::LastResponse => "registration response timeout",
+            Self::ErasureRetry => "volume erasure retry",
         }
     }
 }

@@ -141,8 +141,8 @@ pub(super) fn erase(folder: &VolumeFolder) -> Result<(), String> {
     };
     erase().map_err(|error| {
         format!(
-            "Cannot delete all data of the volume at '{}': {error}; remove the cause and destroy \
-             it again",
+            "Cannot delete all data of the destroyed volume at '{}': {error}; remove the cause, and the agent \
+             deletes the rest",
             path.display()
         )
     })

@@ -54,13 +54,16 @@ impl Inventory {
     /// Makes a call that changes the agent's resources, and waits until the agent has applied it. The
     /// master responds before that.
     pub(super) async fn apply(&self, cluster: &Cluster, call: Call) -> Result<(), Box<dyn Error>> {
+        // The deletion of another volume may take long.
+        let earlier = self.pending_operations(cluster).await?;
         send(cluster, call).await?;
         let (host, deadline) = (&self.host, Instant::now() + OPERATION_TIMEOUT);
-        while self.has_pending_operation(cluster).await? {
+        while (self.pending_operations(cluster).await?.iter()).any(|it| !earlier.contains(it)) {
             if Instant::now() > deadline {
                 return Err(format!(
                     "The master has accepted the change, but {host} has not confirmed it within \
-                     {OPERATION_TIMEOUT:?}. It may still happen. Is the agent connected?"
+                     {OPERATION_TIMEOUT:?}. It may still happen. Is the agent connected, and what \
+                     does its log say?"
                 )
                 .into());
             }
@@ -73,14 +76,19 @@ impl Inventory {
         Ok(())
     }
 
-    async fn has_pending_operation(&self, cluster: &Cluster) -> Result<bool, Box<dyn Error>> {
+    /// Returns the UUIDs of the operators' operations that the agent has not completed.
+    async fn pending_operations(
+        &self,
+        cluster: &Cluster,
+    ) -> Result<Vec<messages::v1::Uuid>, Box<dyn Error>> {
         let response = send(cluster, call(Type::GetOperations)).await?;
         let operations = response.get_operations.unwrap_or_default().operations;
-        Ok(operations.iter().any(|operation| {
+        let pending = operations.into_iter().filter(|operation| {
             operation.framework_id.is_none()
                 && operation.agent_id.as_ref() == Some(&self.id)
                 && operation.latest_status.state() == OperationState::OperationPending
-        }))
+        });
+        Ok(pending.map(|it| it.uuid).collect())
     }
 }
 

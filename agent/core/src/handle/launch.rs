@@ -351,15 +351,17 @@ impl Agent {
         }
     }
 
-    /// Removes and returns the pending launches that have nothing more to wait for. Launches for
-    /// the same executor keep their order.
+    /// Removes and returns the pending launches that have nothing more to wait for, or whose volume at
+    /// `path` could not be created. Launches for the same executor keep their order.
     fn take_ready(&mut self, id: &FrameworkId, path: &PathBuf) -> Vec<Arc<PendingLaunch>> {
-        let Some(framework) = self.framework_mut(id) else {
-            return Vec::new();
-        };
+        let pending = self
+            .framework_mut(id)
+            .map(|it| std::mem::take(&mut it.pending));
         let mut ready = Vec::new();
         let mut waiting: Vector<Arc<PendingLaunch>> = Vector::new();
-        for mut launch in std::mem::take(&mut framework.pending) {
+        for mut launch in pending.unwrap_or_default() {
+            let is_impossible = launch.waits_for.contains(path)
+                && (self.check_reservations(launch.work.tasks(), &launch.executor_info)).is_err();
             Arc::make_mut(&mut launch)
                 .waits_for
                 .retain(|awaited| awaited != path);
@@ -367,13 +369,15 @@ impl Agent {
             let behind = waiting
                 .iter()
                 .any(|one| one.executor_info.executor_id == *executor);
-            if launch.waits_for.is_empty() && !behind {
+            if is_impossible || (launch.waits_for.is_empty() && !behind) {
                 ready.push(launch);
             } else {
                 waiting.push_back(launch);
             }
         }
-        framework.pending = waiting;
+        if let Some(framework) = self.framework_mut(id) {
+            framework.pending = waiting;
+        }
         ready
     }
 }

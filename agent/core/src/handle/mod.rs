@@ -5,6 +5,7 @@ mod admission;
 mod container;
 mod delivery;
 mod drain;
+mod erasure;
 mod executor_call;
 pub(crate) mod executor_messages;
 mod executor_shutdown;

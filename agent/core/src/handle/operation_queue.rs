@@ -5,8 +5,11 @@
 //! take time, and operations are completed one after the other:
 //!
 //! 1. The operation is checkpointed as pending, with the resources from before it.
-//! 2. The folders are created or erased. An agent that is killed meanwhile repeats this step.
+//! 2. The folders are created. An agent that is killed meanwhile repeats this step.
 //! 3. The operation's status is checkpointed with the resources after it, and then sent.
+//!
+//! A `DESTROY` leaves the queue before its data is deleted: see [`erasure`](super::erasure). Only a
+//! `CREATE` of the same folder waits for that, and operations that don't depend on it go ahead.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -18,7 +21,9 @@ use uuid::Uuid;
 
 use crate::agent::Agent;
 use crate::effect::{Effect, VolumeFolder};
+use crate::handle::erasure::Erasures;
 use crate::handle::recovery::Recovery;
+use crate::limits::MAX_OVERTAKEN_OPERATIONS;
 use crate::operation::{self, Rejection};
 use crate::state::{Executor, ExecutorPhase};
 use crate::turn::Turn;
@@ -30,8 +35,10 @@ pub(crate) struct OperationQueue {
     pub(crate) base: Resources,
     /// Pending operations, oldest first.
     pub(crate) pending: VecDeque<Arc<PendingOperation>>,
-    /// The operation whose folders are being created or erased.
+    /// The operation whose folders are being created.
     running: Option<Uuid>,
+    /// Destroyed volumes that still have data. `base` no longer has them.
+    pub(crate) erasures: Erasures,
     /// Whether resources or operations have changed since they were last written.
     pub(crate) is_changed: bool,
 }
@@ -39,10 +46,10 @@ pub(crate) struct OperationQueue {
 /// An operation that is not completed.
 #[derive(Debug)]
 pub(crate) struct PendingOperation {
-    uuid: Uuid,
+    pub(crate) uuid: Uuid,
     pub(crate) operation: Arc<v1::Operation>,
     /// The folders that it creates or erases.
-    folders: Vec<VolumeFolder>,
+    pub(crate) folders: Vec<VolumeFolder>,
 }
 
 impl OperationQueue {
@@ -51,6 +58,7 @@ impl OperationQueue {
             base,
             pending: VecDeque::new(),
             running: None,
+            erasures: Erasures::default(),
             is_changed: false,
         }
     }
@@ -61,6 +69,13 @@ impl OperationQueue {
             pending.operation.info.r#type() == Type::Create
                 && pending.folders.iter().any(|folder| folder.path == path)
         })
+    }
+
+    /// Takes a pending operation out of the queue.
+    fn remove(&mut self, uuid: Uuid) -> Option<Arc<PendingOperation>> {
+        let index = self.pending.iter().position(|it| it.uuid == uuid)?;
+        self.is_changed = true;
+        self.pending.remove(index)
     }
 }
 
@@ -88,55 +103,89 @@ impl Agent {
         queue.pending.iter().fold(queue.base.clone(), apply)
     }
 
-    /// Completes pending operations until one has to wait for the disk, or for a container.
+    /// Adds a pending operation of a former agent. A `DESTROY` that it had begun continues with the data.
+    pub(crate) fn restore_operation(&mut self, uuid: Uuid, operation: v1::Operation) {
+        let work_dir = &self.config.work_dir;
+        let has_begun = self.queue.pending.is_empty()
+            && operation.info.r#type() == Type::Destroy
+            && !self.has_any(
+                &self.queue.base,
+                &operation::folders(work_dir, &operation.info),
+            );
+        self.enqueue_operation(uuid, operation);
+        if has_begun && let Some(begun) = self.queue.remove(uuid) {
+            self.queue.erasures.push(begun);
+        }
+    }
+
+    /// Completes pending operations until one has to wait for the disk.
     pub(crate) fn advance_operations(&mut self, turn: &mut Turn<'_, '_>) {
-        // Containers of a former agent may still use a volume.
         if self.recovery == Recovery::FindingContainers {
             return;
         }
         while self.queue.running.is_none()
-            && let Some(next) = self.queue.pending.front().cloned()
+            && let Some(next) = self.next_operation()
         {
             let info = &next.operation.info;
-            let effect = match info.r#type() {
-                Type::Create => Effect::CreateVolumes(next.folders.clone()),
-                Type::Destroy if self.is_in_container(&next.folders) => return,
-                Type::Destroy => Effect::EraseVolumes(next.folders.clone()),
-                _ => {
-                    self.complete_operation(turn, Ok(()));
-                    continue;
-                }
-            };
             // An earlier operation on which this one depends may have failed.
-            match operation::apply(&self.config, &self.queue.base, info) {
-                Ok(_) => {
-                    self.queue.running = Some(next.uuid);
-                    turn.push(effect);
+            let after = operation::apply(&self.config, &self.queue.base, info);
+            match (info.r#type(), after) {
+                (Type::Create, Ok(_)) => self.create_volumes(turn, &next),
+                (Type::Destroy, Ok(after)) => {
+                    self.queue.base = after;
+                    self.queue.remove(next.uuid);
+                    self.queue.erasures.push(next);
                 }
-                Err(rejection) => self.complete_operation(turn, Err(rejection)),
+                (_, after) => self.complete_operation(turn, next.uuid, after.map(drop)),
             }
         }
     }
 
-    /// Completes the operation whose folders were created or erased.
+    /// Returns the oldest operation that waits neither for an erasure nor for an earlier operation.
+    fn next_operation(&self) -> Option<Arc<PendingOperation>> {
+        let queue = &self.queue;
+        let waits = |it: &PendingOperation| {
+            it.operation.info.r#type() == Type::Create && queue.erasures.is_busy_with(&it.folders)
+        };
+        let apply = |total: Resources, pending: &Arc<PendingOperation>| {
+            operation::apply(&self.config, &total, &pending.operation.info)
+        };
+        let can_overtake = |count: usize, later: &Arc<PendingOperation>| {
+            let mut order = std::iter::once(later).chain(queue.pending.iter().take(count));
+            count == 0 || order.try_fold(queue.base.clone(), apply).is_ok()
+        };
+        let candidates = queue.pending.iter().take(MAX_OVERTAKEN_OPERATIONS + 1);
+        let next = (candidates.enumerate()).find(|(at, it)| !waits(it) && can_overtake(*at, it));
+        next.map(|(_, it)| Arc::clone(it))
+    }
+
+    /// Starts to create the folders of volumes, unless one still has data of a destroyed volume.
+    fn create_volumes(&mut self, turn: &mut Turn<'_, '_>, creation: &PendingOperation) {
+        if let Some(error) = self.queue.erasures.failure_at(&creation.folders) {
+            let why = format!("A destroyed volume is still in this one's place. {error}");
+            return self.complete_operation(turn, creation.uuid, Err(Rejection::failed(why)));
+        }
+        self.queue.running = Some(creation.uuid);
+        turn.push(Effect::CreateVolumes(creation.folders.clone()));
+    }
+
+    /// Completes the operation whose folders were created.
     pub(crate) fn volumes_changed(&mut self, turn: &mut Turn<'_, '_>, result: Result<(), String>) {
-        let first = self.queue.pending.front().map(|pending| pending.uuid);
-        if self
-            .queue
-            .running
-            .take()
-            .is_some_and(|it| Some(it) == first)
-        {
-            self.complete_operation(turn, result.map_err(Rejection::failed));
+        if let Some(uuid) = self.queue.running.take() {
+            self.complete_operation(turn, uuid, result.map_err(Rejection::failed));
         }
     }
 
-    /// Removes the first operation from the queue, and reports its result.
-    fn complete_operation(&mut self, turn: &mut Turn<'_, '_>, result: Result<(), Rejection>) {
-        let Some(done) = self.queue.pending.pop_front() else {
+    /// Removes an operation from the queue, and reports its result.
+    fn complete_operation(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        uuid: Uuid,
+        result: Result<(), Rejection>,
+    ) {
+        let Some(done) = self.queue.remove(uuid) else {
             return;
         };
-        self.queue.is_changed = true;
         let info = &done.operation.info;
         let result = result.and_then(|()| operation::apply(&self.config, &self.queue.base, info));
         let result = result.map(|after| self.queue.base = after);
@@ -159,7 +208,7 @@ impl Agent {
 
     /// Returns whether a container has one of the volumes. The master offers the resources of a
     /// removed framework at once, while its executors are still shutting down.
-    fn is_in_container(&self, folders: &[VolumeFolder]) -> bool {
+    pub(crate) fn is_in_container(&self, folders: &[VolumeFolder]) -> bool {
         let mut executors = self.state.executors();
         executors
             .any(|it| it.phase != ExecutorPhase::Terminated && self.has_any(&it.allocated, folders))

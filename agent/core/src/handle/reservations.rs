@@ -116,7 +116,9 @@ impl Agent {
     /// Returns the resources and operations to write.
     pub(crate) fn resources_record(&self) -> ResourcesRecord {
         let completed = self.state.operations.values().filter(|it| is_completed(it));
-        let pending = self.queue.pending.iter().map(|it| &it.operation);
+        // Erasures come first, which is how a restarted agent recognizes them.
+        let pending = self.queue.erasures.operations().chain(&self.queue.pending);
+        let pending = pending.map(|it| &it.operation);
         ResourcesRecord {
             resources: self.queue.base.needing_checkpoint().to_proto(),
             operations: completed.chain(pending).map(|it| (**it).clone()).collect(),
@@ -136,7 +138,7 @@ impl Agent {
             .map_err(|error| IncompatibleError::resources(config, &record.resources, &error))?;
         for operation in record.operations {
             match parse_uuid(&operation.uuid) {
-                Some(uuid) if !is_completed(&operation) => self.enqueue_operation(uuid, operation),
+                Some(uuid) if !is_completed(&operation) => self.restore_operation(uuid, operation),
                 // Nothing is sent before the registration.
                 Some(uuid) if self.is_own(&operation) => {
                     self.keep_completed(uuid, operation, now);

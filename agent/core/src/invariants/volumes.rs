@@ -17,6 +17,7 @@ use crate::testing::World;
 use crate::testing::operations::{
     create, destroy, reserve, reserved, task_with, unreserve, volume,
 };
+use crate::timer::Timer;
 
 /// A step of a random script. Small numbers select volumes and tasks.
 #[derive(Debug, Clone)]
@@ -26,8 +27,10 @@ pub(super) enum Step {
     Destroy(u8),
     Unreserve,
     Run(u8, u8),
-    /// Completes the work on the disk, with or without success.
-    Finish(bool),
+    /// Completes the creation of folders, with or without success.
+    Created(bool),
+    /// Completes the erasure of folders, or deletes only a part of their data.
+    Erased(bool),
     Acknowledge,
 }
 
@@ -38,7 +41,8 @@ pub(super) fn step() -> impl Strategy<Value = Step> {
         2 => id.clone().prop_map(Step::Destroy),
         1 => Just(Step::Unreserve),
         3 => (0u8..4, id).prop_map(|(task, volume)| Step::Run(task, volume)),
-        5 => prop::bool::weighted(0.9).prop_map(Step::Finish),
+        4 => prop::bool::weighted(0.9).prop_map(Step::Created),
+        2 => prop::bool::weighted(0.7).prop_map(Step::Erased),
         2 => Just(Step::Acknowledge),
     ]
 }
@@ -47,8 +51,10 @@ pub(super) fn step() -> impl Strategy<Value = Step> {
 #[derive(Default)]
 pub(super) struct Disk {
     folders: BTreeSet<PathBuf>,
-    /// The folders that are being created (`true`) or erased.
-    work: Option<(bool, Vec<VolumeFolder>)>,
+    /// The folders that have lost a part of their data, or may have.
+    damaged: BTreeSet<PathBuf>,
+    creating: Option<Vec<VolumeFolder>>,
+    erasing: Option<Vec<VolumeFolder>>,
     sent: Vec<UpdateOperationStatusMessage>,
     operations: u8,
 }
@@ -69,7 +75,8 @@ impl Disk {
             Step::Destroy(number) => apply(destroy(numbered(number))),
             Step::Unreserve => apply(unreserve(disk())),
             Step::Run(task, number) => world.run(task_with(&name(task), numbered(number))),
-            Step::Finish(succeeds) => self.finish(world, succeeds),
+            Step::Created(succeeds) => self.created(world, succeeds),
+            Step::Erased(succeeds) => self.erased(world, succeeds),
             Step::Acknowledge => {
                 if let Some(update) = self.sent.pop() {
                     world.acknowledge_operation(&update);
@@ -78,44 +85,55 @@ impl Disk {
         }
     }
 
-    fn finish(&mut self, world: &mut World, succeeds: bool) {
-        let Some((creates, folders)) = self.work.take() else {
-            return;
-        };
-        for folder in folders.into_iter().filter(|_| succeeds) {
-            match creates {
-                true => self.folders.insert(folder.path),
-                false => self.folders.remove(&folder.path),
-            };
+    fn created(&mut self, world: &mut World, succeeds: bool) {
+        if let Some(folders) = self.creating.take() {
+            let created = folders.into_iter().filter(|_| succeeds);
+            self.folders.extend(created.map(|it| it.path));
+            world.input(Input::VolumesChanged(result(succeeds)));
         }
-        let result = succeeds.then_some(()).ok_or("made up".to_owned());
-        world.input(Input::VolumesChanged(result));
+    }
+
+    fn erased(&mut self, world: &mut World, succeeds: bool) {
+        if let Some(folders) = self.erasing.take() {
+            for folder in folders.iter().filter(|_| succeeds) {
+                self.folders.remove(&folder.path);
+                self.damaged.remove(&folder.path);
+            }
+            world.input(Input::VolumesErased(result(succeeds)));
+            world.timer(Timer::ErasureRetry);
+        }
     }
 
     /// Abandons the work on the disk, because the agent is killed.
     pub(super) fn interrupt(&mut self) {
-        self.work = None;
+        (self.creating, self.erasing) = (None, None);
     }
 
     /// Returns a step that the agent waits for.
     pub(super) fn next_step(&self) -> Option<Step> {
-        let acknowledge = self.sent.last().map(|_| Step::Acknowledge);
-        self.work
-            .as_ref()
-            .map(|_| Step::Finish(true))
-            .or(acknowledge)
+        (self.creating.as_ref().map(|_| Step::Created(true)))
+            .or(self.erasing.as_ref().map(|_| Step::Erased(true)))
+            .or(self.sent.last().map(|_| Step::Acknowledge))
     }
 
     pub(super) fn observe(&mut self, agent: &Agent, effect: &Effect) {
         match effect {
-            Effect::CreateVolumes(folders) | Effect::EraseVolumes(folders) => {
-                let creates = matches!(effect, Effect::CreateVolumes(_));
-                let earlier = self.work.replace((creates, folders.clone()));
-                assert_eq!(earlier, None, "one change at a time");
+            Effect::CreateVolumes(folders) => {
+                assert_eq!(
+                    self.creating.replace(folders.clone()),
+                    None,
+                    "one at a time"
+                );
+            }
+            Effect::EraseVolumes(folders) => {
+                assert_eq!(self.erasing.replace(folders.clone()), None, "one at a time");
+                self.damaged
+                    .extend(folders.iter().map(|it| it.path.clone()));
             }
             Effect::LaunchContainer(launch) => {
                 let needed = paths(&agent.config.work_dir, &launch.resources);
                 assert!(needed.is_subset(&self.folders), "a volume without a folder");
+                assert!(needed.is_disjoint(&self.damaged), "a damaged volume");
             }
             Effect::Master { message, .. } => {
                 if let AgentToMaster::OperationStatus(update) = &**message {
@@ -128,10 +146,14 @@ impl Disk {
 
     pub(super) fn check(&self, agent: &Agent) {
         let (work_dir, total) = (&agent.config.work_dir, &agent.state.total);
-        assert_eq!(paths(work_dir, &agent.queue.base), self.folders);
+        let volumes = paths(work_dir, &agent.queue.base);
+        assert!(volumes.is_disjoint(&self.damaged), "a damaged volume");
+        let destroyed = agent.queue.erasures.operations().flat_map(|it| &it.folders);
+        let destroyed: BTreeSet<_> = destroyed.map(|it| it.path.clone()).collect();
+        assert_eq!(&volumes | &destroyed, self.folders);
         assert_eq!(*total, agent.expected_total());
         assert_eq!(total.quantities(), agent.config.resources.quantities());
-        if let Some((false, erased)) = &self.work {
+        if let Some(erased) = &self.erasing {
             let executors = agent.state.executors();
             for executor in executors.filter(|it| it.phase != ExecutorPhase::Terminated) {
                 let used = paths(work_dir, &executor.allocated);
@@ -142,4 +164,8 @@ impl Disk {
             }
         }
     }
+}
+
+fn result(succeeds: bool) -> Result<(), String> {
+    succeeds.then_some(()).ok_or("made up".to_owned())
 }

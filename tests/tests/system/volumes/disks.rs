@@ -2,16 +2,16 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tests::cluster::{Cluster, start_agent};
 use tests::skip;
-use tests::stateful::{Stateful, create, destroy, reserve, reserved, scalar, volume};
+use tests::stateful::{Stateful, create, destroy, has, reserve, reserved, scalar, volume};
 
-use super::{READ, RESOURCES, WRITE, start};
+use super::{READ, RESOURCES, WRITE, folder, start};
 
 /// A small file system in memory.
 struct Mounted(TempDir);
@@ -91,4 +91,51 @@ fn a_volume_that_has_filled_the_work_directory_can_be_destroyed() {
     assert_eq!(error.kind(), io::ErrorKind::StorageFull);
     framework.apply(&[&volume], &destroy(&volume));
     assert!(!path.exists());
+}
+
+#[test]
+fn a_volume_that_cannot_be_erased_is_never_offered_again() {
+    let (mut cluster, mut framework) = start(&[RESOURCES]);
+    let damaged = framework.create_volume("v");
+    framework.run(&damaged, WRITE);
+    // The agent deletes all but a mounted file system.
+    let obstacle = folder(&cluster, "v/mounted");
+    fs::create_dir(&obstacle).unwrap();
+    if mount("none", &obstacle, "tmpfs", MountFlags::empty(), c"size=1m").is_err() {
+        return skip::because("file systems can't be mounted here");
+    }
+    let obstacle = Unmount(obstacle);
+    let mut operation = destroy(&damaged);
+    operation["id"] = json!({"value": "destroy"});
+    let offer = framework.offer(&[&damaged]);
+    framework.accept(&offer, &[operation]);
+    cluster.agents[0].0.wait_for_line("Cannot delete all data");
+    assert!(!folder(&cluster, "v/file").exists());
+
+    let (agent, address) = &mut cluster.agents[0];
+    agent.kill();
+    agent.restart(address.port());
+    agent.wait_for_line("Re-registered with master");
+    agent.wait_for_line("Cannot delete all data");
+    framework.resubscribe();
+    let offer = framework.offer(&[&reserved(10.0)]);
+    assert!(!has(&offer, &damaged), "{offer:#}");
+    framework.scheduler.decline(&offer, 0.0);
+    let other = volume("other", reserved(10.0));
+    framework.apply(&[&reserved(10.0)], &create(&other));
+    framework.run(&other, WRITE);
+
+    drop(obstacle);
+    let status = framework.status("destroy", false);
+    assert_eq!(status["state"], "OPERATION_FINISHED", "{status:#}");
+    assert!(!folder(&cluster, "v").exists());
+}
+
+/// A mount point that is unmounted when it is dropped.
+struct Unmount(PathBuf);
+
+impl Drop for Unmount {
+    fn drop(&mut self) {
+        let _ = unmount(&self.0, UnmountFlags::DETACH);
+    }
 }

@@ -147,10 +147,86 @@ fn a_killed_agent_repeats_the_step_on_the_disk() {
         world.restart(&BTreeSet::new());
         assert_eq!(disk_work(&world), [format!("{step}{FOLDER}")]);
         assert_eq!(has(&world, volume("v", 10)), exists);
-        world.input(Input::VolumesChanged(Ok(())));
+        world.input(match exists {
+            true => Input::VolumesChanged(Ok(())),
+            false => Input::VolumesErased(Ok(())),
+        });
         world.reregister();
         assert_eq!(states(&mut world), [OperationFinished]);
     }
+}
+
+#[test]
+fn a_volume_that_is_half_erased_never_returns() {
+    let mut world = with_volume();
+    world.apply(3, destroy(volume("v", 10)));
+    for restarts in [false, true] {
+        world.input(Input::VolumesErased(Err("busy".into())));
+        assert!(world.timer_set(&Timer::ErasureRetry).is_some());
+        assert!(world.operation_updates().is_empty());
+        let status = &world.agent.state.operations[&uuid(3)].latest_status;
+        assert_eq!(
+            (status.state(), status.message()),
+            (OperationPending, "busy")
+        );
+        match restarts {
+            true => world.restart(&BTreeSet::new()),
+            false => world.timer(Timer::ErasureRetry),
+        }
+        assert_eq!(disk_work(&world), [format!("-{FOLDER}")]);
+        assert!(has(&world, reserved("disk:100", &["web"])));
+    }
+    world.input(Input::VolumesErased(Ok(())));
+    world.reregister();
+    assert_eq!(states(&mut world), [OperationFinished]);
+}
+
+#[test]
+fn a_new_volume_does_not_get_the_rest_of_a_destroyed_one() {
+    let mut world = with_volume();
+    world.apply(3, destroy(volume("v", 10)));
+    world.apply(4, create(volume("v", 10)));
+    world.take();
+    world.input(Input::VolumesErased(Err("busy".into())));
+    assert!(disk_work(&world).is_empty() && !has(&world, volume("v", 10)));
+    world.reregister();
+    let status = settle(&mut world).remove(0);
+    assert_eq!(status.state(), OperationFailed);
+    assert!(status.message().ends_with("place. busy"), "{status:?}");
+}
+
+#[test]
+fn a_slow_erasure_holds_up_only_what_needs_its_folder() {
+    let mut world = with_volume();
+    world.apply(3, destroy(volume("v", 10)));
+    world.apply(4, create(volume("v", 5)));
+    world.apply(5, grow(volume("v", 5), 1));
+    world.take();
+    // This one needs a part of the destroyed volume's disk.
+    world.apply(6, create(volume("w", 94)));
+    assert_eq!(disk_work(&world), ["+/w/volumes/roles/web/w"]);
+    world.input(Input::VolumesChanged(Ok(())));
+    assert_eq!(states(&mut world), [OperationFinished]);
+    world.restart(&BTreeSet::new());
+    assert_eq!(disk_work(&world), [format!("-{FOLDER}")]);
+    world.input(Input::VolumesErased(Ok(())));
+    world.input(Input::VolumesChanged(Ok(())));
+    world.reregister();
+    assert_eq!(states(&mut world), [OperationFinished; 3]);
+    assert!(has(&world, volume("v", 6)) && has(&world, volume("w", 94)));
+}
+
+#[test]
+fn a_task_does_not_wait_for_its_second_volume_if_the_first_has_failed() {
+    let mut world = with_reservation();
+    world.apply(2, create(volume("v", 10)));
+    world.apply(3, create(volume("w", 10)));
+    let mut task = task_with("t", volume("v", 10));
+    task.resources.push(volume("w", 10));
+    world.run(task);
+    assert_eq!(world.framework().pending.len(), 1);
+    world.input(Input::VolumesChanged(Err("disk full".into())));
+    assert!(world.agent.state.frameworks.is_empty());
 }
 
 #[test]
@@ -160,7 +236,7 @@ fn a_volume_is_erased_before_one_of_the_same_id_is_created() {
     world.apply(4, create(volume("v", 10)));
     world.run(task_with("t", volume("v", 10)));
     assert_eq!(disk_work(&world), [format!("-{FOLDER}")]);
-    world.input(Input::VolumesChanged(Ok(())));
+    world.input(Input::VolumesErased(Ok(())));
     assert_eq!(disk_work(&world)[1], format!("+{FOLDER}"));
     assert!(world.launches().is_empty());
     world.input(Input::VolumesChanged(Ok(())));
