@@ -12,7 +12,7 @@ use agent_core::VolumeFolder;
 use agent_core::input::FoundSandbox;
 use daemon::store::keep_private;
 use model::AgentId;
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{AtFlags, CWD, FlockOperation, Timespec, Timestamps, UTIME_NOW, flock, utimensat};
 use rustix::io::Errno;
 use thiserror::Error;
 use tokio::task::spawn_blocking;
@@ -29,8 +29,8 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time between attempts to lock.
 const LOCK_POLL: Duration = Duration::from_millis(10);
 
-/// Depth of the executors' runs below an agent's folder, as in `frameworks/F/executors/E/runs`.
-const RUNS_DEPTH: usize = 5;
+/// Depth of the sandboxes below an agent's folder, as in `frameworks/F/executors/E/runs/C`.
+const SANDBOX_DEPTH: usize = 6;
 
 /// A future result. The error is human-readable.
 pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send>>;
@@ -49,6 +49,12 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Returns the sandboxes in the directory of an agent.
     fn sandboxes(&self, path: PathBuf) -> Answer<Vec<FoundSandbox>>;
+
+    /// Sets the modification time of those directories that exist to now. A disk without times does
+    /// nothing.
+    fn touch(&self, _paths: Vec<PathBuf>) -> Answer<()> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Removes a directory and its contents, except for filesystems that are mounted there.
     /// Succeeds if the directory does not exist.
@@ -145,6 +151,13 @@ impl Disk for RealDisk {
         aside(move || Ok(sandboxes(&path)))
     }
 
+    fn touch(&self, paths: Vec<PathBuf>) -> Answer<()> {
+        aside(move || {
+            let results: Vec<_> = paths.iter().map(|path| touch(path)).collect();
+            results.into_iter().collect()
+        })
+    }
+
     fn remove(&self, path: PathBuf) -> Answer<()> {
         aside(move || containerizer::remove_tree(&path).map_err(|error| error.to_string()))
     }
@@ -169,6 +182,24 @@ fn aside<T: Send + 'static>(
     })
 }
 
+fn touch(path: &Path) -> Result<(), String> {
+    let now = Timespec {
+        tv_sec: 0,
+        tv_nsec: UTIME_NOW,
+    };
+    let times = Timestamps {
+        last_access: now,
+        last_modification: now,
+    };
+    match utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW) {
+        Ok(()) | Err(Errno::NOENT) => Ok(()),
+        Err(error) => Err(format!(
+            "cannot set the time of '{}': {error}",
+            path.display()
+        )),
+    }
+}
+
 fn former(path: &Path) -> io::Result<Vec<(AgentId, Duration)>> {
     let now = SystemTime::now();
     let mut found = Vec::new();
@@ -178,7 +209,7 @@ fn former(path: &Path) -> io::Result<Vec<(AgentId, Duration)>> {
             continue;
         };
         if entry.file_type()?.is_dir() {
-            let changed = last_change(&entry.path(), RUNS_DEPTH);
+            let changed = last_change(&entry.path(), SANDBOX_DEPTH);
             // If the clock was set back, the age is zero, and the folder is kept.
             let age = now.duration_since(changed).unwrap_or_default();
             found.push((AgentId::from(name), age));
@@ -310,10 +341,10 @@ mod tests {
         let long_ago = SystemTime::now() - 10 * day;
         runtime::run(async {
             assert_eq!(disk.former(agents.clone()).await, Ok(Vec::new()));
-            let runs = agents.join("S0/frameworks/F0/executors/E0/runs");
-            fs::create_dir_all(&runs).unwrap();
+            let run = agents.join("S0/frameworks/F0/executors/E0/runs/C0");
+            fs::create_dir_all(&run).unwrap();
             fs::write(agents.join("stray"), "").unwrap();
-            for folder in runs.ancestors().take(6) {
+            for folder in run.ancestors().take(7) {
                 File::open(folder).unwrap().set_modified(long_ago).unwrap();
             }
             let found = disk.former(agents.clone()).await.unwrap();
@@ -321,7 +352,9 @@ mod tests {
             assert_eq!(found[0].0.as_str(), "S0");
             assert!(found[0].1 >= 10 * day, "{found:?}");
 
-            fs::create_dir(runs.join("C0")).unwrap();
+            disk.touch(vec![run.join("missing"), run]).await.unwrap();
+            let found = disk.sandboxes(agents.join("S0")).await.unwrap();
+            assert!(found[0].age < day, "{found:?}");
             let found = disk.former(agents).await.unwrap();
             assert!(found[0].1 < day, "{found:?}");
         });

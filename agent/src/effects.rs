@@ -4,7 +4,7 @@ use agent_core::{Answer, CallId, Effect, Input, Load};
 use messages::v1::executor::Event;
 use runtime::Context;
 use runtime::http::{Response, StreamHead};
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
 use crate::actor::{Agent, Waiting};
 use crate::daemon::Ended;
@@ -93,6 +93,14 @@ impl Agent {
                         Err(error) => error!("cannot look for old sandboxes: {error}"),
                     },
                 );
+            }
+            Effect::TouchSandboxes(paths) => {
+                let touching = self.ports.disk.touch(paths);
+                context.run_as("touch sandboxes", touching, |_, result, _| {
+                    if let Err(error) = result {
+                        warn!("a restart may remove a sandbox too early: {error}");
+                    }
+                });
             }
             Effect::RemovePath(path) => {
                 let removing = self.ports.disk.remove(path.clone());

@@ -112,6 +112,8 @@ pub enum Effect {
     /// Find the sandboxes of the agent with this id. The result is an
     /// [`Input::Sandboxes`](crate::Input::Sandboxes).
     FindSandboxes(AgentId),
+    /// Set the modification time of sandboxes to now. A restarted agent counts their age from it.
+    TouchSandboxes(Vec<PathBuf>),
     /// Remove a folder and its contents, except for filesystems that are mounted there.
     RemovePath(PathBuf),
     /// Create the folders of volumes, unless they exist. The result is an

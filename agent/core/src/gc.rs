@@ -236,10 +236,15 @@ impl Agent {
                     user: None,
                 });
             }
+            // An executor whose end this process has noticed may be younger than its folder was.
+            let executor = self.state.executor(&framework_id, &executor_id);
+            if executor.is_some_and(|it| it.container_id == *container_id) {
+                continue;
+            }
             let after = self.config.gc_delay.saturating_sub(age);
             let now = turn.env.now;
-            self.gc.schedule(run, after, now);
-            if self.executor(&framework_id, &executor_id).is_none() {
+            self.gc.schedule_later(run, after, now);
+            if executor.is_none() {
                 let folder = SandboxPath::Executor(framework_id.clone(), executor_id);
                 self.gc.schedule_later(folder, after, now);
             }
@@ -260,7 +265,19 @@ impl Agent {
             }
             Err(error) => tracing::error!("Failed to get disk usage: {error}"),
         }
+        self.touch_running_sandboxes(turn);
         turn.set_timer(Timer::DiskWatch, self.config.disk_watch_interval);
+    }
+
+    /// Keeps the time of the sandboxes in use current. An executor may end with the agent, and the next
+    /// agent may know nothing but its folder.
+    fn touch_running_sandboxes(&self, turn: &mut Turn<'_, '_>) {
+        let owners = self.containers.values();
+        let running = owners.filter_map(|(framework, id)| self.executor(framework, id));
+        let paths: Vec<_> = running.map(|it| it.directory.clone()).collect();
+        if !paths.is_empty() {
+            turn.push(Effect::TouchSandboxes(paths));
+        }
     }
 }
 
@@ -366,6 +383,46 @@ mod tests {
             3
         );
         assert_eq!(world.agent.gc.pending(), 0);
+    }
+
+    #[test]
+    fn a_sandbox_is_touched_while_its_executor_runs_and_when_it_ends() {
+        let mut world = World::registered();
+        let container = world.running_command_task("t");
+        let sandbox = Path::new(RUN_FOLDER).join(container.as_str());
+        let is_touched = |world: &mut World| {
+            let touches =
+                |it: &Effect| matches!(it, Effect::TouchSandboxes(it) if it.contains(&sandbox));
+            world.take().iter().any(touches)
+        };
+        world.input(Input::DiskUsage(Ok(0.0)));
+        assert!(is_touched(&mut world));
+        world.exited(container, Default::default());
+        assert!(is_touched(&mut world));
+        world.input(Input::DiskUsage(Ok(0.0)));
+        assert!(!is_touched(&mut world));
+    }
+
+    #[test]
+    fn an_end_that_the_agent_has_seen_counts_and_not_the_time_of_the_folder() {
+        for is_acknowledged in [false, true] {
+            let mut world = World::registered();
+            let container_id = world.running_command_task("t");
+            world.take();
+            world.exited(container_id.clone(), Default::default());
+            let update = world.only_update();
+            if is_acknowledged {
+                world.acknowledge_sent(&update);
+            }
+            world.input(Input::Sandboxes(vec![FoundSandbox {
+                framework_id: crate::testing::framework_id(),
+                executor_id: "t".into(),
+                container_id,
+                age: config().gc_delay * 2,
+            }]));
+            world.timer(Timer::Gc);
+            assert!(removals(&mut world).is_empty());
+        }
     }
 
     #[test]

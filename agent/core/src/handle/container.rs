@@ -116,6 +116,7 @@ impl Agent {
         };
         executor.phase = ExecutorPhase::Terminated;
         let generated = executor.generated;
+        turn.push(Effect::TouchSandboxes(vec![executor.directory.clone()]));
         self.state.counters.executors_terminated += 1;
         self.attach_volumes(turn, &framework_id, &executor_id);
         if framework_ends {
