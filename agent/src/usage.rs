@@ -71,6 +71,20 @@ struct Target {
     executor_tasks: usize,
     /// Whether its own container is in the cgroups of its executor, if there are any.
     shares_cgroups: bool,
+    /// The IDs of its persistent volumes, each with the number of tasks among which it is divided.
+    volumes: BTreeMap<String, usize>,
+}
+
+impl Target {
+    /// Returns the size of the data in its volumes, which are measured with its executor's container.
+    fn volume_bytes(&self, usages: &Usages) -> Option<u64> {
+        let part = |disk: &v1::DiskStatistics| {
+            let tasks = self.volumes.get(&disk.persistence.as_ref()?.id)?;
+            disk.used_bytes?.checked_div(*tasks as u64)
+        };
+        let disks = usages.get(&self.executor)?.disk_statistics.iter();
+        disks.filter_map(part).reduce(u64::saturating_add)
+    }
 }
 
 impl Sampler {
@@ -151,6 +165,7 @@ impl Sampler {
 
     fn record(&mut self, targets: Vec<Target>, usages: &Usages) {
         for target in targets {
+            let volume_bytes = target.volume_bytes(usages);
             let own = target.nested.and_then(|id| usages.get_key_value(&id));
             let Some((id, usage)) = own.or_else(|| usages.get_key_value(&target.executor)) else {
                 continue;
@@ -165,8 +180,11 @@ impl Sampler {
             } else {
                 1
             };
-            task.series
-                .push_part(Reading::of_container(id, usage), parts);
+            let reading = Reading {
+                volume_bytes,
+                ..Reading::of_container(id, usage)
+            };
+            task.series.push_part(reading, parts);
         }
     }
 
@@ -246,7 +264,15 @@ fn targets(executor: &Executor) -> impl Iterator<Item = Target> {
         executor: executor.container_id.clone(),
         executor_tasks: executor.launched.len(),
         shares_cgroups: linux_info(task).is_none_or(|it| it.share_cgroups()),
+        volumes: (volume_ids(&executor.info.resources).map(|id| (id, executor.launched.len())))
+            .chain(volume_ids(&task.resources).map(|id| (id, 1)))
+            .collect(),
     })
+}
+
+fn volume_ids(resources: &[v1::Resource]) -> impl Iterator<Item = String> {
+    let disks = resources.iter().filter_map(|it| it.disk.as_ref());
+    disks.filter_map(|disk| Some(disk.persistence.as_ref()?.id.clone()))
 }
 
 fn linux_info(task: &v1::Task) -> Option<&v1::LinuxInfo> {

@@ -19,6 +19,8 @@ pub(super) struct Reading {
     pub(super) cpu_seconds: Option<f64>,
     pub(super) mem_bytes: Option<u64>,
     pub(super) disk_bytes: Option<u64>,
+    /// The data in a task's persistent volumes. It is not divided like the container's other figures.
+    pub(super) volume_bytes: Option<u64>,
     /// Number of the scheduler's periods, and of those in which the container was throttled.
     pub(super) periods: Option<(u32, u32)>,
 }
@@ -32,6 +34,7 @@ impl Reading {
             cpu_seconds: times.map(|(user, system)| user + system),
             mem_bytes: usage.mem_rss_bytes.or(usage.mem_total_bytes),
             disk_bytes: usage.disk_used_bytes,
+            volume_bytes: None,
             periods: usage.cpus_nr_periods.zip(usage.cpus_nr_throttled),
         }
     }
@@ -67,11 +70,13 @@ impl Series {
         let before = self.last.as_ref();
         let before = before.filter(|it| it.source == reading.source && it.time < reading.time);
         let cpus = before.and_then(|before| reading.cpus_since(before));
+        let sandbox_bytes = reading.disk_bytes.map(|bytes| bytes / parts as u64);
         let sample = Sample {
             time: reading.time,
             cpus: cpus.map(|cpus| cpus / parts as f64),
             mem_bytes: reading.mem_bytes.map(|bytes| bytes / parts as u64),
-            disk_bytes: reading.disk_bytes.map(|bytes| bytes / parts as u64),
+            disk_bytes: (sandbox_bytes.into_iter().chain(reading.volume_bytes))
+                .reduce(u64::saturating_add),
             throttled: before.and_then(|before| reading.throttled_since(before)),
         };
         // Later ones exist if the clock was set back.
@@ -129,17 +134,22 @@ mod tests {
     }
 
     #[test]
-    fn parts_divide_the_use_but_not_the_throttling() {
+    fn parts_divide_the_use_but_not_the_throttling_or_volumes() {
         let mut series = Series::default();
         series.push_part(reading("a", 10.0, 3.0, (10, 0)), 2);
         let second = Reading {
             mem_bytes: Some(400),
+            disk_bytes: Some(8),
+            volume_bytes: Some(1000),
             ..reading("a", 15.0, 13.0, (60, 25))
         };
         series.push_part(second, 4);
         let sample = series.latest();
         assert_eq!((sample.cpus, sample.mem_bytes), (Some(0.5), Some(100)));
-        assert_eq!(sample.throttled, Some(0.5));
+        assert_eq!(
+            (sample.throttled, sample.disk_bytes),
+            (Some(0.5), Some(1002))
+        );
     }
 
     #[test]

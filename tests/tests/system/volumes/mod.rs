@@ -89,6 +89,10 @@ fn data_outlives_tasks_sandboxes_and_the_agents_id_until_it_is_destroyed() {
     let former = agents.join(first["agent_id"]["value"].as_str().unwrap());
     wait_for_path(&cluster, &former, false);
     assert!(folder(&cluster, "v/file").exists());
+    for (name, total) in [("cpus", 1.0), ("mem", 512.0), ("disk", 10.0)] {
+        cluster.wait_for_metric(&format!("master/{name}_total"), |it| it == total);
+        cluster.wait_for_metric(&format!("master/{name}_used"), |it| it == 0.0);
+    }
 
     framework.apply(&[&volume], &destroy(&volume));
     assert!(!folder(&cluster, "v").exists());
@@ -113,6 +117,27 @@ fn a_volume_grows_and_shrinks_with_its_data() {
         &json!({"type": "SHRINK_VOLUME", "shrink_volume": shrink}),
     );
     framework.run(&small, READ);
+}
+
+#[test]
+fn the_disk_use_of_a_task_includes_its_volume() {
+    let (cluster, mut framework) = start(&[
+        RESOURCES,
+        "--isolation=disk/du",
+        "--container_disk_watch_interval=50ms",
+    ]);
+    let volume = framework.create_volume("v");
+    let command = "head -c 3m /dev/urandom > data/a; head -c 1m /dev/urandom > b; exec sleep 600";
+    framework.launch(&volume, command, true, |_| ());
+    let deadline = Instant::now() + EVENT_TIMEOUT;
+    loop {
+        let usage = cluster.get("/master/usage?sort=disk");
+        let bytes = usage["tasks"][0]["used"]["disk_bytes"].as_u64();
+        if bytes.is_some_and(|it| it >> 20 == 4) {
+            break;
+        }
+        assert!(Instant::now() < deadline, "{usage:#}");
+    }
 }
 
 #[test]
