@@ -28,6 +28,8 @@ enum Step {
 fn create_and_kill(step: Step, kills_agent: bool, kills_leader: bool) {
     let (mut cluster, mut framework) = start(&["--resources=cpus:4;mem:1024;disk(db):10"]);
     let address = cluster.agents[0].1;
+    // The agent logs its ID before it has stored it, and lists its operations afterwards.
+    cluster.wait_for_metric("master/messages_update_slave", |count| count > 0.0);
     let mut disk = scalar("disk", 10.0);
     disk["reservations"] = json!([{"type": "STATIC", "role": "db"}]);
     let volume = volume("v", disk.clone());
