@@ -210,8 +210,8 @@ fn the_status_says_what_is_wrong_with_an_image() {
     let csi = json!({"type": "CSI_VOLUME", "csi_volume": {"plugin_name": "p", "static_provisioning": {
         "volume_id": "v", "volume_capability": {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}},
     }}});
-    let csi =
-        json!({"type": "MESOS", "volumes": [{"container_path": "v", "mode": "RW", "source": csi}]});
+    let volumes = [json!({"container_path": "v", "mode": "RW", "source": csi})];
+    let csi = json!({"type": "MESOS", "mesos": {"image": image("empty")}, "volumes": volumes});
     let appc = json!({"type": "APPC", "appc": {"name": "app"}});
     for (id, image, fields, words) in [
         ("missing", image("missing"), json!({}), "'missing'"),
