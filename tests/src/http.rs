@@ -115,7 +115,7 @@ impl Connection {
     pub fn answer(&mut self, is_head: bool) -> Answer {
         let (status, headers, framing) = self.head();
         let body = match framing {
-            _ if is_head => Vec::new(),
+            _ if is_head || status == 204 => Vec::new(),
             Framing::Length(length) => self.take(length),
             Framing::Chunked => {
                 let mut body = Vec::new();

@@ -9,7 +9,7 @@ use scheduler_core::backend::Backend;
 use scheduler_core::request::{self, Change};
 use scheduler_core::state::State;
 use scheduler_core::{Name, Timestamp};
-use scheduler_formats::{Document, Finding};
+use scheduler_formats::{Document, Finding, Settings};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -61,6 +61,12 @@ impl Call<'_> {
             .map_err(|error| Error::new(400, format!("Invalid body, {error}")))?;
         self.warnings.replace(document.warnings);
         Ok(document.value)
+    }
+
+    /// Returns the settings with which definitions are read.
+    pub(crate) fn settings(&self) -> Settings {
+        let default_network = Some(self.backend.info().default_network);
+        Settings { default_network }
     }
 
     /// Returns the request that makes these changes, with the caller's `force`.

@@ -26,10 +26,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
     let name = |path| find(state, path).map(|job| job.name.clone());
     let text = |text: String| Ok(Reply::Now(Response::text(200, text)));
     match (call.method(), path) {
-        ("POST" | "PUT", ["iso8601" | "dependency"]) => {
-            let found = chronos::read_job(&call.body()?)?;
-            Ok(Reply::empty_after(call.deploy(found.changes(Expect::Anything))?).about(found))
-        }
+        ("POST" | "PUT", [route @ ("iso8601" | "dependency")]) => store(call, route),
         ("GET", ["jobs"]) => ok(&Value::from_iter(state.jobs().map(chronos::job))),
         ("GET", ["jobs", "search"]) => search(call),
         ("GET", ["jobs", "summary"]) => {
@@ -92,6 +89,21 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         }
         _ => call.unknown(),
     }
+}
+
+fn store(call: &Call<'_>, route: &str) -> Handled {
+    let body = call.body()?;
+    let mut found = call.settings().read_job(&body)?;
+    let has = |key| body.get(key).is_some_and(|it| !it.is_null());
+    if route == "dependency" && !has("parents") && !has("schedule") {
+        return Err(Error::field("/parents", "is required"));
+    }
+    for posted in &mut found.workloads {
+        if let Some(old) = call.state.workload(&posted.name) {
+            chronos::update(old, &mut posted.spec, call.now);
+        }
+    }
+    Ok(Reply::empty_after(call.deploy(found.changes(Expect::Anything))?).about(found))
 }
 
 fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, Error> {

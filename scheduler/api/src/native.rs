@@ -167,7 +167,7 @@ fn evacuate(agent: String) -> Reply {
 }
 
 fn deploy(call: &Call<'_>) -> Handled {
-    let found = scheduler_formats::read(&call.body()?)?;
+    let found = call.settings().read(&call.body()?)?;
     // The command finds all other warnings by itself.
     let warnings = found.unknown_dependencies(call.state).into_iter();
     let warnings = warnings.map(|it| format!("warning: {} {}", it.path, it.message));

@@ -73,6 +73,7 @@ impl Submission {
         source.warnings.extend(call.warnings.take());
         let unknown = source.unknown_dependencies(call.state);
         source.warnings.extend(unknown);
+        source.warnings.extend(source.ended_schedules(call.now));
         let finish = move |answer: Answer, state: &State| match answer {
             Ok(accepted) => with_warnings(respond(&accepted, state), &source),
             Err(refusal) => {

@@ -51,4 +51,6 @@ pub struct Info {
     pub zk: Option<String>,
     /// The failover timeout in seconds.
     pub failover_seconds: u64,
+    /// The network of tasks that ask for one without naming it. Empty if there is none.
+    pub default_network: String,
 }

@@ -30,6 +30,11 @@ impl Name {
         &self.0
     }
 
+    /// Returns whether it has no space and no `#`. Only jobs may have them, as in Chronos 2.
+    pub fn is_plain(&self) -> bool {
+        !self.0.contains([' ', '#'])
+    }
+
     /// Returns whether this is `group` itself or a name below it.
     pub fn is_within(&self, group: &Self) -> bool {
         let rest = self.0.strip_prefix(group.as_str());
@@ -54,8 +59,10 @@ impl FromStr for Name {
     /// Parses a name. Leading and trailing slashes are ignored.
     fn from_str(text: &str) -> Result<Self, BadName> {
         let path = text.trim_matches('/');
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        let is_valid = |part: &str| !matches!(part, "" | "." | "..") && part.bytes().all(is_plain);
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_. #".contains(&byte);
+        let is_valid = |part: &str| {
+            !matches!(part, "" | "." | "..") && part.trim() == part && part.bytes().all(is_plain)
+        };
         match path.len() <= MAX_NAME_BYTES && path.split('/').all(is_valid) {
             true => Ok(Self(path.into())),
             false => Err(BadName(text.to_owned())),

@@ -7,7 +7,14 @@ use crate::field::Field;
 
 /// Reads a list whose items are `["rack", "MAX_PER", "2"]`, `rack MAX_PER 2`, or a pod's objects.
 pub(crate) fn read(workload: &Field<'_>) -> Vec<Constraint> {
-    let list = workload.get("constraints").gives("constraints");
+    read_list(&workload.get("constraints").gives("constraints"))
+}
+
+pub(crate) fn read_list(list: &Field<'_>) -> Vec<Constraint> {
+    let words = |it: Field<'_>| it.value.is_array().then(|| it.texts());
+    let is_of_pod = list.path.ends_with("/placement/constraints");
+    let lists = list.items().map(words).collect::<Option<Vec<_>>>();
+    list.echo(lists.filter(|_| list.is_set() && !is_of_pod));
     list.items().filter_map(|it| read_one(&it)).collect()
 }
 

@@ -2,13 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use scheduler_core::Name;
 use scheduler_core::request::{Change, Expect};
-use scheduler_core::spec::{Problem, Spec};
-use scheduler_core::state::State;
+use scheduler_core::spec::{Network, Problem, Spec};
+use scheduler_core::state::{Runs, State};
+use scheduler_core::{Name, Timestamp};
 use serde_json::Value;
 
 use crate::field::{Field, MAX_FINDINGS, Reader};
+use crate::written;
+
+const NOT_PLAIN: &str = "must have no space and no '#': only the names of jobs may";
+
+/// The settings of a scheduler that complete definitions.
+#[derive(Debug, Clone, Default)]
+pub struct Settings {
+    /// The name of the network for tasks that ask for one without naming it. `None` if it is not known
+    /// here, and empty if the scheduler has none.
+    pub default_network: Option<String>,
+}
 
 /// A remark about one field of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,8 +37,21 @@ pub struct Definitions {
     pub workloads: Vec<Definition>,
     /// Marathon's groups, with their dependencies.
     pub groups: Vec<(Name, Vec<Name>)>,
+    /// The keys that each of Marathon's groups has, by its path. The root's is empty.
+    pub group_keys: BTreeMap<String, GroupKeys>,
     /// The fields that have no effect.
     pub warnings: Vec<Finding>,
+}
+
+/// The lists that a group has in a document. An update leaves the others as they are.
+#[derive(Debug, Clone, Default)]
+pub struct GroupKeys {
+    /// Whether it has `apps`.
+    pub apps: bool,
+    /// Whether it has `groups`.
+    pub groups: bool,
+    /// The place of its `dependencies` in the document, if it has them.
+    pub dependencies: Option<String>,
 }
 
 /// A service or job.
@@ -66,29 +90,67 @@ impl Origins {
     }
 }
 
-impl Definitions {
-    /// Lets `add` read a document, and validates what it has added.
-    pub(crate) fn read(
+impl Settings {
+    /// Lets `add` read a document, and completes and validates what it has added.
+    pub(crate) fn collect(
+        &self,
         value: &Value,
-        add: impl FnOnce(&Field<'_>, &mut Self),
-    ) -> Result<Self, Vec<Finding>> {
-        let (reader, mut found) = (Reader::default(), Self::default());
+        add: impl FnOnce(&Field<'_>, &mut Definitions),
+    ) -> Result<Definitions, Vec<Finding>> {
+        let has_default_network = self
+            .default_network
+            .as_ref()
+            .is_some_and(|it| !it.is_empty());
+        let (reader, mut found) = (Reader::new(has_default_network), Definitions::default());
         add(&reader.root(value), &mut found);
         let (mut mistakes, warnings) = reader.finish();
         // A wrong field was replaced by a default, which could cause misleading problems.
         if mistakes.is_empty() {
-            for Definition { spec, origins, .. } in &found.workloads {
-                mistakes.extend(spec.problems().iter().map(|it| origins.locate(it)));
+            for Definition {
+                name,
+                spec,
+                origins,
+            } in &mut found.workloads
+            {
+                let mut problems = Vec::from_iter(self.name_networks(spec));
+                problems.extend(spec.problems());
+                if spec.job().is_none() && !name.is_plain() {
+                    problems.push(problem("name", NOT_PLAIN));
+                }
+                mistakes.extend(problems.iter().map(|it| origins.locate(it)));
             }
         }
         match mistakes.is_empty() {
-            true => Ok(Self { warnings, ..found }),
+            true => Ok(Definitions { warnings, ..found }),
             false => Err(mistakes),
         }
     }
 
+    /// Gives the default network's name to the networks without one.
+    fn name_networks(&self, spec: &mut Spec) -> Option<Problem> {
+        let (default, task) = (self.default_network.as_ref()?, &mut spec.task);
+        let Network::Named(first) = &mut task.network else {
+            return None;
+        };
+        let names = task.more_networks.iter_mut().map(|it| &mut it.name);
+        for name in names.chain([first]).filter(|it| it.is_empty()) {
+            name.clone_from(default);
+        }
+        let is_unnamed = task.named_networks().any(|it| it.0.is_empty());
+        let message = "needs the name of a network, or a scheduler with --default_network_name";
+        is_unnamed.then(|| problem("network", message))
+    }
+}
+
+fn problem(path: &str, message: &str) -> Problem {
+    let (path, message) = (path.to_owned(), message.to_owned());
+    Problem { path, message }
+}
+
+impl Definitions {
     /// Adds the workload that was read from `field`.
-    pub(crate) fn add(&mut self, field: &Field<'_>, name: Option<Name>, spec: Spec) {
+    pub(crate) fn add(&mut self, field: &Field<'_>, name: Option<Name>, mut spec: Spec) {
+        written::note(&mut spec, field.take_echoes());
         let origins = field.take_origins();
         let definition = name.map(|name| Definition {
             name,
@@ -98,11 +160,20 @@ impl Definitions {
         self.workloads.extend(definition);
     }
 
-    /// Returns a warning for each dependency of a service that is neither here nor in `state`.
+    /// Adds the group whose ID is in the field `id`.
+    pub(crate) fn add_group(&mut self, id: &Field<'_>, name: Name, dependencies: Vec<Name>) {
+        match name.is_plain() {
+            true => self.groups.push((name, dependencies)),
+            false => id.refuse(NOT_PLAIN),
+        }
+    }
+
+    /// Returns a warning for each dependency that is neither here nor in `state`.
     pub fn unknown_dependencies(&self, state: &State) -> Vec<Finding> {
         let services = self.workloads.iter();
         let services = services.filter_map(|it| Some((it, it.spec.service()?)));
-        if services.clone().all(|(_, it)| it.dependencies.is_empty()) {
+        let of_groups = self.groups.iter().any(|it| !it.1.is_empty());
+        if !of_groups && services.clone().all(|(_, it)| it.dependencies.is_empty()) {
             return Vec::new();
         }
         let here = services.clone().map(|(it, _)| &it.name);
@@ -115,21 +186,51 @@ impl Definitions {
             .chain(groups)
             .chain(state.services().map(|it| &it.name));
         let known = BTreeSet::from_iter(names.flat_map(|it| it.groups().chain([it.clone()])));
+        let unknown = |names: &[Name]| {
+            let unknown = names.iter().filter(|it| !known.contains(*it));
+            Vec::from_iter(
+                unknown.map(|it| format!("names '{it}', which is not a service or group")),
+            )
+        };
         let mut warnings = Vec::new();
         for (definition, service) in services {
-            let unknown = service
-                .dependencies
-                .iter()
-                .filter(|it| !known.contains(*it));
-            warnings.extend(unknown.map(|name| {
-                definition.origins.locate(&Problem {
-                    path: "dependencies".to_owned(),
-                    message: format!("names '{name}', which is not a service or group"),
-                })
-            }));
+            let locate = |message: String| {
+                definition
+                    .origins
+                    .locate(&problem("dependencies", &message))
+            };
+            warnings.extend(unknown(&service.dependencies).into_iter().map(locate));
+        }
+        for (name, dependencies) in &self.groups {
+            let keys = self.group_keys.get(name.as_str());
+            let path = keys
+                .and_then(|it| it.dependencies.clone())
+                .unwrap_or_default();
+            let locate = |message| Finding {
+                path: path.clone(),
+                message,
+            };
+            warnings.extend(unknown(dependencies).into_iter().map(locate));
         }
         warnings.truncate(MAX_FINDINGS);
         warnings
+    }
+
+    /// Returns a warning for each job whose repeat has ended before `now`, and so never runs.
+    pub fn ended_schedules(&self, now: Timestamp) -> Vec<Finding> {
+        let has_ended = |it: &&Definition| {
+            let job = it.spec.job().filter(|job| !job.disabled);
+            job.is_some_and(|job| {
+                let mut runs = Runs::default();
+                runs.set_trigger(job, now);
+                runs.remaining == Some(0)
+            })
+        };
+        let message = "has no time left, so the job runs only on request";
+        let ended = self.workloads.iter().filter(has_ended).take(MAX_FINDINGS);
+        ended
+            .map(|it| it.origins.locate(&problem("trigger", message)))
+            .collect()
     }
 
     /// Returns the changes that store all definitions.

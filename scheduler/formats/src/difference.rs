@@ -6,15 +6,13 @@ use std::time::Duration;
 use scheduler_core::spec::Spec;
 use serde_json::{Value, json};
 
+use crate::written;
+
 /// Returns a line such as `resources.mem: 32.0 -> 64.0` for each setting that differs.
 pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
     let mut new = new.clone();
-    // The scheduler keeps the service ports that it has assigned.
-    for (port, old) in new.task.ports.iter_mut().zip(&old.task.ports) {
-        if port.service == 0 {
-            port.service = old.service;
-        }
-    }
+    new.task.keep_service_ports(&old.task);
+    new.task.edition = old.task.edition;
     let (old, new) = (settings(old), settings(&new));
     let paths: BTreeSet<_> = old.keys().chain(new.keys()).collect();
     let changed = paths.into_iter().filter(|it| old.get(*it) != new.get(*it));
@@ -27,11 +25,12 @@ pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
 
 fn settings(spec: &Spec) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::new();
+    let notes = spec.notes.iter().filter(|it| !written::is_field(it.0));
     for part in [
         json!(spec.task),
         json!(spec.service()),
         json!(spec.job()),
-        json!(spec.notes),
+        json!(BTreeMap::from_iter(notes)),
     ] {
         flatten("", &part, &mut settings);
     }

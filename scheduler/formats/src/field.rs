@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use scheduler_core::Name;
-use serde_json::Value;
+use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::{Finding, Origins};
 
@@ -26,6 +27,9 @@ pub(crate) struct Reader {
     /// The keys of each visited object, by its path.
     objects: RefCell<BTreeMap<String, Keys>>,
     origins: RefCell<Origins>,
+    /// The fields of the present workload as they were written, by their paths.
+    echoes: RefCell<BTreeMap<String, Value>>,
+    has_default_network: bool,
     /// Whether unknown keys are mistakes instead of warnings.
     is_strict: Cell<bool>,
 }
@@ -45,6 +49,13 @@ fn record(findings: &RefCell<Vec<Finding>>, path: &str, message: String) {
 }
 
 impl Reader {
+    pub(crate) fn new(has_default_network: bool) -> Self {
+        Self {
+            has_default_network,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn root<'a>(&'a self, value: &'a Value) -> Field<'a> {
         Field {
             reader: self,
@@ -86,7 +97,7 @@ impl Reader {
 #[derive(Clone)]
 pub(crate) struct Field<'a> {
     reader: &'a Reader,
-    path: String,
+    pub(crate) path: String,
     pub(crate) value: &'a Value,
 }
 
@@ -129,6 +140,15 @@ impl<'a> Field<'a> {
         keys.iter().for_each(|key| _ = self.get(key));
     }
 
+    /// Marks all keys of this object as read.
+    pub(crate) fn skip_all(&self) {
+        self.reader.objects.borrow_mut().remove(&self.path);
+    }
+
+    pub(crate) fn has_default_network(&self) -> bool {
+        self.reader.has_default_network
+    }
+
     /// Runs `read`, for which unknown keys are mistakes.
     pub(crate) fn strictly(&self, read: impl FnOnce()) {
         self.reader.is_strict.set(true);
@@ -149,6 +169,37 @@ impl<'a> Field<'a> {
         self.clone().gives("").reader.origins.take()
     }
 
+    /// Has the API return this value for the field. Nothing returns the short form.
+    pub(crate) fn echo(&self, value: Option<impl Serialize>) {
+        if let Some(value) = value.filter(|_| !self.reader.is_strict.get()) {
+            let mut echoes = self.reader.echoes.borrow_mut();
+            echoes.insert(self.path.clone(), json!(value));
+        }
+    }
+
+    /// Has the API return this field's text as it is.
+    pub(crate) fn echo_text(self) -> Self {
+        self.echo(self.value.as_str());
+        self
+    }
+
+    /// Has the API return this field as it is, or `missing` in its place.
+    pub(crate) fn echo_value_or(&self, missing: Value) {
+        self.echo(Some(if self.is_set() { self.value } else { &missing }));
+    }
+
+    /// Returns the echoes of the workload that was read from this field, by their paths in it.
+    pub(crate) fn take_echoes(&self) -> BTreeMap<String, Value> {
+        let within =
+            |(path, value): (String, _)| Some((path.strip_prefix(&self.path)?.to_owned(), value));
+        let echoes = self.reader.echoes.take();
+        echoes.into_iter().filter_map(within).collect()
+    }
+
+    pub(crate) fn warn(&self, message: impl Into<String>) {
+        record(&self.reader.warnings, &self.path, message.into());
+    }
+
     pub(crate) fn refuse(&self, message: impl Into<String>) {
         record(&self.reader.mistakes, &self.path, message.into());
     }
@@ -156,12 +207,21 @@ impl<'a> Field<'a> {
     /// Warns that the field has no effect, unless it is blank anyway.
     pub(crate) fn ignore(&self, reason: &str) {
         if !self.is_blank() {
-            record(
-                &self.reader.warnings,
-                &self.path,
-                format!("has no effect: {reason}"),
-            );
+            self.warn(format!("has no effect: {reason}"));
         }
+    }
+
+    /// Warns that the field has no effect, and has the API return it as it is.
+    pub(crate) fn only_echo(&self, reason: &str) {
+        self.ignore(reason);
+        self.echo(self.is_set().then_some(self.value));
+    }
+
+    /// Warns that a flag has no effect, and has the API return it. Clients insist on its type.
+    pub(crate) fn only_echo_flag(&self, reason: &str) {
+        self.ignore(reason);
+        let text = self.value.as_str().and_then(|it| it.parse().ok());
+        self.echo(self.value.as_bool().or(text));
     }
 
     /// Refuses the field, unless it is blank.

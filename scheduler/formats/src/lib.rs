@@ -17,8 +17,9 @@ mod short;
 pub mod status;
 #[cfg(test)]
 mod tests;
+mod written;
 
-pub use definitions::{Definition, Definitions, Finding, Origins};
+pub use definitions::{Definition, Definitions, Finding, GroupKeys, Origins, Settings};
 pub use difference::differences;
 pub use document::{Document, MAX_DOCUMENT_BYTES, SyntaxError};
 
@@ -33,15 +34,26 @@ use serde_json::Value;
 ///
 /// Returns the mistakes.
 pub fn read(value: &Value) -> Result<Definitions, Vec<Finding>> {
-    Definitions::read(value, |root, found| {
-        match value.is_array() {
-            true => root.items().for_each(|item| read_one(&item, found)),
-            false => read_one(root, found),
-        }
-        if found.workloads.is_empty() && found.groups.is_empty() && !root.has_mistakes() {
-            root.refuse("defines no service and no job");
-        }
-    })
+    Settings::default().read(value)
+}
+
+impl Settings {
+    /// Reads a file as [`read`] does, with these settings.
+    ///
+    /// # Errors
+    ///
+    /// Returns the mistakes.
+    pub fn read(&self, value: &Value) -> Result<Definitions, Vec<Finding>> {
+        self.collect(value, |root, found| {
+            match value.is_array() {
+                true => root.items().for_each(|item| read_one(&item, found)),
+                false => read_one(root, found),
+            }
+            if found.workloads.is_empty() && found.groups.is_empty() && !root.has_mistakes() {
+                root.refuse("defines no service and no job");
+            }
+        })
+    }
 }
 
 /// Returns the name that is most similar to an unknown one, if any is similar.

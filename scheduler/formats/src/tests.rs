@@ -1,3 +1,5 @@
+mod apps;
+mod jobs;
 mod pods;
 
 use std::sync::Arc;
@@ -45,8 +47,35 @@ fn definitions(text: &str) -> Definitions {
 }
 
 fn workload(text: &str) -> Workload {
-    let mut found = definitions(text);
+    let found = definitions(text);
     assert_eq!(found.warnings, []);
+    first_workload(found)
+}
+
+/// Reads a definition that may have warnings.
+fn loaded(value: &Value) -> Workload {
+    first_workload(read(value).unwrap())
+}
+
+/// Checks that `shown` has all that was `written`, as Salt does.
+#[track_caller]
+fn assert_contains(shown: &Value, written: &Value) {
+    match (shown, written) {
+        (Value::Object(_), Value::Object(entries)) => {
+            entries
+                .iter()
+                .for_each(|(key, it)| assert_contains(&shown[key], it));
+        }
+        (Value::Array(all), Value::Array(items)) if all.len() == items.len() => {
+            all.iter()
+                .zip(items)
+                .for_each(|(shown, it)| assert_contains(shown, it));
+        }
+        _ => assert_eq!(shown, written),
+    }
+}
+
+fn first_workload(mut found: Definitions) -> Workload {
     let Definition { name, spec, .. } = found.workloads.remove(0);
     let (version, config) = (Timestamp(1), Timestamp(1));
     Workload::new(
@@ -138,7 +167,7 @@ fn a_written_job_reads_the_same() {
 #[test]
 fn groups_resolve_relative_ids() {
     let found = definitions(
-        r#"{"id": "shop", "groups": [{"id": "front", "dependencies": ["db"],
+        r#"{"id": "shop", "groups": [{"id": "front", "dependencies": ["../db"],
             "apps": [{"id": "web", "cmd": "x", "dependencies": ["../db/main", "cache"]}]}]}"#,
     );
     assert_eq!(
@@ -156,9 +185,9 @@ fn groups_resolve_relative_ids() {
 #[test]
 fn fields_without_effect_are_reported() {
     let found =
-        definitions(r#"{"id": "a", "cmd": "x", "instance": 2, "tty": true, "unset": null}"#);
+        definitions(r#"{"id": "a", "cmd": "x", "instance": 2, "role": "r", "unset": null}"#);
     let paths: Vec<_> = found.warnings.iter().map(|it| it.path.as_str()).collect();
-    assert_eq!(paths, ["/tty", "/instance"]);
+    assert_eq!(paths, ["/role", "/instance"]);
 }
 
 #[test]

@@ -43,6 +43,10 @@ const FLAGS: &[Flag] = &[
         "credential",
         "File with the principal and secret with which to log in to the master.",
     ),
+    Flag::text(
+        "default_network_name",
+        "Network of the apps and pods that ask for one without naming it.",
+    ),
     Flag::duration(
         "failover_timeout",
         "Time for which tasks keep running without a scheduler.",
@@ -115,6 +119,7 @@ pub struct Options {
     name: String,
     user: String,
     failover_timeout: Duration,
+    default_network: Option<String>,
 }
 
 impl Options {
@@ -190,6 +195,7 @@ impl Options {
                 None => current_user()?,
             },
             failover_timeout: flags.get("failover_timeout")?,
+            default_network: flags.get("default_network_name")?,
         })
     }
 
@@ -204,6 +210,7 @@ impl Options {
             master_url: None,
             zk: self.zk.as_ref().map(ToString::to_string),
             failover_seconds: self.failover_timeout.as_secs(),
+            default_network: self.default_network.clone().unwrap_or_default(),
         }
     }
 

@@ -145,6 +145,7 @@ impl<'a> Scheduler<'a> {
             None => self.find().await?,
         };
         let address = url.trim_start_matches("http://").trim_end_matches('/');
+        let path = path.replace(' ', "%20").replace('#', "%23"); // The name of a job may have them.
         let endpoint = Endpoint::at(address, format!("/v1/{path}"))?;
         let mut request = Request::new(body);
         *request.method_mut() = method;

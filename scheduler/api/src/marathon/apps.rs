@@ -111,7 +111,7 @@ fn show_version(app: &Workload, version: &str) -> Handled {
 }
 
 fn create(call: &Call<'_>) -> Handled {
-    let found = marathon::read_app(&call.body()?)?;
+    let found = call.settings().read_app(&call.body()?)?;
     let name = found.workloads.first().map(|it| it.name.clone());
     let name = name.ok_or_else(|| Error::field("/id", "is required"))?;
     let request = call.deploy(found.changes(Expect::Absent))?;
@@ -159,10 +159,10 @@ fn put(call: &Call<'_>, name: &Name, mut body: Value) -> Result<(Vec<Change>, De
     set(&mut body, "id", marathon::id(name));
     let (found, expect) = match old {
         Some(old) if is_patch || call.flag("partialUpdate", true)? => (
-            marathon::read_update(old, &body)?,
+            call.settings().read_update(old, &body)?,
             Expect::Version(old.current.version),
         ),
-        _ => (marathon::read_app(&body)?, Expect::Anything),
+        _ => (call.settings().read_app(&body)?, Expect::Anything),
     };
     Ok((found.changes(expect), found))
 }

@@ -10,7 +10,7 @@ use scheduler_core::request::Change;
 use scheduler_core::state::{ActionKind, Deployment, Revision, State, Workload};
 use scheduler_core::{MAX_PAST_DEPLOYMENTS, MAX_REVISIONS, Name, Version};
 
-use super::groups::{below, services_in};
+use super::groups::{below, left_out, services_in};
 use crate::error::Error;
 
 /// Returns the versions of the group at `path` that can be shown and restored.
@@ -63,7 +63,7 @@ pub(super) fn restore(state: &State, path: &str, version: Version) -> Vec<Change
     let change = |it: &Workload| match revision_at(it, version) {
         Some(revision) if revision.version == it.current.version => None,
         Some(revision) => Some(Change::Rollback(it.name.clone(), Some(revision.version))),
-        None => Some(Change::Remove(it.name.clone())),
+        None => Some(left_out(it)),
     };
     services_in(state, path).filter_map(change).collect()
 }

@@ -185,46 +185,51 @@ fn store(call: &Call<'_>, base: &str) -> Handled {
     let is_repeated = !is_new && (base == id || base.ends_with(&format!("/{id}")));
     let path = marathon::resolve(base, if is_repeated { "" } else { id });
     set(&mut body, "id", format!("/{path}"));
-    let found = marathon::read_group(&body, "")?;
+    let found = call.settings().read_group(&body, "")?;
     if is_new && exists(state, &path) {
         return Err(Error::new(
             409,
             format!("Group '/{path}' exists already: change it with PUT"),
         ));
     }
-    let mut changes = removals(state, &path, &body, &found);
+    let mut changes = removals(state, &path, &found);
     changes.extend(found.changes(Expect::Anything));
-    if body.get("dependencies").is_none_or(Value::is_null) && exists(state, &path) {
-        changes.retain(|it| !matches!(it, Change::PutGroup(name, _) if name.as_str() == path));
-    }
+    let keeps_dependencies = |name: &Name| {
+        let keys = found.group_keys.get(name.as_str());
+        state.groups.contains_key(name) && keys.is_some_and(|it| it.dependencies.is_none())
+    };
+    changes.retain(|it| !matches!(it, Change::PutGroup(name, _) if keeps_dependencies(name)));
     Ok(deployed(if is_new { 201 } else { 200 }, call.deploy(changes)?).about(found))
 }
 
-/// Returns the removals of what an update leaves out. As in Marathon, `apps` and `groups` each
-/// replace the present list if they are there, and a pod only goes with its group.
-fn removals(state: &State, path: &str, body: &Value, found: &Definitions) -> Vec<Change> {
-    let has = |key| body.get(key).is_some_and(|it| !it.is_null());
-    let named = found
-        .workloads
-        .iter()
-        .map(|it| &it.name)
-        .chain(found.groups.iter().map(|it| &it.0));
-    let kept: BTreeSet<_> = named
-        .flat_map(|it| it.groups().chain([it.clone()]))
-        .collect();
-    let is_left_out = |it: &&Workload| match (is_child(&it.name, path), it.spec().is_pod()) {
-        _ if kept.contains(&it.name) => false,
-        (true, is_pod) => has("apps") && !is_pod,
-        (false, false) => has("groups"),
-        (false, true) => has("groups") && it.name.groups().any(|it| !kept.contains(&it)),
+/// Returns the removals of what an update leaves out. As in Marathon, `apps` and `groups` replace the
+/// present list in each group that has them, and a pod only goes with its group.
+fn removals(state: &State, path: &str, found: &Definitions) -> Vec<Change> {
+    let named = found.workloads.iter().map(|it| &it.name);
+    let named = named.chain(found.groups.iter().map(|it| &it.0));
+    let kept = BTreeSet::from_iter(named.flat_map(|it| it.groups().chain([it.clone()])));
+    let keys_around = |name: &Name| {
+        let parent = name.as_str().rsplit_once('/').unwrap_or_default().0;
+        found
+            .group_keys
+            .get(parent)
+            .filter(|_| !kept.contains(name))
     };
-    let apps = services_in(state, path).filter(is_left_out);
-    let groups = state.groups.keys();
-    let groups =
-        groups.filter(|it| has("groups") && below(it, path).is_some() && !kept.contains(*it));
-    apps.map(|it| Change::Remove(it.name.clone()))
-        .chain(groups.cloned().map(Change::RemoveGroup))
-        .collect()
+    let is_dropped = |group: &Name| keys_around(group).is_some_and(|it| it.groups);
+    let goes_with_group = |name: &Name| name.groups().any(|it| is_dropped(&it));
+    let is_left_out = |it: &&Workload| {
+        goes_with_group(&it.name) || is_app(it) && keys_around(&it.name).is_some_and(|it| it.apps)
+    };
+    let services = services_in(state, path).filter(is_left_out);
+    let groups = state.groups.keys().filter(|it| below(it, path).is_some());
+    let groups = groups.filter(|it| is_dropped(it) || goes_with_group(it));
+    let groups = groups.cloned().map(Change::RemoveGroup);
+    services.map(left_out).chain(groups).collect()
+}
+
+/// Returns the removal of a service that an update or a rollback of its group leaves out.
+pub(super) fn left_out(service: &Workload) -> Change {
+    Change::Remove(service.name.clone())
 }
 
 fn scale(call: &Call<'_>, path: &str, body: &Value) -> Handled {

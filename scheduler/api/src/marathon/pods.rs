@@ -74,7 +74,7 @@ fn show_version(pod: &Workload, version: &str) -> Handled {
 
 /// Creates a pod, or puts one at the `id` of the path.
 fn store(call: &Call<'_>, id: Option<&str>) -> Handled {
-    let found = marathon::read_pod(&call.body()?)?;
+    let found = call.settings().read_pod(&call.body()?)?;
     let name = found.workloads.first().map(|it| it.name.clone());
     let name = name.ok_or_else(|| Error::field("/id", "is required"))?;
     let (status, expect) = match id {

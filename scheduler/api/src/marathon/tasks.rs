@@ -32,7 +32,8 @@ pub(super) fn list<'a>(call: &Call<'_>, apps: impl IntoIterator<Item = &'a Workl
         wanted.is_empty() || wanted.iter().any(|it| it.eq_ignore_ascii_case(status))
     };
     let of_app = |app: &'a Workload| {
-        app.tasks()
+        let instances = app.instances.values().map(|it| &**it);
+        instances
             .filter(is_wanted)
             .map(|it| marathon::task(app, it))
     };

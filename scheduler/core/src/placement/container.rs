@@ -1,11 +1,13 @@
 //! The `ContainerInfo` of a task: image, network and mounts.
 
+use std::collections::BTreeMap;
+
 use messages::v1::container_info::{DockerInfo, MesosInfo, Type, docker_info};
 use messages::v1::volume::{Mode, Source, source};
-use messages::v1::{self, ContainerInfo, NetworkInfo, image, network_info};
+use messages::v1::{self, ContainerInfo, NetworkInfo, image, linux_info, network_info};
 
-use super::task_info::{TaskParts, inner_port};
-use crate::spec::{Container, Engine, Network, Task, Volume, VolumeSource};
+use super::task_info::{TaskParts, inner_port, labels};
+use crate::spec::{Container, Engine, IpcMode, Linux, Network, Task, Volume, VolumeSource};
 
 /// The CNI network that Marathon uses as the bridge of the Mesos containerizer.
 const MESOS_BRIDGE: &str = "mesos-bridge";
@@ -18,11 +20,11 @@ pub(super) fn container_info(parts: &TaskParts<'_>) -> Option<ContainerInfo> {
         .iter()
         .filter_map(|it| volume(it, parts))
         .collect();
-    if task.container.is_none() && volumes.is_empty() {
+    if task.container.is_none() && volumes.is_empty() && !task.tty && task.linux.is_none() {
         return None;
     }
-    let mappings = port_mappings(task, &parts.instance.ports);
-    let in_mesos = mesos(parts, task, mappings.clone());
+    let mappings = port_mappings(task, &parts.instance.ports, None);
+    let (in_mesos, tty_info) = (mesos(parts, task), terminal(task));
     let info = match task.container.as_ref().map(|it| (it, it.engine)) {
         Some((container, Engine::Docker)) => docker(container, &task.network, mappings),
         // An agent without the Docker containerizer runs such a task by its other fields.
@@ -33,7 +35,15 @@ pub(super) fn container_info(parts: &TaskParts<'_>) -> Option<ContainerInfo> {
         },
         Some((_, Engine::Mesos)) | None => in_mesos,
     };
-    Some(ContainerInfo { volumes, ..info })
+    Some(ContainerInfo {
+        volumes,
+        tty_info,
+        ..info
+    })
+}
+
+fn terminal(task: &Task) -> Option<v1::TtyInfo> {
+    task.tty.then(v1::TtyInfo::default)
 }
 
 fn docker(
@@ -66,17 +76,16 @@ fn docker(
             force_pull_image: Some(container.force_pull),
             ..DockerInfo::default()
         }),
-        network_infos: network_infos(name, Vec::new()),
+        network_infos: Vec::from_iter(name.map(|name| NetworkInfo {
+            name: Some(name.to_owned()),
+            ..NetworkInfo::default()
+        })),
         ..ContainerInfo::default()
     }
 }
 
 /// Returns a container of the Mesos containerizer, without volumes.
-pub(super) fn mesos(
-    parts: &TaskParts<'_>,
-    task: &Task,
-    mappings: Vec<network_info::PortMapping>,
-) -> ContainerInfo {
+pub(super) fn mesos(parts: &TaskParts<'_>, task: &Task) -> ContainerInfo {
     let image = task.container.as_ref().and_then(|container| {
         let name = container.image.clone()?;
         Some(v1::Image {
@@ -90,39 +99,55 @@ pub(super) fn mesos(
             appc: None,
         })
     });
-    let name = match &task.network {
-        Network::Host => None,
-        Network::Bridge => Some(MESOS_BRIDGE),
-        Network::Named(name) => Some(name.as_str()),
+    let bridge = (task.network == Network::Bridge).then_some((MESOS_BRIDGE, &task.network_labels));
+    let network = |(name, own): (&str, &BTreeMap<String, String>)| {
+        let only = (!task.more_networks.is_empty()).then_some(name);
+        NetworkInfo {
+            name: Some(name.to_owned()),
+            labels: labels(own),
+            port_mappings: port_mappings(task, &parts.instance.ports, only),
+            ..NetworkInfo::default()
+        }
     };
+    let networks = bridge.into_iter().chain(task.named_networks());
     ContainerInfo {
         r#type: Type::Mesos.into(),
         mesos: image.map(|image| MesosInfo { image: Some(image) }),
-        network_infos: network_infos(name, mappings),
+        network_infos: networks.map(network).collect(),
+        linux_info: task.linux.as_ref().map(linux),
+        tty_info: terminal(task),
         ..ContainerInfo::default()
     }
 }
 
-fn network_infos(
-    name: Option<&str>,
-    port_mappings: Vec<network_info::PortMapping>,
-) -> Vec<NetworkInfo> {
-    let info = |name: &str| NetworkInfo {
-        name: Some(name.to_owned()),
-        port_mappings,
-        ..NetworkInfo::default()
-    };
-    name.map(info).into_iter().collect()
+fn linux(linux: &Linux) -> v1::LinuxInfo {
+    let has_seccomp = linux.unconfined || linux.seccomp_profile.is_some();
+    let mode = linux.ipc.map(|mode| match mode {
+        IpcMode::Private => linux_info::IpcMode::Private,
+        IpcMode::ShareParent => linux_info::IpcMode::ShareParent,
+    });
+    v1::LinuxInfo {
+        seccomp: has_seccomp.then(|| v1::SeccompInfo {
+            profile_name: linux.seccomp_profile.clone(),
+            unconfined: Some(linux.unconfined),
+        }),
+        ipc_mode: mode.map(Into::into),
+        shm_size: linux.shm_megabytes,
+        ..v1::LinuxInfo::default()
+    }
 }
 
-pub(super) fn port_mappings(
+/// Returns the mappings of all ports, or of those in one of several networks.
+fn port_mappings(
     task: &Task,
     numbers: &[Option<u16>],
+    network: Option<&str>,
 ) -> Vec<network_info::PortMapping> {
     let mut mappings = Vec::new();
     for (port, number) in task.ports.iter().zip(numbers) {
         if let (Some(host), Some(inner)) = (*number, inner_port(task, port, *number))
             && task.network != Network::Host
+            && network.is_none_or(|name| port.networks.iter().any(|it| it == name))
         {
             mappings.extend(port.protocols().map(|protocol| network_info::PortMapping {
                 host_port: host.into(),

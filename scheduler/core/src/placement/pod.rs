@@ -4,7 +4,7 @@ use messages::v1::offer::operation::LaunchGroup;
 use messages::v1::volume::{Source, source};
 use messages::v1::{self, ContainerInfo, ExecutorInfo, TaskInfo, executor_info};
 
-use super::container::{mesos, mount, port_mappings, volume};
+use super::container::{mesos, mount, volume};
 use super::task_info::{TaskParts, Variables, inner_port, label_variables, labels, variable_name};
 use crate::spec::{Mount, PodContainer, Task, Volume, VolumeSource};
 
@@ -24,7 +24,7 @@ pub(crate) fn task_group(
         },
         framework_id: framework_id.map(|value| v1::FrameworkId { value }),
         resources: of_executor,
-        container: Some(mesos(parts, pod, port_mappings(pod, &instance.ports))),
+        container: Some(mesos(parts, pod)),
         labels: labels(&pod.labels),
         ..ExecutorInfo::default()
     };
@@ -52,13 +52,14 @@ fn container_task(parts: &TaskParts<'_>, container: &PodContainer, id: &str) -> 
     let ports = container.ports.iter();
     let ports = ports.filter_map(|index| parts.ports().nth(*index));
     let mounts = container.mounts.iter();
+    let mut own = mesos(parts, &task);
     let info = ContainerInfo {
         volumes: mounts.filter_map(|it| mounted(parts, it)).collect(),
         linux_info: Some(v1::LinuxInfo {
             share_cgroups: pod.pod.as_ref().map(|it| it.shares_cgroups),
-            ..v1::LinuxInfo::default()
+            ..own.linux_info.take().unwrap_or_default()
         }),
-        ..mesos(parts, &task, Vec::new())
+        ..own
     };
     TaskInfo {
         name: container.name.clone(),

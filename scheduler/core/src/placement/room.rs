@@ -295,6 +295,11 @@ fn take_ports(
         *number = match port.host {
             HostPort::None => continue,
             HostPort::Fixed(fixed) => Some(fixed),
+            HostPort::Any
+                if port.wants_service_port && find_port(usable, port.service).is_some() =>
+            {
+                Some(port.service)
+            }
             HostPort::Any => Some(random_port(usable, env)?),
         };
         // A port for TCP and one for UDP may have the same number.

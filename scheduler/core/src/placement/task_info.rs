@@ -8,6 +8,7 @@ use messages::v1::environment::{Variable, variable};
 use messages::v1::health_check::{self, HttpCheckInfo, TcpCheckInfo};
 use messages::v1::{self, CommandInfo, DiscoveryInfo, TaskInfo, command_info, discovery_info};
 
+use super::arguments::{split, with_text, with_words};
 use super::container::container_info;
 use crate::Name;
 use crate::spec::{
@@ -116,11 +117,17 @@ impl TaskParts<'_> {
             Command::Arguments(words) => (false, words.first().cloned(), words),
             Command::Program { program, arguments } => (false, Some(program), arguments),
         };
-        if let Some(more) = self.run.and_then(|run| run.arguments.as_deref()) {
-            match value.as_mut().filter(|_| is_shell) {
-                Some(text) => *text = format!("{text} {more}"),
-                None => arguments.extend(more.split_whitespace().map(str::to_owned)),
-            }
+        let of_run = self.run.and_then(|run| run.arguments.as_deref()).map(split);
+        let of_job = self
+            .revision
+            .spec
+            .job()
+            .and_then(|it| it.arguments.as_ref());
+        let script = value.as_mut().filter(|_| is_shell);
+        match (script, of_run.filter(|it| !it.is_empty()), of_job) {
+            (Some(script), Some(words), _) => *script = with_words(script, &words),
+            (Some(script), None, Some(text)) => *script = with_text(script, text),
+            (_, words, _) => arguments.extend(words.into_iter().flatten()),
         }
         let uri = |fetch: &Fetch| command_info::Uri {
             value: fetch.uri.clone(),

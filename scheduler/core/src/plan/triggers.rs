@@ -2,29 +2,91 @@
 
 use super::runs::MAX_ACTIVE_RUNS;
 use crate::Timestamp;
-use crate::spec::{Job, Trigger};
+use crate::spec::{Job, Schedule, Times, Trigger};
 use crate::state::{FinishedRun, RunResult, Runs};
 
 impl Runs {
     /// Takes a new definition of a job. `before` is the former one, unless the job is new.
+    ///
+    /// A change makes no run due by itself, except that of a one-off which has not run yet.
     pub fn redefine(&mut self, before: Option<&Job>, job: &Job, now: Timestamp) {
-        if before.is_none_or(|it| (&it.trigger, it.disabled) != (&job.trigger, job.disabled)) {
+        let Some(before) = before else {
+            return self.set_trigger(job, now);
+        };
+        if before.trigger != job.trigger {
             self.set_trigger(job, now);
+            let one_off = self.times(job).filter(|it| it.count() == Some(1));
+            if one_off
+                .and_then(|it| it.nth(0))
+                .is_some_and(|it| Some(it) <= self.last_due())
+            {
+                self.remaining = Some(0);
+            }
+        } else if before.disabled == job.disabled {
+            return;
+        }
+        let times = self.times(job);
+        let times = times.filter(|_| !job.disabled && self.remaining != Some(0));
+        self.next = times.and_then(|times| match times.count() {
+            Some(1) if job.max_lateness.is_some() => times.nth(0),
+            Some(1) => times.first(now),
+            _ => times.after(now),
+        });
+        if self.have_parents_finished(job) && before.disabled {
+            self.finished_parents.clear();
         }
     }
 
-    /// Begins a new trigger, or resumes a job that was disabled.
+    /// Begins the trigger of a new job.
     pub fn set_trigger(&mut self, job: &Job, now: Timestamp) {
-        let times = match &job.trigger {
-            Trigger::Schedule(schedule) => schedule.times(now).ok(),
-            Trigger::Manual | Trigger::Parents(_) => None,
-        };
         self.scheduled = now;
-        self.remaining = times.as_ref().and_then(|times| times.count());
-        self.next = times
-            .and_then(|times| times.first(now))
-            .filter(|_| !job.disabled);
         self.finished_parents.clear();
+        let times = self.times(job);
+        self.remaining = times.as_ref().and_then(Times::count);
+        self.next = times.as_ref().and_then(|times| times.first(now));
+        // As in Chronos 2, the times before the latest count as runs, and the latest may be too late.
+        if let Some(times) = times.filter(|_| job.max_lateness.is_some())
+            && let Some(latest) = times.passed(now).checked_sub(1)
+        {
+            self.remaining = self.remaining.map(|count| count.saturating_sub(latest));
+            self.next = times.nth(latest);
+        }
+        if job.disabled || self.remaining == Some(0) {
+            self.next = None;
+        }
+    }
+
+    /// Returns what is left of the job's schedule. A repeat starts at its next time, as Chronos shows it.
+    pub fn rest_of(&self, schedule: &Schedule) -> Schedule {
+        let (Schedule::Repeat(repeat), Ok(times)) = (schedule, schedule.times(self.scheduled))
+        else {
+            return schedule.clone();
+        };
+        let first = times.first(self.scheduled).unwrap_or(self.scheduled);
+        let last = self.last_due().filter(|due| *due >= self.scheduled);
+        let next = self.next.or_else(|| times.after(last?)).unwrap_or(first);
+        match next > first || self.remaining != times.count() {
+            true => Schedule::Repeat(repeat.starting_at(next, self.remaining)),
+            false => schedule.clone(),
+        }
+    }
+
+    fn times(&self, job: &Job) -> Option<Times> {
+        match &job.trigger {
+            Trigger::Schedule(schedule) => schedule.times(self.scheduled).ok(),
+            Trigger::Manual | Trigger::Parents(_) => None,
+        }
+    }
+
+    /// Returns the time of the latest run that has become due.
+    fn last_due(&self) -> Option<Timestamp> {
+        let finished = self.history.iter().map(|run| run.due);
+        finished.chain(self.active.iter().map(|run| run.due)).max()
+    }
+
+    fn have_parents_finished(&self, job: &Job) -> bool {
+        let has_finished = |parent| self.finished_parents.contains(parent);
+        matches!(&job.trigger, Trigger::Parents(parents) if parents.iter().all(has_finished))
     }
 
     /// Makes a run due if its time has come or its parents have finished. Returns a run that was
@@ -36,8 +98,8 @@ impl Runs {
         }
         match &job.trigger {
             Trigger::Manual => None,
-            Trigger::Parents(parents) => {
-                if parents.iter().all(|it| self.finished_parents.contains(it)) {
+            Trigger::Parents(_) => {
+                if self.have_parents_finished(job) {
                     self.finished_parents.clear();
                     self.add(now, None);
                 }
@@ -49,6 +111,7 @@ impl Runs {
                 let lateness = job.max_lateness.filter(|most| now.since(missed) > *most);
                 // Of several missed times, a later one may still be in time.
                 let due = match lateness {
+                    Some(_) if self.remaining == Some(1) => None,
                     Some(most) => times.after(now - most).filter(|due| *due <= now),
                     None => Some(missed),
                 };

@@ -24,7 +24,7 @@ pub(super) struct Edits {
     pub(super) groups: BTreeMap<Name, Option<Vec<Name>>>,
     /// Whether a service or group was named, even without a difference.
     pub(super) needs_deployment: bool,
-    /// The service ports that were assigned.
+    /// The service ports that were requested or assigned.
     pub(super) ports: BTreeSet<u16>,
 }
 
@@ -76,6 +76,7 @@ impl Scheduler {
         let mut edits = Edits {
             version,
             needs_deployment: changes.is_empty(),
+            ports: self.requested_ports(&changes),
             ..Edits::default()
         };
         let mut named = BTreeSet::new();

@@ -22,11 +22,14 @@ impl Scheduler {
             let (mut seen, mut kept, mut fallback) = (BTreeSet::new(), Vec::new(), Trigger::Manual);
             while let Some(parent) = open.pop() {
                 let is_removed = matches!(edits.workloads.get(&parent), Some(None));
-                let job = self.state.workload(&parent).and_then(|it| it.spec().job());
-                match job.filter(|_| is_removed).map(|job| &job.trigger) {
+                let removed = self.state.workload(&parent).filter(|_| is_removed);
+                match removed.and_then(|it| Some((&it.spec().job()?.trigger, &it.runs))) {
                     _ if !seen.insert(parent.clone()) => {}
-                    Some(Trigger::Parents(more)) => open.extend(more.iter().cloned()),
-                    Some(trigger) => fallback = trigger.clone(),
+                    Some((Trigger::Parents(more), _)) => open.extend(more.iter().cloned()),
+                    Some((Trigger::Schedule(schedule), runs)) => {
+                        fallback = Trigger::Schedule(runs.rest_of(schedule));
+                    }
+                    Some((Trigger::Manual, _)) => {}
                     None => kept.push(parent),
                 }
             }

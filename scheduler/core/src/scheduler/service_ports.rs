@@ -1,17 +1,28 @@
 //! Assigns the ports on which load balancers offer services.
 
-use std::ops::RangeInclusive;
+use std::collections::BTreeSet;
 
 use super::Scheduler;
 use super::deploy::Edits;
 use crate::Name;
-use crate::request::Refusal;
-use crate::spec::Spec;
-
-/// The service ports that the scheduler assigns, as Marathon does.
-const SERVICE_PORTS: RangeInclusive<u16> = 10_000..=20_000;
+use crate::request::{Change, Refusal};
+use crate::spec::{SERVICE_PORTS, Spec};
 
 impl Scheduler {
+    /// Returns the service ports that a request names or may restore. None of them is assigned.
+    pub(super) fn requested_ports(&self, changes: &[Change]) -> BTreeSet<u16> {
+        let specs = changes.iter().filter_map(|change| match change {
+            Change::Put { spec, .. } => Some(&**spec),
+            Change::Rollback(name, Some(version)) => {
+                Some(&self.state.workloads.get(name)?.revisions.get(version)?.spec)
+            }
+            _ => None,
+        });
+        let ports = specs.flat_map(|it| &it.task.ports);
+        ports.map(|it| it.service).collect()
+    }
+
+    /// Replaces each service port 0 by one that the service had before, or else by a free one.
     pub(super) fn assign_service_ports(
         &self,
         name: &Name,
@@ -21,38 +32,25 @@ impl Scheduler {
         if spec.service().is_none() || spec.is_pod() {
             return Ok(());
         }
-        let old = self
-            .state
-            .workload(name)
-            .map_or(&[][..], |it| &it.spec().task.ports);
-        edits
-            .ports
-            .extend(spec.task.ports.iter().map(|port| port.service));
-        for (index, port) in spec
-            .task
-            .ports
-            .iter_mut()
-            .enumerate()
-            .filter(|(_, it)| it.service == 0)
-        {
-            let is_free = |number: &u16| !edits.ports.contains(number);
-            let former = old.get(index).map(|port| port.service).filter(is_free);
-            // Begins after the highest one in use, so that the search is short.
-            let highest = self
-                .service_ports
-                .range(SERVICE_PORTS)
-                .next_back()
-                .map(|(it, _)| *it);
-            let start = highest.max(edits.ports.range(SERVICE_PORTS).next_back().copied());
-            let mut numbers = (start.unwrap_or(*SERVICE_PORTS.start())..=*SERVICE_PORTS.end())
-                .chain(SERVICE_PORTS);
-            let found = former
-                .or_else(|| numbers.find(|it| is_free(it) && !self.service_ports.contains_key(it)));
-            port.service = found.ok_or_else(|| {
+        if let Some(old) = self.state.workload(name) {
+            spec.task.keep_service_ports(&old.spec().task);
+        }
+        for port in spec.task.ports.iter_mut().filter(|it| it.service == 0) {
+            port.service = self.free_service_port(&edits.ports).ok_or_else(|| {
                 Refusal::Limit(format!("all service ports in {SERVICE_PORTS:?} are taken"))
             })?;
             edits.ports.insert(port.service);
         }
         Ok(())
+    }
+
+    fn free_service_port(&self, requested: &BTreeSet<u16>) -> Option<u16> {
+        // Begins after the highest one in use, so that the search is short.
+        let stored = self.service_ports.range(SERVICE_PORTS).next_back();
+        let highest = requested.range(SERVICE_PORTS).next_back();
+        let start = highest.max(stored.map(|it| it.0));
+        let above = start.map_or(*SERVICE_PORTS.start(), |it| *it)..=*SERVICE_PORTS.end();
+        let is_free = |it: &u16| !requested.contains(it) && !self.service_ports.contains_key(it);
+        above.chain(SERVICE_PORTS).find(is_free)
     }
 }

@@ -29,6 +29,9 @@ pub struct Job {
     pub soft_error: bool,
     /// Whether it is placed before other workloads.
     pub high_priority: bool,
+    /// Text that follows a shell command in the runs that have no arguments of their own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub arguments: Option<String>,
 }
 
 /// The cause of a job's runs.
@@ -54,6 +57,7 @@ impl Default for Job {
             disabled: false,
             soft_error: false,
             high_priority: false,
+            arguments: None,
         }
     }
 }

@@ -1,11 +1,13 @@
 //! Definitions of services and jobs.
 
 mod checks;
+mod disk;
 mod job;
 mod pod;
 mod schedule;
 mod service;
 mod task;
+mod update;
 mod validate;
 
 use std::collections::BTreeMap;
@@ -13,6 +15,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
+pub use disk::{DiskChoice, DiskKind};
 pub use job::{Job, Trigger};
 pub use pod::{Mount, Pod, PodContainer};
 pub use schedule::{Cron, Repeat, Schedule, Times};
@@ -21,6 +24,9 @@ pub use task::{
     Command, Constraint, Container, Engine, EnvValue, Fetch, HostPort, Network, Operator, Port,
     Resources, Task, Volume, VolumeSource,
 };
+pub use task::{IpcMode, Linux, NamedNetwork};
+pub use update::Edition;
+pub(crate) use update::SERVICE_PORTS;
 pub use validate::{MAX_INSTANCES, Problem};
 
 /// The definition of a workload.
@@ -31,7 +37,7 @@ pub struct Spec {
     /// When and how often it runs.
     pub kind: Kind,
     /// Texts that are stored and shown, but decide nothing, such as a job's `description`. A job's
-    /// tasks get `owner` as `CHRONOS_JOB_OWNER`.
+    /// tasks get `owner` as `CHRONOS_JOB_OWNER`. A key that starts with `/` has a field as it was written.
     pub notes: BTreeMap<String, String>,
 }
 
@@ -75,6 +81,6 @@ impl Spec {
         {
             container.engine = Engine::Any;
         }
-        self.task == task && checks(self) == checks(other)
+        self.task.can_keep(&task) && checks(self) == checks(other)
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use croner::parser::{CronParser, FixedTimeRule};
 use jiff::fmt::temporal::Pieces;
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use jiff::{Span, ZonedDateTime};
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub struct Repeat {
     /// `R[n]/[start]/period`, such as `R/2026-01-01T03:00:00Z/P1D`. Without `n` it repeats forever,
     /// and without a start it begins at once.
     pub expression: String,
-    /// A zone that replaces the one of the start, whose clock time stays.
+    /// A zone, or an offset such as `+02:00`, that replaces the start's. Its clock time stays.
     pub zone: Option<String>,
 }
 
@@ -85,6 +85,24 @@ impl Cron {
 }
 
 impl Repeat {
+    /// Returns a repeat with the same period and zone, and another start and count.
+    pub fn starting_at(&self, start: Timestamp, count: Option<u64>) -> Self {
+        let zone = match self.times(start) {
+            Ok(Times::Repeat { start, .. }) => start.time_zone().clone(),
+            _ => TimeZone::UTC,
+        };
+        let start = match ZonedDateTime::new(start.to_jiff(), zone).offset() {
+            offset if offset.is_zero() => start.to_string(),
+            offset => format!("{:.3}", start.to_jiff().display_with_offset(offset)),
+        };
+        let count = count.map(|it| it.to_string()).unwrap_or_default();
+        let period = self.expression.rsplit('/').next().unwrap_or_default();
+        Self {
+            expression: format!("R{count}/{start}/{period}"),
+            zone: self.zone.clone(),
+        }
+    }
+
     fn times(&self, set: Timestamp) -> Result<Times, String> {
         let expression = &self.expression;
         let wrong = |part: &str| {
@@ -104,13 +122,18 @@ impl Repeat {
             "" => ZonedDateTime::new(set.to_jiff(), zone.unwrap_or(TimeZone::UTC)),
             text => parse_start(text, zone).ok_or_else(|| wrong("start"))?,
         };
-        let period: Span = period.parse().map_err(|_| wrong("period"))?;
+        let period = match period {
+            "P" | "PT" => Span::new(),
+            text => text.parse().map_err(|_| wrong("period"))?,
+        };
+        let needs_no_period = period.is_zero() && matches!(count, Some(0 | 1));
         let second = start.checked_add(period).map_err(|_| wrong("period"))?;
-        if second
-            .timestamp()
-            .duration_since(start.timestamp())
-            .as_secs_f64()
-            < MIN_PERIOD.as_secs_f64()
+        if !needs_no_period
+            && second
+                .timestamp()
+                .duration_since(start.timestamp())
+                .as_secs_f64()
+                < MIN_PERIOD.as_secs_f64()
         {
             return Err(format!(
                 "the period of '{expression}' must be a second or more"
@@ -125,15 +148,43 @@ impl Repeat {
 }
 
 fn zone(name: Option<&str>) -> Result<Option<TimeZone>, String> {
-    let find = |name| {
-        TimeZone::get(name)
-            .map_err(|_| format!("'{name}' is not a time zone such as Europe/Berlin"))
+    let find = |name: &str| {
+        let zone = offset(name).map(TimeZone::fixed);
+        let zone = zone.or_else(|| TimeZone::get(name).ok());
+        zone.ok_or_else(|| format!("'{name}' is not a time zone such as Europe/Berlin"))
     };
     name.filter(|name| !name.is_empty()).map(find).transpose()
 }
 
+/// Parses an offset such as `+02:00`.
+fn offset(text: &str) -> Option<Offset> {
+    let text = format!(
+        "2000-01-01T00:00{}",
+        text.starts_with(['+', '-']).then_some(text)?
+    );
+    Pieces::parse(&text).ok()?.to_numeric_offset()
+}
+
+/// Adds what Chronos lets a start leave out: leading zeros, and the date before a time.
+fn padded(text: &str) -> String {
+    let mut padded = String::from(if text.starts_with('T') {
+        "1970-01-01"
+    } else {
+        ""
+    });
+    for part in text.split_inclusive(|it: char| !it.is_ascii_digit()) {
+        let digits = part.bytes().filter(u8::is_ascii_digit).count();
+        if digits == 1 && !padded.ends_with(['.', ',']) {
+            padded.push('0');
+        }
+        padded.push_str(part);
+    }
+    padded
+}
+
 fn parse_start(text: &str, zone: Option<TimeZone>) -> Option<ZonedDateTime> {
-    let pieces = Pieces::parse(text).ok()?;
+    let text = padded(text.split('[').next()?);
+    let pieces = Pieces::parse(&text).ok()?;
     let own = pieces.to_numeric_offset().map(TimeZone::fixed);
     let clock = pieces.date().to_datetime(pieces.time().unwrap_or_default());
     zone.or(own)
@@ -162,23 +213,35 @@ impl Times {
                 let next = cron.find_next_occurrence(&from, false).ok()?;
                 Some(Timestamp::from_jiff(next.timestamp()))
             }
-            Self::Repeat { start, period, .. } => {
-                // Each time is counted from the start, so that the 31st returns after a short month.
-                let nth = |number: i64| {
-                    let time = start.checked_add(period.checked_mul(number).ok()?).ok()?;
-                    Some(Timestamp::from_jiff(time.timestamp()))
-                };
-                let (mut low, mut high) = (0, 1_i64 << 40);
-                while low < high {
-                    let middle = low.midpoint(high);
-                    match nth(middle).is_none_or(|candidate| candidate > time) {
-                        true => high = middle,
-                        false => low = middle + 1,
-                    }
-                }
-                nth(low)
+            Self::Repeat { .. } => self.nth(self.passed(time)).filter(|next| *next > time),
+        }
+    }
+
+    /// Returns the time of a repeat with this index, regardless of its count.
+    pub(crate) fn nth(&self, index: u64) -> Option<Timestamp> {
+        let Self::Repeat { start, period, .. } = self else {
+            return None;
+        };
+        if period.is_zero() && index > 0 {
+            return None;
+        }
+        // Each time is counted from the start, so that the 31st returns after a short month.
+        let span = period.checked_mul(i64::try_from(index).ok()?).ok()?;
+        let time = start.checked_add(span).ok()?;
+        Some(Timestamp::from_jiff(time.timestamp()))
+    }
+
+    /// Returns how many times of a repeat are not after `time`, regardless of its count.
+    pub(crate) fn passed(&self, time: Timestamp) -> u64 {
+        let (mut low, mut high) = (0, 1_u64 << 40);
+        while low < high {
+            let middle = low.midpoint(high);
+            match self.nth(middle).is_none_or(|it| it > time) {
+                true => high = middle,
+                false => low = middle + 1,
             }
         }
+        low
     }
 
     /// Returns the number of runs, if it is limited.
@@ -257,6 +320,25 @@ mod tests {
             ["05-01T10:20", "05-01T11:00", "05-01T12:00"]
         );
         assert_eq!(three(&repeat("R0//PT1H", ""), now), [""; 0]);
+    }
+
+    #[test]
+    fn a_start_may_be_as_loose_as_in_chronos() {
+        let now = "2026-01-01T00:00:00Z";
+        for (expression, zone, expected) in [
+            ("R/2026-3-8T2:5:0.5Z/P1D", "", "03-08T02:05"),
+            ("R/2026-03-08T20Z/P1D", "", "03-08T20:00"),
+            ("R/2026-03-08T20:00:00+0100/P1D", "", "03-08T19:00"),
+            ("R/2026-03-08T20:00:00Z/P1D", "-05:30", "03-09T01:30"),
+            ("R/T03:00:00Z/P1D", "", "01-01T03:00"),
+        ] {
+            let times = repeat(expression, zone).times(Timestamp(0)).unwrap();
+            let next = times.after(now.parse().unwrap()).unwrap();
+            assert_eq!(&next.to_string()[5..16], expected, "{expression}");
+        }
+        for expression in ["R1//PT0S", "R1//P"] {
+            assert_eq!(three(&repeat(expression, ""), now), ["01-01T00:00"]);
+        }
     }
 
     #[test]

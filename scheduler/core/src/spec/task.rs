@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Pod;
+use super::{DiskChoice, Edition, Pod};
 use crate::Name;
 
 /// The template of a workload's tasks.
@@ -30,10 +30,19 @@ pub struct Task {
     pub fetch: Vec<Fetch>,
     /// The network of the container.
     pub network: Network,
+    /// Labels for the plugin of that network. Docker doesn't get them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub network_labels: BTreeMap<String, String>,
+    /// Further networks, beside a named one. Need [`Engine::Mesos`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub more_networks: Vec<NamedNetwork>,
     /// Ports, in the order of `$PORT0`, `$PORT1` and so on.
     pub ports: Vec<Port>,
     /// Folders and files to mount.
     pub volumes: Vec<Volume>,
+    /// The disks of the persistent volumes that are not on the root disk, by the volumes' paths.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub disks: BTreeMap<String, DiskChoice>,
     /// Rules that an agent must satisfy.
     pub constraints: Vec<Constraint>,
     /// The roles whose resources may be used: `*` for unreserved ones, or the scheduler's role. Empty means both.
@@ -43,6 +52,15 @@ pub struct Task {
     /// The containers that run instead of the command, if the service is a pod.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod: Option<Pod>,
+    /// Whether the task asks for a terminal.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub tty: bool,
+    /// Settings for the isolators of the Mesos containerizer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub linux: Option<Linux>,
+    /// The readers that have produced it.
+    #[serde(default = "Edition::first", skip_serializing_if = "Edition::is_first")]
+    pub edition: Edition,
 }
 
 /// The program of a task.
@@ -108,6 +126,29 @@ pub struct Container {
     pub pull_config: Option<Name>,
 }
 
+/// The filter of system calls and the IPC namespace of a container. The defaults are the agent's.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Linux {
+    /// The name of a seccomp profile on the agent.
+    pub seccomp_profile: Option<String>,
+    /// Whether it runs without any seccomp profile.
+    pub unconfined: bool,
+    /// Its IPC namespace and `/dev/shm`.
+    pub ipc: Option<IpcMode>,
+    /// The size of a private `/dev/shm`.
+    pub shm_megabytes: Option<u32>,
+}
+
+/// The owner of a container's IPC namespace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum IpcMode {
+    /// The container itself.
+    Private,
+    /// Its pod, or else the agent.
+    ShareParent,
+}
+
 /// A containerizer of the agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Engine {
@@ -152,8 +193,18 @@ pub enum Network {
     Host,
     /// A bridge on the agent, with port mappings.
     Bridge,
-    /// A named Docker or CNI network.
+    /// A named Docker or CNI network. The API replaces an empty name by the default network's.
     Named(String),
+}
+
+/// A further CNI network of a task.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NamedNetwork {
+    /// Its name.
+    pub name: String,
+    /// Labels for its plugin.
+    pub labels: BTreeMap<String, String>,
 }
 
 /// A port of a task.
@@ -173,6 +224,12 @@ pub struct Port {
     /// The port on which load balancers offer it. For a service, the scheduler replaces 0 by a free
     /// number, or by the one that this port had before.
     pub service: u16,
+    /// Whether [`HostPort::Any`] takes the number of the service port if the agent offers it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub wants_service_port: bool,
+    /// The networks in which it is mapped, if the task has several.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub networks: Vec<String>,
 }
 
 /// The port that a task gets on its agent.
@@ -260,6 +317,17 @@ impl Task {
         self.container
             .as_ref()
             .map_or(Engine::Mesos, |it| it.engine)
+    }
+
+    /// Iterates over the names and labels of its named networks.
+    pub fn named_networks(&self) -> impl Iterator<Item = (&str, &BTreeMap<String, String>)> {
+        let first = match &self.network {
+            Network::Named(name) => Some((name.as_str(), &self.network_labels)),
+            Network::Host | Network::Bridge => None,
+        };
+        let more = self.more_networks.iter();
+        let more = more.map(|it| (it.name.as_str(), &it.labels));
+        first.into_iter().chain(more)
     }
 
     /// Returns whether its instances stay on their agents.

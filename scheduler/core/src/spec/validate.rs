@@ -8,8 +8,8 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::{
-    Checker, Command, Count, Engine, HostPort, Job, KillOrder, Kind, Network, Operator, PortRef,
-    Probe, Service, Spec, Task, Trigger, Volume, VolumeSource,
+    Checker, Command, Constraint, Count, DiskChoice, DiskKind, Engine, HostPort, IpcMode, Job,
+    Kind, Network, Operator, PortRef, Probe, Service, Spec, Task, Trigger, Volume, VolumeSource,
 };
 use crate::Timestamp;
 use crate::placement::whole_match;
@@ -57,9 +57,10 @@ impl Spec {
         found.command(&self.task);
         found.resources(&self.task);
         found.pod(self);
+        found.networks(&self.task);
         found.ports(&self.task);
         found.volumes(&self.task);
-        found.constraints(&self.task);
+        found.constraints("constraints", &self.task.constraints);
         match &self.kind {
             Kind::Service(service) => {
                 found.service(service, &self.task);
@@ -113,6 +114,13 @@ impl Problems {
                 message,
             );
         }
+        if let Some(linux) = &task.linux {
+            let message = "can't have a seccomp profile and be unconfined";
+            let is_clear = !linux.unconfined || linux.seccomp_profile.is_none();
+            self.require(is_clear, "linux", message);
+            let is_own = linux.shm_megabytes.is_none() || linux.ipc == Some(IpcMode::Private);
+            self.require(is_own, "linux", "a size of /dev/shm needs the mode PRIVATE");
+        }
         for name in task.env.keys() {
             let is_valid = !name.is_empty() && !name.contains(['=', '\0']);
             self.require(
@@ -163,13 +171,37 @@ impl Problems {
         }
     }
 
-    fn ports(&mut self, task: &Task) {
+    fn networks(&mut self, task: &Task) {
         let is_host = task.network == Network::Host;
         self.require(
             is_host || task.container.is_some(),
             "network",
             "needs a container",
         );
+        if task.more_networks.is_empty() {
+            return;
+        }
+        let is_named = matches!(task.network, Network::Named(_));
+        let message =
+            "can be several only if all have names and the Mesos containerizer runs the task";
+        self.require(
+            is_named && task.engine() == Engine::Mesos,
+            "network",
+            message,
+        );
+        let names = BTreeSet::from_iter(task.named_networks().map(|it| it.0));
+        let are_distinct = names.len() == task.named_networks().count();
+        self.require(are_distinct, "network", "must have distinct names");
+        for (index, port) in task.ports.iter().enumerate() {
+            let path = format!("ports/{index}/networks");
+            let are_known = port.networks.iter().all(|it| names.contains(it.as_str()));
+            self.require(are_known, &path, "must be networks of the task");
+            let has_one = port.host == HostPort::None || port.networks.len() == 1;
+            self.require(has_one, &path, "must name the one that gets the host port");
+        }
+    }
+
+    fn ports(&mut self, task: &Task) {
         let (mut names, mut numbers) = (BTreeSet::new(), BTreeSet::new());
         for (index, port) in task.ports.iter().enumerate() {
             let path = |field| format!("ports/{index}/{field}");
@@ -188,10 +220,9 @@ impl Problems {
                     );
                 }
                 HostPort::None => {
-                    let is_reachable =
-                        matches!(task.network, Network::Named(_)) && port.container > 0;
-                    let message = "may only be left out for a container's port in a named network";
-                    self.require(is_reachable, &path("host"), message);
+                    let is_named = matches!(task.network, Network::Named(_));
+                    let message = "may only be left out in a named network";
+                    self.require(is_named, &path("host"), message);
                 }
             }
         }
@@ -217,6 +248,9 @@ impl Problems {
                         &field("source"),
                         "needs a size from 1 to 10^12 MB",
                     );
+                    if let Some(disk) = task.disks.get(path) {
+                        self.disk(&field("disk"), disk, *megabytes);
+                    }
                 }
                 VolumeSource::Secret(_) => {
                     let message =
@@ -230,9 +264,23 @@ impl Problems {
         }
     }
 
-    fn constraints(&mut self, task: &Task) {
-        for (index, constraint) in task.constraints.iter().enumerate() {
-            let path = format!("constraints/{index}");
+    fn disk(&mut self, path: &str, disk: &DiskChoice, megabytes: u64) {
+        let is_bound = |most| disk.kind == DiskKind::Mount && most >= megabytes;
+        let message = "a maximum size needs the type mount, and must not be below the size";
+        self.require(disk.max_megabytes.is_none_or(is_bound), path, message);
+        let is_pattern = |it: &Constraint| {
+            it.field == "path" && matches!(it.operator, Operator::Like(_) | Operator::Unlike(_))
+        };
+        let is_valid = |it| disk.kind != DiskKind::Root && is_pattern(it);
+        let message =
+            "constraints need the type path or mount, and must be 'path LIKE' or 'path UNLIKE'";
+        self.require(disk.constraints.iter().all(is_valid), path, message);
+        self.constraints(&format!("{path}/constraints"), &disk.constraints);
+    }
+
+    fn constraints(&mut self, list: &str, constraints: &[Constraint]) {
+        for (index, constraint) in constraints.iter().enumerate() {
+            let path = format!("{list}/{index}");
             self.require(!constraint.field.is_empty(), &path, "needs a field");
             match &constraint.operator {
                 Operator::Like(pattern) | Operator::Unlike(pattern) => {
@@ -266,9 +314,6 @@ impl Problems {
                 self.require(!has_volumes, "count", message);
             }
         }
-        let is_youngest = service.kill_order == KillOrder::YoungestFirst;
-        let message = "with persistent volumes, the youngest instances are always stopped first";
-        self.require(is_youngest || !has_volumes, "kill_order", message);
         let (rollout, message) = (service.rollout, "must be from 0 to 1");
         self.require(
             (0.0..=1.0).contains(&rollout.min_healthy),
@@ -302,13 +347,18 @@ impl Problems {
     }
 
     fn checks(&mut self, service: &Service, task: &Task) {
-        let mut by_agent = 0;
+        let mut by_agent = false;
         for (index, check) in service.health_checks.iter().enumerate() {
             let path = format!("health_checks/{index}");
-            by_agent += usize::from(check.checker == Checker::Agent);
-            let is_second = by_agent > 1 && check.checker == Checker::Agent;
-            let is_allowed = !is_second || task.pod.is_some();
-            self.require(is_allowed, &path, "only one check can run on the agent");
+            // The agent runs one check. The scheduler runs the others, but can't run a command.
+            let is_left =
+                by_agent && task.pod.is_none() && matches!(check.probe, Probe::Command(_));
+            self.require(
+                !is_left,
+                &path,
+                "only the first check on the agent can be a command",
+            );
+            by_agent |= check.checker == Checker::Agent;
             self.check_times(&path, check.interval, check.timeout);
             match &check.probe {
                 Probe::Http {
@@ -349,7 +399,10 @@ impl Problems {
 
     fn check_port(&mut self, path: &str, port: PortRef, task: &Task) {
         let exists = match port {
-            PortRef::Index(index) => index < task.ports.len(),
+            PortRef::Index(index) => {
+                let port = task.ports.get(index);
+                port.is_some_and(|it| it.host != HostPort::None || it.container > 0)
+            }
             PortRef::Number(number) => number > 0,
         };
         self.require(
@@ -378,7 +431,8 @@ impl Problems {
             }
             Trigger::Schedule(schedule) => match schedule.times(Timestamp(0)) {
                 Ok(times) => {
-                    let is_possible = times.after(Timestamp(0)).is_some();
+                    let is_possible =
+                        times.count().is_some() || times.after(Timestamp(0)).is_some();
                     self.require(is_possible, "trigger", "no date matches this schedule");
                 }
                 Err(message) => self.require(false, "trigger", &message),

@@ -6,5 +6,7 @@ mod cluster;
 mod jobs;
 mod placement;
 mod pods;
+mod ports;
 mod records;
 mod rollouts;
+mod triggers;

@@ -5,15 +5,18 @@ use std::time::Duration;
 
 use scheduler_core::Name;
 use scheduler_core::spec::{
-    Backoff, Command, Count, EnvValue, KillOrder, Kind, Resources, Rollout, Service, Spec, Task,
-    Unreachable,
+    Backoff, Command, Count, Engine, EnvValue, KillOrder, Kind, Resources, Rollout, Service, Spec,
+    Task, Unreachable, VolumeSource,
 };
+use serde_json::json;
 
-use super::{NO_PODS, checks, container, dependencies, resolve};
+use super::{NO_PODS, checks, container, dependencies, network, resolve, without_nulls};
 use crate::field::{Field, number};
 use crate::{Definitions, constraints};
 
 pub(super) const ONE_ROLE: &str = "all tasks have the scheduler's --role";
+
+pub(super) const NO_CHECK: &str = "use a health check";
 
 /// The keys of an exported app that describe its state.
 const STATE_KEYS: &[&str] = &[
@@ -51,32 +54,40 @@ pub(crate) fn add_app(app: &Field<'_>, base: &str, found: &mut Definitions) {
 }
 
 fn report_unsupported(app: &Field<'_>) {
-    let executor = app.get("executor");
+    let executor = app.get("executor").echo_text();
     if executor.value != "//cmd" {
         executor.forbid("custom executors are not supported");
     }
     report_role(app);
     app.get("storeUrls")
         .forbid("is not supported: list the files in 'fetch'");
-    app.get("residency")
-        .ignore("an instance with persistent volumes always waits for its agent");
-    report_tty_and_check(app);
+    let residency = app.get("residency");
+    residency.ignore("an instance with persistent volumes always waits for its agent");
+    let text = |key| residency.value.get(key).and_then(|it| it.as_str());
+    let timeout = residency.value.get("relaunchEscalationTimeoutSeconds");
+    let known = json!({
+        "taskLostBehavior": text("taskLostBehavior"),
+        "relaunchEscalationTimeoutSeconds": timeout.and_then(|it| it.as_i64()),
+    });
+    residency.echo(residency.is_set().then(|| without_nulls(known)));
+    app.get("check").only_echo(NO_CHECK);
     app.get("executorResources")
-        .ignore("tasks have no executor of their own");
+        .only_echo("tasks have no executor of their own");
 }
 
 pub(super) fn report_role(owner: &Field<'_>) {
-    let role = owner.get("role");
+    let role = owner.get("role").echo_text();
     if role.value != "*" {
         role.ignore(ONE_ROLE);
     }
 }
 
-pub(super) fn report_tty_and_check(owner: &Field<'_>) {
-    owner
-        .get("tty")
-        .ignore("tasks get no terminal; `mesos exec` has one");
-    owner.get("check").ignore("use a health check");
+pub(super) fn tty(owner: &Field<'_>) -> bool {
+    let tty = owner.get("tty");
+    // Early versions have an object with the terminal's size.
+    let is_on = tty.value.is_object() || tty.is_on();
+    tty.echo(tty.is_set().then_some(is_on));
+    is_on
 }
 
 fn task(app: &Field<'_>) -> Task {
@@ -85,11 +96,27 @@ fn task(app: &Field<'_>) -> Task {
         let field = app.get(key).gives(&format!("resources/{key}"));
         field.number().unwrap_or(default)
     };
-    let (network, ports) = container::network_and_ports(app);
+    let (networked, settings) = (network::read(app), app.get("container"));
+    let container = container::container(&settings, &secrets, &networked.network);
+    let is_docker = container
+        .as_ref()
+        .is_some_and(|it| it.engine == Engine::Docker);
+    if is_docker && !networked.network_labels.is_empty() {
+        app.get("networks")
+            .warn("has labels, which Docker doesn't get");
+    }
+    let linux = settings.get("linuxInfo");
+    if is_docker {
+        linux.only_echo("it needs the type MESOS. Docker has 'parameters' for this");
+    }
+    let (list, mut disks) = (settings.get("volumes").gives("volumes"), BTreeMap::new());
+    let volumes = list
+        .items()
+        .filter_map(|it| container::volume(&it, &secrets, &mut disks));
     let roles = app.get("acceptedResourceRoles").gives("accepted_roles");
     Task {
         command: command(app),
-        container: container::container(&app.get("container"), &secrets),
+        container,
         resources: Resources {
             cpus: amount("cpus", 1.0),
             mem: amount("mem", 128.0),
@@ -99,15 +126,18 @@ fn task(app: &Field<'_>) -> Task {
         limits: limits(&app.get("resourceLimits")),
         env: env(&app.get("env").gives("env"), &secrets),
         labels: app.get("labels").text_map(),
-        user: app.get("user").filled(),
-        fetch: container::fetch(app),
-        network,
-        ports,
-        volumes: container::volumes(&app.get("container"), &secrets),
+        user: app.get("user").echo_text().filled(),
+        fetch: container::fetch(app, container::download),
+        volumes: volumes.collect(),
+        disks,
         constraints: constraints::read(app),
         accepted_roles: roles.texts(),
         kill_grace: app.get("taskKillGracePeriodSeconds").duration(),
-        pod: None,
+        tty: tty(app),
+        linux: (!is_docker)
+            .then(|| container::linux(linux.gives("linux")))
+            .flatten(),
+        ..networked
     }
 }
 
@@ -141,11 +171,15 @@ pub(crate) type Secrets = BTreeMap<String, Name>;
 pub(super) fn secrets(app: &Field<'_>) -> Secrets {
     let secrets = app.get("secrets").gives("secrets");
     let read = |(key, it): (_, Field<'_>)| Some((key, it.get("source").required().name()?));
+    let written =
+        |(key, it): (String, Field<'_>)| (key, json!({"source": it.get("source").text()}));
+    secrets.echo(Some(BTreeMap::from_iter(secrets.entries().map(written))));
     secrets.entries().filter_map(read).collect()
 }
 
 /// Reads a reference to one of the app's `secrets`.
 pub(super) fn secret(reference: &Field<'_>, secrets: &Secrets) -> Option<Name> {
+    reference.echo(reference.text());
     reference.parse("a key of 'secrets'", |key| secrets.get(key).cloned())
 }
 
@@ -168,9 +202,9 @@ fn service(app: &Field<'_>, path: &str, task: &Task) -> Service {
         readiness_checks: checks::readiness_checks(app, task),
         rollout: rollout(&app.get("upgradeStrategy"), task),
         backoff: backoff(app, delays),
-        unreachable: unreachable(app),
+        unreachable: unreachable(app, task),
         kill_order: kill_order(app),
-        dependencies: dependencies(app, path),
+        dependencies: dependencies(app, &resolve(path, "..")),
     }
 }
 
@@ -195,7 +229,9 @@ pub(super) fn kill_order(owner: &Field<'_>) -> KillOrder {
 
 /// Reads an `upgradeStrategy`. As in Marathon, a deployment never fails by itself.
 pub(super) fn rollout(strategy: &Field<'_>, task: &Task) -> Rollout {
-    let (min_healthy, max_over) = match task.has_persistent_volumes() {
+    let mut sources = task.volumes.iter().map(|it| &it.source);
+    let has_external = sources.any(|it| matches!(it, VolumeSource::External { .. }));
+    let (min_healthy, max_over) = match has_external || task.has_persistent_volumes() {
         true => (0.5, 0.0),
         false => (1.0, 1.0),
     };
@@ -211,9 +247,9 @@ pub(super) fn rollout(strategy: &Field<'_>, task: &Task) -> Rollout {
     }
 }
 
-pub(super) fn unreachable(owner: &Field<'_>) -> Option<Unreachable> {
+pub(super) fn unreachable(owner: &Field<'_>, task: &Task) -> Option<Unreachable> {
     let strategy = owner.get("unreachableStrategy").gives("unreachable");
-    if strategy.value == "disabled" {
+    if strategy.value == "disabled" || !strategy.is_set() && task.has_persistent_volumes() {
         return None;
     }
     let replace_after = strategy

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use scheduler_core::spec::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck, Task};
 
+use super::write_app;
 use crate::field::Field;
 
 #[derive(Clone, Copy)]
@@ -35,13 +36,32 @@ pub(super) fn seconds(field: &Field<'_>, default: u64) -> Duration {
 
 /// Reads the path of a request. Marathon adds a missing slash.
 pub(super) fn path(field: &Field<'_>) -> String {
-    let path = field.text().unwrap_or_default();
+    let path = field.clone().echo_text().text().unwrap_or_default();
     format!("/{}", path.strip_prefix('/').unwrap_or(&path))
 }
 
 pub(super) fn health_checks(app: &Field<'_>) -> Vec<HealthCheck> {
-    let checks = app.get("healthChecks").gives("health_checks").items();
-    checks.map(|check| health_check(&check)).collect()
+    let list = app.get("healthChecks");
+    let mut checks = Vec::from_iter(list.items().map(|it| (health_check(&it), it)));
+    let shown = checks.iter().map(|it| write_app::health_check(&it.0));
+    list.echo(Some(Vec::from_iter(shown)));
+    // An agent runs the first of its checks, and the scheduler the others. It can't run a command.
+    let is_command = |it: &HealthCheck| matches!(it.probe, Probe::Command(_));
+    let first = checks.iter().position(|it| it.0.checker == Checker::Agent);
+    let command = checks.iter().position(|it| is_command(&it.0));
+    if let Some((first, command)) = first.zip(command) {
+        checks.swap(first, command);
+    }
+    let mut kept: Vec<HealthCheck> = Vec::new();
+    for (check, field) in checks {
+        if is_command(&check) && kept.iter().any(is_command) {
+            field.ignore("only one COMMAND check runs, as in Marathon");
+        } else {
+            field.gives(&format!("health_checks/{}", kept.len()));
+            kept.push(check);
+        }
+    }
+    kept
 }
 
 fn health_check(check: &Field<'_>) -> HealthCheck {
@@ -50,7 +70,7 @@ fn health_check(check: &Field<'_>) -> HealthCheck {
         protocol.unwrap_or((Protocol::Http { tls: false }, Checker::Scheduler));
     let index = PortRef::Index(check.get("portIndex").whole().unwrap_or(0));
     let port = check.get("port").whole().map_or(index, PortRef::Number);
-    let (target, command) = (check.get("path"), check.get("command"));
+    let (target, command) = (check.get("path").echo_text(), check.get("command"));
     let probe = match protocol {
         Protocol::Http { tls } => Probe::Http {
             port,
@@ -62,7 +82,11 @@ fn health_check(check: &Field<'_>) -> HealthCheck {
             Probe::Command(command.get("value").required().text().unwrap_or_default())
         }
     };
-    if !matches!(probe, Probe::Command(_)) {
+    if matches!(probe, Probe::Command(_)) {
+        for unused in [check.get("portIndex"), check.get("port")] {
+            unused.echo(unused.whole::<u32>());
+        }
+    } else {
         command.ignore("the protocol is not COMMAND");
     }
     if !matches!(probe, Probe::Http { .. }) && target.value != "/" {
@@ -70,8 +94,8 @@ fn health_check(check: &Field<'_>) -> HealthCheck {
     }
     check
         .get("ignoreHttp1xx")
-        .ignore("the check waits for the final status");
-    let version = check.get("ipProtocol");
+        .only_echo_flag("the check waits for the final status");
+    let version = check.get("ipProtocol").echo_text();
     if version.value != "IPv4" {
         version.ignore("checks use IPv4");
     }
@@ -110,7 +134,7 @@ fn readiness_check(check: &Field<'_>, task: &Task) -> ReadinessCheck {
     }
     check
         .get("preserveLastResponse")
-        .ignore("responses are not kept");
+        .only_echo_flag("responses are not kept");
     let statuses = check.get("httpStatusCodesForReady");
     let tls = check
         .get("protocol")

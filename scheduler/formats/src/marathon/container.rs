@@ -1,13 +1,15 @@
-//! Reads an app's container, network, ports, volumes and files. Chronos shares some of these forms.
+//! Reads an app's container, volumes and files. Chronos shares some of these forms.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use scheduler_core::Name;
 use scheduler_core::spec::{
-    Container, Engine, Fetch, HostPort, Network, Port, Volume, VolumeSource,
+    Container, DiskChoice, DiskKind, Engine, Fetch, IpcMode, Linux, Network, Port, Volume,
+    VolumeSource,
 };
 
 use super::app::{Secrets, secret};
+use crate::constraints;
 use crate::field::Field;
 
 /// The endings of the `uris` that are unpacked.
@@ -18,17 +20,18 @@ const ARCHIVES: &[&str] = &[
 pub(crate) const ENGINES: &[(&str, Engine)] =
     &[("DOCKER", Engine::Docker), ("MESOS", Engine::Mesos)];
 
-pub(super) const NO_LINUX_INFO: &str =
-    "is not supported: the agent's flags set these for all tasks";
-
-pub(super) fn container(field: &Field<'_>, secrets: &Secrets) -> Option<Container> {
-    if field.is_blank() {
+/// Reads the container of an app. Outside the host's network, it always has one.
+pub(super) fn container(
+    field: &Field<'_>,
+    secrets: &Secrets,
+    network: &Network,
+) -> Option<Container> {
+    if field.is_blank() && *network == Network::Host {
         return None;
     }
     field
         .get("appc")
         .forbid("AppC images are not supported: use a Docker image");
-    field.get("linuxInfo").forbid(NO_LINUX_INFO);
     let docker = field.get("docker");
     docker.get("credential").ignore("use 'pullConfig'");
     let usual = if docker.is_set() {
@@ -38,10 +41,16 @@ pub(super) fn container(field: &Field<'_>, secrets: &Secrets) -> Option<Containe
     };
     let mut container = image(&docker, field.get("type").choice(ENGINES).unwrap_or(usual));
     match container.engine {
-        Engine::Mesos => container.pull_config = pull_config(&docker, secrets),
+        Engine::Mesos => {
+            container.pull_config = pull_config(&docker, secrets);
+            container.privileged = false;
+            docker
+                .get("privileged")
+                .only_echo_flag("it needs the type DOCKER");
+        }
         _ => docker
             .get("pullConfig")
-            .ignore("it needs the type MESOS. Docker logs in with the agent's --docker_config"),
+            .only_echo("it needs the type MESOS. Docker logs in with the agent's --docker_config"),
     }
     Some(container)
 }
@@ -54,14 +63,6 @@ pub(super) fn pull_config(image: &Field<'_>, secrets: &Secrets) -> Option<Name> 
 
 /// Reads an image and Docker's options.
 pub(crate) fn image(docker: &Field<'_>, engine: Engine) -> Container {
-    let parameters = docker
-        .get("parameters")
-        .gives("container/parameters")
-        .items();
-    let pair = |it: Field<'_>| {
-        let (key, value) = (it.get("key").required().text(), it.get("value").text());
-        Some((key?, value.unwrap_or_default()))
-    };
     Container {
         engine,
         image: docker.get("image").gives("container/image").text(),
@@ -70,95 +71,36 @@ pub(crate) fn image(docker: &Field<'_>, engine: Engine) -> Container {
             .get("privileged")
             .gives("container/privileged")
             .is_on(),
-        parameters: parameters.filter_map(pair).collect(),
+        parameters: pairs(&docker.get("parameters").gives("container/parameters")),
         pull_config: None,
     }
 }
 
-/// Reads `HOST`, `BRIDGE` or `USER`. The last one needs the network's name.
-pub(crate) fn docker_network(mode: &Field<'_>, name: &Field<'_>) -> Option<Network> {
-    let modes = [
-        ("HOST", Some(Network::Host)),
-        ("BRIDGE", Some(Network::Bridge)),
-        ("USER", None),
-    ];
-    mode.choice(&modes)?
-        .or_else(|| name.clone().required().text().map(Network::Named))
-}
-
-fn network(app: &Field<'_>) -> Network {
-    let address = app.get("ipAddress");
-    let name = address.get("networkName");
-    address.get("groups").ignore("networks have no groups");
-    address
-        .get("labels")
-        .ignore("labels are not passed to networks");
-    let discovery = address.get("discovery").get("ports");
-    discovery.forbid("is not supported: list the ports in container.portMappings");
-    let old_mode = app.get("container").get("docker").get("network");
-    let old = docker_network(&old_mode, &name).or_else(|| name.filled().map(Network::Named));
-    if !matches!(old, Some(Network::Named(_))) {
-        address.ignore("an address of its own needs a 'networkName', and the network USER");
-    }
-
-    let new = listed_network(app);
-    if old.is_some() && new.is_some() && old != new {
-        old_mode.refuse("contradicts 'networks': remove one of them");
-    }
-    new.or(old).unwrap_or_default()
-}
-
-/// Reads the `networks` of an app or a pod.
-pub(super) fn listed_network(owner: &Field<'_>) -> Option<Network> {
-    let mut networks = owner.get("networks").gives("network").items();
-    let first = networks.next()?;
-    networks.for_each(|it| it.refuse("only one network is supported"));
-    first
-        .get("labels")
-        .ignore("labels are not passed to networks");
-    let modes = [
-        ("host", Some(Network::Host)),
-        ("container/bridge", Some(Network::Bridge)),
-        ("container", None),
-    ];
-    let named = || {
-        let name = first.get("name");
-        if !name.is_set() {
-            name.refuse("is required: there is no default network");
-        }
-        Network::Named(name.text().unwrap_or_default())
+/// Reads a list of objects with a `key` and a `value`.
+pub(crate) fn pairs(list: &Field<'_>) -> Vec<(String, String)> {
+    let pair = |it: Field<'_>| {
+        let (key, value) = (it.get("key").required().text(), it.get("value").text());
+        Some((key?, value.unwrap_or_default()))
     };
-    let mode = first.get("mode").choice(&modes).flatten();
-    Some(mode.unwrap_or_else(named))
+    list.items().filter_map(pair).collect()
 }
 
-pub(super) fn network_and_ports(app: &Field<'_>) -> (Network, Vec<Port>) {
-    let (network, container) = (network(app), app.get("container"));
-    let (new, old) = (
-        container.get("portMappings"),
-        container.get("docker").get("portMappings"),
-    );
-    if !new.is_blank() && new.value != old.value {
-        old.forbid("contradicts container.portMappings: remove one of them");
-    }
-    let mappings = if new.is_blank() { old } else { new };
-    let is_required = app.get("requirePorts").is_on();
-    if network == Network::Host {
-        mappings.ignore("the task is in the host's network; see 'portDefinitions'");
-        return (network, host_ports(app, is_required));
-    }
-    for list in [app.get("ports"), app.get("portDefinitions")] {
-        // Exports of older versions repeat the service ports of the mappings here.
-        if list.items().count() != mappings.items().count() {
-            list.ignore("outside the host's network, ports come from 'portMappings'");
-        }
-    }
-    let ports = mappings
-        .gives("ports")
-        .items()
-        .map(|it| mapping(&it, &network));
-    let ports = ports.collect();
-    (network, ports)
+/// Reads a `linuxInfo`, unless it sets nothing.
+pub(super) fn linux(field: Field<'_>) -> Option<Linux> {
+    let (seccomp, ipc) = (field.get("seccomp"), field.get("ipcInfo"));
+    let modes = [
+        ("PRIVATE", IpcMode::Private),
+        ("SHARE_PARENT", IpcMode::ShareParent),
+    ];
+    let linux = Linux {
+        seccomp_profile: seccomp.get("profileName").filled(),
+        unconfined: seccomp.get("unconfined").is_on(),
+        ipc: ipc.get("mode").choice(&modes),
+        shm_megabytes: ipc.get("shmSize").whole(),
+    };
+    let is_set = linux != Linux::default();
+    field.echo((!is_set && field.value.is_object()).then_some(field.value));
+    is_set.then_some(linux)
 }
 
 /// Returns a TCP port that may have any number.
@@ -181,105 +123,73 @@ pub(crate) fn described_port(field: &Field<'_>) -> Port {
     }
 }
 
-fn host_ports(app: &Field<'_>, is_required: bool) -> Vec<Port> {
-    let numbered = |port: Port, number: &Field<'_>| {
-        let service = number.whole().unwrap_or(0);
-        let host = match is_required && service != 0 {
-            true => HostPort::Fixed(service),
-            false => HostPort::Any,
-        };
-        Port {
-            host,
-            service,
-            ..port
-        }
-    };
-    let (new, old) = (app.get("portDefinitions"), app.get("ports"));
-    let numbers: Vec<_> = old
-        .items()
-        .map(|it| numbered(dynamic_port(None), &it))
-        .collect();
-    if old.is_set() && new.is_blank() {
-        old.gives("ports");
-        return numbers;
-    }
-    if !new.is_set() {
-        return vec![dynamic_port(Some("default".to_owned()))];
-    }
-    let ports = new.gives("ports").items();
-    let ports: Vec<_> = ports
-        .map(|it| numbered(described_port(&it), &it.get("port")))
-        .collect();
-    if !ports
-        .iter()
-        .map(|it| it.service)
-        .eq(numbers.iter().map(|it| it.service))
-    {
-        old.forbid("contradicts 'portDefinitions': remove one of them");
-    }
-    ports
-}
+/// The disks of a task's persistent volumes, by the volumes' paths.
+pub(crate) type Disks = BTreeMap<String, DiskChoice>;
 
-pub(crate) fn mapping(field: &Field<'_>, network: &Network) -> Port {
-    field.skip(&["networkNames"]); // There is only one network to name.
-    Port {
-        host: host_port(field, network),
-        container: field.get("containerPort").whole().unwrap_or(0),
-        service: field.get("servicePort").whole().unwrap_or(0),
-        ..described_port(field)
-    }
-}
-
-pub(super) fn host_port(port: &Field<'_>, network: &Network) -> HostPort {
-    match port.get("hostPort").whole() {
-        None if matches!(network, Network::Named(_)) => HostPort::None,
-        None | Some(0) => HostPort::Any,
-        Some(number) => HostPort::Fixed(number),
-    }
-}
-
-pub(crate) fn volumes(container: &Field<'_>, secrets: &Secrets) -> Vec<Volume> {
-    let volumes = container.get("volumes").gives("volumes").items();
-    volumes.filter_map(|it| volume(&it, secrets)).collect()
-}
-
-fn volume(field: &Field<'_>, secrets: &Secrets) -> Option<Volume> {
-    let path = field.get("containerPath").required().text();
-    let read_only = field.get("mode").choice(&[("RW", false), ("RO", true)]);
+/// Reads a volume, and adds the disk of a persistent one to `disks`.
+pub(crate) fn volume(field: &Field<'_>, secrets: &Secrets, disks: &mut Disks) -> Option<Volume> {
+    let path = field.get("containerPath").text().unwrap_or_default();
     let sources = ["hostPath", "persistent", "external", "secret"].map(|key| field.get(key));
     let source = match sources.each_ref().map(|it| (!it.is_blank()).then_some(it)) {
-        [Some(host), None, None, None] => VolumeSource::Host(host.text()?),
-        [None, Some(disk), None, None] => persistent(disk)?,
-        [None, None, Some(volume), None] => external(volume)?,
-        [None, None, None, Some(name)] => VolumeSource::Secret(secret(name, secrets)?),
+        [Some(host), None, None, None] => host.text().map(VolumeSource::Host),
+        [None, Some(disk), None, None] => persistent(disk, path, disks),
+        [None, None, Some(volume), None] => external(volume),
+        [None, None, None, Some(name)] => secret(name, secrets).map(VolumeSource::Secret),
         _ => {
             field.refuse("needs exactly one of hostPath, persistent, external and secret");
-            return None;
+            None
         }
     };
+    mounted(field, source)
+}
+
+/// Reads the place and mode of a volume.
+pub(crate) fn mounted(field: &Field<'_>, source: Option<VolumeSource>) -> Option<Volume> {
+    let path = field.get("containerPath").required().text();
+    let read_only = field.get("mode").choice(&[("RW", false), ("RO", true)]);
     Some(Volume {
         path: path?,
         read_only: read_only.unwrap_or(false),
-        source,
+        source: source?,
     })
 }
 
-pub(super) fn persistent(disk: &Field<'_>) -> Option<VolumeSource> {
-    disk.get("type").choice(&[("root", ())]);
-    for key in ["constraints", "maxSize", "profileName"] {
-        disk.get(key)
-            .forbid("is not supported: volumes are on the agent's root disk");
+pub(super) const DISK_KINDS: &[(&str, DiskKind)] = &[
+    ("root", DiskKind::Root),
+    ("path", DiskKind::Path),
+    ("mount", DiskKind::Mount),
+];
+
+pub(super) fn persistent(
+    field: &Field<'_>,
+    path: String,
+    disks: &mut Disks,
+) -> Option<VolumeSource> {
+    let message = "is not supported: choose a disk with 'type' and 'constraints'";
+    field.get("profileName").forbid(message);
+    let disk = DiskChoice {
+        kind: field.get("type").choice(DISK_KINDS).unwrap_or_default(),
+        max_megabytes: field.get("maxSize").whole(),
+        constraints: constraints::read_list(&field.get("constraints")),
+    };
+    if disk != DiskChoice::default() {
+        disks.insert(path, disk);
     }
-    let megabytes = disk.get("size").required().whole()?;
+    let megabytes = field.get("size").required().whole()?;
     Some(VolumeSource::Persistent { megabytes })
 }
 
 fn external(volume: &Field<'_>) -> Option<VolumeSource> {
     volume.get("provider").choice(&[("dvdi", ())]);
-    let options = volume.get("options").text_map().into_iter();
+    let (shared, size) = (volume.get("shared"), volume.get("size"));
+    shared.echo(shared.flag()); // Any app may name the same volume.
+    size.echo(size.text().and_then(|it| it.parse::<u64>().ok()));
+    let options = volume.get("options").text_map();
+    volume.get("options").echo(Some(&options));
+    let options = options.into_iter();
     let short = |(key, value): (String, _)| (key.trim_start_matches("dvdi/").to_owned(), value);
     let mut options: BTreeMap<_, _> = options.map(short).collect();
-    if let Some(size) = volume.get("size").text() {
+    if let Some(size) = size.text() {
         options.insert("size".to_owned(), size);
     }
     let (name, driver) = (
@@ -307,7 +217,7 @@ pub(crate) fn download(uri: String) -> Fetch {
 }
 
 /// Reads a file to download.
-pub(super) fn artifact(it: &Field<'_>) -> Fetch {
+pub(crate) fn artifact(it: &Field<'_>) -> Fetch {
     Fetch {
         uri: it.get("uri").required().text().unwrap_or_default(),
         extract: it.get("extract").flag().unwrap_or(true),
@@ -316,12 +226,13 @@ pub(super) fn artifact(it: &Field<'_>) -> Fetch {
         destination: it
             .get("destPath")
             .filled()
-            .or(it.get("outputFile").filled()),
+            .or(it.get("outputFile").filled())
+            .or(it.get("output_file").filled()),
     }
 }
 
 /// Reads `fetch`, and the older `uris`. Exports of some versions have each file in both.
-pub(crate) fn fetch(workload: &Field<'_>) -> Vec<Fetch> {
+pub(crate) fn fetch(workload: &Field<'_>, of_uri: fn(String) -> Fetch) -> Vec<Fetch> {
     let mut files: Vec<_> = workload
         .get("fetch")
         .gives("fetch")
@@ -330,6 +241,6 @@ pub(crate) fn fetch(workload: &Field<'_>) -> Vec<Fetch> {
         .collect();
     let listed: BTreeSet<_> = files.iter().map(|it| it.uri.clone()).collect();
     let uris = workload.get("uris").texts().into_iter();
-    files.extend(uris.filter(|uri| !listed.contains(uri)).map(download));
+    files.extend(uris.filter(|uri| !listed.contains(uri)).map(of_uri));
     files
 }

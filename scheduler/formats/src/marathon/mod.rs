@@ -3,6 +3,7 @@
 pub(crate) mod app;
 mod checks;
 pub(crate) mod container;
+pub(crate) mod network;
 mod pod;
 mod update;
 pub(crate) mod write_app;
@@ -10,6 +11,7 @@ mod write_pod;
 mod write_state;
 
 use scheduler_core::Name;
+use scheduler_core::spec::Spec;
 use serde_json::Value;
 
 pub(crate) use app::add_app;
@@ -22,7 +24,7 @@ pub use write_state::{
 };
 
 use crate::field::Field;
-use crate::{Definitions, Finding};
+use crate::{Definitions, Finding, GroupKeys, Settings};
 
 /// The answer to a pod where an app is expected.
 pub const NO_PODS: &str = "is a pod: send it to /v2/pods";
@@ -33,7 +35,7 @@ pub const NO_PODS: &str = "is a pod: send it to /v2/pods";
 ///
 /// Returns the mistakes.
 pub fn read_app(value: &Value) -> Result<Definitions, Vec<Finding>> {
-    Definitions::read(value, |root, found| add_app(root, "", found))
+    Settings::default().read_app(value)
 }
 
 /// Reads a pod.
@@ -42,7 +44,7 @@ pub fn read_app(value: &Value) -> Result<Definitions, Vec<Finding>> {
 ///
 /// Returns the mistakes.
 pub fn read_pod(value: &Value) -> Result<Definitions, Vec<Finding>> {
-    Definitions::read(value, |root, found| add_pod(root, "", found))
+    Settings::default().read_pod(value)
 }
 
 /// Reads a group with all that is in it. A relative ID is within the group `base`.
@@ -51,7 +53,44 @@ pub fn read_pod(value: &Value) -> Result<Definitions, Vec<Finding>> {
 ///
 /// Returns the mistakes.
 pub fn read_group(value: &Value, base: &str) -> Result<Definitions, Vec<Finding>> {
-    Definitions::read(value, |root, found| add_group(root, base, found))
+    Settings::default().read_group(value, base)
+}
+
+impl Settings {
+    /// Reads an app as [`read_app`] does, with these settings.
+    ///
+    /// # Errors
+    ///
+    /// Returns the mistakes.
+    pub fn read_app(&self, value: &Value) -> Result<Definitions, Vec<Finding>> {
+        self.collect(value, |root, found| add_app(root, "", found))
+    }
+
+    /// Reads a pod as [`read_pod`] does, with these settings.
+    ///
+    /// # Errors
+    ///
+    /// Returns the mistakes.
+    pub fn read_pod(&self, value: &Value) -> Result<Definitions, Vec<Finding>> {
+        self.collect(value, |root, found| add_pod(root, "", found))
+    }
+
+    /// Reads a group as [`read_group`] does, with these settings.
+    ///
+    /// # Errors
+    ///
+    /// Returns the mistakes.
+    pub fn read_group(&self, value: &Value, base: &str) -> Result<Definitions, Vec<Finding>> {
+        self.collect(value, |root, found| add_group(root, base, found))
+    }
+}
+
+/// Writes an app or a pod from its model alone.
+pub(crate) fn definition(spec: &Spec) -> Value {
+    match spec.is_pod() {
+        true => write_pod::definition(spec, 0),
+        false => write_app::definition(spec, 0),
+    }
 }
 
 /// Returns Marathon's ID for a name.
@@ -82,8 +121,16 @@ pub(crate) fn add_group(group: &Field<'_>, base: &str, found: &mut Definitions) 
             .get("dependencies")
             .forbid("the root group can't have dependencies");
     } else if let Some(name) = id.name_of(&path) {
-        found.groups.push((name, dependencies));
+        found.add_group(&id, name, dependencies);
     }
+    let keys = GroupKeys {
+        apps: group.has("apps"),
+        groups: group.has("groups"),
+        dependencies: group
+            .has("dependencies")
+            .then(|| group.get("dependencies").path),
+    };
+    found.group_keys.insert(path.clone(), keys);
     group.skip(&["version", "versionInfo"]);
     group.get("enforceRole").ignore(app::ONE_ROLE);
     for app in group.get("apps").items() {
@@ -93,16 +140,16 @@ pub(crate) fn add_group(group: &Field<'_>, base: &str, found: &mut Definitions) 
         add_pod(&pod, &path, found);
     }
     for inner in group.get("groups").items() {
+        inner.get("id").required();
         add_group(&inner, &path, found);
     }
 }
 
-/// Reads the dependencies of the app or group at `path`. Relative ones are within its parent.
-fn dependencies(owner: &Field<'_>, path: &str) -> Vec<Name> {
-    let parent = resolve(path, "..");
+/// Reads dependencies. Relative ones are within `group`: an app's group, or a group itself.
+fn dependencies(owner: &Field<'_>, group: &str) -> Vec<Name> {
     let items = owner.get("dependencies").gives("dependencies").items();
     items
-        .filter_map(|it| it.name_of(&resolve(&parent, &it.text()?)))
+        .filter_map(|it| it.name_of(&resolve(group, &it.text()?)))
         .collect()
 }
 

@@ -8,7 +8,8 @@ use scheduler_core::spec::{
 };
 
 use super::app::{self, Secrets};
-use super::{checks, container, resolve};
+use super::container::Disks;
+use super::{checks, container, network, resolve};
 use crate::field::Field;
 use crate::{Definitions, constraints};
 
@@ -42,10 +43,10 @@ pub(crate) fn add_pod(pod: &Field<'_>, base: &str, found: &mut Definitions) {
     let name = id.text().and_then(|it| id.name_of(&resolve(base, &it)));
     pod.skip(&["version"]);
     app::report_role(pod);
-    pod.get("linuxInfo").forbid(container::NO_LINUX_INFO);
+    let (networked, mut disks) = (network::listed(pod).unwrap_or_default(), Disks::new());
     let mut shared = Shared {
         secrets: app::secrets(pod),
-        network: container::listed_network(pod).unwrap_or_default(),
+        network: networked.network.clone(),
         ports: Vec::new(),
         health_checks: Vec::new(),
     };
@@ -67,9 +68,10 @@ pub(crate) fn add_pod(pod: &Field<'_>, base: &str, found: &mut Definitions) {
         volumes: Vec::from_iter(
             volumes
                 .items()
-                .filter_map(|it| volume(&it, &shared.secrets)),
+                .filter_map(|it| volume(&it, &shared.secrets, &mut disks)),
         ),
-        network: shared.network,
+        disks,
+        linux: container::linux(pod.get("linuxInfo").gives("linux")),
         ports: shared.ports,
         constraints: constraints::read(&placement),
         accepted_roles: roles.gives("accepted_roles").texts(),
@@ -77,7 +79,7 @@ pub(crate) fn add_pod(pod: &Field<'_>, base: &str, found: &mut Definitions) {
             containers,
             shares_cgroups: pod.get("legacySharedCgroups").is_on(),
         }),
-        ..Task::default()
+        ..networked
     };
     let backoff = ["backoff", "backoffFactor", "maxLaunchDelay"];
     let service = Service {
@@ -85,7 +87,7 @@ pub(crate) fn add_pod(pod: &Field<'_>, base: &str, found: &mut Definitions) {
         health_checks: shared.health_checks,
         rollout: app::rollout(&scheduling.get("upgrade"), &task),
         backoff: app::backoff(&scheduling.get("backoff"), backoff),
-        unreachable: app::unreachable(&scheduling),
+        unreachable: app::unreachable(&scheduling, &task),
         kill_order: app::kill_order(&scheduling),
         ..Service::default()
     };
@@ -108,7 +110,7 @@ fn count(scaling: &Field<'_>) -> Count {
     scaling.get("kind").choice(&[("fixed", ())]);
     scaling
         .get("maxInstances")
-        .ignore("only 'instances' sets their number");
+        .only_echo("only 'instances' sets their number");
     Count::Fixed(scaling.get("instances").gives("count").whole().unwrap_or(1))
 }
 
@@ -121,7 +123,7 @@ fn resources(field: &Field<'_>, usual: Resources) -> Resources {
     }
 }
 
-fn volume(field: &Field<'_>, secrets: &Secrets) -> Option<Volume> {
+fn volume(field: &Field<'_>, secrets: &Secrets, disks: &mut Disks) -> Option<Volume> {
     let is_plain = |it: &str| !it.contains('/') && !matches!(it, "" | "." | "..");
     let name = field.get("name").required();
     let name = name.parse("a name without '/'", |it| {
@@ -131,7 +133,7 @@ fn volume(field: &Field<'_>, secrets: &Secrets) -> Option<Volume> {
     let source = match sources.each_ref().map(|it| it.is_set().then_some(it)) {
         [None, None, None] => VolumeSource::Host(format!("{EPHEMERAL_FOLDER}/{}", name.as_ref()?)),
         [Some(host), None, None] => VolumeSource::Host(host.text()?),
-        [None, Some(disk), None] => container::persistent(disk)?,
+        [None, Some(disk), None] => container::persistent(disk, name.clone()?, disks)?,
         [None, None, Some(key)] => VolumeSource::Secret(app::secret(key, secrets)?),
         _ => {
             field.refuse("may have only one of host, persistent and secret");
@@ -151,8 +153,7 @@ fn read_container(field: &Field<'_>, index: usize, shared: &mut Shared) -> PodCo
             .get(key)
             .gives(&format!("containers/{index}/{model_path}"))
     };
-    field.get("linuxInfo").forbid(container::NO_LINUX_INFO);
-    app::report_tty_and_check(field);
+    field.get("check").only_echo(app::NO_CHECK);
     let first_port = shared.ports.len();
     for it in field.get("endpoints").items() {
         let it = it.gives(&format!("ports/{}", shared.ports.len()));
@@ -189,6 +190,8 @@ fn read_container(field: &Field<'_>, index: usize, shared: &mut Shared) -> PodCo
             .get("lifecycle")
             .get("killGracePeriodSeconds")
             .duration(),
+        tty: app::tty(field),
+        linux: container::linux(get("linuxInfo", "linux")),
         ..Task::default()
     };
     PodContainer {
@@ -201,7 +204,8 @@ fn read_container(field: &Field<'_>, index: usize, shared: &mut Shared) -> PodCo
 }
 
 fn command(exec: &Field<'_>) -> Command {
-    let (command, overrides) = (exec.get("command"), exec.get("overrideEntrypoint").is_on());
+    let (command, overrides) = (exec.get("command"), exec.get("overrideEntrypoint"));
+    overrides.echo(overrides.flag());
     let (shell, argv) = (command.get("shell").filled(), command.get("argv"));
     let arguments = argv.texts();
     match (shell, arguments.first().cloned()) {
@@ -210,7 +214,7 @@ fn command(exec: &Field<'_>) -> Command {
             Command::Shell(text)
         }
         (None, None) => Command::OfImage,
-        (None, Some(program)) if overrides => Command::Program { program, arguments },
+        (None, Some(program)) if overrides.is_on() => Command::Program { program, arguments },
         (None, Some(_)) => Command::Arguments(arguments),
     }
 }
@@ -220,7 +224,7 @@ fn image(field: &Field<'_>, secrets: &Secrets) -> Container {
         return in_mesos();
     }
     field.get("kind").choice(&[("DOCKER", ())]);
-    field.get("labels").ignore("only AppC images have them");
+    field.get("labels").only_echo("only AppC images have them");
     Container {
         image: field.get("id").required().text(),
         force_pull: field.get("forcePull").is_on(),
@@ -230,7 +234,6 @@ fn image(field: &Field<'_>, secrets: &Secrets) -> Container {
 }
 
 fn endpoint(field: &Field<'_>, network: &Network) -> Port {
-    field.skip(&["networkNames"]); // There is only one network to name.
     // Marathon's own examples name the protocol above TCP.
     let known = [
         ("tcp", "tcp"),
@@ -238,7 +241,8 @@ fn endpoint(field: &Field<'_>, network: &Network) -> Port {
         ("http", "tcp"),
         ("https", "tcp"),
     ];
-    let listed = field.get("protocol").one_or_more();
+    let (list, listed) = (field.get("protocol"), field.get("protocol").one_or_more());
+    list.echo(list.value.is_array().then(|| list.texts()));
     let listed = Vec::from_iter(listed.iter().filter_map(|it| it.choice(&known)));
     let protocol = match (listed.contains(&"udp"), listed.contains(&"tcp")) {
         (true, true) => "udp,tcp",
@@ -248,6 +252,7 @@ fn endpoint(field: &Field<'_>, network: &Network) -> Port {
     let inner = field.get("containerPort");
     let container = match network {
         Network::Host => {
+            inner.echo(inner.value.as_u64());
             inner.ignore("the pod is in the host's network; see 'hostPort'");
             0
         }
@@ -257,9 +262,10 @@ fn endpoint(field: &Field<'_>, network: &Network) -> Port {
         name: field.get("name").required().text(),
         protocol: protocol.to_owned(),
         labels: field.get("labels").text_map(),
-        host: container::host_port(field, network),
+        host: network::host_port(field, network),
         container,
-        service: 0,
+        networks: field.get("networkNames").texts(),
+        ..Port::default()
     }
 }
 
@@ -287,6 +293,8 @@ fn probe(check: &Field<'_>, ports: &[Port]) -> Probe {
             Command::OfImage => String::new(),
             Command::Shell(text) => text,
             Command::Arguments(arguments) | Command::Program { arguments, .. } => {
+                let written = serde_json::json!({"argv": arguments});
+                exec.get("command").echo(Some(written));
                 let quote = |word: &String| format!("'{}'", word.replace('\'', r"'\''"));
                 Vec::from_iter(arguments.iter().map(quote)).join(" ")
             }

@@ -4,8 +4,8 @@ use scheduler_core::spec::{Kind, Rollout, Spec};
 use scheduler_core::state::Workload;
 use serde_json::Value;
 
-use super::{read_app, write_app};
-use crate::{Definitions, Finding};
+use super::write_app;
+use crate::{Definitions, Finding, Settings, written};
 
 /// Fields of an update, each with the stored field that it replaces besides itself.
 const REPLACED: &[(&str, &str)] = &[
@@ -23,31 +23,65 @@ const REPLACED: &[(&str, &str)] = &[
 ///
 /// Returns the mistakes.
 pub fn read_update(old: &Workload, update: &Value) -> Result<Definitions, Vec<Finding>> {
-    let stored = write_app::app(old, &old.current);
-    let mut merged = stored.clone();
-    let (Some(fields), Some(changes)) = (merged.as_object_mut(), update.as_object()) else {
-        return read_app(update);
-    };
-    let is_given = |path: &str| update.pointer(path).is_some_and(|it| !it.is_null());
-    for (path, replaced) in REPLACED {
-        // Clients send `"args": []` or `"cmd": ""` for a field that they don't use.
-        let is_unused = matches!(*path, "/args" | "/cmd" | "/ipAddress")
-            && update
-                .pointer(path)
-                .is_some_and(|it| matches!(&*it.to_string(), "[]" | "{}" | "\"\""));
-        if is_given(path) && !is_unused {
-            fields.remove(*replaced);
-        }
-    }
-    let changes = changes.iter().filter(|(_, value)| !value.is_null());
-    fields.extend(changes.map(|(key, value)| (key.clone(), value.clone())));
-    let mut found = read_app(&merged)?;
+    Settings::default().read_update(old, update)
+}
 
-    let is_same = |key: &str| merged.get(key) == stored.get(key);
-    for definition in &mut found.workloads {
-        keep_short_form(&mut definition.spec, old, is_same);
+impl Settings {
+    /// Reads an update as [`read_update`] does, with these settings.
+    ///
+    /// # Errors
+    ///
+    /// Returns the mistakes.
+    pub fn read_update(&self, old: &Workload, update: &Value) -> Result<Definitions, Vec<Finding>> {
+        let stored = write_app::app(old, &old.current);
+        let mut merged = stored.clone();
+        let (Some(fields), Some(changes)) = (merged.as_object_mut(), update.as_object()) else {
+            return self.read_app(update);
+        };
+        let is_given = |path: &str| update.pointer(path).is_some_and(|it| !it.is_null());
+        for (path, replaced) in REPLACED {
+            // Clients send `"args": []` or `"cmd": ""` for a field that they don't use.
+            let is_unused = matches!(*path, "/args" | "/cmd" | "/ipAddress")
+                && update
+                    .pointer(path)
+                    .is_some_and(|it| matches!(&*it.to_string(), "[]" | "{}" | "\"\""));
+            if is_given(path) && !is_unused {
+                fields.remove(*replaced);
+            }
+        }
+        let discovered = update.pointer("/ipAddress/discovery/ports/0");
+        if let Some(Value::Object(container)) = discovered.and(fields.get_mut("container")) {
+            container.remove("portMappings");
+        }
+        // The ports of the host's network would be added to those of the mappings.
+        if ["/container/portMappings", "/container/docker/portMappings"]
+            .into_iter()
+            .any(is_given)
+            && leaves_host(update)
+        {
+            fields.remove("portDefinitions");
+        }
+        let changes = changes.iter().filter(|(_, value)| !value.is_null());
+        fields.extend(changes.map(|(key, value)| (key.clone(), value.clone())));
+        let mut found = self.read_app(&merged)?;
+        // The stored fields were reported when they were set.
+        found.warnings.retain(|it| {
+            let key = it.path.split(['/', '(']).nth(1).unwrap_or_default();
+            update.get(key).is_some() || stored.get(key).is_none()
+        });
+
+        let is_same = |key: &str| merged.get(key) == stored.get(key);
+        for definition in &mut found.workloads {
+            keep_short_form(&mut definition.spec, old, is_same);
+        }
+        Ok(found)
     }
-    Ok(found)
+}
+
+fn leaves_host(update: &Value) -> bool {
+    let modes = ["/networks/0/mode", "/container/docker/network"].map(|it| update.pointer(it));
+    let mode = modes.into_iter().flatten().find_map(Value::as_str);
+    mode.is_some_and(|it| !it.eq_ignore_ascii_case("host"))
 }
 
 /// Restores the settings of the short form that Marathon's JSON lacks or rounds.
@@ -89,5 +123,7 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
     if is_same("taskKillGracePeriodSeconds") {
         spec.task.kill_grace = old.spec().task.kill_grace;
     }
-    spec.notes.clone_from(&old.spec().notes);
+    let notes = old.spec().notes.clone().into_iter();
+    spec.notes
+        .extend(notes.filter(|it| !written::is_field(&it.0)));
 }

@@ -7,14 +7,16 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use scheduler_core::spec::{
-    Checker, Command, Count, Engine, EnvValue, Fetch, HealthCheck, HostPort, KillOrder, Network,
-    Port, PortRef, Probe, ReadinessCheck, Service, Task, Volume, VolumeSource,
+    Checker, Command, Count, DiskChoice, Engine, EnvValue, Fetch, HealthCheck, HostPort, IpcMode,
+    KillOrder, Network, Port, PortRef, Probe, ReadinessCheck, Service, Spec, Task, Volume,
+    VolumeSource,
 };
 use scheduler_core::state::{Revision, Workload};
 use serde_json::{Map, Value, json};
 
+use super::container::DISK_KINDS;
 use super::{id, without_nulls};
-use crate::constraints;
+use crate::{constraints, written};
 
 /// Writes a time in whole seconds, rounded up. One fraction would make Traefik drop all apps.
 pub(crate) fn seconds(time: Duration) -> u64 {
@@ -31,17 +33,24 @@ pub(crate) fn extended(mut object: Value, more: Value) -> Value {
 
 /// Writes one version of a service.
 pub fn app(workload: &Workload, revision: &Revision) -> Value {
-    let (task, version) = (&revision.spec.task, revision.version.to_string());
-    let mut app = json!({
+    let (spec, version) = (&revision.spec, revision.version.to_string());
+    let state = json!({
         "id": id(&workload.name),
         "version": version,
         "versionInfo": {"lastScalingAt": version, "lastConfigChangeAt": revision.config.to_string()},
     });
-    app = extended(extended(app, task_fields(task)), port_fields(task));
-    match revision.spec.service() {
-        Some(service) => extended(app, service_fields(service, task, workload.wanted)),
-        None => app,
-    }
+    extended(
+        state,
+        written::restore(definition(spec, workload.wanted), spec),
+    )
+}
+
+/// Writes an app from its model alone. `wanted` is the number of its agents, if it runs on each.
+pub(super) fn definition(spec: &Spec, wanted: u32) -> Value {
+    let task = &spec.task;
+    let service = spec.service().map(|it| service_fields(it, task, wanted));
+    let app = extended(without_nulls(task_fields(task)), port_fields(task));
+    extended(app, service.unwrap_or_default())
 }
 
 fn task_fields(task: &Task) -> Value {
@@ -70,6 +79,7 @@ fn task_fields(task: &Task) -> Value {
         "constraints": constraints::write(&task.constraints, "IS"),
         "acceptedResourceRoles": (!task.accepted_roles.is_empty()).then_some(&task.accepted_roles),
         "taskKillGracePeriodSeconds": task.kill_grace.map(seconds),
+        "tty": task.tty.then_some(true),
     })
 }
 
@@ -96,10 +106,17 @@ pub(super) fn limits(task: &Task) -> Option<Value> {
 }
 
 pub(super) fn networks(task: &Task) -> Value {
+    let write = |mode: &str, name: Option<&str>, labels: &BTreeMap<String, String>| {
+        let labels = (!labels.is_empty()).then_some(labels);
+        without_nulls(json!({"mode": mode, "name": name, "labels": labels}))
+    };
+    let named = task.named_networks();
     match &task.network {
-        Network::Host => json!([{"mode": "host"}]),
-        Network::Bridge => json!([{"mode": "container/bridge"}]),
-        Network::Named(name) => json!([{"mode": "container", "name": name}]),
+        Network::Host => json!([write("host", None, &task.network_labels)]),
+        Network::Bridge => json!([write("container/bridge", None, &task.network_labels)]),
+        Network::Named(_) => named
+            .map(|it| write("container", Some(it.0), it.1))
+            .collect(),
     }
 }
 
@@ -120,11 +137,11 @@ fn port_fields(task: &Task) -> Value {
     let is_required = task
         .ports
         .iter()
-        .any(|it| matches!(it.host, HostPort::Fixed(_)));
+        .any(|it| it.wants_service_port || matches!(it.host, HostPort::Fixed(_)));
     let definition = |port: &Port| {
         let number = match port.host {
             HostPort::Fixed(number) => number,
-            _ if is_required => 0,
+            _ if is_required && !port.wants_service_port => 0,
             _ => port.service,
         };
         described(port, json!({"port": number}))
@@ -140,8 +157,12 @@ fn port_fields(task: &Task) -> Value {
 }
 
 fn described(port: &Port, numbers: Value) -> Value {
-    let description = json!({"name": port.name, "protocol": port.protocol, "labels": port.labels});
+    let description = json!({"name": port.name, "protocol": port.protocol, "labels": port.labels, "networkNames": network_names(port)});
     extended(without_nulls(numbers), description)
+}
+
+pub(super) fn network_names(port: &Port) -> Option<&[String]> {
+    (!port.networks.is_empty()).then_some(&port.networks)
 }
 
 pub(crate) fn mappings(task: &Task) -> Option<Value> {
@@ -187,17 +208,39 @@ fn container(task: &Task) -> Option<Value> {
             "type": engine(task),
             "docker": image(task),
             "portMappings": mappings(task),
-            "volumes": task.volumes.iter().map(volume).collect::<Value>(),
+            "volumes": task.volumes.iter().map(|it| volume(it, task)).collect::<Value>(),
+            "linuxInfo": linux(task),
         }))
     })
 }
 
-pub(crate) fn volume(volume: &Volume) -> Value {
+pub(super) fn linux(task: &Task) -> Option<Value> {
+    let linux = task.linux.as_ref()?;
+    let seccomp = json!({"profileName": linux.seccomp_profile, "unconfined": linux.unconfined});
+    let has_seccomp = linux.unconfined || linux.seccomp_profile.is_some();
+    let mode = linux.ipc.map(|mode| match mode {
+        IpcMode::Private => "PRIVATE",
+        IpcMode::ShareParent => "SHARE_PARENT",
+    });
+    Some(without_nulls(json!({
+        "seccomp": has_seccomp.then(|| without_nulls(seccomp)),
+        "ipcInfo": mode.map(|it| without_nulls(json!({"mode": it, "shmSize": linux.shm_megabytes}))),
+    })))
+}
+
+pub(super) fn persistent(megabytes: u64, disk: &DiskChoice) -> Value {
+    json!({"persistent": without_nulls(json!({
+        "type": DISK_KINDS.iter().find(|it| it.1 == disk.kind).map(|it| it.0),
+        "size": megabytes,
+        "maxSize": disk.max_megabytes,
+        "constraints": constraints::write(&disk.constraints, "IS"),
+    }))})
+}
+
+fn volume(volume: &Volume, task: &Task) -> Value {
     let source = match &volume.source {
         VolumeSource::Host(path) => json!({"hostPath": path}),
-        VolumeSource::Persistent { megabytes } => {
-            json!({"persistent": {"type": "root", "size": megabytes}})
-        }
+        VolumeSource::Persistent { megabytes } => persistent(*megabytes, task.disk_of(volume)),
         VolumeSource::Secret(name) => json!({"secret": name}),
         VolumeSource::External {
             name,
@@ -211,8 +254,12 @@ pub(crate) fn volume(volume: &Volume) -> Value {
             json!({"external": {"name": name, "provider": "dvdi", "options": options}})
         }
     };
+    extended(source, place(volume))
+}
+
+pub(crate) fn place(volume: &Volume) -> Value {
     let mode = if volume.read_only { "RO" } else { "RW" };
-    extended(source, json!({"containerPath": volume.path, "mode": mode}))
+    json!({"containerPath": volume.path, "mode": mode})
 }
 
 pub(super) fn service_fields(service: &Service, task: &Task, wanted: u32) -> Value {

@@ -11,33 +11,43 @@ use serde_json::{Value, json};
 
 use super::pod::EPHEMERAL_FOLDER;
 use super::write_app::{self, extended};
+use super::write_state::local_volumes;
 use super::{id, without_nulls};
-use crate::constraints;
+use crate::{constraints, written};
 
 /// Writes one version of a pod.
 pub fn pod(workload: &Workload, revision: &Revision) -> Value {
-    let (spec, task) = (&revision.spec, &revision.spec.task);
+    let spec = &revision.spec;
+    let state = json!({"id": id(&workload.name), "version": revision.version.to_string()});
+    extended(
+        state,
+        written::restore(definition(spec, workload.wanted), spec),
+    )
+}
+
+/// Writes a pod from its model alone.
+pub(super) fn definition(spec: &Spec, wanted: u32) -> Value {
+    let task = &spec.task;
     let containers = task.containers().iter().map(|it| container(it, spec));
     let executor = task.resources;
     let fields = without_nulls(json!({
-        "id": id(&workload.name),
-        "version": revision.version.to_string(),
+        "linuxInfo": write_app::linux(task),
         "labels": task.labels,
         "user": task.user,
         "environment": write_app::env(task),
         "secrets": write_app::secrets(task),
         "containers": containers.collect::<Value>(),
-        "volumes": task.volumes.iter().map(volume).collect::<Value>(),
+        "volumes": task.volumes.iter().map(|it| volume(it, task)).collect::<Value>(),
         "networks": write_app::networks(task),
         "executorResources": {"cpus": executor.cpus, "mem": executor.mem, "disk": executor.disk},
         "legacySharedCgroups": task.pod.as_ref().and_then(|it| it.shares_cgroups.then_some(true)),
     }));
-    let settings = spec.service().map(|it| scheduling(it, task, workload));
+    let settings = spec.service().map(|it| scheduling(it, task, wanted));
     extended(fields, settings.unwrap_or_default())
 }
 
-fn scheduling(service: &Service, task: &Task, workload: &Workload) -> Value {
-    let mut app = write_app::service_fields(service, task, workload.wanted);
+fn scheduling(service: &Service, task: &Task, wanted: u32) -> Value {
+    let mut app = write_app::service_fields(service, task, wanted);
     let mut take = |key: &str| app.get_mut(key).map(Value::take);
     json!({
         "scaling": {"kind": "fixed", "instances": take("instances")},
@@ -58,13 +68,14 @@ fn scheduling(service: &Service, task: &Task, workload: &Workload) -> Value {
     })
 }
 
-fn volume(Volume { path, source, .. }: &Volume) -> Value {
-    let source = match source {
+fn volume(volume: &Volume, pod: &Task) -> Value {
+    let path = &volume.path;
+    let source = match &volume.source {
         VolumeSource::Host(host) if *host != format!("{EPHEMERAL_FOLDER}/{path}") => {
             json!({"host": host})
         }
         VolumeSource::Persistent { megabytes } => {
-            json!({"persistent": {"type": "root", "size": megabytes}})
+            write_app::persistent(*megabytes, pod.disk_of(volume))
         }
         VolumeSource::Secret(name) => json!({"secret": name}),
         VolumeSource::Host(_) | VolumeSource::External { .. } => json!({}),
@@ -114,6 +125,8 @@ fn container(container: &PodContainer, spec: &Spec) -> Value {
         "volumeMounts": mounts.collect::<Value>(),
         "artifacts": write_app::fetch(&task.fetch),
         "labels": task.labels,
+        "tty": task.tty.then_some(true),
+        "linuxInfo": write_app::linux(task),
         "lifecycle": task.kill_grace.map(|it| json!({"killGracePeriodSeconds": it.as_secs_f64()})),
     }))
 }
@@ -129,6 +142,7 @@ fn endpoint(port: &Port, pod: &Task) -> Value {
         },
         "protocol": Vec::from_iter(port.protocols()),
         "labels": port.labels,
+        "networkNames": write_app::network_names(port),
     }))
 }
 
@@ -162,7 +176,10 @@ pub fn pod_status(workload: &Workload, now: Timestamp) -> Value {
         let instance = it.task_id.rsplitn(3, '.').last();
         json!({"instanceID": instance, "terminatedAt": it.time.to_string(), "message": it.message})
     });
-    let instances = workload.tasks().map(|it| pod_instance(workload, it, now));
+    let instances = workload
+        .instances
+        .values()
+        .map(|it| pod_instance(workload, it, now));
     let fields = json!({
         "id": id(&workload.name),
         "spec": pod(workload, &workload.current),
@@ -215,6 +232,7 @@ pub fn pod_instance(workload: &Workload, instance: &Instance, now: Timestamp) ->
         "resources": resources(pod.total_resources()),
         "networks": [without_nulls(json!({"name": name, "addresses": instance.addresses}))],
         "containers": containers.collect::<Value>(),
+        "localVolumes": local_volumes(workload, instance),
         "specReference": format!("/v2/pods/{}::versions/{}", workload.name, instance.version),
     });
     extended(times(changed(instance), now), fields)

@@ -25,7 +25,7 @@ fn time(time: Option<Timestamp>) -> Option<String> {
 /// Writes a service with its state.
 pub fn app_with_state(workload: &Workload, embed: Embed) -> Value {
     let counts = workload.counts();
-    let tasks = workload.tasks().map(|it| task(workload, it));
+    let tasks = workload.instances.values().map(|it| task(workload, it));
     let state = json!({
         "tasksStaged": counts.staged,
         "tasksRunning": counts.running,
@@ -103,7 +103,7 @@ fn readiness(workload: &Workload) -> Value {
     results.collect()
 }
 
-/// Writes an instance's task.
+/// Writes an instance's task. One that only keeps its volumes has no ports, times and results.
 pub fn task(workload: &Workload, instance: &Instance) -> Value {
     // Traefik sends requests to every `TASK_RUNNING`, healthy or not. So unlike in Marathon, a task
     // is starting until each of its health checks has passed once.
@@ -124,22 +124,38 @@ pub fn task(workload: &Workload, instance: &Instance) -> Value {
         }))
     };
     let ports = &workload.spec_of(instance).task.ports;
-    without_nulls(json!({
+    let stopped = without_nulls(json!({
         "id": instance.task_id,
         "appId": id(&workload.name),
         "host": instance.agent.host,
         "slaveId": instance.agent.id,
         "region": instance.agent.attributes.get("@region"),
         "zone": instance.agent.attributes.get("@zone"),
-        "ports": instance.ports.iter().flatten().collect::<Vec<_>>(),
+        "ports": [],
         "servicePorts": ports.iter().map(|it| it.service).collect::<Value>(),
-        "ipAddresses": ip_addresses(instance),
+        "ipAddresses": [],
         "state": phase.task_state().as_str_name(),
+        "healthCheckResults": [],
+        "localVolumes": local_volumes(workload, instance),
+    }));
+    if phase == Phase::Idle {
+        return stopped;
+    }
+    let running = json!({
+        "ports": instance.ports.iter().flatten().collect::<Vec<_>>(),
+        "ipAddresses": ip_addresses(instance),
         "stagedAt": instance.staged.to_string(),
         "startedAt": time(instance.started),
         "version": instance.version.to_string(),
         "healthCheckResults": instance.health.iter().filter_map(result).collect::<Value>(),
-    }))
+    });
+    extended(stopped, running)
+}
+
+/// Writes an instance's persistent volumes. The `persistenceId` is the name of the folder on its agent.
+pub(super) fn local_volumes(workload: &Workload, instance: &Instance) -> Value {
+    let write = |(path, volume)| json!({"runSpecId": id(&workload.name), "containerPath": path, "uuid": volume, "persistenceId": volume});
+    instance.volumes.iter().map(write).collect()
 }
 
 /// Writes the addresses of an instance's container.

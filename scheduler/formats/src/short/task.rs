@@ -59,7 +59,7 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
         constraints,
         accepted_roles: Vec::new(),
         kill_grace: field.get("kill_grace").duration(),
-        pod: None,
+        ..Task::default()
     }
 }
 

@@ -99,7 +99,6 @@ fn mistakes_in_a_pod_have_their_path() {
             r#""kind": "APPC""#,
             "/containers(0)/image/kind must be one of DOCKER",
         ),
-        (r#""name": "overlay","#, "", "/networks(0)/name is required"),
         (
             r#""cpus": 0.2, "mem": 64"#,
             r#""mem": 1"#,

@@ -3,7 +3,7 @@
 use serde_json::json;
 use tests::http;
 
-use super::{Site, assert_has};
+use super::{Site, assert_has, eventually};
 
 #[test]
 fn errors_and_warnings_have_marathons_form() {
@@ -138,4 +138,89 @@ fn a_group_returns_to_a_version_and_apps_have_statistics() {
     assert_eq!(site.get("/v2/groups/shop/versions"), json!([third]));
     let gone = site.call("PUT", "/v2/groups/shop", &json!({"version": second}));
     assert_eq!(gone.status, 404);
+}
+
+#[test]
+fn an_update_of_a_group_keeps_at_any_depth_what_it_does_not_list() {
+    let site = Site::start(28_100);
+    let app = |id: &str| json!({"id": id, "cmd": "x", "instances": 0});
+    let ids_after = |groups: serde_json::Value| {
+        let answer = site.call("PUT", "/v2/groups/shop", &json!({"groups": groups}));
+        assert_eq!(answer.status, 200, "{}", answer.text());
+        site.wait_for_deployments();
+        let apps = site.get("/v2/apps")["apps"].take();
+        let ids = apps
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|it| it["id"].as_str().unwrap());
+        Vec::from_iter(ids).join(" ")
+    };
+    let data =
+        json!({"id": "data", "apps": [app("a")], "groups": [{"id": "old", "apps": [app("b")]}]});
+    let front = json!({"id": "front", "dependencies": ["../data"], "apps": [app("c")]});
+    let all = ids_after(json!([data, front]));
+    assert_eq!(all, "/shop/data/a /shop/data/old/b /shop/front/c");
+    assert_eq!(ids_after(json!([{"id": "data"}, {"id": "front"}])), all);
+    assert_eq!(
+        site.get("/v2/groups/shop/front")["dependencies"],
+        json!(["/shop/data"])
+    );
+    assert_eq!(
+        ids_after(json!([{"id": "data", "apps": []}])),
+        "/shop/data/old/b"
+    );
+    assert_eq!(ids_after(json!([{"id": "data", "groups": []}])), "");
+}
+
+#[test]
+fn a_stopped_instance_is_listed_with_its_volume_and_can_be_wiped() {
+    let site = Site::start(28_200);
+    let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 10}});
+    let app =
+        json!({"cmd": "exec sleep 600", "portDefinitions": [], "container": {"volumes": [volume]}});
+    let task_after = |body: &serde_json::Value| {
+        assert!(site.call("PUT", "/v2/apps/db", body).status < 300);
+        site.wait_for_deployments();
+        site.get("/v2/apps/db/tasks")["tasks"][0].take()
+    };
+    let (running, stopped) = (task_after(&app), task_after(&json!({"instances": 0})));
+    assert_eq!(running["localVolumes"][0]["containerPath"], "data");
+    assert_eq!(
+        (&stopped["localVolumes"], &stopped["state"]),
+        (&running["localVolumes"], &json!("TASK_KILLED"))
+    );
+    let path = format!(
+        "/v2/apps/db/tasks/{}?wipe=true",
+        stopped["id"].as_str().unwrap()
+    );
+    assert_eq!(site.call("DELETE", &path, &json!(null)).status, 200);
+    eventually("the instance is gone", || {
+        site.get("/v2/tasks")["tasks"] == json!([])
+    });
+}
+
+#[test]
+fn a_one_off_runs_each_time_that_it_is_posted_and_gets_its_arguments() {
+    let site = Site::start(28_300);
+    let (path, file) = (
+        "/v1/scheduler/job/Report%20%231",
+        site.cluster.folder.path().join("out"),
+    );
+    let command = format!("printf '<%s>' >> {} a # note\n", file.display());
+    let job = json!({"name": "Report #1", "command": command, "schedule": "R1//PT0S", "disk": 1});
+    let wait_for =
+        |count: u8| eventually("the job runs", || site.get(path)["successCount"] == count);
+    for count in 1..=2 {
+        assert_eq!(site.call("POST", "/scheduler/iso8601", &job).status, 204);
+        wait_for(count);
+    }
+    let run = format!("{path}?arguments=b%3B%20%22%24(c)%20d%22");
+    assert_eq!(site.call("PUT", &run, &json!(null)).status, 204);
+    wait_for(3);
+    assert_eq!(
+        std::fs::read_to_string(file).unwrap(),
+        "<a><a><a><b;><$(c) d>"
+    );
+    assert_has(&http::get(site.address, "/").text(), "ui/Report%20%231");
 }

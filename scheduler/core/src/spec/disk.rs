@@ -1,0 +1,42 @@
+//! The disks on which persistent volumes are created.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Constraint, Task, Volume};
+
+/// The disk that a new persistent volume needs.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiskChoice {
+    /// Its kind.
+    pub kind: DiskKind,
+    /// The size of the largest mount disk that the volume may take.
+    pub max_megabytes: Option<u64>,
+    /// Patterns for the field `path`, which is the disk's folder on the agent.
+    pub constraints: Vec<Constraint>,
+}
+
+/// The kinds of disks that agents offer.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DiskKind {
+    /// The disk of the agent's work directory.
+    #[default]
+    Root,
+    /// Another disk, which volumes share.
+    Path,
+    /// Another disk, which one volume takes as a whole.
+    Mount,
+}
+
+static ROOT_DISK: DiskChoice = DiskChoice {
+    kind: DiskKind::Root,
+    max_megabytes: None,
+    constraints: Vec::new(),
+};
+
+impl Task {
+    /// Returns the disk for one of its persistent volumes.
+    pub fn disk_of(&self, volume: &Volume) -> &DiskChoice {
+        self.disks.get(&volume.path).unwrap_or(&ROOT_DISK)
+    }
+}
