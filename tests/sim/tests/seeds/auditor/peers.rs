@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use super::{Findings, Invariant, Sight};
 
-/// Maximum number of bytes queued for one peer. An agent that returns sends all its unacknowledged
-/// updates at once, and again for each of its frameworks.
-const MAX_BYTES: usize = 256 << 10;
+/// Maximum number of bytes queued for one peer.
+const MAX_BYTES: usize = 128 << 10;
 
 pub struct Peers;
 

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use master_core::Snapshot;
-use messages::v1::TaskState;
 use model::Resource;
 use model::ids::{AgentId, FrameworkId};
 
@@ -39,9 +38,6 @@ impl Invariant for Resources {
         for (id, agent) in snapshot.agents.registered() {
             let mut all = agent.total_used() + agent.offered();
             all.unallocate();
-            if all.iter().any(Resource::is_persistent_volume) {
-                all -= &undone_volumes(snapshot, id, agent.total());
-            }
             // A shared volume may be given away many times.
             let has_volume = |volume: &Resource| {
                 let mut volumes = agent.total().iter().filter(|it| it.is_shared());
@@ -72,22 +68,6 @@ impl Invariant for Resources {
             }
         }
     }
-}
-
-/// Returns the volumes of staging tasks that their agent doesn't have. If the agent reregisters while
-/// an operation and a launch are on their way, the master undoes the one before the agent drops both.
-fn undone_volumes(
-    snapshot: &Snapshot,
-    agent: &AgentId,
-    total: &model::Resources,
-) -> model::Resources {
-    let frameworks = snapshot.frameworks.registered().values();
-    let tasks = frameworks.flat_map(|framework| framework.tasks().values());
-    let staging = tasks.filter(|it| it.agent() == agent && it.state() == TaskState::TaskStaging);
-    let resources = staging.flat_map(|task| task.resources().unallocated());
-    resources
-        .filter(|it| it.is_persistent_volume() && !total.contains_one(it))
-        .collect()
 }
 
 /// Returns the resources of active tasks and executors by agent and framework.

@@ -256,12 +256,12 @@ pub fn panics(seam: Seam<'_>, memory: &mut Memory) -> Fate {
     Passes
 }
 
-/// Sends each ping over a thousand times, even to agents that don't read.
+/// Sends each ping hundreds of times, even to agents that don't read.
 pub fn floods_its_agents(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(mail, message) = seam
         && let Some(ping) = message.downcast_ref::<PingSlaveMessage>()
     {
-        for _ in 0..1200 {
+        for _ in 0..600 {
             mail.node.send_unfiltered(mail.from, mail.to, *ping);
         }
     }
