@@ -6,6 +6,7 @@ pub mod drains;
 mod epochs;
 mod filters;
 mod gone;
+mod guarantees;
 mod lost;
 mod machines;
 mod mailboxes;
@@ -16,6 +17,7 @@ mod operations;
 mod panics;
 mod peers;
 mod quota;
+mod registrations;
 mod registry;
 mod removed;
 mod resources;
@@ -115,6 +117,8 @@ pub struct Auditor {
     operations: operations::Operations,
     volumes: volumes::Volumes,
     quota: quota::Quota,
+    guarantees: guarantees::Guarantees,
+    registrations: registrations::Registrations,
     drains: drains::Drains,
     last: Option<Arc<Snapshot>>,
     violations: Vec<String>,
@@ -125,7 +129,8 @@ macro_rules! each {
         each!(@ $auditor, $at, $invariant, $found, $ask,
             resources, offers, updates, tasks, filters, mailboxes, peers, panics,
             acknowledgements, gone, lost, machines, masters, obedience, epochs,
-            registry, removed, unreachable, operations, volumes, quota, drains);
+            registry, removed, unreachable, operations, volumes, quota, drains,
+            guarantees, registrations);
     };
     (@ $auditor:ident, $at:ident, $invariant:ident, $found:ident, $ask:expr, $($field:ident),+) => {$(
         {
@@ -171,6 +176,8 @@ impl Auditor {
             operations: operations::Operations::default(),
             volumes: volumes::Volumes::default(),
             quota: quota::Quota::default(),
+            guarantees: guarantees::Guarantees::default(),
+            registrations: registrations::Registrations::default(),
             drains: drains::Drains,
             last: None,
             violations: Vec::new(),

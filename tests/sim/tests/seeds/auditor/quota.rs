@@ -14,7 +14,7 @@ use runtime::Time;
 use super::{Findings, Invariant};
 
 /// Time in which offers may still arrive that the allocator made before a change.
-const SLACK: Duration = Duration::from_millis(200);
+pub(super) const SLACK: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
 pub struct Quota {
@@ -26,15 +26,32 @@ pub struct Quota {
 
 /// All that can take a role beyond its limit without an offer.
 #[derive(Default, PartialEq)]
-struct Basis {
+pub(super) struct Basis {
     master: String,
     limits: BTreeMap<Role, Limits>,
     /// The agents, with their last registration and their reservations.
     agents: Vec<(AgentId, Option<Time>, Resources)>,
 }
 
+impl Basis {
+    pub(super) fn of(snapshot: &Snapshot) -> Self {
+        let agents = snapshot.agents.registered().values().map(|it| {
+            let reserved = it.total().filter(|it| !it.is_unreserved());
+            (it.id().clone(), it.reregistered(), reserved)
+        });
+        let quotas = snapshot.quotas.iter();
+        Self {
+            master: snapshot.info.id.clone(),
+            limits: quotas
+                .map(|(role, it)| (role.clone(), it.limits.clone()))
+                .collect(),
+            agents: agents.collect(),
+        }
+    }
+}
+
 /// Returns the reservations of a role and its descendants, and the other resources that they hold.
-fn consumption(snapshot: &Snapshot, role: &Role) -> Quantities {
+pub(super) fn consumption(snapshot: &Snapshot, role: &Role) -> Quantities {
     let is_own = |owner: Option<&Role>| owner.is_some_and(|it| it.is_within(role));
     let mut sum = Quantities::new();
     for agent in snapshot.agents.registered().values() {
@@ -55,25 +72,7 @@ impl Invariant for Quota {
         if snapshot.quotas.is_empty() {
             return self.consumed.clear();
         }
-        let (quotas, agents) = (
-            snapshot.quotas.iter(),
-            snapshot.agents.registered().values(),
-        );
-        let basis = Basis {
-            master: snapshot.info.id.clone(),
-            limits: quotas
-                .map(|(role, it)| (role.clone(), it.limits.clone()))
-                .collect(),
-            agents: agents
-                .map(|it| {
-                    (
-                        it.id().clone(),
-                        it.reregistered(),
-                        it.total().filter(|it| !it.is_unreserved()),
-                    )
-                })
-                .collect(),
-        };
+        let basis = Basis::of(snapshot);
         if basis != self.basis || self.consumed.is_empty() {
             (self.basis, self.changed) = (basis, at);
         }

@@ -89,6 +89,8 @@ const BUGS: &[Planted] = planted![
 /// Bugs that need a cluster with teams.
 const TEAM_BUGS: &[Planted] = planted![
     teams::ignores_quota at 7 => "quota",
+    teams::ignores_guarantees at 3 => "guarantees",
+    teams::doubts_every_operation at 0 => "registrations",
     teams::keeps_the_old_total at 0 => "settled",
     teams::forgets_a_drain at 14 => "drains",
     teams::forgets_an_operation at 0 => "operations" | "drains",

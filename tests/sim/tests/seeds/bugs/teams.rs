@@ -3,24 +3,46 @@
 use agent_core::checkpoint::{Key, Record};
 use master_core::allocator::messages::Input;
 use messages::internal::{
-    AcknowledgeOperationStatusMessage, ApplyOperationMessage, DrainSlaveMessage,
+    AcknowledgeOperationStatusMessage, ApplyOperationMessage, DrainSlaveMessage, PingSlaveMessage,
     UpdateOperationStatusMessage,
 };
 use messages::v1::OperationState;
+use model::Quantities;
 
 use crate::seams::Fate::{self, Passes, Vanishes};
 use crate::seams::{Memory, Seam};
 
-/// The master tells the allocator of no quota.
+/// The master tells the allocator of guarantees, but of no limits.
 pub fn ignores_quota(seam: Seam<'_>, _: &mut Memory) -> Fate {
-    match seam {
-        Seam::Message(_, message)
-            if matches!(message.downcast_ref(), Some(Input::UpdateQuota(_))) =>
-        {
-            Vanishes
-        }
-        _ => Passes,
+    if let Seam::Message(_, message) = seam
+        && let Some(Input::UpdateQuota(message)) = message.downcast_mut()
+    {
+        message.quotas.values_mut().for_each(|it| it.limits.clear());
     }
+    Passes
+}
+
+/// The master tells the allocator of limits, but of no guarantees.
+pub fn ignores_guarantees(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Message(_, message) = seam
+        && let Some(Input::UpdateQuota(message)) = message.downcast_mut()
+    {
+        for quota in message.quotas.values_mut() {
+            quota.guarantees = Quantities::new();
+        }
+    }
+    Passes
+}
+
+/// The master makes an agent register again after each operation.
+pub fn doubts_every_operation(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Message(mail, message) = seam
+        && message.is::<AcknowledgeOperationStatusMessage>()
+    {
+        let ping = PingSlaveMessage { connected: false };
+        mail.node.send_unfiltered(mail.from, mail.to, ping);
+    }
+    Passes
 }
 
 /// The master doesn't tell the allocator of operators' reservations.
