@@ -50,6 +50,8 @@ pub(crate) struct Agent {
     accepted_updates: Vec<CallId>,
     /// Whether the agent's state is being written.
     is_writing: bool,
+    /// Sender that fires when all changes of the agent's state are written.
+    pub(crate) written: Option<oneshot::Sender<()>>,
     pub(crate) launch_trace: LaunchTrace,
     pub(crate) ports: Ports,
     pub(crate) files: FileRoots,
@@ -93,6 +95,7 @@ impl Agent {
             held: Default::default(),
             accepted_updates: Vec::new(),
             is_writing: false,
+            written: None,
             launch_trace: LaunchTrace::new(Arc::clone(&ports.containerizer)),
             ports,
             files,
@@ -170,6 +173,11 @@ impl Agent {
             let changes = self.core.take_changes();
             let effects = std::mem::take(&mut self.effects);
             let causes = std::mem::take(&mut self.causes);
+            if changes.is_empty()
+                && let Some(written) = self.written.take()
+            {
+                let _ = written.send(());
+            }
             if changes.is_empty() && effects.is_empty() {
                 return;
             }

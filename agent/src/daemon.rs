@@ -24,7 +24,7 @@ use crate::login::Login;
 use crate::options::Options;
 use crate::ports::Ports;
 
-/// Maximum time to send the agent's last messages.
+/// Maximum time to send the agent's last messages, or to write its last changes.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The settings of an agent that don't come from its own flags.
@@ -94,6 +94,14 @@ impl Running {
     pub fn leave(&self) {
         self.agent
             .call(|agent, context| agent.input(Input::Unregister, context));
+    }
+
+    /// Waits until the agent has written what it has received so far, unless its disk is too slow.
+    pub(crate) async fn written(&self) {
+        let (sender, written) = oneshot::channel();
+        self.agent
+            .call(move |agent, _| agent.written = Some(sender));
+        let _ = tokio::time::timeout(FLUSH_TIMEOUT, written).await;
     }
 
     /// Waits until the agent has ended and its last messages are sent. Can be cancelled and called

@@ -105,7 +105,7 @@ async fn clean_up(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Waits for the agent's end. SIGTERM and SIGINT end it at once. Its tasks go on, if their frameworks use
+/// Waits for the agent's end. SIGTERM and SIGINT end it after its next write. Its tasks go on, if their frameworks use
 /// checkpointing. SIGUSR1 lets it end all tasks and leave the cluster first.
 async fn end(mut running: Running) -> ExitReason {
     let (Ok(mut leave), Ok(mut interrupt), Ok(mut terminate)) = (
@@ -127,6 +127,8 @@ async fn end(mut running: Running) -> ExitReason {
         }
     }
     info!("exiting; tasks of frameworks with checkpointing go on (SIGUSR1 would end them)");
+    // The master has told its clients that their last operations are accepted.
+    running.written().await;
     ExitReason::Asked
 }
 
