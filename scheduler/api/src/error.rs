@@ -62,6 +62,7 @@ impl Error {
             | Refusal::UnknownVersion(_)
             | Refusal::UnknownDeployment(_)
             | Refusal::UnknownTask(_)
+            | Refusal::UnknownVolume(_)
             | Refusal::UnknownSecret(_) => error(404),
             Refusal::Exists(_) | Refusal::Stale(_) | Refusal::SecretInUse { .. } => error(409),
             Refusal::Locked(ids) => Self {

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use runtime::http::Response;
 use scheduler_core::request::{Change, Expect, Request};
-use scheduler_core::spec::{Count, Spec};
+use scheduler_core::spec::Spec;
 use scheduler_core::state::{Outcome, State, Workload};
-use scheduler_core::{Name, Version};
-use scheduler_formats::status::{DeploymentStatus, Evacuation, Receipt, Status};
+use scheduler_core::{Name, Timestamp, Version};
+use scheduler_formats::status::{DeploymentStatus, Evacuation, Receipt, Status, VolumeStatus};
 use scheduler_formats::{Definition, differences, similar_name};
 use serde_json::json;
 
@@ -39,7 +39,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
                 Some(version) => version,
                 None => previous_version(workload, state)?,
             };
-            change(Change::Rollback(workload.name.clone(), Some(version)))
+            change(Change::Revert(workload.name.clone(), Some(version)))
         }
         ("POST", ["trigger", path @ ..]) => Ok(receipt(
             Request::Trigger {
@@ -51,7 +51,20 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("POST", ["kill", path @ ..]) => {
             Ok(Reply::empty_after(Request::KillRuns(job(state, path)?)))
         }
-        ("POST", ["evacuate", agent]) => Ok(evacuate(agent.to_string())),
+        ("POST", ["abandon", path @ ..]) => {
+            Ok(Reply::empty_after(Request::Abandon(service(state, path)?)))
+        }
+        ("GET", ["evacuate", agent]) => ok(&Evacuation::new(state, agent, now)),
+        ("POST", ["evacuate", agent]) => Ok(evacuate(agent.to_string(), now)),
+        ("DELETE", ["evacuate", agent]) => Ok(Reply::empty_after(Request::EndEvacuation(
+            agent.to_string(),
+        ))),
+        ("GET", ["volumes"]) => ok(&Vec::from_iter(
+            state.workloads.values().flat_map(|it| VolumeStatus::of(it)),
+        )),
+        ("DELETE", ["volumes", id]) => {
+            Ok(Reply::empty_after(Request::DestroyVolume(id.to_string())))
+        }
         ("GET", ["deployments", id]) => {
             let deployment = state.deployment(&id.to_string());
             let unknown = || Error::new(404, format!("deployment '{id}' is not known"));
@@ -150,19 +163,9 @@ fn receipt(request: Request, changes: Vec<String>) -> Reply {
     })
 }
 
-fn evacuate(agent: String) -> Reply {
+fn evacuate(agent: String, now: Timestamp) -> Reply {
     Reply::after(Request::Evacuate(agent.clone()), move |_, state| {
-        let can_move = |it: &&Workload| {
-            let is_fixed = it
-                .spec()
-                .service()
-                .is_some_and(|it| it.count != Count::PerAgent);
-            is_fixed && !it.spec().task.has_persistent_volumes()
-        };
-        let tasks = state.services().filter(can_move).flat_map(Workload::tasks);
-        Response::json(&Evacuation {
-            left: tasks.filter(|it| it.agent.id == agent).count(),
-        })
+        Response::json(&Evacuation::new(state, &agent, now))
     })
 }
 

@@ -22,13 +22,15 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::state::{
-    Delay, Deployment, DeploymentId, Failure, Instance, Revision, Runs, Secret, State, Workload,
+    Delay, Deployment, DeploymentId, Failure, Instance, Revision, Runs, Secret, Stage, State,
+    Workload,
 };
 use crate::{Name, Timestamp, Version};
 
 /// Version of the records. Increase it with each change that an older scheduler would misread.
-/// Format 2 has added pods, logins for registries and the choice of either containerizer.
-const FORMAT: u32 = 2;
+/// Format 2 has added pods, logins for registries and the choice of either containerizer. Format 3
+/// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
+const FORMAT: u32 = 3;
 
 const HEADER_KEY: &str = "scheduler";
 
@@ -78,6 +80,11 @@ struct WorkloadRecord {
     current: Version,
     is_removed: bool,
     deployment: Option<DeploymentId>,
+    /// `None` before format 3.
+    #[serde(default)]
+    stage: Option<Stage>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    spares: Vec<String>,
     stable: Option<Version>,
     rollout_failures: u32,
     delay: Option<Delay>,
@@ -129,6 +136,8 @@ impl WorkloadRecord {
             current: workload.current.version,
             is_removed: workload.is_removed,
             deployment: workload.deployment.clone(),
+            stage: Some(workload.stage),
+            spares: workload.spares.clone(),
             stable: workload.stable,
             rollout_failures: workload.rollout_failures,
             delay: workload.delay,
@@ -141,12 +150,18 @@ impl WorkloadRecord {
 /// Returns all records of a state.
 pub fn dump(state: &State) -> Records {
     let all = state.workloads.keys().cloned().collect();
-    let writes = changes(&State::default(), state, &all).into_iter();
+    let writes = changes(&State::default(), state, &all, true).into_iter();
     writes.filter_map(|it| Some((it.key, it.value?))).collect()
 }
 
 /// Returns the writes that lead from `old` to `new`, in which only the `touched` workloads differ.
-pub(crate) fn changes(old: &State, new: &State, touched: &BTreeSet<Name>) -> Vec<Write> {
+/// A scheduler's first writes include the header, so that earlier releases refuse its records.
+pub(crate) fn changes(
+    old: &State,
+    new: &State,
+    touched: &BTreeSet<Name>,
+    is_first: bool,
+) -> Vec<Write> {
     let mut writes = Vec::new();
     for name in touched {
         let (old, new) = (old.workloads.get(name), new.workloads.get(name));
@@ -171,9 +186,7 @@ pub(crate) fn changes(old: &State, new: &State, touched: &BTreeSet<Name>) -> Vec
             value,
         });
     }
-    // The first write of all also stores the format.
-    let is_first = new.framework_id.is_none() && !writes.is_empty();
-    if is_first || Header::of(old) != Header::of(new) {
+    if (is_first && !writes.is_empty()) || Header::of(old) != Header::of(new) {
         writes.push(Write::json(HEADER_KEY.to_owned(), Some(&Header::of(new))));
     }
     writes
@@ -336,13 +349,15 @@ fn load_workload(
         instances.insert(instance.id.clone(), instance);
     }
     let current = revisions.get(&record.current).cloned();
-    Ok(Workload {
+    let mut workload = Workload {
         name,
         current: current.ok_or_else(|| damaged(key, "its current version is missing"))?,
         revisions,
         instances,
+        spares: record.spares,
         is_removed: record.is_removed,
         deployment: record.deployment,
+        stage: record.stage.unwrap_or(Stage::Done),
         stable: record.stable,
         rollout_failures: record.rollout_failures,
         delay: record.delay,
@@ -350,7 +365,40 @@ fn load_workload(
         runs: record.runs,
         wanted: 0,
         waiting: None,
-    })
+        obstacle: None,
+    };
+    if record.stage.is_none() {
+        migrate_workload(&mut workload, records)?;
+    }
+    Ok(workload)
+}
+
+/// Derives what a workload's record lacks before format 3. Steps were barriers then, and the oldest
+/// instances with volumes ran.
+fn migrate_workload(workload: &mut Workload, records: &Records) -> Result<(), RecordError> {
+    let stored = workload.deployment.as_ref();
+    let stored = stored.and_then(|id| records.get_key_value(&format!("deployment/{id}")));
+    if let Some((key, value)) = stored {
+        let deployment: Deployment = parse(key, value)?;
+        let mut steps = deployment.steps.iter().enumerate();
+        let own = steps.find_map(|(index, step)| {
+            let action = step.iter().find(|it| it.name == workload.name)?;
+            Some((index, action.before))
+        });
+        workload.stage = match own {
+            Some((index, before)) if index > deployment.step => Stage::Waiting {
+                before,
+                since: deployment.version,
+            },
+            Some((index, _)) if index == deployment.step => Stage::Started(deployment.step_started),
+            _ => Stage::Done,
+        };
+    }
+    let mut ranked = Vec::from_iter(workload.volume_holders());
+    ranked.sort_by_key(|instance| instance.created);
+    let surplus = ranked.iter().skip(workload.count() as usize);
+    workload.spares = surplus.rev().map(|it| it.id.clone()).collect();
+    Ok(())
 }
 
 fn parse<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T, RecordError> {

@@ -40,6 +40,14 @@ pub enum Request {
     /// available. Holds for a minute, so a client repeats it until the agent is empty. Instances with
     /// persistent volumes and those of per-agent services stay.
     Evacuate(String),
+    /// Ends the evacuation of the agent with this ID at once.
+    EndEvacuation(String),
+    /// Gives up the instances of a service that wait for their agents, so that others start. Their
+    /// volumes stay listed.
+    Abandon(Name),
+    /// Destroys the persistent volume with this ID, and the others of its instance. The instance must
+    /// not run.
+    DestroyVolume(String),
     /// Ends the backoff of a service.
     ResetDelay(Name),
     /// Makes a run of a job due now.
@@ -75,11 +83,15 @@ pub enum Change {
     Scale(Name, u32),
     /// Replaces all instances of a service.
     Restart(Name),
-    /// Returns to a version, by default the latest one that differs in more than its scale.
+    /// Restores a whole version, by default the latest one that differs in more than its scale.
     Rollback(Name, Option<Version>),
+    /// The same, but keeps the number of instances of a service, and whether a job is disabled.
+    Revert(Name, Option<Version>),
     /// Removes a workload, kills its tasks and destroys its persistent volumes. The children of a
     /// job inherit its parents or its schedule.
     Remove(Name),
+    /// The same, but leaves the volumes. A service of this name gets them back.
+    Retire(Name),
     /// Creates a group or sets its dependencies.
     PutGroup(Name, Vec<Name>),
     /// Removes a group and those below it. Their services need changes of their own.
@@ -146,6 +158,9 @@ pub enum Refusal {
     /// No task or instance has this ID.
     #[error("task '{0}' does not exist")]
     UnknownTask(String),
+    /// No instance has a volume with this ID.
+    #[error("volume '{0}' does not exist")]
+    UnknownVolume(String),
     /// No secret has this name.
     #[error("secret '{0}' does not exist")]
     UnknownSecret(Name),

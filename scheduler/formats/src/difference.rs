@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use scheduler_core::spec::Spec;
+use scheduler_core::spec::{Checker, Count, Kind, Spec};
 use serde_json::{Value, json};
 
 use crate::written;
@@ -13,6 +13,17 @@ pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
     let mut new = new.clone();
     new.task.keep_service_ports(&old.task);
     new.task.edition = old.task.edition;
+    if let (Kind::Service(new), Some(before)) = (&mut new.kind, old.service()) {
+        // Earlier releases have stored other values for these two, which users can't set or notice.
+        for (check, before) in new.health_checks.iter_mut().zip(&before.health_checks) {
+            if check.checker == Checker::Any {
+                check.checker = before.checker;
+            }
+        }
+        if old.task.has_persistent_volumes() && matches!(new.count, Count::Fixed(0 | 1)) {
+            new.rollout.min_healthy = before.rollout.min_healthy;
+        }
+    }
     let (old, new) = (settings(old), settings(&new));
     let paths: BTreeSet<_> = old.keys().chain(new.keys()).collect();
     let changed = paths.into_iter().filter(|it| old.get(*it) != new.get(*it));

@@ -1,16 +1,28 @@
 //! Summaries for people. The scheduler's own API sends them, and commands and pages show them.
 
+mod evacuation;
+mod volumes;
+
 use std::time::Duration;
 
 use scheduler_core::Timestamp;
 use scheduler_core::spec::{Command, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
-    ContainerTask, Deployment, Failure, FinishedRun, Instance, Outcome, Phase, RunResult, Shortage,
-    State, Waiting, Workload,
+    ContainerTask, Deployment, Failure, FinishedRun, Instance, Obstacle, Outcome, Phase, RunResult,
+    Shortage, State, Waiting, Workload,
 };
 use serde::{Deserialize, Serialize};
 
+pub use evacuation::Evacuation;
+pub use volumes::VolumeStatus;
+
 use crate::chronos::schedule_of;
+
+/// Time for which a missing instance waits for room before its service needs attention.
+const STUCK_DELAY: Duration = Duration::from_secs(60);
+
+/// Time for which a launch waits for its first offer before a summary says so.
+const OFFER_DELAY: Duration = Duration::from_secs(5);
 
 /// The state of a service or job.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -26,6 +38,8 @@ pub struct Status {
     pub is_troubled: bool,
     /// Why no agent could ever run it.
     pub never_fits: Option<String>,
+    /// The command that ends its wait, if only a human can decide that, with the condition for it.
+    pub advice: Option<String>,
     /// The ID of its deployment in progress.
     pub deployment: Option<String>,
     /// Whether it has persistent volumes.
@@ -42,6 +56,8 @@ pub struct Status {
     pub last_failure: Option<FailureStatus>,
     /// Its tasks. Only in the status of a single workload, as are the following lists.
     pub instances: Vec<InstanceStatus>,
+    /// Its persistent volumes.
+    pub volumes: Vec<VolumeStatus>,
     /// The versions that are kept, the latest first.
     pub versions: Vec<String>,
     /// A job's runs that have ended, the latest first.
@@ -106,7 +122,7 @@ pub struct DeploymentStatus {
     pub version: String,
     /// The names of its services.
     pub names: Vec<String>,
-    /// The state of those in its current step.
+    /// The state of those in its current step, and in the later ones.
     pub services: Vec<Status>,
     /// A task of its version that has failed.
     pub failure: Option<FailureStatus>,
@@ -124,13 +140,6 @@ pub struct Receipt {
     pub run: Option<u64>,
     /// Its changes, as lines of text.
     pub changes: Vec<String>,
-}
-
-/// The progress of moving instances off an agent.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct Evacuation {
-    /// Number of tasks on it that are yet to be replaced or to end.
-    pub left: usize,
 }
 
 /// Formats a duration in one unit, such as `8 s` or `3 h`.
@@ -152,16 +161,23 @@ impl Status {
             None => service_summary(workload, now),
         };
         let waiting = workload.waiting.as_ref();
-        summary.extend(waiting.and_then(waiting_summary));
+        let obstacle = workload.obstacle.as_ref();
+        summary.extend(match obstacle {
+            Some(obstacle) => Some(obstacle_summary(obstacle)),
+            None => waiting.and_then(|it| waiting_summary(workload, it, now)),
+        });
+        let advice = obstacle.and_then(|it| advice(workload, it));
         let never_fits = waiting.and_then(|it| it.never_fits.clone());
         Self {
             name: workload.name.to_string(),
             is_job: spec.job().is_some(),
             summary: summary.join(", "),
-            is_troubled: is_failing || never_fits.is_some(),
+            is_troubled: is_failing || never_fits.is_some() || advice.is_some(),
             never_fits,
+            advice,
             deployment: workload.deployment.clone(),
-            has_volumes: spec.task.has_persistent_volumes(),
+            has_volumes: spec.task.has_persistent_volumes()
+                || workload.volume_holders().next().is_some(),
             version: workload.current.version.to_string(),
             command: command(&spec.task),
             trigger: spec.job().map(trigger),
@@ -179,6 +195,7 @@ impl Status {
                 .values()
                 .flat_map(|it| tasks(workload, it, now))
                 .collect(),
+            volumes: VolumeStatus::of(workload).collect(),
             versions: workload
                 .revisions
                 .keys()
@@ -208,10 +225,12 @@ fn command(task: &Task) -> String {
 /// Returns the parts of a service's summary, and whether it is failing.
 fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
     if workload.is_removed {
-        return (
-            vec![format!("stopping, {} left", workload.tasks().count())],
-            false,
-        );
+        let summary = match (workload.tasks().count(), VolumeStatus::of(workload).count()) {
+            (0, 1) => "removed, keeps 1 volume".to_owned(),
+            (0, volumes @ 2..) => format!("removed, keeps {volumes} volumes"),
+            (tasks, _) => format!("stopping, {tasks} left"),
+        };
+        return (vec![summary], false);
     }
     let is_up = |it: &&Instance| {
         let is_healthy = it.health.is_empty() || it.is_healthy() == Some(true);
@@ -232,7 +251,9 @@ fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
         parts.push(format!("{} unhealthy", counts.unhealthy));
     }
     let delay = workload.delay.filter(|_| is_short);
+    let is_away = matches!(workload.obstacle, Some(Obstacle::AgentAway(_)));
     let word = match delay {
+        _ if is_short && is_away => "unreachable",
         Some(_) => "failing",
         None if workload.deployment.is_some() => "deploying",
         None if is_short => "starting",
@@ -243,13 +264,17 @@ fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
     parts.push(word.to_owned());
     let next = delay.filter(|it| it.until > now);
     parts.extend(next.map(|it| format!("next try in {}", rough(it.until.since(now)))));
-    (parts, delay.is_some() || counts.unhealthy > 0)
+    let waited = workload.waiting.as_ref().map(|it| now.since(it.since));
+    let is_stuck = is_short && waited.is_some_and(|time| time >= STUCK_DELAY);
+    (parts, delay.is_some() || counts.unhealthy > 0 || is_stuck)
 }
 
 /// Returns the parts of a job's summary, and whether its last run has failed.
 fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Vec<String>, bool) {
     let (runs, mut parts) = (&workload.runs, Vec::new());
-    if !workload.instances.is_empty() {
+    if let Some(away) = workload.tasks().find(|it| it.phase == Phase::Unreachable) {
+        parts.push(format!("waiting for the agent on {}", away.agent.host));
+    } else if !workload.instances.is_empty() {
         parts.push("running".to_owned());
     } else if let Some(run) = runs.active.first() {
         parts.push(match run.not_before > now {
@@ -278,11 +303,52 @@ fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Vec<String>, 
     (parts, runs.errors_since_success > 0)
 }
 
-fn waiting_summary(waiting: &Waiting) -> Option<String> {
+fn obstacle_summary(obstacle: &Obstacle) -> String {
+    match obstacle {
+        Obstacle::Dependency(name) => format!("waiting for {name}"),
+        Obstacle::Unconfirmed => "waiting for the master to report its tasks".to_owned(),
+        Obstacle::AgentAway(host) => format!("waiting for the agent on {host}"),
+        Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
+        Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
+        Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
+    }
+}
+
+/// Returns the decision that ends a wait which may otherwise last for ever.
+fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
+    let (name, spec) = (&workload.name, workload.spec());
+    let has_volumes = spec.task.has_persistent_volumes();
+    let is_endless = has_volumes || spec.service()?.unreachable.is_none();
+    let condition = match obstacle {
+        Obstacle::AgentAway(host) if is_endless => {
+            format!("If the agent on {host} will not return and runs nothing")
+        }
+        Obstacle::VolumeMissing(_) => "If the volume can't be restored".to_owned(),
+        _ => return None,
+    };
+    let volume = if has_volumes {
+        " on an empty volume"
+    } else {
+        ""
+    };
+    Some(format!(
+        "{condition}, `mesos abandon {name}` starts another instance{volume}."
+    ))
+}
+
+fn waiting_summary(workload: &Workload, waiting: &Waiting, now: Timestamp) -> Option<String> {
     if let Some(reason) = &waiting.never_fits {
         return Some(format!("can't fit: {reason}"));
     }
-    let (shortage, _) = waiting.declined.iter().max_by_key(|(_, count)| **count)?;
+    let Some((shortage, _)) = waiting.declined.iter().max_by_key(|(_, count)| **count) else {
+        let since = (workload.delay).map_or(waiting.since, |it| it.until.max(waiting.since));
+        let count = waiting.count;
+        return (now.since(since) >= OFFER_DELAY).then(|| {
+            format!(
+                "{count} waiting for offers: the cluster is full, or the role's quota is used up"
+            )
+        });
+    };
     let wanted = match shortage {
         Shortage::Constraint => "an agent that satisfies the constraints",
         Shortage::Cpus => "CPUs",
@@ -406,14 +472,9 @@ fn run(run: &FinishedRun) -> RunStatus {
 impl DeploymentStatus {
     /// Describes a deployment.
     pub fn new(deployment: &Deployment, state: &State, now: Timestamp) -> Self {
-        let step = deployment
-            .steps
-            .get(deployment.step)
-            .filter(|_| deployment.end.is_none());
-        let services = step
-            .into_iter()
-            .flatten()
-            .filter_map(|it| state.workloads.get(&it.name));
+        let open = deployment.steps.iter().skip(deployment.step).flatten();
+        let open = open.filter(|_| deployment.end.is_none());
+        let services = open.filter_map(|it| state.workloads.get(&it.name));
         let all = deployment
             .actions()
             .filter_map(|it| state.workloads.get(&it.name));

@@ -25,7 +25,8 @@ pub(super) fn basic((principal, secret): &(String, String)) -> Option<HeaderValu
     Some(value)
 }
 
-/// Returns the agents of the master at `host:port`.
+/// Returns the agents of the master at `host:port`. Those that have not returned to it since its
+/// election are inactive.
 pub(super) async fn list(
     node: &Node,
     master: &str,
@@ -57,5 +58,11 @@ pub(super) async fn list(
         return Err(format!("the master answered {}", response.status()).into());
     }
     let response: Response = binary::decode_bytes(response.into_body())?;
-    Ok(response.get_agents.unwrap_or_default().agents)
+    let listed = response.get_agents.unwrap_or_default();
+    let inactive = |agent_info| get_agents::Agent {
+        agent_info,
+        ..get_agents::Agent::default()
+    };
+    let recovered = listed.recovered_agents.into_iter().map(inactive);
+    Ok(listed.agents.into_iter().chain(recovered).collect())
 }

@@ -1,5 +1,6 @@
 //! State that the actors share with the threads that serve HTTP.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -22,6 +23,8 @@ pub(super) struct Shared {
     pub(super) master_url: ArcSwapOption<String>,
     /// Set once this scheduler leads. It then leads until the process ends.
     pub(super) leader: OnceLock<Handle<Leader>>,
+    /// Whether other schedulers stand for election.
+    pub(super) has_rivals: AtomicBool,
     listeners: Mutex<Vec<Listener>>,
     failed: mpsc::UnboundedSender<String>,
 }
@@ -37,6 +40,7 @@ impl Shared {
             snapshot: ArcSwap::default(),
             master_url: ArcSwapOption::empty(),
             leader: OnceLock::new(),
+            has_rivals: AtomicBool::new(false),
             listeners: Mutex::default(),
             failed,
         });
@@ -70,6 +74,7 @@ impl Shared {
         let state = self.snapshot.load();
         let workloads = || state.workloads.values();
         let waiting = workloads().filter_map(|it| it.waiting.as_ref());
+        let holders = workloads().flat_map(|it| it.volume_holders());
         let counts = [
             ("elected", usize::from(self.leader.get().is_some())),
             ("subscribed", usize::from(self.master_url.load().is_some())),
@@ -84,6 +89,7 @@ impl Shared {
             ),
             ("tasks", workloads().map(|it| it.tasks().count()).sum()),
             ("tasks_waiting", waiting.map(|it| it.count as usize).sum()),
+            ("volumes", holders.map(|it| it.volumes.len()).sum::<usize>()),
             ("volumes_discarded", state.discarded_volumes.len()),
         ];
         counts

@@ -1,6 +1,7 @@
 //! The actor that stands for election, and sends each request to the scheduler that leads.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use messages::v1::MasterInfo;
 use runtime::http::{Access, Help, Published, Request, Responder, Response};
@@ -106,6 +107,7 @@ impl Candidate {
             info!(leader = other, "another scheduler leads");
         }
         self.other_leader = other;
+        (self.shared.has_rivals).store(candidates.count > 1, Ordering::Relaxed);
         match (self.is_elected, is_elected) {
             (false, true) => self.take_over(context),
             (true, false) if self.candidacy().is_some_and(|it| it.is_registered()) => {
@@ -133,6 +135,13 @@ impl Candidate {
         context: &Context<'_, Self>,
     ) -> Result<(), Box<dyn std::error::Error>> {
         let state = records::load(&records?)?;
+        if let Some((role, name)) = state.other_role(self.options.core.role.as_str()) {
+            return Err(format!(
+                "the volumes of '{name}' are reserved for the role '{role}', and another role can't \
+                 use them. Start with --role={role}, or first remove the services that have volumes"
+            )
+            .into());
+        }
         info!(workloads = state.workloads.len(), "this scheduler leads");
         self.shared.snapshot.store(Arc::new(state.clone()));
         let scheme = if context.node().is_encrypted() {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use actors::scheduler_driver::{CallError, Refusal, SchedulerActor, SchedulerDriver};
@@ -30,8 +31,11 @@ use super::{Options, agents, probe};
 /// Time for which the master holds back what was declined, and the interval of its inverse offers.
 const REFUSE_SECONDS: f64 = 20.0;
 
-/// Longest time between ticks. The core's timers follow the wall clock, which may be set.
+/// Longest time between ticks. The core notices a step of the wall clock at its next input.
 const MAX_TICK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Time without a master after which the leader makes way for another scheduler, if there is one.
+const MASTER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum number of health and readiness checks in progress. Further ones wait.
 const MAX_PROBES: usize = 512;
@@ -53,6 +57,8 @@ pub(super) struct Leader {
     timer: Option<Timer>,
     probes: Arc<Semaphore>,
     has_listed_agents: bool,
+    /// Runs while there is no master.
+    master_timer: Option<Timer>,
 }
 
 impl Leader {
@@ -79,6 +85,7 @@ impl Leader {
             timer: None,
             probes: Arc::new(Semaphore::new(MAX_PROBES)),
             has_listed_agents: true,
+            master_timer: None,
         }
     }
 
@@ -288,9 +295,33 @@ impl Leader {
             let _permit = probes.acquire().await;
             probe::probe(&node, &request).await
         };
-        context.run(probe, |leader, result, context| {
-            leader.feed(Input::Probed(check, result), context)
+        context.run(probe, |leader, outcome, context| {
+            let input = match outcome {
+                probe::Outcome::Probed(result) => Input::Probed(check, result),
+                probe::Outcome::NotReached(reason) => Input::NotReached(check, reason),
+            };
+            leader.feed(input, context);
         });
+    }
+
+    /// Tells the core that there is no master, and limits the time for which this scheduler leads
+    /// without one.
+    fn lose_master(&mut self, input: Input, context: &mut Context<'_, Self>) {
+        self.shared.master_url.store(None);
+        self.feed(input, context);
+        if self.master_timer.is_none() {
+            self.master_timer = Some(context.after(MASTER_TIMEOUT, Self::miss_master));
+        }
+    }
+
+    fn miss_master(&mut self, context: &mut Context<'_, Self>) {
+        if self.shared.has_rivals.load(Ordering::Relaxed) {
+            let seconds = MASTER_TIMEOUT.as_secs();
+            let reason =
+                format!("no master for {seconds} seconds: making way for another scheduler");
+            return self.fail(reason, context);
+        }
+        self.master_timer = Some(context.after(MASTER_TIMEOUT, Self::miss_master));
     }
 
     fn fail(&mut self, reason: String, context: &mut Context<'_, Self>) {
@@ -309,6 +340,7 @@ impl Actor for Leader {
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         self.driver.start(context);
+        self.lose_master(Input::Disconnected, context);
         self.end_batch(context);
     }
 
@@ -334,6 +366,9 @@ impl SchedulerActor for Leader {
             .master()
             .map(|master| Arc::new(format!("{scheme}://{master}/")));
         self.shared.master_url.store(url);
+        if let Some(timer) = self.master_timer.take() {
+            context.cancel(timer);
+        }
         self.feed(Input::Subscribed(id.value.clone()), context);
     }
 
@@ -343,8 +378,7 @@ impl SchedulerActor for Leader {
 
     fn disconnected(&mut self, reason: &str, context: &mut Context<'_, Self>) {
         warn!(reason, "not connected to a master; trying again");
-        self.shared.master_url.store(None);
-        self.feed(Input::Disconnected, context);
+        self.lose_master(Input::Disconnected, context);
     }
 
     fn offers(&mut self, offers: Vec<Offer>, context: &mut Context<'_, Self>) {
@@ -367,8 +401,7 @@ impl SchedulerActor for Leader {
             );
         }
         warn!("the master has removed the framework with its tasks; starting them again");
-        self.shared.master_url.store(None);
-        self.feed(Input::FrameworkRemoved, context);
+        self.lose_master(Input::FrameworkRemoved, context);
         self.driver.start_anew(context);
     }
 }

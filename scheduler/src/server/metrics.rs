@@ -46,9 +46,14 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Tasks that wait for a suitable offer.",
     ),
     Description::gauge(
+        "scheduler/volumes",
+        "scheduler_volumes",
+        "Persistent volumes, also those that no instance uses.",
+    ),
+    Description::gauge(
         "scheduler/volumes_discarded",
         "scheduler_volumes_discarded",
-        "Persistent volumes that wait to be destroyed.",
+        "Persistent volumes that are to be destroyed, and are not known to be gone.",
     ),
     Description::counter(
         "scheduler/records_written",

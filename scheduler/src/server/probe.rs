@@ -10,6 +10,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
 use scheduler_core::{ProbeRequest, ProbeResult};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::options::authority;
@@ -17,36 +18,69 @@ use super::options::authority;
 /// Number of bytes of a response that are read. Closing earlier makes many servers log an error.
 const MAX_RESPONSE_BYTES: u64 = 64 << 10;
 
-pub(super) async fn probe(node: &Node, request: &ProbeRequest) -> ProbeResult {
+/// The outcome of a probe.
+pub(super) enum Outcome {
+    Probed(ProbeResult),
+    /// Neither the task nor its agent could be reached, for this reason.
+    NotReached(String),
+}
+
+/// The progress of a probe, which outlasts its timeout.
+#[derive(Default)]
+struct Progress {
+    is_connected: bool,
+    status: Option<u16>,
+}
+
+pub(super) async fn probe(node: &Node, request: &ProbeRequest) -> Outcome {
     let address = authority(&request.host, request.port);
-    let mut status = None;
-    let result = tokio::time::timeout(
-        request.timeout,
-        connect(node, request, &address, &mut status),
-    )
-    .await;
-    match result {
+    let mut progress = Progress::default();
+    let probe = ask(node, request, &address, &mut progress);
+    let (failure, is_refused) = match timeout(request.timeout, probe).await {
         // What follows the status can't change the result.
-        _ if status.is_some() => Ok(status),
-        Ok(Ok(())) => Ok(None),
-        Ok(Err(error)) => Err(format!("{address}: {error}")),
-        Err(_) => Err(format!(
-            "{address} did not respond within {:?}",
-            request.timeout
-        )),
+        _ if progress.status.is_some() => return Outcome::Probed(Ok(progress.status)),
+        Ok(Ok(())) => return Outcome::Probed(Ok(None)),
+        Ok(Err(error)) => (format!("{address}: {error}"), is_answer(&error)),
+        Err(_) => {
+            let time = request.timeout;
+            (format!("{address} did not respond within {time:?}"), false)
+        }
+    };
+    let is_silent = !progress.is_connected && !is_refused;
+    if let Some((host, port)) = request.agent.as_ref().filter(|_| is_silent) {
+        let agent = timeout(request.timeout, connect(node, host, *port)).await;
+        if !agent.is_ok_and(|it| it.map_or_else(|error| is_answer(&error), |_| true)) {
+            return Outcome::NotReached(format!(
+                "{failure}, and its agent can't be reached either"
+            ));
+        }
     }
+    Outcome::Probed(Err(failure))
+}
+
+/// Returns whether a failed connection shows that the host can be reached.
+fn is_answer(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::ConnectionRefused
 }
 
 async fn connect(
     node: &Node,
+    host: &str,
+    port: u16,
+) -> io::Result<impl AsyncRead + AsyncWrite + Unpin + use<>> {
+    let world = node.world();
+    world.connect(world.resolve(host, port).await?).await
+}
+
+async fn ask(
+    node: &Node,
     request: &ProbeRequest,
     address: &str,
-    status: &mut Option<u16>,
+    progress: &mut Progress,
 ) -> io::Result<()> {
-    let world = node.world();
-    let socket = world
-        .connect(world.resolve(&request.host, request.port).await?)
-        .await?;
+    let socket = connect(node, &request.host, request.port).await?;
+    progress.is_connected = true;
+    let status = &mut progress.status;
     let Some(path) = &request.path else {
         return Ok(());
     };

@@ -1,6 +1,6 @@
 //! The constraints of a workload, and the instances that they have to consider.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use regex::Regex;
 
@@ -22,6 +22,8 @@ struct Rule<'a> {
     pattern: Option<Regex>,
     /// Number of instances by the value of the field.
     counts: BTreeMap<String, u32>,
+    /// For `GROUP_BY`, the values that must not fall behind, if the cluster's agents are known.
+    groups: Option<BTreeSet<String>>,
 }
 
 impl<'a> Constraints<'a> {
@@ -34,6 +36,7 @@ impl<'a> Constraints<'a> {
                 _ => None,
             },
             counts: BTreeMap::new(),
+            groups: None,
         };
         Self(constraints.iter().map(rule).collect())
     }
@@ -47,6 +50,40 @@ impl<'a> Constraints<'a> {
         }
     }
 
+    /// Returns whether instances are spread over the values of a field.
+    pub(crate) fn has_groups(&self) -> bool {
+        self.0.iter().any(Rule::is_group)
+    }
+
+    /// Limits `GROUP_BY` to the values that these agents have, so that a zone which is down holds up
+    /// no other. Each agent comes with whether it has room. Unless `is_patient`, a value without
+    /// instances holds up others only if the constraint's number asks for more values.
+    pub(crate) fn limit_groups<'b>(
+        &mut self,
+        agents: impl Iterator<Item = (&'b Agent, bool)>,
+        is_patient: bool,
+    ) {
+        let is_suitable = |(agent, _): &(&Agent, bool)| {
+            let mut others = self.0.iter().filter(|rule| !rule.is_group());
+            others.all(|rule| rule.allows(agent))
+        };
+        let agents = Vec::from_iter(agents.filter(is_suitable));
+        for rule in &mut self.0 {
+            let Operator::GroupBy(number) = rule.constraint.operator else {
+                continue;
+            };
+            let counts = &rule.counts;
+            let value = |(agent, has_room): &(&Agent, bool)| {
+                let value = agent.field(&rule.constraint.field)?;
+                let is_used = counts.contains_key(value);
+                // With a number, a full zone is waited for, as in Marathon.
+                let is_required = number.is_some_and(|it| is_used || counts.len() < it as usize);
+                (is_required || (*has_room && (is_used || is_patient))).then(|| value.to_owned())
+            };
+            rule.groups = Some(agents.iter().filter_map(value).collect());
+        }
+    }
+
     /// Returns whether the agent may get one more instance.
     pub(crate) fn allow(&self, agent: &Agent) -> bool {
         self.0.iter().all(|rule| rule.allows(agent))
@@ -54,12 +91,20 @@ impl<'a> Constraints<'a> {
 }
 
 impl Rule<'_> {
+    fn is_group(&self) -> bool {
+        matches!(self.constraint.operator, Operator::GroupBy(_))
+    }
+
+    fn count(&self, value: &str) -> u32 {
+        self.counts.get(value).copied().unwrap_or(0)
+    }
+
     fn allows(&self, agent: &Agent) -> bool {
         let operator = &self.constraint.operator;
         let Some(value) = agent.field(&self.constraint.field) else {
             return matches!(operator, Operator::Unlike(_));
         };
-        let count = self.counts.get(value).copied().unwrap_or(0);
+        let count = self.count(value);
         let is_match = || self.pattern.as_ref().is_some_and(|it| it.is_match(value));
         match operator {
             Operator::Unique => count == 0,
@@ -69,10 +114,13 @@ impl Rule<'_> {
             Operator::Like(_) => is_match(),
             Operator::Unlike(_) => !is_match(),
             Operator::GroupBy(_) if count == 0 => true,
-            Operator::GroupBy(values) => {
-                let has_all = self.counts.len() >= values.unwrap_or(0) as usize;
-                has_all && self.counts.values().all(|other| count <= *other)
-            }
+            Operator::GroupBy(number) => match &self.groups {
+                Some(groups) => groups.iter().all(|other| count <= self.count(other)),
+                None => {
+                    let has_all = self.counts.len() >= number.unwrap_or(0) as usize;
+                    has_all && self.counts.values().all(|other| count <= *other)
+                }
+            },
         }
     }
 }

@@ -7,12 +7,14 @@ mod pod;
 mod room;
 mod spread;
 mod task_info;
+mod volumes;
 
 pub(crate) use constraints::{Constraints, whole_match};
 pub(crate) use pod::task_group;
-pub(crate) use room::{Allotment, Room, shortage_on_idle_agent};
-pub(crate) use spread::{Candidates, Placing};
+pub(crate) use room::{Allotment, Room, amounts, shortage};
+pub(crate) use spread::{Candidates, Placing, Rank, Reputation};
 pub(crate) use task_info::{TaskParts, inner_port, task_info};
+pub(crate) use volumes::volume_of;
 
 use std::collections::BTreeMap;
 
@@ -43,11 +45,12 @@ impl Agent {
             id: id.to_owned(),
             host: host.to_owned(),
             attributes,
+            port: None,
         }
     }
 
     /// Returns the value of a constraint's field.
-    fn field(&self, name: &str) -> Option<&str> {
+    pub(crate) fn field(&self, name: &str) -> Option<&str> {
         match name {
             "hostname" | "@hostname" => Some(&self.host),
             name => self.attributes.get(name).map(String::as_str),

@@ -4,29 +4,28 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use messages::v1::offer::{Operation, operation};
-use messages::v1::resource::{DiskInfo, disk_info};
 use messages::v1::{self, Offer, OfferId, TaskInfo};
-use model::resources::{Reservation, ReservationKind, Resource, Scalar, Value, ValueRef};
+use model::resources::{Resource, Scalar, Value, ValueRef};
 use model::{Resources, Role};
 use runtime_core::Env;
 
-use crate::spec::{self, HostPort, Port, Task, Volume};
-use crate::state::{Agent, Shortage};
-
-/// Key of the label on a reservation for a persistent volume. Its value is the volume's ID.
-const VOLUME_LABEL: &str = "mesos-scheduler-volume";
+use super::volumes::{disk_of, volume_of};
+use crate::spec::{self, HostPort, Port, Task};
+use crate::state::{Agent, Disk, Shortage};
 
 /// An offer, with what is left of it and the operations that use the rest.
 pub(crate) struct Room {
     pub(crate) offer: OfferId,
     pub(crate) agent: Arc<Agent>,
-    role: Role,
-    principal: Option<String>,
+    pub(super) role: Role,
+    pub(super) principal: Option<String>,
     /// The resources that any task may use.
-    free: Resources,
-    /// The persistent volumes, and the reservations that were made for one, by the volume's ID.
-    volumes: BTreeMap<String, Resource>,
-    operations: Vec<Operation>,
+    pub(super) free: Resources,
+    /// The persistent volumes, by their IDs.
+    pub(super) volumes: BTreeMap<String, Resource>,
+    /// The other resources that are reserved for a volume's instance, by the volume's ID.
+    pub(super) reserved: BTreeMap<String, Resources>,
+    pub(super) operations: Vec<Operation>,
     tasks: Vec<TaskInfo>,
 }
 
@@ -40,6 +39,23 @@ pub(crate) struct Allotment {
     pub(crate) ports: Vec<Option<u16>>,
     /// The ID of each persistent volume, by its path.
     pub(crate) volumes: BTreeMap<String, String>,
+    /// The disk of each volume that the task uses, by the volume's ID.
+    pub(crate) disks: BTreeMap<String, Disk>,
+    /// The resources that stay reserved with the volumes after the task.
+    pub(crate) reserved: Option<spec::Resources>,
+}
+
+/// An allotment while it is not certain that all of it fits.
+struct Draft {
+    /// The rest of the free resources that the task accepts.
+    usable: Resources,
+    /// The rest of the resources that are reserved for its instance.
+    own: Resources,
+    /// The ID of the volume for which further resources are reserved, if it has one.
+    volume: Option<String>,
+    /// The free resources that it takes.
+    taken: Resources,
+    operations: Vec<Operation>,
 }
 
 impl Room {
@@ -47,160 +63,111 @@ impl Room {
     pub(crate) fn new(offer: &Offer, role: &Role, principal: Option<String>) -> Self {
         let mut offered = Resources::from_proto_lossy(&offer.resources);
         offered.unallocate();
-        let (mut free, mut volumes) = (Resources::new(), BTreeMap::new());
-        for resource in &offered {
-            match resource.persistence_id().or_else(|| reserved_for(resource)) {
-                Some(id) => drop(volumes.insert(id.to_owned(), resource.clone())),
-                None if resource.disk().is_some() || resource.is_revocable() => {}
-                None => free.add_one(resource.clone()),
-            }
-        }
-        Self {
+        let mut room = Self {
             offer: offer.id.clone(),
             agent: Agent::of(offer),
             role: role.clone(),
             principal,
-            free,
-            volumes,
+            free: Resources::new(),
+            volumes: BTreeMap::new(),
+            reserved: BTreeMap::new(),
             operations: Vec::new(),
             tasks: Vec::new(),
+        };
+        for resource in offered.iter().filter(|it| !it.is_revocable()).cloned() {
+            match volume_of(&resource).map(str::to_owned) {
+                Some(id) if resource.is_persistent_volume() => {
+                    room.volumes.insert(id, resource);
+                }
+                Some(id) => room.reserved.entry(id).or_default().add_one(resource),
+                None => room.free.add_one(resource),
+            }
         }
-    }
-
-    /// Iterates over the IDs of the persistent volumes.
-    pub(crate) fn volume_ids(&self) -> impl Iterator<Item = &String> {
-        self.volumes.keys()
+        room
     }
 
     /// Takes what a task needs, or nothing. `volumes` are those that its instance has already; others
-    /// are created.
+    /// are created. With volumes, its CPUs and memory are reserved, too.
     pub(crate) fn take(
         &mut self,
         task: &Task,
         volumes: &BTreeMap<String, String>,
         env: &mut Env<'_>,
     ) -> Result<Allotment, Shortage> {
-        let mut usable = self.free.filter(|resource| is_accepted(task, resource));
-        let mut taken = take_scalars(&mut usable, task.resources)?;
-        let ports = take_ports(task, &mut usable, &mut taken, env).ok_or(Shortage::Ports)?;
         let mut allotment = Allotment {
-            resources: taken.to_proto(),
-            containers: Vec::new(),
-            ports,
             volumes: volumes.clone(),
+            ..Allotment::default()
         };
+        for (volume, _) in task.persistent_volumes() {
+            let id = allotment.volumes.entry(volume.path.clone());
+            id.or_insert_with(|| env.uuid().to_string());
+        }
+        let mut draft = Draft {
+            usable: self.free.filter(|resource| is_accepted(task, resource)),
+            own: self.reserved_with(volumes),
+            volume: allotment.volumes.values().next().cloned(),
+            taken: Resources::new(),
+            operations: Vec::new(),
+        };
+        let held = amounts(&draft.own);
+        allotment.reserved = (draft.volume.as_ref()).map(|_| held.max(task.total_resources()));
+
+        let mut resources = self.take_scalars(task.resources, &mut draft)?;
+        let mut ports = Resources::new();
+        allotment.ports =
+            take_ports(task, &mut draft.usable, &mut ports, env).ok_or(Shortage::Ports)?;
+        draft.taken += &ports;
+        resources += ports;
+        allotment.resources = resources.to_proto();
         for container in task.containers() {
-            let part = take_scalars(&mut usable, container.task.resources)?;
+            let part = self.take_scalars(container.task.resources, &mut draft)?;
             allotment.containers.push(part.to_proto());
-            taken += part;
         }
-        for id in volumes.values() {
-            let volume = self.volumes.get(id).filter(|it| it.is_persistent_volume());
-            allotment
-                .resources
-                .push(volume.ok_or(Shortage::Volume)?.to_proto());
-        }
-        let mut operations = Vec::new();
         for (volume, megabytes) in task.persistent_volumes() {
-            if volumes.contains_key(&volume.path) {
-                continue;
-            }
-            let disk = self.find_disk(&usable, megabytes).ok_or(Shortage::Disk)?;
-            usable.sub_one(&disk);
-            taken.add_one(disk.clone());
-            let id = env.uuid().to_string();
-            allotment
-                .resources
-                .push(self.create(disk, volume, &id, &mut operations));
-            allotment.volumes.insert(volume.path.clone(), id);
+            let id = allotment.volumes.get(&volume.path);
+            let id = id.ok_or(Shortage::Volume)?;
+            let resource = if volumes.contains_key(&volume.path) {
+                self.volumes.get(id).ok_or(Shortage::Volume)?.to_proto()
+            } else {
+                let disk = self.find_disk(&draft.usable, megabytes);
+                let disk = disk.ok_or(Shortage::Disk)?;
+                draft.usable.sub_one(&disk);
+                draft.taken.add_one(disk.clone());
+                let created = self.create(disk, volume, id, &mut draft.operations);
+                created.ok_or(Shortage::Disk)?
+            };
+            let disk = disk_of(&resource).map(|disk| (id.clone(), disk));
+            allotment.disks.extend(disk);
+            allotment.resources.push(resource);
         }
-        self.free -= taken;
-        self.operations.extend(operations);
+        self.free -= draft.taken;
+        self.operations.extend(draft.operations);
         Ok(allotment)
     }
 
-    /// Finds disk space in one piece, since a volume has one reservation.
-    fn find_disk(&self, usable: &Resources, megabytes: u64) -> Option<Resource> {
-        let size = Scalar::round(megabytes as f64);
-        let fits = |it: &&Resource| it.name() == "disk" && it.amount().is_some_and(|it| it >= size);
-        let disks = usable.iter().filter(fits);
-        let disk = disks.max_by_key(|disk| disk.reservation_role() == Some(&self.role))?;
-        Some(disk.with_amount(size))
-    }
-
-    /// Adds the operations that make a volume of disk space, and returns the volume.
-    fn create(
+    /// Takes CPUs, memory, disk space and GPUs, first from those that are reserved for the instance.
+    fn take_scalars(
         &self,
-        mut disk: Resource,
-        volume: &Volume,
-        id: &str,
-        operations: &mut Vec<Operation>,
-    ) -> v1::Resource {
-        if disk.reservation_role() != Some(&self.role) {
-            let label = v1::Label {
-                key: VOLUME_LABEL.to_owned(),
-                value: Some(id.to_owned()),
-            };
-            let mut reservations = disk.reservations().to_vec();
-            reservations.push(Reservation {
-                kind: ReservationKind::Dynamic,
-                role: self.role.clone(),
-                principal: self.principal.as_deref().map(Arc::from),
-                labels: Some(v1::Labels {
-                    labels: vec![label],
-                }),
-            });
-            disk.set_reservations(reservations);
-            let reserve = operation::Reserve {
-                resources: vec![disk.to_proto()],
-                source: Vec::new(),
-            };
-            operations.push(Operation {
-                reserve: Some(reserve),
-                ..of(operation::Type::Reserve)
-            });
+        wanted: spec::Resources,
+        draft: &mut Draft,
+    ) -> Result<Resources, Shortage> {
+        let (mut own, mut further) = (Resources::new(), Resources::new());
+        // Other tasks prefer the role's resources, and only unreserved ones can get a label.
+        let is_second_choice = |it: &Resource| it.is_unreserved() == draft.volume.is_none();
+        for (name, amount, shortage) in scalars(wanted) {
+            let amount = Scalar::round(amount);
+            own += take_up_to(&mut draft.own, name, amount, |_| false);
+            let missing = amount.saturating_sub(own.scalar(name));
+            further += take_up_to(&mut draft.usable, name, missing, is_second_choice);
+            if further.scalar(name) < missing {
+                return Err(shortage);
+            }
         }
-        let mut created = disk.to_proto();
-        created.disk = Some(Box::new(DiskInfo {
-            persistence: Some(disk_info::Persistence {
-                id: id.to_owned(),
-                principal: self.principal.clone(),
-            }),
-            volume: Some(super::container::mount(volume)),
-            source: None,
-        }));
-        let create = operation::Create {
-            volumes: vec![created.clone()],
-        };
-        operations.push(Operation {
-            create: Some(create),
-            ..of(operation::Type::Create)
-        });
-        created
-    }
-
-    /// Destroys a volume, and returns the disk space that was reserved for it.
-    pub(crate) fn destroy(&mut self, id: &str) {
-        let Some(volume) = self.volumes.remove(id) else {
-            return;
-        };
-        if volume.is_persistent_volume() {
-            let destroy = Some(operation::Destroy {
-                volumes: vec![volume.to_proto()],
-            });
-            self.operations.push(Operation {
-                destroy,
-                ..of(operation::Type::Destroy)
-            });
+        draft.taken += &further;
+        if let Some(id) = &draft.volume {
+            further = self.reserve(&further, id, &mut draft.operations);
         }
-        if reserved_for(&volume).is_some() {
-            let resources = vec![volume.without_volume().to_proto()];
-            let unreserve = Some(operation::Unreserve { resources });
-            self.operations.push(Operation {
-                unreserve,
-                ..of(operation::Type::Unreserve)
-            });
-        }
+        Ok(own + &further)
     }
 
     /// Adds a task whose resources were taken.
@@ -231,18 +198,11 @@ impl Room {
     }
 }
 
-fn of(kind: operation::Type) -> Operation {
+pub(super) fn of(kind: operation::Type) -> Operation {
     Operation {
         r#type: Some(kind.into()),
         ..Operation::default()
     }
-}
-
-/// Returns the ID of the volume for which a scheduler has reserved a resource.
-fn reserved_for(resource: &Resource) -> Option<&str> {
-    let labels = &resource.reservations().last()?.labels.as_ref()?.labels;
-    let label = labels.iter().find(|label| label.key == VOLUME_LABEL)?;
-    label.value.as_deref()
 }
 
 fn is_accepted(task: &Task, resource: &Resource) -> bool {
@@ -250,7 +210,7 @@ fn is_accepted(task: &Task, resource: &Resource) -> bool {
     task.accepted_roles.is_empty() || task.accepted_roles.iter().any(|it| it == role)
 }
 
-fn scalars(resources: spec::Resources) -> [(&'static str, f64, Shortage); 4] {
+pub(super) fn scalars(resources: spec::Resources) -> [(&'static str, f64, Shortage); 4] {
     [
         ("cpus", resources.cpus, Shortage::Cpus),
         ("mem", resources.mem, Shortage::Mem),
@@ -259,26 +219,35 @@ fn scalars(resources: spec::Resources) -> [(&'static str, f64, Shortage); 4] {
     ]
 }
 
-fn take_scalars(usable: &mut Resources, wanted: spec::Resources) -> Result<Resources, Shortage> {
-    let mut taken = Resources::new();
-    for (name, amount, shortage) in scalars(wanted) {
-        taken += take_scalar(usable, name, amount).ok_or(shortage)?;
+/// Returns the amounts of CPUs, memory, space on the root disk and GPUs.
+pub(crate) fn amounts(resources: &Resources) -> spec::Resources {
+    let plain = resources.filter(|it| it.disk().is_none());
+    spec::Resources {
+        cpus: plain.cpus().to_f64(),
+        mem: plain.mem().to_f64(),
+        disk: plain.disk().to_f64(),
+        gpus: plain.gpus().to_f64() as u32,
     }
-    Ok(taken)
 }
 
-/// Takes an amount of a resource, the reserved part first.
-fn take_scalar(usable: &mut Resources, name: &str, amount: f64) -> Option<Resources> {
-    let mut parts: Vec<_> = usable.iter().filter(|it| it.name() == name).collect();
-    parts.sort_by_key(|part| part.is_unreserved());
-    let (mut missing, mut taken) = (Scalar::round(amount), Resources::new());
+/// Takes an amount of a resource, or as much as there is. Disk space comes from the root disk.
+pub(super) fn take_up_to(
+    pool: &mut Resources,
+    name: &str,
+    amount: Scalar,
+    is_second_choice: impl Fn(&Resource) -> bool,
+) -> Resources {
+    let is_wanted = |it: &&Resource| it.name() == name && it.disk().is_none();
+    let mut parts = Vec::from_iter(pool.iter().filter(is_wanted));
+    parts.sort_by_key(|part| is_second_choice(part));
+    let (mut missing, mut taken) = (amount, Resources::new());
     for part in parts {
-        let share = part.amount()?.min(missing);
+        let share = part.amount().unwrap_or(Scalar::ZERO).min(missing);
         missing = missing.saturating_sub(share);
         taken.add_one(part.with_amount(share));
     }
-    *usable -= taken.clone();
-    missing.is_zero().then_some(taken)
+    *pool -= &taken;
+    taken
 }
 
 /// Takes the task's ports. The fixed ones go first, so that no other takes their numbers.
@@ -355,9 +324,9 @@ fn random_port(usable: &Resources, env: &mut Env<'_>) -> Option<u16> {
     None
 }
 
-/// Returns what an agent with these resources lacks for a task, even if nothing else runs there.
-pub(crate) fn shortage_on_idle_agent(task: &Task, total: &Resources) -> Option<Shortage> {
-    let usable = total.filter(|resource| is_accepted(task, resource));
+/// Returns what these resources of an agent lack for a task.
+pub(crate) fn shortage(task: &Task, resources: &Resources) -> Option<Shortage> {
+    let usable = resources.filter(|it| is_accepted(task, it) || volume_of(it).is_some());
     let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
     for (name, amount, shortage) in scalars(task.total_resources()) {
         let more = if shortage == Shortage::Disk {

@@ -19,23 +19,51 @@ pub(crate) struct Candidates {
 
 /// The placement of one workload's launches.
 pub(crate) struct Placing<'a> {
-    constraints: Constraints<'a>,
+    pub(crate) constraints: Constraints<'a>,
     is_per_agent: bool,
     /// The workload's instances on each agent.
     loads: BTreeMap<String, Load>,
+    reputation: &'a dyn Fn(&str) -> Reputation,
     /// Number of times that an offer was of use.
     pub(crate) used: u64,
     /// The reason why each offer that was tried has no place for one more.
     pub(crate) shortages: BTreeMap<usize, Shortage>,
+    /// Whether a launch was kept for a better agent than the offered ones.
+    pub(crate) is_deferred: bool,
 }
 
-/// Numbers of instances on an agent. The agent with the least load gets the next one.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// The recent failures of tasks on an agent.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Reputation {
+    /// Whether this workload's tasks fail there. The agent is then tried last.
+    pub(crate) is_failing: bool,
+    /// Whether another workload's task could not start there. That may be the task's own fault, so
+    /// it only decides among equal agents.
+    pub(crate) is_suspect: bool,
+}
+
+/// Numbers of a workload's instances on an agent.
+#[derive(Clone, Copy, Default)]
 struct Load {
     /// Those that stay. Only these count for constraints, or a service with one instance on each
     /// host could never be updated.
     staying: u32,
     /// Those that are outdated or ending. They may hold a port that their successor needs.
+    leaving: u32,
+}
+
+/// The properties of an agent that are worth waiting for. The least is the best.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Rank {
+    is_failing: bool,
+    staying: u32,
+}
+
+/// A [`Rank`], and what decides among equals. The agent with the least gets the next instance.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Preference {
+    rank: Rank,
+    is_suspect: bool,
     leaving: u32,
 }
 
@@ -51,14 +79,25 @@ impl Agent {
     /// Returns the agent that makes an offer.
     pub(crate) fn of(offer: &Offer) -> Arc<Self> {
         let (id, domain) = (&offer.agent_id.value, offer.domain.as_ref());
-        Arc::new(Self::new(id, &offer.hostname, &offer.attributes, domain))
+        let port = offer.url.as_ref().map(|url| url.address.port);
+        Arc::new(Self {
+            port: port.and_then(|port| u16::try_from(port).ok()),
+            ..Self::new(id, &offer.hostname, &offer.attributes, domain)
+        })
     }
 }
 
 // === impl Placing ===
 
 impl<'a> Placing<'a> {
-    pub(crate) fn new(workload: &Workload, revision: &'a Revision) -> Self {
+    pub(crate) fn new(
+        workload: &Workload,
+        revision: &'a Revision,
+        is_draining: impl Fn(&str) -> bool,
+        reputation: &'a dyn Fn(&str) -> Reputation,
+    ) -> Self {
+        let service = revision.spec.service();
+        let is_per_agent = service.is_some_and(|it| it.count == Count::PerAgent);
         let mut constraints = Constraints::new(&revision.spec.task.constraints);
         let mut loads = BTreeMap::<_, Load>::new();
         for instance in workload.instances.values() {
@@ -67,8 +106,13 @@ impl<'a> Placing<'a> {
                     instance.config == revision.config
                         && instance.goal == Goal::Run
                         && instance.phase != Phase::Unreachable
+                        && (is_per_agent || !is_draining(&instance.agent.id))
                 }
-                false => instance.goal != Goal::Wipe,
+                false => {
+                    instance.keeps_volumes()
+                        && !instance.is_abandoned
+                        && revision.spec.task.has_persistent_volumes()
+                }
             };
             let load = loads.entry(instance.agent.id.clone()).or_default();
             if stays {
@@ -78,22 +122,27 @@ impl<'a> Placing<'a> {
                 load.leaving += 1;
             }
         }
-        let service = revision.spec.service();
         Self {
             constraints,
-            is_per_agent: service.is_some_and(|it| it.count == Count::PerAgent),
+            is_per_agent,
             loads,
+            reputation,
             used: 0,
             shortages: BTreeMap::new(),
+            is_deferred: false,
         }
     }
 
-    /// Places up to `count` launches, each on an allowed agent with the least load. `launch` gets
-    /// the index of an offer, and launches a task there or returns why it can't.
+    /// Places up to `count` launches, each on the best allowed agent.
+    ///
+    /// `best_elsewhere` returns the rank of the best agent that may still be offered. No launch goes
+    /// to a worse one. `launch` gets the index of an offer, and launches a task there or returns why it
+    /// can't.
     pub(crate) fn spread(
         &mut self,
         count: usize,
         candidates: &mut Candidates,
+        best_elsewhere: impl Fn(&Self) -> Option<Rank>,
         mut launch: impl FnMut(usize) -> Result<(), Shortage>,
     ) {
         let Candidates { agents, cursor } = candidates;
@@ -105,27 +154,38 @@ impl<'a> Placing<'a> {
             let Some(agent) = agents.get(index).filter(|_| self.used < goal) else {
                 break;
             };
-            if self.load(agent) != Load::default() || self.try_agent(index, agent, &mut launch) {
-                loaded.push(Reverse((self.load(agent), index)));
+            if self.preference(agent) != Preference::default()
+                || self.try_agent(index, agent, &mut launch)
+            {
+                loaded.push(Reverse((self.preference(agent), index)));
             }
             *cursor = (index + 1) % agents.len();
         }
         // `GROUP_BY` may allow an agent after others got an instance.
-        let mut used_before = 0;
+        let (mut used_before, mut limit) = (0, None);
         while self.used < goal {
-            let Some(Reverse((_, index))) = loaded.pop() else {
+            let Some(Reverse((preference, index))) = loaded.pop() else {
                 if std::mem::replace(&mut used_before, self.used) == self.used {
                     break;
                 }
                 let all = self.shortages.iter();
                 let refused = all.filter(|(_, it)| **it == Shortage::Constraint);
-                loaded.extend(refused.map(|(index, _)| Reverse((Load::default(), *index))));
+                let refused = refused.filter_map(|(index, _)| Some((agents.get(*index)?, *index)));
+                loaded.extend(refused.map(|(it, index)| Reverse((self.preference(it), index))));
                 continue;
             };
+            if preference.rank > Rank::default()
+                && !self.is_per_agent
+                && (limit.get_or_insert_with(|| best_elsewhere(self)))
+                    .is_some_and(|best| best < preference.rank)
+            {
+                self.is_deferred = true;
+                continue;
+            }
             if let Some(agent) = agents.get(index)
                 && self.try_agent(index, agent, &mut launch)
             {
-                loaded.push(Reverse((self.load(agent), index)));
+                loaded.push(Reverse((self.preference(agent), index)));
             }
         }
     }
@@ -151,6 +211,22 @@ impl<'a> Placing<'a> {
         self.loads.entry(agent.id.clone()).or_default().staying += 1;
         self.used += 1;
         true
+    }
+
+    pub(crate) fn rank(&self, agent: &Agent) -> Rank {
+        self.preference(agent).rank
+    }
+
+    fn preference(&self, agent: &Agent) -> Preference {
+        let (load, reputation) = (self.load(agent), (self.reputation)(&agent.id));
+        Preference {
+            rank: Rank {
+                is_failing: reputation.is_failing,
+                staying: load.staying,
+            },
+            is_suspect: reputation.is_suspect,
+            leaving: load.leaving,
+        }
     }
 
     fn load(&self, agent: &Agent) -> Load {

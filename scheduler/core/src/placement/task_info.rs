@@ -11,9 +11,7 @@ use messages::v1::{self, CommandInfo, DiscoveryInfo, TaskInfo, command_info, dis
 use super::arguments::{split, with_text, with_words};
 use super::container::container_info;
 use crate::Name;
-use crate::spec::{
-    Checker, Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task,
-};
+use crate::spec::{Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task};
 use crate::state::{Instance, Revision, Run, Secret};
 
 /// The variables that the scheduler sets, by their names.
@@ -38,8 +36,9 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
         Some(run) => parts.job_variables(run, &mut set),
         None => parts.service_variables(&mut set),
     }
-    let mut checks = spec.service().into_iter().flat_map(|it| &it.health_checks);
-    let check = checks.find(|it| it.checker == Checker::Agent);
+    let check = spec
+        .service()
+        .and_then(|it| it.health_checks.get(it.agent_check()?));
     TaskInfo {
         name: parts.name.task_name(),
         resources,
@@ -241,17 +240,13 @@ impl TaskParts<'_> {
                 inner_port(self.task(), port, on_host).map(u32::from)
             }
         };
+        let (grace, max_failures) = check.executor_limits();
         let mut info = v1::HealthCheck {
             delay_seconds: Some(check.delay.as_secs_f64()),
             interval_seconds: Some(check.interval.as_secs_f64()),
             timeout_seconds: Some(check.timeout.as_secs_f64()),
-            grace_period_seconds: Some(check.grace.as_secs_f64()),
-            // Mesos would kill at the first failure for 0.
-            consecutive_failures: Some(if check.max_failures == 0 {
-                u32::MAX
-            } else {
-                check.max_failures
-            }),
+            grace_period_seconds: Some(grace.as_secs_f64()),
+            consecutive_failures: Some(max_failures),
             ..v1::HealthCheck::default()
         };
         match &check.probe {

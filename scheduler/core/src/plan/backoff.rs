@@ -7,7 +7,7 @@ use crate::spec::Backoff;
 use crate::state::Delay;
 
 /// Uptime from which the end of an instance causes no delay.
-const STABLE_UPTIME: Duration = Duration::from_secs(60);
+pub(crate) const STABLE_UPTIME: Duration = Duration::from_secs(60);
 
 /// Returns the delay after an instance has ended unasked. Instances that end during a delay were
 /// launched together, and don't lengthen it.

@@ -4,15 +4,20 @@
 //! of the instances. It has no memory: after a failover, the same state gives the same plan.
 
 mod backoff;
+mod members;
 pub mod runs;
 mod service;
+mod stop_order;
 mod triggers;
 
+pub(crate) use backoff::STABLE_UPTIME;
 pub use backoff::delay_after_end;
+
+use std::time::Duration;
 
 use crate::Timestamp;
 use crate::spec::Kind;
-use crate::state::{Goal, Instance, Phase, Revision, Workload};
+use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
 
 /// The facts outside of a workload that its plan depends on.
 #[derive(Clone, Copy)]
@@ -20,12 +25,16 @@ pub struct Situation<'a> {
     /// The version that should run: the current one, or an earlier one while a deployment has not
     /// reached the workload. `None` if nothing should run.
     pub target: Option<&'a Revision>,
-    /// Time when the step of a deployment began that rolls the target out, if there is one.
+    /// Time when a deployment began to roll the target out, while it does.
     pub rollout_started: Option<Timestamp>,
     /// The number of agents for a service with one instance on each. `None` until they are known.
     pub agents: Option<u32>,
     /// Returns whether the agent with this ID should be emptied.
     pub is_draining: &'a dyn Fn(&str) -> bool,
+    /// Whether the master has reported all tasks of the workload since the scheduler's last outage.
+    pub is_confirmed: bool,
+    /// The end of that outage. `None` while there is no master.
+    pub resumed: Option<Timestamp>,
     /// The time.
     pub now: Timestamp,
 }
@@ -39,8 +48,14 @@ pub struct Plan {
     pub launch: Vec<Launch>,
     /// The instances to stop.
     pub stop: Vec<String>,
+    /// The instances to stop for their health checks, with the reasons.
+    pub fail: Vec<(String, String)>,
     /// The instances on unreachable agents to give up.
     pub give_up: Vec<String>,
+    /// The workload's new [`Workload::spares`], if they change.
+    pub spares: Option<Vec<String>>,
+    /// The reason why something that is needed can't be done yet.
+    pub obstacle: Option<Obstacle>,
     /// The workload's progress toward its target.
     pub progress: Progress,
     /// The next time at which the plan may change by itself.
@@ -48,7 +63,7 @@ pub struct Plan {
 }
 
 /// A task to launch.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Launch {
     /// A new instance of a service.
     New,
@@ -76,7 +91,7 @@ pub fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         Some((target, Kind::Service(service))) => {
             service::plan(workload, target, service, situation)
         }
-        Some((_, Kind::Job(job))) => runs::plan(workload, job, situation.now),
+        Some((_, Kind::Job(job))) => runs::plan(workload, job, situation),
         None => stop_all(workload),
     }
 }
@@ -84,9 +99,9 @@ pub fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
 fn stop_all(workload: &Workload) -> Plan {
     let mut plan = Plan::default();
     for instance in workload.tasks() {
-        plan.stop_or_give_up(instance);
+        plan.end(workload, instance);
     }
-    if workload.tasks().next().is_none() {
+    if workload.tasks().all(|it| it.phase == Phase::Unreachable) {
         plan.progress = Progress::Done;
     }
     plan
@@ -101,11 +116,24 @@ impl Plan {
         time <= now
     }
 
+    /// Returns whether `timeout` has passed since `since`, without an outage of the scheduler.
+    fn has_timed_out(
+        &mut self,
+        since: Timestamp,
+        timeout: Duration,
+        situation: &Situation<'_>,
+    ) -> bool {
+        let since = situation.resumed.map(|resumed| since.max(resumed));
+        since.is_some_and(|since| self.has_come(since + timeout, situation.now))
+    }
+
     /// Ends an instance's task. One that can't be reached is killed if it returns.
-    fn stop_or_give_up(&mut self, instance: &Instance) {
+    fn end(&mut self, workload: &Workload, instance: &Instance) {
         match instance.phase {
-            Phase::Idle => {}
-            Phase::Unreachable => self.give_up.push(instance.id.clone()),
+            Phase::Idle | Phase::Killing => {}
+            Phase::Unreachable if !workload.needs_proof_of_end(instance) => {
+                self.give_up.push(instance.id.clone());
+            }
             _ if instance.goal == Goal::Run => self.stop.push(instance.id.clone()),
             _ => {}
         }

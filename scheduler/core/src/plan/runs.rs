@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Launch, Plan, Progress};
+use super::{Launch, Plan, Progress, Situation};
 use crate::Timestamp;
 use crate::spec::Job;
 use crate::state::{FinishedRun, Goal, Instance, Run, RunResult, Runs, Workload};
@@ -17,8 +17,8 @@ const MAX_HISTORY: usize = 50;
 /// Time after which an attempt on an unreachable agent has failed.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(120);
 
-pub(super) fn plan(workload: &Workload, job: &Job, now: Timestamp) -> Plan {
-    let runs = &workload.runs;
+pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) -> Plan {
+    let (runs, now) = (&workload.runs, situation.now);
     let mut plan = Plan {
         wanted: u32::try_from(runs.active.len()).unwrap_or(u32::MAX),
         progress: Progress::Done,
@@ -28,7 +28,8 @@ pub(super) fn plan(workload: &Workload, job: &Job, now: Timestamp) -> Plan {
     for instance in workload.tasks() {
         attempted.extend(instance.run);
         if let Some(since) = instance.unreachable_since
-            && (instance.goal != Goal::Run || plan.has_come(since + UNREACHABLE_TIMEOUT, now))
+            && (instance.goal != Goal::Run
+                || plan.has_timed_out(since, UNREACHABLE_TIMEOUT, situation))
         {
             plan.give_up.push(instance.id.clone());
         }

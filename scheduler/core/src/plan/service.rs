@@ -1,11 +1,26 @@
-//! The plan of a service: scaling, rollouts, drains and unreachable agents.
+//! The plan of a service: scaling, rollouts, drains, health and unreachable agents.
+//!
+//! The planner first finds the *members*, the instances that are meant to run. Then it stops
+//! members for one of three reasons, each with a rule of its own:
+//!
+//! | reason | rule |
+//! | --- | --- |
+//! | surplus | the user has asked for fewer |
+//! | unhealthy | it has reached its check's limit. One at a time if most instances fail |
+//! | outdated | enough others stay available |
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use super::{Launch, Plan, Progress, Situation};
+use super::members::{Member, Standing, proven_at};
+use super::{Launch, Plan, Progress, Situation, stop_order};
 use crate::Timestamp;
-use crate::spec::{Count, KillOrder, Service};
-use crate::state::{Goal, Instance, Phase, Revision, Workload};
+use crate::spec::{Count, Service};
+use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
+
+/// Time for which the replacement of an unhealthy instance may wait for room before the next
+/// unhealthy one is stopped.
+const REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(super) fn plan(
     workload: &Workload,
@@ -26,16 +41,25 @@ pub(super) fn plan(
         service,
         situation,
         wanted: wanted as usize,
+        members: Vec::new(),
+        ending: Vec::new(),
         plan: Plan {
             wanted,
             ..Plan::default()
         },
     };
-    let members = match target.spec.task.has_persistent_volumes() {
-        true => planner.replace_in_place(),
-        false => planner.replace_side_by_side(),
+    let min_available = match target.spec.task.has_persistent_volumes() {
+        true => planner.fill_in_place(),
+        false => planner.fill_side_by_side(),
     };
-    planner.plan.progress = planner.progress(&members);
+    if situation.is_confirmed {
+        planner.stop_unhealthy();
+        planner.stop_outdated(min_available);
+        planner.plan.progress = planner.progress();
+    }
+    if let Some(obstacle) = planner.obstacle() {
+        planner.plan.obstacle = Some(obstacle);
+    }
     planner.plan
 }
 
@@ -45,148 +69,205 @@ struct Planner<'a> {
     service: &'a Service,
     situation: &'a Situation<'a>,
     wanted: usize,
+    members: Vec<Member<'a>>,
+    /// The instances whose tasks are meant to end.
+    ending: Vec<&'a Instance>,
     plan: Plan,
 }
 
-/// An instance that counts toward the wanted number.
-struct Member<'a> {
-    instance: &'a Instance,
-    /// Time since when it is running, healthy and ready.
-    available: Option<Timestamp>,
-}
-
-/// The instances of a service that have a task.
-#[derive(Default)]
-struct Members<'a> {
-    /// Those that can stay.
-    current: Vec<Member<'a>>,
-    /// Those of another configuration, or on a draining agent.
-    outdated: Vec<Member<'a>>,
-    /// Number of those that are ending.
-    ending: usize,
-}
-
-impl Members<'_> {
-    fn available(&self) -> usize {
-        let all = self.current.iter().chain(&self.outdated);
-        all.filter(|member| member.available.is_some()).count()
-    }
-}
-
 impl<'a> Planner<'a> {
-    /// Plans a service without persistent volumes, whose new instances can start beside the old.
-    fn replace_side_by_side(&mut self) -> Members<'a> {
-        let mut members = Members::default();
+    /// Finds the members, surplus and launches of a service without persistent volumes, whose new
+    /// instances can start beside the old. Returns how many must stay available.
+    fn fill_side_by_side(&mut self) -> usize {
         for instance in self.workload.tasks() {
-            if !self.is_missing(instance) {
-                let must_move = self.service.count != Count::PerAgent
-                    && (self.situation.is_draining)(&instance.agent.id);
-                self.add(&mut members, instance, must_move);
+            let must_move = self.service.count != Count::PerAgent
+                && (self.situation.is_draining)(&instance.agent.id);
+            if is_ending(instance) {
+                self.end(instance);
+            } else if !self.is_written_off(instance) {
+                let member = self.member(instance, must_move);
+                self.members.push(member);
             }
         }
         let is_rollout = |instance: &Instance| instance.config != self.target.config;
-        let (min_available, max_total) = match self.workload.tasks().any(is_rollout) {
-            true => self.capacity(),
-            // A drain never lowers the capacity, whatever a rollout may do.
-            false => (self.wanted, usize::MAX),
-        };
-        let total = members.current.len() + members.outdated.len() + members.ending;
-        let missing = self.wanted.saturating_sub(members.current.len());
-        self.plan.launch = vec![Launch::New; missing.min(max_total.saturating_sub(total))];
-
-        self.sort_for_stopping(&mut members.current, &BTreeSet::new());
-        let surplus = members.current.len().saturating_sub(self.wanted);
-        for member in members.current.drain(..surplus) {
-            self.plan.stop_or_give_up(member.instance);
-            members.ending += 1;
+        let (min_available, max_total) =
+            match self.service.is_singleton() || self.workload.tasks().any(is_rollout) {
+                true => self.capacity(),
+                // A drain never lowers the capacity, whatever a rollout may do.
+                false => (self.wanted, usize::MAX),
+            };
+        let (mut current, outdated): (Vec<_>, _) =
+            self.members.drain(..).partition(|it| it.is_current);
+        self.members = outdated;
+        let room = max_total.saturating_sub(self.members.len() + current.len() + self.ending.len());
+        let missing = self.wanted.saturating_sub(current.len());
+        self.plan.launch = vec![Launch::New; missing.min(room)];
+        for member in self.take_surplus(&mut current) {
+            self.end(member.instance);
         }
-        self.stop_outdated(&mut members, min_available);
-        members
+        self.members.extend(current);
+        min_available
     }
 
-    /// Plans a service with persistent volumes, whose instances must stop before they start anew.
-    fn replace_in_place(&mut self) -> Members<'a> {
-        let mut members = Members::default();
-        let mut ranked = Vec::new();
-        for instance in self.workload.instances.values() {
-            match instance.goal {
-                Goal::Wipe => self.plan.stop_or_give_up(instance),
-                _ => ranked.push(&**instance),
+    /// Does the same for a service with persistent volumes, whose instances must stop before they
+    /// start anew.
+    fn fill_in_place(&mut self) -> usize {
+        let placed = self.choose_placed();
+        let ids = BTreeSet::from_iter(placed.iter().map(|it| &it.instance.id));
+        for instance in self.workload.tasks() {
+            if !ids.contains(&instance.id) || is_ending(instance) {
+                self.end(instance);
             }
         }
-        ranked.sort_by_key(|instance| instance.created);
-        for (rank, instance) in ranked.iter().enumerate() {
-            match (rank < self.wanted, instance.phase) {
-                (true, Phase::Idle) => self.plan.launch.push(Launch::Again(instance.id.clone())),
-                (true, _) => self.add(&mut members, instance, false),
-                (false, Phase::Idle) => {}
-                (false, _) => {
-                    self.plan.stop_or_give_up(instance);
-                    members.ending += 1;
-                }
+        for member in &placed {
+            let instance = member.instance;
+            match instance.phase {
+                Phase::Idle => self.plan.launch.push(Launch::Again(instance.id.clone())),
+                _ if is_ending(instance) => {}
+                _ => self.members.push(*member),
             }
         }
-        let missing = self.wanted.saturating_sub(ranked.len());
+        let missing = self.wanted.saturating_sub(placed.len());
         self.plan.launch.extend(vec![Launch::New; missing]);
-        let min_available = self.capacity().0.min(self.wanted.saturating_sub(1));
-        self.stop_outdated(&mut members, min_available);
-        members
+        if self.service.is_singleton() {
+            let tasks = self.members.len() + self.ending.len();
+            self.plan.launch.truncate(self.wanted.saturating_sub(tasks));
+        }
+        self.capacity().0.min(self.wanted.saturating_sub(1))
+    }
+
+    /// Returns the instances with volumes that should run, and makes the others spares. A spare stays
+    /// one until more instances are wanted, so that the same data is served.
+    fn choose_placed(&mut self) -> Vec<Member<'a>> {
+        let workload = self.workload;
+        let holds = |instance: &Instance| instance.keeps_volumes() && !instance.is_abandoned;
+        let mut spares = workload.spares.clone();
+        spares.retain(|id| workload.instances.get(id).is_some_and(|it| holds(it)));
+        let holders = Vec::from_iter(workload.volume_holders().filter(|it| holds(it)));
+        spares.truncate(holders.len().saturating_sub(self.wanted));
+        let resting = BTreeSet::from_iter(spares.iter().cloned());
+        let placed = holders.into_iter().filter(|it| !resting.contains(&it.id));
+        let mut placed = Vec::from_iter(placed.map(|it| self.member(it, false)));
+        let surplus = self.take_surplus(&mut placed);
+        spares.extend(surplus.iter().map(|it| it.instance.id.clone()));
+        self.plan.spares = (spares != workload.spares).then_some(spares);
+        placed
+    }
+
+    fn member(&mut self, instance: &'a Instance, must_move: bool) -> Member<'a> {
+        let (target, situation) = (self.target, self.situation);
+        Member::new(instance, target, must_move, situation, &mut self.plan)
     }
 
     /// Returns whether an instance has been unreachable for so long that another takes its place.
-    fn is_missing(&mut self, instance: &Instance) -> bool {
-        let Some(since) = instance.unreachable_since else {
+    fn is_written_off(&mut self, instance: &Instance) -> bool {
+        let Some((since, timeouts)) = instance.unreachable_since.zip(self.service.unreachable)
+        else {
             return false;
         };
-        let now = self.situation.now;
-        let timeouts = self.service.unreachable;
-        let is_unwanted = instance.goal != Goal::Run;
-        if is_unwanted
-            || timeouts.is_some_and(|it| self.plan.has_come(since + it.forget_after, now))
-        {
-            self.plan.give_up.push(instance.id.clone());
+        let (plan, situation) = (&mut self.plan, self.situation);
+        if plan.has_timed_out(since, timeouts.forget_after, situation) {
+            plan.give_up.push(instance.id.clone());
+        }
+        plan.has_timed_out(since, timeouts.replace_after, situation)
+    }
+
+    /// Ends an instance's task. It counts as ending unless it is given up.
+    fn end(&mut self, instance: &'a Instance) {
+        self.plan.end(self.workload, instance);
+        if instance.phase != Phase::Unreachable || self.workload.needs_proof_of_end(instance) {
+            self.ending.push(instance);
+        }
+    }
+
+    /// Removes and returns the members beyond the wanted number. The choice waits until their state
+    /// is known.
+    fn take_surplus(&self, members: &mut Vec<Member<'a>>) -> Vec<Member<'a>> {
+        let surplus = members.len().saturating_sub(self.wanted);
+        if surplus == 0 || (!self.situation.is_confirmed && self.wanted > 0) {
+            return Vec::new();
+        }
+        self.sort_for_stopping(members);
+        members.drain(..surplus).collect()
+    }
+
+    /// Stops the members that have failed too many health checks. If most fail at once, the cause is
+    /// probably elsewhere, so only one is stopped until its replacement is available.
+    fn stop_unhealthy(&mut self) {
+        let fatal = |it: &Member<'a>| Some((*it, it.fatal_failure(self.workload)?));
+        let (mut proven, unproven): (Vec<_>, Vec<_>) = (self.members.iter().filter_map(fatal))
+            .partition(|(member, _)| member.standing == Standing::Failing);
+        let are_most_failing = self.count(Standing::Failing) > self.count(Standing::Available);
+        if are_most_failing && !proven.is_empty() {
+            let allowed = usize::from(!self.is_replacing());
+            if proven.len() > allowed {
+                self.plan.obstacle = Some(Obstacle::MostFailing);
+            }
+            proven.truncate(allowed);
+        }
+        let mut failed = BTreeSet::new();
+        for (Member { instance, .. }, reason) in proven.into_iter().chain(unproven) {
+            self.plan.fail.push((instance.id.clone(), reason));
+            self.ending.push(instance);
+            failed.insert(&instance.id);
+        }
+        self.members.retain(|it| !failed.contains(&it.instance.id));
+    }
+
+    /// Returns whether an instance is on its way to take the place of another.
+    fn is_replacing(&mut self) -> bool {
+        let mut ending = self.ending.iter();
+        if self.count(Standing::Unproven) > 0 || ending.any(|it| it.phase != Phase::Unreachable) {
             return true;
         }
-        timeouts.is_some_and(|it| self.plan.has_come(since + it.replace_after, now))
+        let failed = self.workload.last_failure.as_ref().map(|it| it.time);
+        let due = failed.max(self.workload.delay.map(|it| it.until));
+        self.members.len() < self.wanted
+            && due.is_some_and(|due| {
+                !(self.plan).has_timed_out(due, REPLACEMENT_TIMEOUT, self.situation)
+            })
     }
 
-    fn add(&mut self, members: &mut Members<'a>, instance: &'a Instance, must_move: bool) {
-        if instance.goal != Goal::Run || instance.phase == Phase::Killing {
-            members.ending += 1;
-            return;
-        }
-        let available = self.available_since(instance);
-        let member = Member {
-            instance,
-            available,
-        };
-        match instance.config == self.target.config && !must_move {
-            true => members.current.push(member),
-            false => members.outdated.push(member),
+    /// Stops as many outdated members as leave `min_available` others. A member in doubt counts as
+    /// serving when it is the one to stop, and as not serving when an available one is.
+    fn stop_outdated(&mut self, min_available: usize) {
+        let mut available = self.count(Standing::Available);
+        let (current, mut outdated): (Vec<_>, Vec<_>) =
+            self.members.iter().copied().partition(|it| it.is_current);
+        // The volumes of an unreachable instance can't be used for its next version.
+        outdated.retain(|it| it.standing != Standing::Unreachable || !it.instance.keeps_volumes());
+        let is_doubtful =
+            |it: &&Member<'_>| matches!(it.standing, Standing::Unreachable | Standing::Failing);
+        let mut doubtful = outdated.iter().filter(is_doubtful).count();
+
+        // Where a successor serves on the same agent, stopping changes nothing about the spread.
+        let successors = current
+            .iter()
+            .filter(|it| it.standing == Standing::Available);
+        let served = BTreeSet::from_iter(successors.map(|it| &it.instance.agent.id));
+        self.sort_for_stopping(&mut outdated);
+        outdated.sort_by_key(|it| (it.standing, !served.contains(&it.instance.agent.id)));
+
+        for member in outdated {
+            match member.standing {
+                Standing::Unproven => {}
+                Standing::Available if available > min_available => available -= 1,
+                Standing::Available => break,
+                _ if available + doubtful > min_available => doubtful -= 1,
+                _ => continue,
+            }
+            self.end(member.instance);
         }
     }
 
-    fn available_since(&mut self, instance: &Instance) -> Option<Timestamp> {
-        let started = instance
-            .started
-            .filter(|_| instance.phase == Phase::Running)?;
-        if instance.ready.contains(&false) {
-            return None;
-        }
-        if !instance.health.is_empty() {
-            let successes = instance.health.iter().filter_map(|it| it.first_success);
-            return successes
-                .max()
-                .filter(|_| instance.is_healthy() == Some(true));
-        }
-        // An old instance has nothing to prove: it must not be stopped for being young.
-        if !instance.ready.is_empty() || instance.config != self.target.config {
-            return Some(started);
-        }
-        let proven = started + self.service.rollout.min_uptime;
-        self.plan
-            .has_come(proven, self.situation.now)
-            .then_some(proven)
+    fn sort_for_stopping(&self, members: &mut Vec<Member<'_>>) {
+        let constraints = &self.target.spec.task.constraints;
+        stop_order::sort(members, constraints, self.service.kill_order);
+    }
+
+    fn count(&self, standing: Standing) -> usize {
+        let members = self.members.iter();
+        members.filter(|it| it.standing == standing).count()
     }
 
     /// Returns the least number of available instances and the largest number of all during a
@@ -199,50 +280,12 @@ impl<'a> Planner<'a> {
         (least, most.max(least + 1))
     }
 
-    /// Stops outdated instances that are of no use, and as many others as leave enough available.
-    fn stop_outdated(&mut self, members: &mut Members<'a>, min_available: usize) {
-        let mut spare = members.available().saturating_sub(min_available);
-        let available = members.current.iter().filter(|it| it.available.is_some());
-        let served = available.map(|it| it.instance.agent.id.as_str()).collect();
-        self.sort_for_stopping(&mut members.outdated, &served);
-        for member in &members.outdated {
-            if member.available.is_some() {
-                let Some(left) = spare.checked_sub(1) else {
-                    break;
-                };
-                spare = left;
-            }
-            self.plan.stop_or_give_up(member.instance);
-        }
-    }
-
-    /// Puts first the instances that are not available, then those on the `served` agents.
-    fn sort_for_stopping(&self, members: &mut [Member<'_>], served: &BTreeSet<&str>) {
-        members.sort_by_cached_key(
-            |Member {
-                 instance,
-                 available,
-             }| {
-                let order = match self.service.kill_order {
-                    KillOrder::OldestFirst => instance.staged.0,
-                    KillOrder::YoungestFirst => u64::MAX - instance.staged.0,
-                };
-                (
-                    available.is_some(),
-                    !served.contains(instance.agent.id.as_str()),
-                    order,
-                )
-            },
-        );
-    }
-
-    fn progress(&mut self, members: &Members<'_>) -> Progress {
-        let available: Vec<_> = members
-            .current
-            .iter()
-            .filter_map(|it| it.available)
-            .collect();
-        if available.len() == self.wanted && members.outdated.is_empty() && members.ending == 0 {
+    fn progress(&mut self) -> Progress {
+        let is_good = |it: &Member<'_>| it.is_current && it.standing == Standing::Available;
+        if self.members.len() == self.wanted
+            && self.members.iter().all(is_good)
+            && self.ending.iter().all(|it| it.phase == Phase::Unreachable)
+        {
             return Progress::Done;
         }
         let Some(started) = self.situation.rollout_started else {
@@ -254,9 +297,11 @@ impl<'a> Planner<'a> {
             let message = last.map_or("", |failure| &failure.message);
             return Progress::Failed(format!("{failures} new instances have failed: {message}"));
         }
-        let advanced = available.into_iter().fold(started, Timestamp::max);
+        let good = self.members.iter().filter(|it| is_good(it));
+        let proven = good.filter_map(|it| proven_at(it.instance, self.target));
+        let advanced = proven.fold(started, Timestamp::max);
         match rollout.progress_timeout {
-            Some(timeout) if self.plan.has_come(advanced + timeout, self.situation.now) => {
+            Some(timeout) if self.plan.has_timed_out(advanced, timeout, self.situation) => {
                 let seconds = timeout.as_secs();
                 Progress::Failed(format!(
                     "no new instance became available for {seconds} seconds"
@@ -265,4 +310,23 @@ impl<'a> Planner<'a> {
             _ => Progress::Ongoing,
         }
     }
+
+    /// Returns the reason why a missing instance is not launched.
+    fn obstacle(&self) -> Option<Obstacle> {
+        let members = self.members.iter().map(|it| it.instance);
+        let is_short = self.members.len() + self.plan.launch.len() < self.wanted;
+        let ending = self.ending.iter().copied().filter(|_| is_short);
+        let mut all = members.chain(ending.clone());
+        if let Some(away) = all.find(|it| it.phase == Phase::Unreachable) {
+            return Some(Obstacle::AgentAway(away.agent.host.clone()));
+        }
+        if let Some(ending) = ending.last().filter(|_| self.service.is_singleton()) {
+            return Some(Obstacle::Ending(ending.agent.host.clone()));
+        }
+        (!self.situation.is_confirmed).then_some(Obstacle::Unconfirmed)
+    }
+}
+
+fn is_ending(instance: &Instance) -> bool {
+    instance.goal != Goal::Run || instance.phase == Phase::Killing
 }

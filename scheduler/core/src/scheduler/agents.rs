@@ -1,16 +1,17 @@
-//! The scheduler's knowledge of agents beyond their offers: which exist, and which are drained.
+//! The master's list of agents. Offers only tell what is free, not what exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use imbl::OrdMap;
 use messages::v1::master::response::get_agents;
-use messages::v1::{InverseOffer, Unavailability};
-use model::Resources;
+use model::resources::Resource;
+use model::{Resources, Role};
 
 use super::{Effect, Scheduler, Timer, Turn};
-use crate::placement::Constraints;
-use crate::spec::Count;
+use crate::placement::{Constraints, shortage, volume_of};
+use crate::spec::{Count, Task};
 use crate::state::{Agent, Goal, Phase, Revision, Workload};
 use crate::{Name, Timestamp};
 
@@ -18,56 +19,126 @@ use crate::{Name, Timestamp};
 /// a millisecond.
 const LIST_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Time before an agent's maintenance at which its instances begin to move.
-const MAINTENANCE_LEAD: Duration = Duration::from_secs(300);
-
-/// Time for which a drain holds unless it is confirmed. The master repeats inverse offers.
-const DRAIN_LEASE: Duration = Duration::from_secs(60);
+/// Number of requests for the list that may fail in a row before the scheduler does without it.
+const MAX_LIST_FAILURES: u32 = 3;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Agents {
-    /// The agents that make offers, by their IDs.
-    pub(super) known: BTreeMap<String, KnownAgent>,
-    /// Whether the master has told its agents at the latest attempt. `None` before the first.
+    /// The agents by their IDs. Without the list, only those that have made an offer.
+    pub(super) known: OrdMap<String, KnownAgent>,
+    /// Whether the master tells its agents. `None` before the first answer.
     pub(super) is_listed: Option<bool>,
     is_listing: bool,
+    /// Number of requests that have failed since the latest list.
+    failures: u32,
     /// Time of the latest request for the list.
     requested: Timestamp,
     /// Time of the request that the list answers.
     pub(super) listed: Timestamp,
-    next_list: Timestamp,
+    pub(super) next_list: Timestamp,
     /// The services with one instance on each agent.
-    per_agent: BTreeSet<Name>,
-    /// The services whose old instances stay until an agent is known to fit their new version.
+    pub(super) per_agent: BTreeSet<Name>,
+    /// The services whose old instances stay until an agent is known to fit their successors.
     pub(super) held: BTreeSet<Name>,
-    /// The end of each drain, by the agent's ID.
-    drains: BTreeMap<String, Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct KnownAgent {
     pub(super) agent: Arc<Agent>,
-    /// All its resources that the scheduler's role may use, if the master has told them.
-    pub(super) total: Option<Resources>,
+    pub(super) presence: Presence,
+    /// Its resources, if the master has told them.
+    pub(super) resources: Option<Arc<AgentResources>>,
+}
+
+/// The relation of an agent to the master.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Presence {
+    /// Its resources are offered.
+    Active,
+    /// It is disconnected, or has not returned to a new master yet. Its tasks may well be running.
+    Away,
+    /// An operator has deactivated or drained it.
+    Deactivated,
+}
+
+/// The resources of an agent that the scheduler's role may use.
+#[derive(Debug, PartialEq)]
+pub(super) struct AgentResources {
+    pub(super) total: Resources,
+    /// Those that no task uses, and that are not reserved with a volume.
+    pub(super) free: Resources,
+}
+
+impl KnownAgent {
+    fn new(listed: &get_agents::Agent, role: &Role) -> Option<Self> {
+        let info = &listed.agent_info;
+        let (id, domain) = (&info.id.as_ref()?.value, info.domain.as_ref());
+        let presence = match (listed.deactivated(), listed.active) {
+            (true, _) => Presence::Deactivated,
+            (false, true) => Presence::Active,
+            (false, false) => Presence::Away,
+        };
+        let resources = (!listed.total_resources.is_empty()).then(|| {
+            let total = Resources::from_proto_lossy(&listed.total_resources).allocatable_to(role);
+            let mut used = Resources::from_proto_lossy(&listed.allocated_resources);
+            used.unallocate();
+            let free = (total.clone() - &used).filter(|it| volume_of(it).is_none());
+            Arc::new(AgentResources { total, free })
+        });
+        Some(Self {
+            agent: Arc::new(Agent::new(id, &info.hostname, &info.attributes, domain)),
+            presence,
+            resources,
+        })
+    }
+
+    /// Returns whether its resources are offered.
+    pub(super) fn takes_tasks(&self) -> bool {
+        self.presence == Presence::Active
+    }
+
+    /// Returns whether it had room for a task when it was listed.
+    pub(super) fn has_room(&self, task: &Task) -> bool {
+        let resources = self.resources.as_ref();
+        resources.is_some_and(|it| shortage(task, &it.free).is_none())
+    }
+
+    /// Iterates over all its resources that the scheduler's role may use.
+    pub(super) fn total(&self) -> impl Iterator<Item = &Resource> {
+        self.resources.iter().flat_map(|it| &it.total)
+    }
 }
 
 impl Agents {
-    pub(super) fn is_draining(&self, agent: &str) -> bool {
-        self.drains.contains_key(agent)
+    /// Returns an agent if the list says that it makes offers.
+    pub(super) fn active(&self, id: &str) -> Option<&KnownAgent> {
+        let known = self.known.get(id).filter(|_| self.is_listed == Some(true));
+        known.filter(|it| it.takes_tasks())
     }
 
-    /// Returns whether offers are the only way to notice an agent that needs an instance.
-    pub(super) fn are_found_by_offers(&self) -> bool {
-        self.is_listed == Some(false) && !self.per_agent.is_empty()
+    /// Iterates over the agents that the list says make offers.
+    pub(super) fn all_active(&self) -> impl Iterator<Item = &KnownAgent> + use<'_> {
+        let all = self.known.values().filter(|_| self.is_listed == Some(true));
+        all.filter(|it| it.takes_tasks())
+    }
+
+    pub(super) fn times_mut(&mut self) -> [&mut Timestamp; 3] {
+        [&mut self.requested, &mut self.listed, &mut self.next_list]
     }
 }
 
 impl Scheduler {
+    /// Returns whether something waits that only a change of the agents can bring about.
+    pub(super) fn watches_agents(&self) -> bool {
+        !self.agents.per_agent.is_empty()
+            || !self.volumes.stranded.is_empty()
+            || !self.state.discarded_volumes.is_empty()
+    }
+
     pub(super) fn list_agents_if_needed(&mut self, turn: &mut Turn<'_, '_>) {
-        let agents = &self.agents;
-        let is_needless =
-            self.demands.is_empty() && agents.per_agent.is_empty() && agents.held.is_empty();
-        if agents.is_listing || is_needless {
+        let is_needed =
+            !self.demands.is_empty() || !self.agents.held.is_empty() || self.watches_agents();
+        if self.agents.is_listing || !is_needed {
             return;
         }
         if turn.now < self.agents.next_list {
@@ -79,64 +150,59 @@ impl Scheduler {
         turn.effects.push(Effect::ListAgents);
     }
 
-    pub(super) fn agents_listed(&mut self, listed: Option<Vec<get_agents::Agent>>, now: Timestamp) {
-        let role = &self.config.role;
-        let known = |listed: &get_agents::Agent| {
-            let (info, is_usable) = (&listed.agent_info, listed.active && !listed.deactivated());
-            let id = &info.id.as_ref().filter(|_| is_usable)?.value;
-            let agent = Arc::new(Agent::new(
-                id,
-                &info.hostname,
-                &info.attributes,
-                info.domain.as_ref(),
-            ));
-            let total = Resources::from_proto_lossy(&listed.total_resources)
-                .filter(|it| it.is_allocatable_to(role));
-            Some((
-                id.clone(),
-                KnownAgent {
-                    agent,
-                    total: Some(total),
-                },
-            ))
-        };
+    pub(super) fn agents_listed(
+        &mut self,
+        listed: Option<Vec<get_agents::Agent>>,
+        turn: &mut Turn<'_, '_>,
+    ) {
         let agents = &mut self.agents;
+        agents.is_listing = false;
+        let size = listed.as_ref().map_or(0, Vec::len);
+        agents.next_list = turn.now + LIST_INTERVAL + Duration::from_millis(size as u64);
+        agents.failures = match listed {
+            Some(_) => 0,
+            None => agents.failures.saturating_add(1),
+        };
+        if agents.is_listed == Some(true) && (1..MAX_LIST_FAILURES).contains(&agents.failures) {
+            return;
+        }
         let mut has_changed = agents.is_listed.replace(listed.is_some()) != Some(listed.is_some());
         if let Some(listed) = listed {
-            let all = listed.iter().filter_map(known).collect();
+            let known = |listed| KnownAgent::new(listed, &self.config.role);
+            let all = listed.iter().filter_map(known);
+            let all = OrdMap::from_iter(all.map(|it| (it.agent.id.clone(), it)));
             has_changed |= agents.known != all;
             agents.known = all;
             agents.listed = agents.requested;
         }
-        agents.is_listing = false;
-        agents.next_list = now + LIST_INTERVAL + Duration::from_millis(agents.known.len() as u64);
+        self.unplanned.extend(agents.held.iter().cloned());
         if has_changed {
-            let waiting = agents.held.iter().chain(self.demands.keys());
-            self.unplanned
-                .extend(agents.per_agent.iter().chain(waiting).cloned());
+            let affected = agents.per_agent.iter().chain(self.demands.keys());
+            self.unplanned.extend(affected.cloned());
+            // Offers may have been declined in favour of an agent that is now full or away.
+            if self.demands.values().any(|it| it.deferred_since.is_some()) {
+                self.offers.revive();
+            }
         }
+        self.volumes_listed(turn);
     }
 
-    pub(super) fn agent_offered(
-        &mut self,
-        agent: &Arc<Agent>,
-        maintenance: Option<&Unavailability>,
-        now: Timestamp,
-    ) {
-        if !self.agents.known.contains_key(&agent.id) {
+    /// Records that an agent makes offers.
+    pub(super) fn agent_offered(&mut self, agent: &Arc<Agent>) {
+        let known = self.agents.known.get(&agent.id);
+        if !known.is_some_and(KnownAgent::takes_tasks) {
             let known = KnownAgent {
                 agent: Arc::clone(agent),
-                total: None,
+                presence: Presence::Active,
+                resources: None,
             };
             self.agents.known.insert(agent.id.clone(), known);
             self.unplanned.extend(self.agents.per_agent.iter().cloned());
         }
-        if maintenance.is_some_and(|it| is_near(it, now)) {
-            self.drain(&agent.id, now);
-        }
     }
 
-    /// Returns the number of agents that should have an instance of a per-agent service.
+    /// Returns the number of agents that should have an instance of a per-agent service. An agent
+    /// counts until the master says that it is unreachable.
     pub(super) fn count_agents(&mut self, workload: &Workload, target: &Revision) -> Option<u32> {
         let is_per_agent = target
             .spec
@@ -149,18 +215,21 @@ impl Scheduler {
         self.agents.per_agent.insert(workload.name.clone());
         self.agents.is_listed?;
         let mut constraints = Constraints::new(&target.spec.task.constraints);
-        let mut chosen = BTreeSet::new();
-        for instance in workload.tasks() {
-            if instance.config == target.config
-                && instance.goal == Goal::Run
-                && instance.phase != Phase::Unreachable
-            {
-                constraints.add(&instance.agent);
-                chosen.insert(&instance.agent.id);
+        let (mut chosen, mut unlisted) = (BTreeSet::new(), BTreeMap::new());
+        for instance in workload.tasks().filter(|it| it.phase != Phase::Unreachable) {
+            let agent = &instance.agent;
+            if instance.config == target.config && instance.goal == Goal::Run {
+                constraints.add(agent);
+                chosen.insert(&agent.id);
+            } else if !self.agents.known.contains_key(&agent.id) {
+                unlisted.insert(&agent.id, agent);
             }
         }
-        for (id, KnownAgent { agent, .. }) in &self.agents.known {
-            if !self.agents.is_draining(id) && constraints.allow(agent) && chosen.insert(id) {
+        let known = self.agents.known.values();
+        let usable = known.filter(|it| it.presence != Presence::Deactivated);
+        for agent in usable.map(|it| &it.agent).chain(unlisted.into_values()) {
+            let id = &agent.id;
+            if !self.drains.contains(id) && constraints.allow(agent) && chosen.insert(id) {
                 constraints.add(agent);
             }
         }
@@ -171,65 +240,4 @@ impl Scheduler {
         };
         u32::try_from(count).ok()
     }
-
-    pub(super) fn forget_per_agent(&mut self, name: &Name) {
-        self.agents.per_agent.remove(name);
-    }
-
-    pub(super) fn inverse_offered(&mut self, offers: Vec<InverseOffer>, turn: &mut Turn<'_, '_>) {
-        let instances = self.state.workloads.values().flat_map(|it| it.tasks());
-        let bound: BTreeSet<_> = instances
-            .filter(|it| !it.volumes.is_empty())
-            .map(|it| it.agent.id.clone())
-            .collect();
-        for offer in offers {
-            let agent = offer.agent_id.unwrap_or_default().value;
-            if is_near(&offer.unavailability, turn.now) {
-                self.drain(&agent, turn.now);
-            }
-            turn.effects
-                .push(Effect::AnswerInverse(offer.id, !bound.contains(&agent)));
-        }
-    }
-
-    /// Starts or prolongs the drain of an agent.
-    pub(super) fn drain(&mut self, agent: &str, now: Timestamp) {
-        let until = now + DRAIN_LEASE;
-        if self.agents.drains.insert(agent.to_owned(), until).is_none() {
-            self.timers.insert((until, Timer::Drain(agent.to_owned())));
-            self.plan_users_of(agent);
-        }
-    }
-
-    pub(super) fn review_drain(&mut self, agent: &str, now: Timestamp) {
-        if let Some(until) = self.agents.drains.get(agent).filter(|until| **until > now) {
-            self.timers.insert((*until, Timer::Drain(agent.to_owned())));
-            return;
-        }
-        self.agents.drains.remove(agent);
-        self.offers.revive();
-        self.plan_users_of(agent);
-    }
-
-    fn plan_users_of(&mut self, agent: &str) {
-        let all = self.state.workloads.values();
-        let users = all.filter(|it| it.tasks().any(|task| task.agent.id == agent));
-        self.unplanned.extend(
-            users
-                .map(|it| &it.name)
-                .chain(&self.agents.per_agent)
-                .cloned(),
-        );
-    }
-}
-
-/// Returns whether a maintenance is about to begin or in progress.
-fn is_near(maintenance: &Unavailability, now: Timestamp) -> bool {
-    let duration = |nanoseconds| Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(0));
-    let start = Timestamp::from(duration(maintenance.start.nanoseconds));
-    let end = maintenance
-        .duration
-        .as_ref()
-        .map(|it| start + duration(it.nanoseconds));
-    start <= now + MAINTENANCE_LEAD && end.is_none_or(|end| now < end)
 }

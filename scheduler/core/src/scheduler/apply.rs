@@ -9,7 +9,7 @@ use super::{Scheduler, Turn};
 use crate::Name;
 use crate::event::Event;
 use crate::spec::{Kind, Spec, Trigger};
-use crate::state::{Goal, Group, Revision, Workload};
+use crate::state::{Goal, Group, Revision, Stage, Workload};
 
 /// Number of versions that are kept of a workload, besides those in use.
 pub const MAX_REVISIONS: usize = 50;
@@ -33,9 +33,10 @@ impl Scheduler {
         for (name, next) in edits.workloads {
             match next {
                 Some(revision) => self.define(name, Arc::new(revision), turn),
-                None => self.remove(&name, turn),
+                None => self.remove(&name, edits.wiped.contains(&name), turn),
             }
         }
+        self.wake_dependents();
     }
 
     /// Removes a group and those below it.
@@ -62,11 +63,17 @@ impl Scheduler {
         if let Some(job) = revision.spec.job() {
             workload.runs.redefine(before, job, turn.now);
         }
-        let in_use = workload
-            .instances
-            .values()
-            .map(|it| it.version)
-            .chain(workload.stable);
+        let running = old.as_ref().and_then(|it| Some(it.target()?.version));
+        workload.stage = match (&revision.spec.kind, workload.stage) {
+            (Kind::Job(_), _) => Stage::Done,
+            (_, waiting @ Stage::Waiting { .. }) => waiting,
+            _ => Stage::Waiting {
+                before: running,
+                since: revision.version,
+            },
+        };
+        let in_use = workload.instances.values().map(|it| it.version);
+        let in_use = in_use.chain(workload.stable).chain(running);
         let in_use: BTreeSet<_> = in_use.collect();
         workload
             .revisions
@@ -90,15 +97,20 @@ impl Scheduler {
         turn.publish(Event::Defined(name, revision));
     }
 
-    fn remove(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
+    fn remove(&mut self, name: &Name, destroys_volumes: bool, turn: &mut Turn<'_, '_>) {
         let Some(workload) = self.edit(name) else {
             return;
         };
         workload.is_removed = true;
+        workload.stage = Stage::Started(turn.now);
         workload.runs.active.clear();
         let workload = workload.clone();
         for instance in workload.instances.values() {
-            self.stop(&workload, instance, Goal::Wipe, Duration::ZERO, turn);
+            let goal = match destroys_volumes && !instance.volumes.is_empty() {
+                true => Goal::Wipe,
+                false => Goal::Stop,
+            };
+            self.stop(&workload, instance, goal, Duration::ZERO, turn);
         }
     }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use super::{Scheduler, Turn};
 use crate::name::MAX_NAME_BYTES;
 use crate::request::{Accepted, Answer, Change, Expect, Refusal};
-use crate::spec::{Count, Kind, Problem, Spec};
-use crate::state::{Revision, Workload};
+use crate::spec::{Count, Kind, Problem, Spec, Task};
+use crate::state::{Revision, Stage, Workload};
 use crate::{Name, Timestamp, Version};
 
 /// Maximum number of services and jobs together, and of groups.
@@ -20,6 +20,8 @@ pub(super) struct Edits {
     pub(super) version: Version,
     /// The next version of each workload that changes, or `None` if it is removed.
     pub(super) workloads: BTreeMap<Name, Option<Revision>>,
+    /// The removed workloads whose volumes are destroyed.
+    pub(super) wiped: BTreeSet<Name>,
     /// The dependencies of each group that changes, or `None` if it is removed.
     pub(super) groups: BTreeMap<Name, Option<Vec<Name>>>,
     /// Whether a service or group was named, even without a difference.
@@ -38,6 +40,19 @@ pub(super) fn invalid(name: &Name, path: &str, message: impl Into<String>) -> Re
 /// Returns whether both are jobs, pods, or other services.
 fn is_same_kind(one: &Spec, other: &Spec) -> bool {
     one.job().is_some() == other.job().is_some() && one.is_pod() == other.is_pod()
+}
+
+/// Gives an earlier definition the present number of instances, or the present state of a job.
+fn keep_scale(earlier: &mut Spec, present: &Spec) {
+    match (&mut earlier.kind, &present.kind) {
+        (Kind::Service(earlier), Kind::Service(present)) => {
+            if let (Count::Fixed(_), Count::Fixed(_)) = (earlier.count, present.count) {
+                earlier.count = present.count;
+            }
+        }
+        (Kind::Job(earlier), Kind::Job(present)) => earlier.disabled = present.disabled,
+        _ => {}
+    }
 }
 
 impl Scheduler {
@@ -91,6 +106,7 @@ impl Scheduler {
                     continue;
                 }
                 Change::Put { name, spec, expect } => {
+                    self.check_sizes(&name, &spec)?;
                     let next = self.check_put(&name, *spec, expect, &mut edits)?;
                     (name, Some(next))
                 }
@@ -110,10 +126,22 @@ impl Scheduler {
                     )
                 }
                 Change::Rollback(name, to) => {
-                    let next = self.check_rollback(&name, to, &mut edits)?;
+                    let next = self.check_rollback(&name, to, |_, _| {}, &mut edits)?;
+                    (name, Some(next))
+                }
+                Change::Revert(name, to) => {
+                    let next = self.check_rollback(&name, to, keep_scale, &mut edits)?;
                     (name, Some(next))
                 }
                 Change::Remove(name) => {
+                    let workload = self.state.workloads.get(&name);
+                    if workload.is_none_or(|it| it.volume_holders().next().is_none()) {
+                        self.existing(&name)?;
+                    }
+                    edits.wiped.insert(name.clone());
+                    (name, None)
+                }
+                Change::Retire(name) => {
                     self.existing(&name)?;
                     (name, None)
                 }
@@ -129,7 +157,10 @@ impl Scheduler {
             let is_same = old
                 .zip(next.as_ref())
                 .is_some_and(|(old, next)| old.spec == next.spec && old.config == next.config);
-            if !is_same {
+            // Deploying a version again that has failed is a new attempt, for which others wait.
+            let has_failed = (self.state.workload(&name))
+                .is_some_and(|it| it.deployment.is_none() && it.stage != Stage::Done);
+            if !is_same || has_failed {
                 edits.workloads.insert(name, next);
             }
         }
@@ -166,7 +197,15 @@ impl Scheduler {
         let old = self.state.workloads.get(name);
         match expect {
             _ if old.is_some_and(|old| !is_same_kind(old.spec(), &spec)) => {
-                return Err(Refusal::Exists(name.clone()));
+                let has_data = old.is_some_and(|it| it.volume_holders().next().is_some());
+                let message = format!(
+                    "a removed service of another kind has left volumes: \
+                     `mesos remove {name} --destroy-volumes` destroys them"
+                );
+                return Err(match has_data && present.is_none() {
+                    true => invalid(name, "name", message),
+                    false => Refusal::Exists(name.clone()),
+                });
             }
             Expect::Absent if present.is_some() => return Err(Refusal::Exists(name.clone())),
             Expect::Version(version) if present.is_none_or(|it| it.current.version != version) => {
@@ -237,17 +276,35 @@ impl Scheduler {
                 "persistent volumes need a scheduler with a --role",
             ));
         }
-        if old.is_some_and(|old| {
-            !old.spec()
-                .task
-                .persistent_volumes()
-                .eq(task.persistent_volumes())
-        }) {
-            let message =
-                "persistent volumes can't be changed: deploy the service under another name";
+        // With another path, the service would start on an empty volume.
+        let mounts = |task: &Task| {
+            let volumes = task.persistent_volumes();
+            BTreeSet::from_iter(volumes.map(|(it, _)| (it.path.clone(), it.read_only)))
+        };
+        if old.is_some_and(|old| mounts(&old.spec().task) != mounts(task)) {
+            let message = "only the size of persistent volumes can be changed: deploy the service \
+                           under another name";
             problems.push(Problem::new("volumes", message));
         }
         problems
+    }
+
+    /// Refuses a size that a volume has outgrown. A rollback may have one, and leaves the volume.
+    fn check_sizes(&self, name: &Name, spec: &Spec) -> Result<(), Refusal> {
+        let Some(workload) = self.state.workloads.get(name) else {
+            return Ok(());
+        };
+        for (volume, megabytes) in spec.task.persistent_volumes() {
+            let mut defined = workload.spec().task.persistent_volumes();
+            let is_same = defined.any(|(it, size)| it.path == volume.path && size == megabytes);
+            let holders = workload.volume_holders();
+            let sizes = holders.filter_map(|it| workload.volume_size(it, &volume.path));
+            if let Some(size) = sizes.max().filter(|size| *size > megabytes && !is_same) {
+                let message = format!("'{}' has {size} MB, and can't shrink", volume.path);
+                return Err(invalid(name, "volumes", message));
+            }
+        }
+        Ok(())
     }
 
     fn check_scale(&self, name: &Name, count: u32, edits: &mut Edits) -> Result<Revision, Refusal> {
@@ -268,10 +325,12 @@ impl Scheduler {
     }
 
     /// Checks the return to a version. That may also bring back a service whose removal is cancelled.
+    /// `keep` copies what stays of the present definition.
     fn check_rollback(
         &self,
         name: &Name,
         to: Option<Version>,
+        keep: fn(&mut Spec, &Spec),
         edits: &mut Edits,
     ) -> Result<Revision, Refusal> {
         let workload = self
@@ -289,7 +348,9 @@ impl Scheduler {
             None => workload.revisions.values().rev().find(differs),
         };
         let revision = revision.ok_or_else(|| Refusal::UnknownVersion(name.clone()))?;
-        let next = self.check_put(name, revision.spec.clone(), Expect::Anything, edits)?;
+        let mut spec = revision.spec.clone();
+        keep(&mut spec, workload.spec());
+        let next = self.check_put(name, spec, Expect::Anything, edits)?;
         // After a restart, two configurations have the same definition.
         let still_runs = workload.tasks().any(|it| it.config == revision.config);
         Ok(Revision {
@@ -299,6 +360,15 @@ impl Scheduler {
                 next.config
             },
             ..next
+        })
+    }
+
+    /// Returns whether a revert to `version` would change a workload.
+    pub(super) fn differs_from(&self, workload: &Workload, version: Version) -> bool {
+        workload.revisions.get(&version).is_some_and(|old| {
+            let mut spec = old.spec.clone();
+            keep_scale(&mut spec, workload.spec());
+            spec != *workload.spec() || old.config != workload.current.config
         })
     }
 

@@ -5,12 +5,10 @@ use std::sync::Arc;
 
 use super::deploy::{Edits, invalid};
 use super::{Scheduler, Turn};
+use crate::Name;
 use crate::event::Event;
 use crate::request::{Accepted, Answer, Change, Refusal};
-use crate::state::{
-    Action, ActionKind, Deployment, DeploymentId, Goal, Outcome, Revision, Workload,
-};
-use crate::{Name, Timestamp};
+use crate::state::{Action, ActionKind, Deployment, DeploymentId, Outcome, Stage, Workload};
 
 /// Number of ended deployments that are kept.
 pub const MAX_PAST_DEPLOYMENTS: usize = 1000;
@@ -43,6 +41,7 @@ impl Scheduler {
                 {
                     continue;
                 }
+                (None, None) => continue,
                 (_, None) => ActionKind::Stop,
                 (None, Some(_)) => ActionKind::Start,
                 (Some(old), Some(next)) if old.config == next.config => ActionKind::Scale,
@@ -51,7 +50,10 @@ impl Scheduler {
             let action = Action {
                 name: name.clone(),
                 kind,
-                before: old.map(|it| it.version),
+                before: self
+                    .state
+                    .workload(name)
+                    .and_then(|it| Some(it.target()?.version)),
             };
             open.insert(name.clone(), (action, self.dependencies(edits, name)));
         }
@@ -89,27 +91,6 @@ impl Scheduler {
         }))
     }
 
-    /// Returns the dependencies of a service and of the groups above it, after the edits.
-    fn dependencies(&self, edits: &Edits, name: &Name) -> Vec<Name> {
-        let Some(service) = self.spec_after(edits, name).and_then(|it| it.service()) else {
-            return Vec::new();
-        };
-        let mut all = service.dependencies.clone();
-        for group in name.groups() {
-            match edits.groups.get(&group) {
-                Some(next) => all.extend(next.iter().flatten().cloned()),
-                None => all.extend(
-                    self.state
-                        .groups
-                        .get(&group)
-                        .into_iter()
-                        .flat_map(|it| it.dependencies.clone()),
-                ),
-            }
-        }
-        all
-    }
-
     pub(super) fn start_deployment(&mut self, deployment: Deployment, turn: &mut Turn<'_, '_>) {
         let (id, deployment) = (deployment.id.clone(), Arc::new(deployment));
         for action in deployment.actions() {
@@ -126,66 +107,31 @@ impl Scheduler {
         }
     }
 
-    /// Returns the version that a workload should run now, and since when a deployment rolls it out.
-    pub(super) fn target(&self, workload: &Workload) -> (Option<Arc<Revision>>, Option<Timestamp>) {
-        let current = (!workload.is_removed).then(|| Arc::clone(&workload.current));
-        let Some(deployment) = workload
-            .deployment
-            .as_ref()
-            .and_then(|id| self.state.deployments.get(id))
-        else {
-            return (current, None);
-        };
-        // The actions of a step are sorted by name.
-        let find = |step: &'_ Vec<Action>| {
-            let index = step
-                .binary_search_by(|it| it.name.cmp(&workload.name))
-                .ok()?;
-            Some(step.get(index)?.before)
-        };
-        let mut steps = deployment.steps.iter().enumerate();
-        match steps.find_map(|(index, step)| Some((index, find(step)?))) {
-            Some((index, before)) if index > deployment.step => (
-                before.and_then(|it| workload.revisions.get(&it).cloned()),
-                None,
-            ),
-            Some((index, _)) if index == deployment.step => {
-                (current, Some(deployment.step_started))
+    /// Reports the steps whose services are all rolled out, and ends the deployment after the last.
+    pub(super) fn advance_deployment(&mut self, id: &DeploymentId, turn: &mut Turn<'_, '_>) {
+        while let Some(deployment) = self.state.deployments.get(id).cloned() {
+            let mut actions = deployment.steps.get(deployment.step).into_iter().flatten();
+            if !actions.all(|it| self.stage_of(it) == Stage::Done) {
+                return;
             }
-            _ => (current, None),
+            turn.publish(Event::StepSucceeded(Arc::clone(&deployment)));
+            let step = deployment.step + 1;
+            if step >= deployment.steps.len() {
+                return self.end_deployment(id, Outcome::Succeeded, turn);
+            }
+            let next = Arc::new(Deployment {
+                step,
+                step_started: turn.now,
+                ..Deployment::clone(&deployment)
+            });
+            self.state.deployments.insert(id.clone(), Arc::clone(&next));
+            turn.publish(Event::StepStarted(next));
         }
     }
 
-    /// Begins the next step if all services of the present one are done.
-    pub(super) fn advance_deployment(&mut self, id: &DeploymentId, turn: &mut Turn<'_, '_>) {
-        let Some(deployment) = self.state.deployments.get(id).cloned() else {
-            return;
-        };
-        let is_done =
-            |it: &Action| self.settled.contains(&it.name) && !self.unplanned.contains(&it.name);
-        if !deployment
-            .steps
-            .get(deployment.step)
-            .into_iter()
-            .flatten()
-            .all(is_done)
-        {
-            return;
-        }
-        turn.publish(Event::StepSucceeded(Arc::clone(&deployment)));
-        let step = deployment.step + 1;
-        let Some(actions) = deployment.steps.get(step) else {
-            return self.end_deployment(id, Outcome::Succeeded, turn);
-        };
-        self.unplanned
-            .extend(actions.iter().map(|it| it.name.clone()));
-        let next = Arc::new(Deployment {
-            step,
-            step_started: turn.now,
-            ..Deployment::clone(&deployment)
-        });
-        self.state.deployments.insert(id.clone(), Arc::clone(&next));
-        turn.publish(Event::StepStarted(next));
+    fn stage_of(&self, action: &Action) -> Stage {
+        let workload = self.state.workloads.get(&action.name);
+        workload.map_or(Stage::Done, |it| it.stage)
     }
 
     pub(super) fn end_deployment(
@@ -203,6 +149,10 @@ impl Scheduler {
                 if outcome == Outcome::Succeeded {
                     workload.stable =
                         Some(workload.current.version).filter(|_| !workload.is_removed);
+                }
+                // Otherwise, this is published when the workload is dropped.
+                if workload.is_removed && workload.volume_holders().next().is_some() {
+                    turn.publish(Event::Terminated(action.name.clone()));
                 }
             }
         }
@@ -252,7 +202,8 @@ impl Scheduler {
     }
 
     /// Ends the deployment of a service that has failed, and reverts it if the service asks for that.
-    /// Services that never had a good version stay, so that their failure can be inspected.
+    /// Services that never had a good version stay, so that their failure can be inspected. The
+    /// changes that still wait are undone in any case.
     pub(super) fn fail_deployment(
         &mut self,
         workload: &Workload,
@@ -273,14 +224,16 @@ impl Scheduler {
                 .service()
                 .is_some_and(|it| it.rollout.auto_revert);
         let back = |action: &Action| {
-            let stable = self.state.workload(&action.name)?.stable?;
-            Some(Change::Rollback(action.name.clone(), Some(stable)))
+            let (name, workload) = (action.name.clone(), self.state.workload(&action.name)?);
+            match (workload.stage, workload.stable.filter(|_| may_revert)) {
+                (Stage::Waiting { .. }, _) => Some(undo(action)),
+                (_, Some(stable)) if self.differs_from(workload, stable) => {
+                    Some(Change::Revert(name, Some(stable)))
+                }
+                _ => None,
+            }
         };
-        let changes: Vec<_> = deployment
-            .actions()
-            .filter(|_| may_revert)
-            .filter_map(back)
-            .collect();
+        let changes: Vec<_> = deployment.actions().filter_map(back).collect();
         let mut reason = format!("{}: {reason}", workload.name);
         let revert = match changes.is_empty() {
             true => None,
@@ -320,23 +273,19 @@ impl Scheduler {
             .get(id)
             .cloned()
             .ok_or_else(unknown)?;
-        let has_data = |name: &Name| {
-            self.state.workload(name).is_some_and(|workload| {
-                let mut instances = workload.instances.values();
-                instances.any(|it| it.goal != Goal::Wipe && !it.volumes.is_empty())
-            })
-        };
-        let back = |action: &Action| match action.before {
-            Some(version) => Change::Rollback(action.name.clone(), Some(version)),
-            // A removal would destroy the volumes, and nobody has asked for that.
-            None if has_data(&action.name) => Change::Scale(action.name.clone(), 0),
-            None => Change::Remove(action.name.clone()),
-        };
-        let changes = deployment.actions().map(back).collect();
+        let changes = deployment.actions().map(undo).collect();
         let revert = revert
             .then(|| self.prepare_revert(&deployment, changes, turn))
             .transpose()?;
         self.end_deployment(id, Outcome::Cancelled, turn);
+        // As in Marathon, nothing waits any longer for the order of a deployment that was dropped.
+        for action in deployment.actions().filter(|_| revert.is_none()) {
+            if let Some(workload) = self.edit(&action.name)
+                && matches!(workload.stage, Stage::Waiting { .. })
+            {
+                workload.stage = Stage::Started(turn.now);
+            }
+        }
         let deployment = revert.map(|(edits, revert)| {
             self.apply(edits, turn);
             self.start_deployment(revert.clone(), turn);
@@ -365,5 +314,13 @@ impl Scheduler {
                 ..revert
             },
         ))
+    }
+}
+
+/// Returns the change that restores what ran before an action. It deletes no data.
+fn undo(action: &Action) -> Change {
+    match action.before {
+        Some(version) => Change::Rollback(action.name.clone(), Some(version)),
+        None => Change::Retire(action.name.clone()),
     }
 }

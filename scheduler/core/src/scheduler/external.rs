@@ -6,7 +6,7 @@
 use messages::v1::Offer;
 
 use super::Scheduler;
-use crate::placement::{Candidates, Placing};
+use crate::placement::{Candidates, Placing, Reputation};
 use crate::state::{Agent, Instance, Revision, Shortage};
 use crate::{Name, Timestamp, Version};
 
@@ -33,10 +33,11 @@ impl Scheduler {
             else {
                 return false;
             };
-            let mut placing = Placing::new(workload, &demand.revision);
+            let reputation = |_: &str| Reputation::default();
+            let mut placing = Placing::new(workload, &demand.revision, |_| false, &reputation);
             // Nobody reads which resource is lacking.
             let launch = |index| take(name, index).then_some(()).ok_or(Shortage::Cpus);
-            placing.spread(demand.launches.len(), &mut candidates, launch);
+            placing.spread(demand.launches.len(), &mut candidates, |_| None, launch);
             placing.used < demand.launches.len() as u64
         });
         names

@@ -1,14 +1,19 @@
-//! Conclusions from the agents' total resources: whether a task can ever fit, and whether a volume
-//! exists.
+//! Conclusions from the agents' resources: whether a task can ever fit, and whether the successor of
+//! an instance would.
 
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::Scheduler;
-use super::agents::KnownAgent;
-use crate::placement::{Constraints, shortage_on_idle_agent};
+use super::agents::Presence;
+use crate::placement::{Constraints, amounts, shortage};
 use crate::plan::Plan;
-use crate::spec::{Operator, Task};
-use crate::state::{Instance, Revision, Shortage, Workload};
+use crate::spec::{Operator, Resources, Task};
+use crate::state::{Instance, Revision, Shortage, Stage, Workload};
+
+/// Time before a rollout from which a list of agents is recent enough to stop instances by it.
+const LIST_AGE: Duration = Duration::from_secs(10);
 
 impl Scheduler {
     /// Returns why the present agents could not run `wanted` instances even if they were idle.
@@ -24,11 +29,11 @@ impl Scheduler {
         let needed = if is_unique { wanted.max(1) } else { 1 };
         let mut constraints = Constraints::new(&task.constraints);
         let (mut found, mut closest) = (0, None);
-        for KnownAgent { agent, total } in self.agents.known.values() {
+        let known = self.agents.known.values();
+        for known in known.filter(|it| it.presence != Presence::Deactivated) {
+            let (agent, resources) = (&known.agent, known.resources.as_ref());
             let shortage = match constraints.allow(agent) {
-                true => total
-                    .as_ref()
-                    .and_then(|total| shortage_on_idle_agent(task, total)),
+                true => resources.and_then(|it| shortage(task, &it.total)),
                 false => Some(Shortage::Constraint),
             };
             closest = closest.max(shortage);
@@ -61,17 +66,23 @@ impl Scheduler {
         self.agents.held.remove(&workload.name);
         let target = target.filter(|_| plan.wanted > 0)?;
         let anywhere = LazyCell::new(|| self.why_never_fits(target, 1));
+        let is_informed = match (self.agents.is_listed, workload.stage) {
+            (Some(true), Stage::Started(since)) => self.agents.listed + LIST_AGE >= since,
+            (is_listed, _) => is_listed.is_some(),
+        };
         let (planned, mut first_reason) = (plan.stop.len(), None);
+        let spares = BTreeSet::from_iter(plan.spares.as_ref().unwrap_or(&workload.spares));
         plan.stop.retain(|id| {
             let old = workload.instances.get(id);
-            let Some(old) = old.filter(|it| it.config != target.config) else {
+            let Some(old) = old.filter(|it| it.config != target.config && !spares.contains(&it.id))
+            else {
                 return true;
             };
             let reason = match old.volumes.is_empty() {
                 true => anywhere.clone(),
-                false => self.why_never_fits_at(old, &target.spec.task),
+                false => self.why_not_at_volumes(workload, old, &target.spec.task),
             };
-            let may_stop = reason.is_none() && self.agents.is_listed.is_some();
+            let may_stop = reason.is_none() && is_informed;
             first_reason = first_reason.take().or(reason);
             may_stop
         });
@@ -81,28 +92,59 @@ impl Scheduler {
         first_reason
     }
 
-    /// Returns why the agent with an instance's volumes could not run a task even if it were idle.
-    fn why_never_fits_at(&self, instance: &Instance, task: &Task) -> Option<String> {
-        let total = self.agents.known.get(&instance.agent.id)?.total.as_ref()?;
-        let lacking = lacking(task, shortage_on_idle_agent(task, total)?);
-        let host = &instance.agent.host;
-        Some(format!("its volumes are on {host}, which lacks {lacking}"))
-    }
-
-    /// Returns whether an instance's volumes were never created, given that its agent makes an offer
-    /// without them. They may also be in use, or offered to another framework.
-    pub(super) fn lacks_volumes(&self, instance: &Instance) -> bool {
-        if self.agents.is_listed == Some(false) {
-            return true;
-        }
-        let known = self.agents.known.get(&instance.agent.id);
-        let Some(total) = known.and_then(|it| it.total.as_ref()) else {
-            return false;
+    /// Returns why a task could not take the place of an instance on its volumes.
+    fn why_not_at_volumes(
+        &self,
+        workload: &Workload,
+        instance: &Instance,
+        task: &Task,
+    ) -> Option<String> {
+        let known = self.agents.known.get(&instance.agent.id)?;
+        let cause = match known.resources.as_ref()? {
+            _ if known.presence == Presence::Deactivated => "is deactivated".to_owned(),
+            _ if self.lacks_volumes(instance) => {
+                format!("does not offer them to the role '{}'", self.config.role)
+            }
+            resources => match shortage(task, &resources.total) {
+                Some(shortage) => format!("lacks {}", lacking(task, shortage)),
+                None => {
+                    let growth = growth(workload, instance, task);
+                    let free = Resources {
+                        // Volumes may be on other disks than the root disk.
+                        disk: resources.free.disk().to_f64(),
+                        ..amounts(&resources.free)
+                    };
+                    let missing = first_shortage(growth.beyond(free))?;
+                    format!("is too full to give it {}", lacking(task, missing))
+                }
+            },
         };
-        let mut ids = total.iter().filter_map(|it| it.persistence_id());
-        self.agents.listed > instance.staged
-            && !ids.any(|id| instance.volumes.values().any(|own| own == id))
+        let host = &instance.agent.host;
+        Some(format!("its volumes are on {host}, which {cause}"))
     }
+}
+
+/// Returns what a task needs beyond the resources and volumes of an instance.
+fn growth(workload: &Workload, instance: &Instance, task: &Task) -> Resources {
+    let used = workload.spec_of(instance).task.total_resources();
+    let own = instance.reserved.map_or(used, |it| it.max(used));
+    let mut growth = task.total_resources().beyond(own);
+    for (volume, megabytes) in task.persistent_volumes() {
+        let size = workload.volume_size(instance, &volume.path).unwrap_or(0);
+        growth.disk += megabytes.saturating_sub(size) as f64;
+    }
+    growth
+}
+
+fn first_shortage(missing: Resources) -> Option<Shortage> {
+    let amounts = [
+        (missing.cpus, Shortage::Cpus),
+        (missing.mem, Shortage::Mem),
+        (missing.disk, Shortage::Disk),
+        (missing.gpus.into(), Shortage::Gpus),
+    ];
+    let (_, shortage) = amounts.into_iter().find(|(amount, _)| *amount > 0.0)?;
+    Some(shortage)
 }
 
 /// Names what an agent lacks for a task.

@@ -50,6 +50,13 @@ impl Scheduler {
             agent: Arc::clone(&room.agent),
             ports: allotment.ports,
             volumes: allotment.volumes,
+            disks: before
+                .disks
+                .clone()
+                .into_iter()
+                .chain(allotment.disks)
+                .collect(),
+            reserved: allotment.reserved,
             // Its volumes exist, so an earlier task may have run even if nobody has heard of it.
             has_data: before.launches > 0,
             created: before.created,

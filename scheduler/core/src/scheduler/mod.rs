@@ -6,9 +6,14 @@
 
 mod agents;
 mod apply;
+mod clock;
+mod dependencies;
 mod deploy;
 mod deployments;
+mod drains;
+mod ends;
 mod external;
+mod failures;
 mod fit;
 mod launch;
 mod offers;
@@ -19,6 +24,7 @@ mod reconcile;
 mod requests;
 mod service_ports;
 mod updates;
+mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,10 +77,14 @@ pub enum Input {
     InverseOffers(Vec<InverseOffer>),
     /// The status of a task.
     Update(Box<TaskStatus>),
-    /// The result of [`Effect::ListAgents`]. `None` if the master did not tell.
+    /// The result of [`Effect::ListAgents`]. `None` if the master did not tell. Agents that have not
+    /// returned to a new master yet are listed as inactive.
     Agents(Option<Vec<get_agents::Agent>>),
     /// The result of [`Effect::Probe`].
     Probed(CheckId, ProbeResult),
+    /// The result of [`Effect::Probe`] if neither the task nor its agent could be reached, with the
+    /// reason. That proves nothing about the task.
+    NotReached(CheckId, String),
     /// The end of a batch, or the time of [`Scheduler::next_tick`].
     Tick,
 }
@@ -128,12 +138,14 @@ pub struct Scheduler {
     unwritten: BTreeSet<Name>,
     /// The workloads to plan again.
     unplanned: BTreeSet<Name>,
-    /// The workloads whose latest plan had nothing left to do.
-    settled: BTreeSet<Name>,
+    /// The services that wait for each service's rollout.
+    dependents: BTreeMap<Name, BTreeSet<Name>>,
     /// The launches that wait only for offers.
     demands: BTreeMap<Name, Demand>,
     /// The tasks that have not ended, by their IDs.
     tasks: BTreeMap<String, TaskEntry>,
+    /// The IDs of those that the master has not reported since the latest outage.
+    unconfirmed: BTreeSet<String>,
     /// The jobs that have, or once had, a job as their parent.
     children: BTreeMap<Name, BTreeSet<Name>>,
     /// The service that has each service port.
@@ -141,9 +153,14 @@ pub struct Scheduler {
     /// The time at which each workload is planned again, at most one for each.
     wakes: BTreeMap<Name, Timestamp>,
     timers: BTreeSet<(Timestamp, Timer)>,
+    clock: clock::Clock,
     agents: agents::Agents,
+    drains: drains::Drains,
+    failures: failures::Failures,
+    volumes: volumes::Volumes,
     offers: offers::OfferFlow,
     is_subscribed: bool,
+    has_written: bool,
 }
 
 /// The launches of a workload that wait for offers.
@@ -151,6 +168,8 @@ pub struct Scheduler {
 struct Demand {
     revision: Arc<Revision>,
     launches: Vec<Launch>,
+    /// Time since when they wait for a better agent than the offered ones.
+    deferred_since: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone)]
@@ -159,6 +178,8 @@ struct TaskEntry {
     instance: String,
     /// Time of the latest launch, kill or question about it. Any of these may be lost.
     last_call: Timestamp,
+    /// The UUID of its latest update with the result of a health check. Updates are repeated.
+    last_result: Option<Vec<u8>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -166,7 +187,9 @@ enum Timer {
     Plan(Name),
     Probe(CheckId),
     /// Ends the drain of the agent with this ID.
-    Drain(String),
+    Drain(String, drains::DrainCause),
+    /// Has declined offers made again.
+    Revive,
     /// Asks for the status of all tasks, in case an update was lost.
     ReconcileAll,
     /// Causes a tick, which looks at the need for offers and for the list of agents.
@@ -195,16 +218,22 @@ impl Scheduler {
             state: state.clone(),
             unwritten: BTreeSet::new(),
             unplanned: state.workloads.keys().cloned().collect(),
-            settled: BTreeSet::new(),
+            dependents: BTreeMap::new(),
             demands: BTreeMap::new(),
             tasks: BTreeMap::new(),
+            unconfirmed: BTreeSet::new(),
             children: BTreeMap::new(),
             service_ports: BTreeMap::new(),
             wakes: BTreeMap::new(),
             timers: BTreeSet::from([(now + updates::RECONCILE_INTERVAL, Timer::ReconcileAll)]),
+            clock: clock::Clock::new(now),
             agents: agents::Agents::default(),
+            drains: drains::Drains::default(),
+            failures: failures::Failures::default(),
+            volumes: volumes::Volumes::default(),
             offers: offers::OfferFlow::default(),
             is_subscribed: false,
+            has_written: false,
         };
         for workload in state.workloads.values() {
             scheduler.index_definition(&workload.name, None, workload.spec());
@@ -215,6 +244,7 @@ impl Scheduler {
                 }
             }
         }
+        scheduler.doubt_tasks();
         scheduler
     }
 
@@ -225,19 +255,21 @@ impl Scheduler {
             env,
             effects,
         };
+        self.read_clocks(turn);
         match input {
             Input::Request(number, request) => {
                 let answer = self.request(request, turn);
                 turn.effects.push(Effect::Answer(number, answer));
             }
             Input::Subscribed(id) => self.subscribed(id, turn.now),
-            Input::Disconnected => self.is_subscribed = false,
+            Input::Disconnected => self.disconnected(),
             Input::FrameworkRemoved => self.framework_removed(turn),
             Input::Offers(offers) => self.offered(&offers, turn),
             Input::InverseOffers(offers) => self.inverse_offered(offers, turn),
             Input::Update(status) => self.update(status, turn),
-            Input::Agents(agents) => self.agents_listed(agents, turn.now),
+            Input::Agents(agents) => self.agents_listed(agents, turn),
             Input::Probed(check, result) => self.probed(check, result, turn),
+            Input::NotReached(check, reason) => self.not_reached(check, reason, turn.now),
             Input::Tick => self.tick(turn),
         }
     }
@@ -254,7 +286,9 @@ impl Scheduler {
 
     /// Returns the records that have changed since the previous call.
     pub fn take_writes(&mut self) -> Vec<Write> {
-        let writes = records::changes(&self.written, &self.state, &self.unwritten);
+        let is_first = !self.has_written;
+        let writes = records::changes(&self.written, &self.state, &self.unwritten, is_first);
+        self.has_written |= !writes.is_empty();
         self.unwritten.clear();
         self.written = self.state.clone();
         writes
@@ -275,7 +309,8 @@ impl Scheduler {
             match self.timers.pop_first() {
                 Some((_, Timer::Plan(name))) => drop(self.unplanned.insert(name)),
                 Some((_, Timer::Probe(check))) => self.probe(check, turn),
-                Some((_, Timer::Drain(agent))) => self.review_drain(&agent, turn.now),
+                Some((_, Timer::Drain(agent, cause))) => self.review_drain(agent, cause, turn.now),
+                Some((_, Timer::Revive)) => self.offers.revive(),
                 Some((_, Timer::ReconcileAll)) => self.reconcile_all(turn),
                 Some((_, Timer::Review)) | None => {}
             }
@@ -290,7 +325,21 @@ impl Scheduler {
     fn subscribed(&mut self, id: String, now: Timestamp) {
         self.state.framework_id = Some(id);
         self.is_subscribed = true;
-        self.offers.restart(now);
+        self.offers.revive();
+        self.doubt_tasks();
+        self.resume(now);
+    }
+
+    fn disconnected(&mut self) {
+        self.is_subscribed = false;
+        self.clock.resumed = None;
+        self.doubt_tasks();
+    }
+
+    /// Has no task stopped for the sake of others until the master has reported them again.
+    fn doubt_tasks(&mut self) {
+        self.unconfirmed = self.tasks().into_iter().map(|it| it.task_id).collect();
+        self.unplanned.extend(self.state.workloads.keys().cloned());
     }
 
     /// Returns a workload to change, and has it planned and stored.
@@ -329,6 +378,7 @@ impl Scheduler {
             workload: name.clone(),
             instance: instance.id.clone(),
             last_call,
+            last_result: None,
         };
         let ids = instance.task_ids();
         self.tasks.extend(ids.map(|id| (id.clone(), entry.clone())));

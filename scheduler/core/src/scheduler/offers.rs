@@ -1,83 +1,83 @@
 //! Places the waiting launches on offers, and asks for offers only while there are any.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1::Offer;
 
+use super::agents::KnownAgent;
 use super::{Demand, Effect, Scheduler, Timer, Turn};
-use crate::placement::{Candidates, Placing, Room};
+use crate::placement::{Candidates, Placing, Rank, Room};
 use crate::plan::Launch;
+use crate::spec::Task;
 use crate::state::{Instance, Revision, Shortage, Workload};
 use crate::{Name, Timestamp};
 
-/// Time for which offers are requested in order to find a discarded volume.
-const VOLUME_SEARCH_TIME: Duration = Duration::from_secs(300);
+/// Time for which a launch waits for a better agent than the offered ones. Under quota, the master
+/// offers one agent at a time.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// Time after which a discarded volume that was never offered is left alone.
-const VOLUME_MEMORY: Duration = Duration::from_secs(30 * 24 * 3600);
+/// Time after which such a launch waits anew, because the cluster has changed meanwhile.
+const SPREAD_RETRY: Duration = Duration::from_secs(60);
+
+/// Time after which offers are requested again for something that the last ones could not bring.
+const REVIVE_DELAY: Duration = Duration::from_secs(2);
 
 /// The need for offers, as the master last heard it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct OfferFlow {
-    /// Time of the latest subscription.
-    pub(super) subscribed: Timestamp,
     /// Whether offers are requested. `None` if the master must be told again in any case.
     is_requested: Option<bool>,
-    /// End of the search for discarded volumes.
-    search_until: Timestamp,
 }
 
 impl OfferFlow {
-    pub(super) fn restart(&mut self, now: Timestamp) {
-        self.subscribed = now;
-        self.look_for_volumes(now);
-    }
-
     /// Has declined offers made again.
     pub(super) fn revive(&mut self) {
         self.is_requested = None;
-    }
-
-    pub(super) fn look_for_volumes(&mut self, now: Timestamp) {
-        self.search_until = now + VOLUME_SEARCH_TIME;
-        self.revive();
     }
 }
 
 /// The offers of one batch.
 struct Market {
     rooms: Vec<Room>,
-    /// The room that has each persistent volume.
-    volumes: BTreeMap<String, usize>,
+    candidates: Candidates,
+    /// The room of each agent, by its ID.
+    agents: BTreeMap<String, usize>,
+}
+
+impl Demand {
+    /// Returns whether its launches may still wait for a better agent.
+    fn is_patient(&mut self, now: Timestamp) -> bool {
+        (self.deferred_since).take_if(|since| now.since(*since) >= SPREAD_RETRY);
+        (self.deferred_since).is_none_or(|since| now.since(since) < SPREAD_TIMEOUT)
+    }
 }
 
 impl Scheduler {
     pub(super) fn set_demand(&mut self, name: &Name, demand: Option<Demand>) {
         let before = self.demands.remove(name);
-        let Some(demand) = demand else {
+        let Some(mut demand) = demand else {
             return;
         };
-        let covers = |before: Demand| {
-            before.revision.version == demand.revision.version
-                && before.launches.len() >= demand.launches.len()
+        let before = before.filter(|it| it.revision.version == demand.revision.version);
+        demand.deferred_since = before.as_ref().and_then(|it| it.deferred_since);
+        let is_further = |before: Demand| {
+            let is_new = |it: &&Launch| **it != Launch::New;
+            let known = BTreeSet::from_iter(before.launches.iter().filter(is_new));
+            before.launches.len() < demand.launches.len()
+                || (demand.launches.iter().filter(is_new)).any(|it| !known.contains(it))
         };
-        if !before.is_some_and(covers) {
+        if before.is_none_or(is_further) {
             self.offers.revive();
         }
         self.demands.insert(name.clone(), demand);
     }
 
     pub(super) fn ask_for_offers(&mut self, turn: &mut Turn<'_, '_>) {
-        let seeks_volumes =
-            !self.state.discarded_volumes.is_empty() && turn.now < self.offers.search_until;
-        if seeks_volumes {
-            self.timers
-                .insert((self.offers.search_until, Timer::Review));
-        }
-        let is_needed =
-            !self.demands.is_empty() || seeks_volumes || self.agents.are_found_by_offers();
+        let is_needed = !self.demands.is_empty()
+            || self.volumes.need_offers()
+            || (self.agents.is_listed == Some(false) && self.watches_agents());
         if self.offers.is_requested.replace(is_needed) != Some(is_needed) {
             turn.effects.push(if is_needed {
                 Effect::Revive
@@ -88,29 +88,28 @@ impl Scheduler {
     }
 
     pub(super) fn offered(&mut self, offers: &[Offer], turn: &mut Turn<'_, '_>) {
-        let mut market = Market {
-            rooms: Vec::new(),
-            volumes: BTreeMap::new(),
-        };
-        for (index, offer) in offers.iter().enumerate() {
+        let mut rooms = Vec::new();
+        for offer in offers {
             let room = Room::new(offer, &self.config.role, self.config.principal.clone());
-            market
-                .volumes
-                .extend(room.volume_ids().map(|id| (id.clone(), index)));
-            self.agent_offered(&room.agent, offer.unavailability.as_ref(), turn.now);
-            market.rooms.push(room);
+            self.agent_offered(&room.agent);
+            self.maintenance_announced(&room.agent.id, offer.unavailability.as_ref(), turn.now);
+            rooms.push(room);
         }
         self.plan_all(turn);
-        self.destroy_volumes(&mut market, turn.now);
-        let agents = market.rooms.iter().map(|it| Arc::clone(&it.agent));
-        let mut candidates = Candidates::new(agents.collect());
+        self.volumes_offered(&mut rooms, turn);
+        self.plan_all(turn);
+        let agents = || rooms.iter().map(|it| &it.agent);
+        let mut market = Market {
+            candidates: Candidates::new(agents().cloned().collect()),
+            agents: agents().map(|it| it.id.clone()).zip(0..).collect(),
+            rooms,
+        };
         for name in self.demands_by_urgency() {
             if let (Some(mut demand), Some(workload)) = (
                 self.demands.remove(&name),
                 self.state.workloads.get(&name).cloned(),
             ) {
-                demand.launches =
-                    self.place(&workload, &demand, &mut market, &mut candidates, turn);
+                self.place(&workload, &mut demand, &mut market, turn);
                 self.demands.insert(name, demand);
             }
         }
@@ -126,80 +125,94 @@ impl Scheduler {
         }
     }
 
-    /// Returns the workloads that wait for offers, in the order in which they get them.
+    /// Returns the workloads that wait for offers, in the order in which they get them. Instances on
+    /// their volumes come first, since they can run nowhere else.
     pub(super) fn demands_by_urgency(&self) -> Vec<Name> {
-        let mut names: Vec<_> = self.demands.keys().cloned().collect();
-        names.sort_by_cached_key(|name| {
-            let workload = self.state.workloads.get(name);
-            let is_urgent = workload
-                .and_then(|it| it.spec().job())
-                .is_some_and(|job| job.high_priority);
-            (
-                !is_urgent,
-                workload.and_then(|it| Some(it.waiting.as_ref()?.since)),
-            )
+        let mut demands = Vec::from_iter(&self.demands);
+        demands.sort_by_cached_key(|(name, demand)| {
+            let is_bound = matches!(demand.launches.first(), Some(Launch::Again(_)));
+            let job = demand.revision.spec.job();
+            let workload = self.state.workloads.get(*name);
+            let since = workload.and_then(|it| Some(it.waiting.as_ref()?.since));
+            (!is_bound, !job.is_some_and(|job| job.high_priority), since)
         });
-        names
+        demands.into_iter().map(|(name, _)| name.clone()).collect()
     }
 
-    /// Destroys the discarded volumes among the offers, and forgets those that are gone.
-    fn destroy_volumes(&mut self, market: &mut Market, now: Timestamp) {
-        for (id, mut volume) in self.state.discarded_volumes.clone() {
-            let room = market
-                .volumes
-                .get(&id)
-                .and_then(|index| market.rooms.get_mut(*index));
-            if let Some(room) = room {
-                room.destroy(&id);
-                volume.is_requested = true;
-                self.state.discarded_volumes.insert(id, volume);
-            } else if now.since(volume.since) > VOLUME_MEMORY
-                || (volume.is_requested
-                    && market.rooms.iter().any(|it| it.agent.host == volume.host))
-            {
-                self.state.discarded_volumes.remove(&id);
-            }
-        }
-    }
-
-    /// Places a workload's launches, each on an agent with the fewest of its instances. Returns the
-    /// rest.
+    /// Places a workload's launches, and leaves the rest in `demand`.
     fn place(
         &mut self,
         workload: &Workload,
-        demand: &Demand,
+        demand: &mut Demand,
         market: &mut Market,
-        candidates: &mut Candidates,
         turn: &mut Turn<'_, '_>,
-    ) -> Vec<Launch> {
-        let revision = &*demand.revision;
-        let mut placing = Placing::new(workload, revision);
+    ) {
+        let (name, revision) = (&workload.name, Arc::clone(&demand.revision));
+        let (task, is_patient) = (&revision.spec.task, demand.is_patient(turn.now));
+        let failures = self.failures.clone();
+        let reputation = |agent: &str| failures.reputation((name, revision.config), agent);
+        let is_draining = |agent: &str| self.drains.contains(agent);
+        let mut placing = Placing::new(workload, &revision, is_draining, &reputation);
         let (mut left, mut free) = (Vec::new(), Vec::new());
-        for launch in demand.launches.iter().rev() {
-            match launch {
+        for launch in demand.launches.drain(..).rev() {
+            match &launch {
                 Launch::Again(id)
-                    if self.relaunch(workload, revision, &mut placing, id, market, turn) => {}
-                Launch::Again(_) => left.push(launch.clone()),
-                _ => free.push(launch.clone()),
+                    if self.relaunch(workload, &revision, &mut placing, id, market, turn) => {}
+                Launch::Again(_) => left.push(launch),
+                _ => free.push(launch),
             }
         }
-        placing.spread(free.len(), candidates, |index| {
-            let room = market.rooms.get_mut(index).ok_or(Shortage::Constraint)?;
-            self.launch_next(&workload.name, revision, &mut free, room, turn)
+
+        let (known, drains) = (self.agents.known.clone(), self.drains.clone());
+        let is_listed = self.agents.is_listed;
+        let usable = || {
+            let all = known.values().filter(|_| is_listed == Some(true));
+            all.filter(|it| it.takes_tasks() && !drains.contains(&it.agent.id))
+        };
+        if !free.is_empty() && is_listed == Some(true) && placing.constraints.has_groups() {
+            let sound = usable().filter(|it| !reputation(&it.agent.id).is_failing);
+            let with_room = sound.map(|it| (&*it.agent, it.has_room(task)));
+            placing.constraints.limit_groups(with_room, is_patient);
+        }
+        let Market {
+            rooms,
+            candidates,
+            agents: offered,
+        } = market;
+        let best_elsewhere = |placing: &Placing<'_>| match is_listed {
+            _ if !is_patient => None,
+            None => Some(Rank::default()),
+            Some(_) => {
+                let others = usable().filter(|it| !offered.contains_key(&it.agent.id));
+                best_rank(others, task, placing)
+            }
+        };
+        placing.spread(free.len(), candidates, best_elsewhere, |index| {
+            let room = rooms.get_mut(index).ok_or(Shortage::Constraint)?;
+            self.launch_next(name, &revision, &mut free, room, turn)
         });
-        if let Some(waiting) = self
-            .edit_quietly(&workload.name)
-            .and_then(|it| it.waiting.as_mut())
-        {
+
+        if placing.used > 0 {
+            demand.deferred_since = None;
+        }
+        let holds_out = placing.is_deferred || (is_patient && placing.constraints.has_groups());
+        if holds_out && !free.is_empty() && demand.deferred_since.is_none() {
+            demand.deferred_since = Some(turn.now);
+            let times = [REVIVE_DELAY, SPREAD_TIMEOUT].map(|delay| turn.now + delay);
+            self.timers.extend(times.map(|time| (time, Timer::Revive)));
+        }
+        if let Some(waiting) = self.edit_quietly(name).and_then(|it| it.waiting.as_mut()) {
             waiting.offers += placing.used + placing.shortages.len() as u64;
             for shortage in placing.shortages.into_values() {
                 *waiting.declined.entry(shortage).or_default() += 1;
                 waiting.last_declined = Some(turn.now);
             }
         }
-        left.extend(free);
-        left.reverse();
-        left
+        demand.launches = left
+            .into_iter()
+            .rev()
+            .chain(free.into_iter().rev())
+            .collect();
     }
 
     /// Launches the last of `launches` in a room, if it fits.
@@ -211,7 +224,7 @@ impl Scheduler {
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Shortage> {
-        if self.agents.is_draining(&room.agent.id) {
+        if self.drains.contains(&room.agent.id) {
             return Err(Shortage::Maintenance);
         }
         let allotment = room.take(&revision.spec.task, &BTreeMap::new(), turn.env)?;
@@ -240,35 +253,21 @@ impl Scheduler {
         let Some(instance) = workload.instances.get(id) else {
             return false;
         };
-        // The agent may have a new ID, so the volumes tell which one it is.
-        let index = instance
-            .volumes
-            .values()
-            .find_map(|id| market.volumes.get(id))
-            .copied();
-        let Some((index, room)) =
-            index.and_then(|index| Some((index, market.rooms.get_mut(index)?)))
-        else {
-            // After a lost first launch, the instance would otherwise wait for ever.
-            if !instance.has_data
-                && market
-                    .rooms
-                    .iter()
-                    .any(|it| it.agent.id == instance.agent.id)
-                && self.lacks_volumes(instance)
-                && let Some(workload) = self.edit(&workload.name)
-            {
-                workload.instances.remove(id);
-                self.offers.revive();
-            }
-            placing.shortages.extend(
-                (0..market.rooms.len())
-                    .map(|index| (index, Shortage::Volume))
-                    .take(1),
-            );
+        let index = market.agents.get(&instance.agent.id).copied();
+        let Some((index, room)) = index.and_then(|it| Some((it, market.rooms.get_mut(it)?))) else {
+            placing.shortages.entry(0).or_insert(Shortage::Volume);
             return false;
         };
-        match room.take(&revision.spec.task, &instance.volumes, turn.env) {
+        let (task, volumes) = (&revision.spec.task, &instance.volumes);
+        let allotment = match room.grow(task, volumes) {
+            Ok(true) => {
+                self.timers.insert((turn.now + REVIVE_DELAY, Timer::Revive));
+                return false;
+            }
+            Ok(false) => room.take(task, volumes, turn.env),
+            Err(shortage) => Err(shortage),
+        };
+        match allotment {
             Ok(allotment) => {
                 placing.used += 1;
                 self.launch(&workload.name, revision, instance, allotment, room, turn);
@@ -280,6 +279,28 @@ impl Scheduler {
             }
         }
     }
+}
+
+/// Returns the rank of the best of `agents` that could take a task.
+fn best_rank<'a>(
+    agents: impl Iterator<Item = &'a KnownAgent>,
+    task: &Task,
+    placing: &Placing<'_>,
+) -> Option<Rank> {
+    let mut best = None;
+    for known in agents {
+        let rank = placing.rank(&known.agent);
+        if best.is_none_or(|best| rank < best)
+            && placing.constraints.allow(&known.agent)
+            && known.has_room(task)
+        {
+            best = Some(rank);
+        }
+        if best == Some(Rank::default()) {
+            break;
+        }
+    }
+    best
 }
 
 /// Returns a name as it appears in task IDs, which can't have slashes.

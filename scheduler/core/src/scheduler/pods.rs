@@ -5,7 +5,8 @@
 
 use messages::v1::{TaskState, TaskStatus};
 
-use super::updates::{has_ended, message_of, phase_of, state_of, was_unhealthy};
+use super::ends::Ending;
+use super::updates::{has_ended, message_of, phase_of, was_unhealthy};
 use super::{Scheduler, Turn};
 use crate::state::{ContainerTask, Goal, Instance, Phase, Workload};
 
@@ -35,20 +36,26 @@ impl Scheduler {
             (container.phase, container.since) = (phase, turn.now);
         }
         if has_ended(status) {
-            container.end = Some(state_of(status).as_str_name().to_owned());
+            container.end = Some(status.state().as_str_name().to_owned());
             container.message = message_of(status);
         }
         if instance.goal == Goal::Run && was_unhealthy(status) {
             let name = &container.name;
             instance.goal = Goal::Fail(format!("the health check of '{name}' has failed"));
         }
-        instance.has_data |= matches!(phase, Phase::Starting | Phase::Running);
+        instance.has_data |= matches!(phase, Phase::Starting | Phase::Running)
+            || status.state() == TaskState::TaskFinished;
 
         let Some(reported) = phase_of_all(&instance.containers) else {
             if let Some(cause) = cause(&instance.containers).cloned() {
-                let message = format!("{}: {}", cause.name, cause.message);
+                // A group is launched as a whole, so its last update tells how far that came.
+                let ending = Ending {
+                    state: cause.task_state(),
+                    message: format!("{}: {}", cause.name, cause.message),
+                    ..Ending::of(status)
+                };
                 instance.task_id.clone_from(&cause.task_id);
-                self.task_ended(workload, &instance, cause.task_state(), message, turn);
+                self.task_ended(workload, &instance, ending, turn);
             }
             return;
         };

@@ -1,12 +1,17 @@
-//! The health and readiness checks that the scheduler runs itself.
+//! The health and readiness checks that the scheduler runs itself, and the results of all.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use messages::v1::TaskStatus;
+use messages::v1::task_status::Reason;
+
+use super::updates::message_of;
 use super::{Effect, Scheduler, Timer, Turn};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::placement::inner_port;
-use crate::spec::{Checker, HealthCheck, Network, PortRef, Probe, Spec, Task};
+use crate::spec::{Checker, HealthCheck, Network, PortRef, Probe, Service, Spec, Task};
 use crate::state::{Goal, Instance, Phase};
 
 /// Longest interval between health checks while a new instance has not passed one.
@@ -43,6 +48,9 @@ pub struct ProbeRequest {
     pub tls: bool,
     /// Time after which the probe has failed.
     pub timeout: Duration,
+    /// The host and port of the task's agent. If no connection to either can be made, the fault may
+    /// be the scheduler's.
+    pub agent: Option<(String, u16)>,
 }
 
 /// The HTTP status if there was a request, or the reason why the probe has failed.
@@ -86,7 +94,7 @@ impl Scheduler {
                     Ok(Some(status)) => Some(format!("the response has the status {status}")),
                     Err(reason) => Some(reason),
                 };
-                self.record_health(&id.task_id, index, failure, turn);
+                self.record_health(&id.task_id, index, failure, true, turn);
             }
             CheckRef::Readiness(index) => {
                 let check = spec.service().and_then(|it| it.readiness_checks.get(index));
@@ -100,20 +108,62 @@ impl Scheduler {
                 }
             }
         }
-        let instance = self
-            .find_task(&id.task_id)
-            .map_or(instance.clone(), |(_, it)| it);
-        if let Some((_, interval)) = next_probe(spec, &instance, id.check, turn.now) {
-            self.timers.insert((turn.now + interval, Timer::Probe(id)));
+        self.probe_again(id, turn.now);
+    }
+
+    /// Shows users why a check has no result. The master notices an agent that is dead.
+    pub(super) fn not_reached(&mut self, id: CheckId, reason: String, now: Timestamp) {
+        if let (CheckRef::Health(index), Some((workload, instance))) =
+            (id.check, self.find_task(&id.task_id))
+            && let Some(workload) = self.edit_quietly(&workload.name)
+            && let Some(instance) = workload.instances.get_mut(&instance.id)
+            && let Some(health) = Arc::make_mut(instance).health.get_mut(index)
+        {
+            health.last_failure_cause = Some(reason);
+        }
+        self.probe_again(id, now);
+    }
+
+    fn probe_again(&mut self, id: CheckId, now: Timestamp) {
+        if let Some((workload, instance)) = self.find_task(&id.task_id)
+            && let Some((_, interval)) =
+                next_probe(workload.spec_of(&instance), &instance, id.check, now)
+        {
+            self.timers.insert((now + interval, Timer::Probe(id)));
         }
     }
 
-    /// Records the result of a health check, and kills an instance that has failed too many.
-    pub(super) fn record_health(
+    /// Records the result of the agent's health check with this index, if an update has one.
+    pub(super) fn health_reported(
+        &mut self,
+        check: Option<usize>,
+        status: &TaskStatus,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let task_id = &status.task_id.value;
+        let Some(((index, is_healthy), entry)) =
+            check.zip(status.healthy).zip(self.tasks.get_mut(task_id))
+        else {
+            return;
+        };
+        // Other updates only repeat the latest result.
+        let is_result = status.reason() == Reason::TaskHealthCheckStatusUpdated;
+        let uuid = status.uuid.as_ref().map(|uuid| uuid.to_vec());
+        let is_new = is_result && std::mem::replace(&mut entry.last_result, uuid.clone()) != uuid;
+        let failure = (!is_healthy).then(|| match message_of(status) {
+            message if is_result && !message.is_empty() => message,
+            _ => "the check on the agent has failed".to_owned(),
+        });
+        self.record_health(task_id, index, failure, is_new, turn);
+    }
+
+    /// Records the result of a health check. The plan decides what follows from it.
+    fn record_health(
         &mut self,
         task_id: &str,
         index: usize,
         failure: Option<String>,
+        is_new: bool,
         turn: &mut Turn<'_, '_>,
     ) {
         let Some((workload, old)) = self.find_task(task_id).filter(|(_, it)| match it.phase {
@@ -124,50 +174,54 @@ impl Scheduler {
             return;
         };
         let (name, mut instance) = (&workload.name, Instance::clone(&old));
-        let check = workload
-            .spec_of(&old)
-            .service()
-            .and_then(|it| it.health_checks.get(index));
+        let spec = workload.spec_of(&old);
+        let check = spec.health_checks().get(index);
         let (Some(check), Some(health)) = (check, instance.health.get_mut(index)) else {
             return;
         };
-        // The executor applies the grace period and the limit to its own check.
-        let is_own = check.checker == Checker::Scheduler;
-        let counts = failure.is_some() && !(is_own && is_in_grace(check, &old, index, turn.now));
-        match &failure {
+        // For Marathon's checks on the agent, the executor applies the grace period and the limit.
+        let is_judged_here = check.checker != Checker::Agent || !runs_on_agent(spec, index);
+        let counts =
+            failure.is_some() && !(is_judged_here && is_in_grace(check, &old, index, turn.now));
+        // Results that have waited during an outage arrive together, and a success may be among them.
+        let is_fresh = (health.last_failure)
+            .is_none_or(|last| health.failures == 0 || turn.now.since(last) >= check.interval / 2);
+        match failure {
             None => {
                 health.alive = Some(true);
                 health.failures = 0;
                 health.first_success.get_or_insert(turn.now);
                 health.last_success = Some(turn.now);
             }
-            Some(cause) => {
+            Some(cause) if is_new || health.last_failure_cause.is_none() => {
                 health.last_failure = Some(turn.now);
-                health.last_failure_cause = Some(cause.clone());
+                health.last_failure_cause = Some(cause);
             }
+            Some(_) => {}
         }
         if counts {
             health.alive = Some(false);
-            health.failures = health.failures.saturating_add(1);
+            health.failures = health
+                .failures
+                .saturating_add(u32::from(is_new && is_fresh));
         }
-        let is_fatal = is_own && (1..=health.failures).contains(&check.max_failures);
+        let is_fatal = health.failures == check.max_failures && counts;
         let was_unplanned = self.unplanned.contains(name);
         let instance = self.put_instance(name, instance);
-        if counts {
+        if counts && is_new {
             turn.publish(Event::CheckFailed(name.clone(), instance.clone(), index));
         }
         if instance.is_healthy() != old.is_healthy() {
-            turn.publish(Event::HealthChanged(name.clone(), instance.clone()));
-        } else if !was_unplanned {
+            turn.publish(Event::HealthChanged(name.clone(), instance));
+        } else if !was_unplanned && !is_fatal {
             // Most results change nothing, and a plan looks at all instances.
             self.unplanned.remove(name);
         }
-        if let Some(cause) = failure.filter(|_| is_fatal) {
-            let goal = Goal::Fail(format!("the health check has failed: {cause}"));
-            self.stop(&workload, &instance, goal, Duration::ZERO, turn);
-            turn.publish(Event::KilledUnhealthy(name.clone(), instance));
-        }
     }
+}
+
+fn runs_on_agent(spec: &Spec, check: usize) -> bool {
+    spec.is_pod() || spec.service().and_then(Service::agent_check) == Some(check)
 }
 
 fn is_in_grace(check: &HealthCheck, instance: &Instance, index: usize, now: Timestamp) -> bool {
@@ -194,7 +248,7 @@ fn next_probe(
             let check = service
                 .health_checks
                 .get(index)
-                .filter(|it| it.checker == Checker::Scheduler)?;
+                .filter(|_| !runs_on_agent(spec, index))?;
             let interval = match is_in_grace(check, instance, index, now) {
                 true => check.interval.min(STARTUP_INTERVAL),
                 false => check.interval,
@@ -228,6 +282,7 @@ fn next_probe(
             path,
             tls,
             timeout,
+            agent: (instance.agent.port).map(|port| (instance.agent.host.clone(), port)),
         },
         interval,
     ))

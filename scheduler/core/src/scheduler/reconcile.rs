@@ -10,16 +10,19 @@ use super::{Demand, Effect, Scheduler, TaskRef, Timer, Turn};
 use crate::event::Event;
 use crate::plan::{Plan, Progress, Situation, plan};
 use crate::state::{
-    ContainerTask, DiscardedVolume, Goal, Instance, Phase, Revision, Waiting, Workload,
+    ContainerTask, Goal, Instance, Obstacle, Phase, Revision, Stage, Waiting, Workload,
 };
 use crate::{Name, Timestamp};
 
-/// Interval at which a kill is repeated, or the master is asked about a task that has not started.
+/// Interval at which a kill is repeated, or the master is asked about a task whose state is in doubt.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Interval at which the master is asked about an unreachable task.
+const UNREACHABLE_INTERVAL: Duration = Duration::from_secs(60);
+
 impl Scheduler {
-    /// Plans until nothing changes. A plan's own changes, and the next step of a deployment, cause
-    /// further rounds.
+    /// Plans until nothing changes. A plan's own changes, and the end of a deployment, cause further
+    /// rounds.
     pub(super) fn plan_all(&mut self, turn: &mut Turn<'_, '_>) {
         while !self.unplanned.is_empty() {
             let mut deployments = BTreeSet::new();
@@ -37,47 +40,37 @@ impl Scheduler {
     fn plan_one(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
         self.advance_runs(name, turn);
         self.discard_wiped(name, turn.now);
+        let dependency = self.start_unless_waiting(name, turn.now);
         let Some(workload) = self.state.workloads.get(name).cloned() else {
             return;
         };
-        let (target, rollout_started) = self.target(&workload);
+        let target = workload.target().cloned();
+        let is_confirmed = |it: &Instance| !it.task_ids().any(|id| self.unconfirmed.contains(id));
         let situation = Situation {
             target: target.as_deref(),
-            rollout_started,
+            rollout_started: match workload.stage {
+                Stage::Started(time) if workload.deployment.is_some() => Some(time),
+                _ => None,
+            },
+            is_confirmed: self.unconfirmed.is_empty() || workload.tasks().all(is_confirmed),
             agents: target
                 .as_deref()
                 .and_then(|it| self.count_agents(&workload, it)),
-            is_draining: &|agent| self.agents.is_draining(agent),
+            is_draining: &|agent| self.drains.contains(agent),
+            resumed: self.clock.resumed,
             now: turn.now,
         };
         let mut plan = plan(&workload, &situation);
         let held = self.hold_back_stops(&workload, target.as_deref(), &mut plan);
-        for instance in plan.stop.iter().filter_map(|id| workload.instances.get(id)) {
-            self.stop(
-                &workload,
-                instance,
-                Goal::Stop,
-                handover(&workload, instance),
-                turn,
-            );
-        }
-        for instance in plan
-            .give_up
-            .iter()
-            .filter_map(|id| workload.instances.get(id))
+        self.end_tasks(&workload, &plan, turn);
+        if let Some(spares) = plan.spares.take()
+            && let Some(workload) = self.edit_quietly(name)
         {
-            let message = format!("the agent on {} is unreachable", instance.agent.host);
-            self.task_ended(
-                &workload,
-                instance,
-                TaskState::TaskUnreachable,
-                message,
-                turn,
-            );
+            workload.spares = spares;
         }
         match std::mem::take(&mut plan.progress) {
-            Progress::Done => drop(self.settled.insert(name.clone())),
-            Progress::Ongoing => drop(self.settled.remove(name)),
+            Progress::Done => self.rolled_out(name),
+            Progress::Ongoing => {}
             Progress::Failed(reason) => self.fail_deployment(&workload, &reason, turn),
         }
         let follow_up = self.follow_up(&workload, turn);
@@ -89,6 +82,10 @@ impl Scheduler {
             name,
             [plan.wake, follow_up, delay].into_iter().flatten().min(),
         );
+        let at_volumes = self.watch_volumes(&workload, &plan);
+        plan.obstacle = (dependency.map(Obstacle::Dependency))
+            .or(at_volumes)
+            .or(plan.obstacle);
         self.set_waiting(&workload, target.as_deref(), &plan, held, turn.now);
         let demand = target.filter(|_| delay.is_none() && !plan.launch.is_empty());
         self.set_demand(
@@ -96,9 +93,30 @@ impl Scheduler {
             demand.map(|revision| Demand {
                 revision,
                 launches: plan.launch,
+                deferred_since: None,
             }),
         );
         self.drop_if_terminated(name, turn);
+    }
+
+    /// Stops and gives up the tasks that a plan names.
+    fn end_tasks(&mut self, workload: &Workload, plan: &Plan, turn: &mut Turn<'_, '_>) {
+        let instance = |id: &String| workload.instances.get(id);
+        for instance in plan.stop.iter().filter_map(instance) {
+            let delay = handover(workload, instance);
+            self.stop(workload, instance, Goal::Stop, delay, turn);
+        }
+        for (id, reason) in &plan.fail {
+            if let Some(instance) = instance(id) {
+                let goal = Goal::Fail(reason.clone());
+                self.stop(workload, instance, goal, Duration::ZERO, turn);
+                let name = workload.name.clone();
+                turn.publish(Event::KilledUnhealthy(name, Arc::clone(instance)));
+            }
+        }
+        for instance in plan.give_up.iter().filter_map(instance) {
+            self.give_up(workload, instance, turn);
+        }
     }
 
     fn advance_runs(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
@@ -156,38 +174,46 @@ impl Scheduler {
         }
     }
 
-    /// Sends kills, and asks about launches that may be lost. Returns the next time to do so.
+    /// Sends kills, and asks about tasks whose state is in doubt. Returns the next time to do so.
     fn follow_up(&mut self, workload: &Workload, turn: &mut Turn<'_, '_>) -> Option<Timestamp> {
+        let resumed = self.clock.resumed?;
         let (mut times, mut questions) = (Vec::new(), Vec::new());
         for instance in workload.tasks() {
             let is_broken = instance.containers.iter().any(ContainerTask::is_broken);
             let is_unwanted = instance.goal != Goal::Run || is_broken;
-            let is_starting = matches!(instance.phase, Phase::Staging | Phase::Starting);
-            if !is_unwanted && !is_starting {
-                continue;
-            }
-            // Without a master, the task may well be running.
+            let is_unconfirmed = instance.task_ids().any(|id| self.unconfirmed.contains(id));
             let timeout = self.config.launch_timeout;
-            let since = instance.staged.max(self.offers.subscribed);
-            if !is_unwanted && self.is_subscribed && turn.now.since(since) >= timeout {
-                let reason = format!(
-                    "the task did not start within {} seconds",
-                    timeout.as_secs()
-                );
+            if instance.is_starting()
+                && !is_unwanted
+                && !is_unconfirmed
+                && turn.now.since(instance.staged.max(resumed)) >= timeout
+            {
+                let seconds = timeout.as_secs();
+                let reason = format!("the task did not start within {seconds} seconds");
                 self.stop(workload, instance, Goal::Fail(reason), Duration::ZERO, turn);
                 continue;
             }
+            let interval = match instance.unreachable_since {
+                Some(_) => UNREACHABLE_INTERVAL,
+                None if is_unwanted || is_unconfirmed || instance.is_starting() => REPEAT_INTERVAL,
+                None => continue,
+            };
             let Some(entry) = self.tasks.get_mut(&instance.task_id) else {
                 continue;
             };
-            let mut due = (entry.last_call + REPEAT_INTERVAL).max(instance.kill_at);
+            // The driver asks about all tasks when it subscribes.
+            let mut due = match is_unwanted {
+                true => (entry.last_call + interval).max(instance.kill_at),
+                false => entry.last_call.max(resumed) + interval,
+            };
             if due <= turn.now {
                 entry.last_call = turn.now;
-                due = turn.now + REPEAT_INTERVAL;
-                let tasks = TaskRef::of(instance);
-                match is_unwanted {
-                    true => turn.effects.extend(tasks.map(Effect::Kill)),
-                    false => questions.extend(tasks),
+                due = turn.now + interval;
+                if is_unwanted {
+                    turn.effects.extend(TaskRef::of(instance).map(Effect::Kill));
+                }
+                if !is_unwanted || is_unconfirmed {
+                    questions.extend(TaskRef::of(instance));
                 }
             }
             times.push(due);
@@ -230,37 +256,13 @@ impl Scheduler {
                 ..before
             }
         });
-        if (plan.wanted, &waiting) != (workload.wanted, &workload.waiting)
+        if (plan.wanted, &waiting, &plan.obstacle)
+            != (workload.wanted, &workload.waiting, &workload.obstacle)
             && let Some(workload) = self.edit_quietly(&workload.name)
         {
             workload.wanted = plan.wanted;
             workload.waiting = waiting;
-        }
-    }
-
-    /// Drops the wiped instances whose tasks have ended.
-    fn discard_wiped(&mut self, name: &Name, now: Timestamp) {
-        let instances = self
-            .state
-            .workloads
-            .get(name)
-            .into_iter()
-            .flat_map(|it| it.instances.values());
-        let is_wiped = |it: &&Arc<Instance>| it.phase == Phase::Idle && it.goal == Goal::Wipe;
-        for instance in instances.filter(is_wiped).cloned().collect::<Vec<_>>() {
-            for id in instance.volumes.values() {
-                let host = instance.agent.host.clone();
-                let volume = DiscardedVolume {
-                    host,
-                    since: now,
-                    is_requested: false,
-                };
-                self.state.discarded_volumes.insert(id.clone(), volume);
-                self.offers.look_for_volumes(now);
-            }
-            if let Some(workload) = self.edit_quietly(name) {
-                workload.instances.remove(&instance.id);
-            }
+            workload.obstacle.clone_from(&plan.obstacle);
         }
     }
 
@@ -269,12 +271,14 @@ impl Scheduler {
         let Some(workload) = self.state.workloads.get(name).cloned() else {
             return;
         };
-        if workload.is_removed && workload.instances.is_empty() && workload.deployment.is_none() {
+        if !workload.is_removed || workload.deployment.is_some() {
+            return;
+        }
+        self.agents.per_agent.remove(name);
+        self.release_service_ports(name, workload.spec());
+        if workload.instances.is_empty() {
             self.state.workloads.remove(name);
             self.unwritten.insert(name.clone());
-            self.settled.remove(name);
-            self.forget_per_agent(name);
-            self.release_service_ports(name, workload.spec());
             self.set_wake(name, None);
             turn.publish(Event::Terminated(name.clone()));
         }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::deploy::invalid;
+use super::drains::DrainCause;
 use super::{Scheduler, Turn};
 use crate::Name;
 use crate::plan::runs::MAX_ACTIVE_RUNS;
 use crate::request::{Accepted, AfterKill, Answer, Change, Refusal, Request};
-use crate::state::{Goal, Instance, RunResult, Secret, SecretValue, Workload};
+use crate::state::{Goal, Instance, Phase, RunResult, Secret, SecretValue, Workload};
 
 /// Maximum size of a secret, and of the arguments of a run. Linux limits a variable to 128 kB.
 const MAX_VALUE_BYTES: usize = 64 << 10;
@@ -30,7 +31,10 @@ impl Scheduler {
                 return self.cancel_deployment(&id, revert, turn);
             }
             Request::Kill { ids, then, force } => return self.kill(&ids, then, force, turn),
-            Request::Evacuate(agent) => self.evacuate(&agent, turn),
+            Request::Evacuate(agent) => self.evacuate(&agent, turn.now),
+            Request::EndEvacuation(agent) => self.end_drain(&agent, DrainCause::Request),
+            Request::Abandon(name) => self.abandon_waiting(&name, turn)?,
+            Request::DestroyVolume(id) => self.destroy_volume(&id, turn)?,
             Request::ResetDelay(name) => self.reset_delay(&name)?,
             Request::Trigger { name, arguments } => {
                 run = Some(self.trigger(&name, arguments, turn)?)
@@ -82,17 +86,28 @@ impl Scheduler {
             accepted = self.deploy(changes.collect(), force, false, turn)?;
         }
         for (workload, instance) in victims.into_values() {
-            let mut instance = Arc::unwrap_or_clone(instance);
-            if then == AfterKill::Scale {
-                // Among instances with volumes, the youngest ones are those that don't run.
-                instance.created = turn.now;
+            if then == AfterKill::Scale
+                && instance.keeps_volumes()
+                && let Some(edited) = self.edit(&workload.name)
+                && !edited.spares.contains(&instance.id)
+            {
+                edited.spares.push(instance.id.clone());
             }
             let goal = if then == AfterKill::Wipe {
                 Goal::Wipe
             } else {
                 Goal::Stop
             };
-            self.stop(&workload, &instance, goal, Duration::ZERO, turn);
+            if then == AfterKill::Wipe && instance.phase == Phase::Unreachable {
+                // This is how Marathon's users give up an instance whose agent will not return.
+                let wiped = Instance {
+                    goal,
+                    ..Instance::clone(&instance)
+                };
+                self.give_up(&workload, &wiped, turn);
+            } else {
+                self.stop(&workload, &instance, goal, Duration::ZERO, turn);
+            }
         }
         Ok(accepted)
     }
@@ -109,14 +124,6 @@ impl Scheduler {
         };
         self.find_task(id)
             .or_else(|| self.state.workloads.values().find_map(within))
-    }
-
-    fn evacuate(&mut self, agent: &str, turn: &Turn<'_, '_>) {
-        // Only agents that are in use are remembered, which bounds their number.
-        let uses = |workload: &Arc<Workload>| workload.tasks().any(|it| it.agent.id == agent);
-        if self.agents.is_draining(agent) || self.state.workloads.values().any(uses) {
-            self.drain(agent, turn.now);
-        }
     }
 
     fn reset_delay(&mut self, name: &Name) -> Result<(), Refusal> {

@@ -13,7 +13,7 @@ impl Scheduler {
     pub(super) fn requested_ports(&self, changes: &[Change]) -> BTreeSet<u16> {
         let specs = changes.iter().filter_map(|change| match change {
             Change::Put { spec, .. } => Some(&**spec),
-            Change::Rollback(name, Some(version)) => {
+            Change::Rollback(name, Some(version)) | Change::Revert(name, Some(version)) => {
                 Some(&self.state.workloads.get(name)?.revisions.get(version)?.spec)
             }
             _ => None,

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 pub struct HealthCheck {
     /// The request or command that checks.
     pub probe: Probe,
-    /// The daemon that checks. A service has at most one check by the agent, and commands must be that one.
+    /// The daemon that checks. The agent runs [one check](super::Service::agent_check), and the
+    /// scheduler the others.
     pub checker: Checker,
     /// Time after the start in which failures don't count, until the first success.
     pub grace: Duration,
@@ -48,6 +49,38 @@ pub enum Checker {
     Scheduler,
     /// The task's executor: Marathon's `COMMAND` and `MESOS_…`.
     Agent,
+    /// The task's executor if it can, as in the short form. The scheduler judges the results.
+    Any,
+}
+
+/// Number of failures beyond a check's limit at which the executor kills a task that the scheduler
+/// has spared. Each failure is a status update, and those wait on the agent while no scheduler leads.
+const EXECUTOR_MARGIN: u32 = 300;
+
+impl HealthCheck {
+    /// Returns the grace period and the limit of failures that the executor applies.
+    pub(crate) fn executor_limits(&self) -> (Duration, u32) {
+        // Mesos would kill at the first failure for 0.
+        let limit = match self.max_failures {
+            0 => u32::MAX,
+            limit => limit,
+        };
+        if self.checker != Checker::Any {
+            return (self.grace, limit);
+        }
+        let in_grace = self.grace.div_duration_f64(self.interval) as u32;
+        let margin = EXECUTOR_MARGIN.saturating_add(in_grace);
+        (Duration::ZERO, limit.saturating_add(margin))
+    }
+
+    /// Returns whether an instance that was launched with `other` can stay under this check.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let mut other = other.clone();
+        if [self.checker, other.checker].contains(&Checker::Any) {
+            other.checker = self.checker;
+        }
+        *self == other
+    }
 }
 
 /// The port of a check.

@@ -1,5 +1,6 @@
 //! Definitions of services and jobs.
 
+mod amounts;
 mod checks;
 mod disk;
 mod job;
@@ -74,13 +75,23 @@ impl Spec {
 
     /// Returns whether instances of `other` can stay when this definition replaces it.
     pub fn has_same_instances(&self, other: &Self) -> bool {
-        let checks = |spec: &Self| spec.service().map(|it| it.health_checks.clone());
         let mut task = other.task.clone();
         if let Some(container) = &mut task.container
             && self.task.engine() == Engine::Any
         {
             container.engine = Engine::Any;
         }
-        self.task.can_keep(&task) && checks(self) == checks(other)
+        let (own, others) = (self.health_checks(), other.health_checks());
+        self.task.can_keep(&task)
+            && own.len() == others.len()
+            && own
+                .iter()
+                .zip(others)
+                .all(|(one, other)| one.is_like(other))
+    }
+
+    /// Returns the health checks of a service. A job has none.
+    pub fn health_checks(&self) -> &[HealthCheck] {
+        self.service().map_or(&[], |it| &it.health_checks)
     }
 }

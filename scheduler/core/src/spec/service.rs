@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{HealthCheck, ReadinessCheck};
+use super::{Checker, HealthCheck, Probe, ReadinessCheck};
 use crate::Name;
 
 /// A workload whose instances are kept running. The defaults are those of the short form.
@@ -87,6 +87,24 @@ pub enum KillOrder {
     YoungestFirst,
     /// The earliest launch first.
     OldestFirst,
+}
+
+impl Service {
+    /// Returns whether no more tasks than its count may ever run. Marathon has no field for that, but
+    /// these three settings.
+    pub fn is_singleton(&self) -> bool {
+        self.unreachable.is_none()
+            && self.rollout.min_healthy == 0.0
+            && self.rollout.max_over == 0.0
+    }
+
+    /// Returns the index of the health check that the agent runs. A Mesos task has at most one, and
+    /// the scheduler can't run commands.
+    pub fn agent_check(&self) -> Option<usize> {
+        let checks = || self.health_checks.iter();
+        let command = checks().position(|it| matches!(it.probe, Probe::Command(_)));
+        command.or_else(|| checks().position(|it| it.checker != Checker::Scheduler))
+    }
 }
 
 impl Default for Service {

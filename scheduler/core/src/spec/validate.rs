@@ -369,7 +369,7 @@ impl Problems {
                 }
                 Probe::Tcp(port) => self.check_port(&path, *port, task),
                 Probe::Command(command) => {
-                    let is_valid = check.checker == Checker::Agent && !command.is_empty();
+                    let is_valid = check.checker != Checker::Scheduler && !command.is_empty();
                     self.require(is_valid, &path, "needs a command, which runs on the agent");
                 }
             }

@@ -14,11 +14,12 @@ pub struct Deployment {
     pub id: DeploymentId,
     /// The version of the change, which is also the time of its start.
     pub version: Version,
-    /// Its steps in the order of the dependencies. The actions of one step run together.
+    /// Its actions in the order of the dependencies, as Marathon shows them. An action waits only for
+    /// its own dependencies, so one of a later step may begin early.
     pub steps: Vec<Vec<Action>>,
-    /// Index of the step in progress.
+    /// Index of the first step that is not complete.
     pub step: usize,
-    /// Time when that step began.
+    /// Time when the step before it was completed.
     pub step_started: Timestamp,
     /// The deployment that this one undoes.
     pub reverts: Option<DeploymentId>,

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use messages::v1::TaskState;
 use serde::{Deserialize, Serialize};
 
+use crate::spec::Resources;
 use crate::{Timestamp, Version};
 
 /// A task of a workload. An instance with persistent volumes outlives its tasks; any other has
@@ -31,9 +32,18 @@ pub struct Instance {
     pub addresses: Vec<String>,
     /// The persistence ID of each persistent volume, by its path.
     pub volumes: BTreeMap<String, String>,
-    /// Whether one of its tasks has started, and so may have written to the volumes.
+    /// The disk of each persistent volume, by its ID. Missing if an earlier release has launched it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub disks: BTreeMap<String, Disk>,
+    /// The resources that are reserved for it beside its volumes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reserved: Option<Resources>,
+    /// Whether its agent was given up. Another instance takes its place, and its volumes stay listed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_abandoned: bool,
+    /// Whether one of its tasks is known to have started, and so may have written to the volumes.
     pub has_data: bool,
-    /// Its rank among instances with volumes. The oldest ones run, and the others keep their data.
+    /// Time of its first launch.
     pub created: Timestamp,
     /// The state of its task.
     pub phase: Phase,
@@ -57,6 +67,17 @@ pub struct Instance {
     /// end that of the one which has caused it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerTask>,
+}
+
+/// The disk space of a persistent volume.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Disk {
+    /// The volume's size.
+    pub megabytes: u64,
+    /// The role for which it is reserved.
+    pub role: String,
+    /// The volume's folder on the agent. A relative one is in the agent's `--work_dir`.
+    pub folder: String,
 }
 
 /// The task of a pod's container.
@@ -100,6 +121,9 @@ pub struct Agent {
     pub host: String,
     /// Its attributes as text, with `@region` and `@zone` if it has a domain.
     pub attributes: BTreeMap<String, String>,
+    /// The port of its daemon, if an offer has named it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub port: Option<u16>,
 }
 
 /// The state of an instance's task.
@@ -158,6 +182,16 @@ impl Instance {
         let single = self.containers.is_empty().then_some(&self.task_id);
         let containers = self.containers.iter().map(|it| &it.task_id);
         single.into_iter().chain(containers)
+    }
+
+    /// Returns whether it has persistent volumes that are not about to be destroyed.
+    pub fn keeps_volumes(&self) -> bool {
+        !self.volumes.is_empty() && self.goal != Goal::Wipe
+    }
+
+    /// Returns whether its task is launched, and does not run yet.
+    pub fn is_starting(&self) -> bool {
+        matches!(self.phase, Phase::Staging | Phase::Starting)
     }
 
     /// Returns whether it passes all health checks. `None` if it has none, or results are missing.

@@ -12,9 +12,11 @@ use imbl::{OrdMap, Vector};
 use serde::{Deserialize, Serialize};
 
 pub use deployment::{Action, ActionKind, Deployment, DeploymentId, Outcome};
-pub use instance::{Agent, ContainerTask, Goal, Health, Instance, Phase};
+pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
-pub use workload::{Counts, Delay, Failure, Revision, Shortage, Waiting, Workload};
+pub use workload::{
+    Counts, Delay, Failure, Obstacle, Revision, Shortage, Stage, Waiting, Workload,
+};
 
 use crate::{Name, Timestamp, Version};
 
@@ -25,7 +27,7 @@ pub struct State {
     pub framework_id: Option<String>,
     /// The version of the latest change.
     pub version: Version,
-    /// Services and jobs, also removed ones whose tasks still end. See [`Self::workload`].
+    /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].
     pub workloads: OrdMap<Name, Arc<Workload>>,
     /// The groups that were created explicitly. Others exist only as prefixes of names.
     pub groups: OrdMap<Name, Group>,
@@ -44,7 +46,10 @@ pub struct State {
 pub struct DiscardedVolume {
     /// The host that has it.
     pub host: String,
-    /// Time when it was discarded.
+    /// The ID of the agent that had it last. Empty if an earlier release has discarded it.
+    #[serde(default)]
+    pub agent: String,
+    /// Time when it was discarded, or was last seen on its agent.
     pub since: Timestamp,
     /// Whether the master was asked to destroy it.
     pub is_requested: bool,
@@ -99,6 +104,14 @@ impl State {
     /// Iterates over the jobs that were not removed.
     pub fn jobs(&self) -> impl Iterator<Item = &Workload> {
         self.present().filter(|it| it.spec().job().is_some())
+    }
+
+    /// Returns a role other than `role` for which a volume is reserved, and the volume's service.
+    pub fn other_role(&self, role: &str) -> Option<(&str, &Name)> {
+        self.workloads.iter().find_map(|(name, workload)| {
+            let mut disks = workload.volume_holders().flat_map(|it| it.disks.values());
+            Some((disks.find(|disk| disk.role != role)?.role.as_str(), name))
+        })
     }
 
     /// Returns a deployment that is in progress or has ended lately.

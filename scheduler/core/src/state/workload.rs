@@ -7,7 +7,7 @@ use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
 use super::{DeploymentId, Instance, Phase, Runs};
-use crate::spec::{Count, Spec};
+use crate::spec::{Count, Service, Spec};
 use crate::{Name, Timestamp, Version};
 
 /// A service or a job.
@@ -21,10 +21,15 @@ pub struct Workload {
     pub revisions: OrdMap<Version, Arc<Revision>>,
     /// Its instances by their IDs. Those of a job are the attempts in progress.
     pub instances: OrdMap<String, Arc<Instance>>,
-    /// Whether it was removed, and only waits for its instances to end.
+    /// The instances that keep their volumes and don't run, because fewer are wanted. The last one
+    /// starts first.
+    pub spares: Vec<String>,
+    /// Whether it was removed. It stays until its tasks have ended and its volumes are destroyed.
     pub is_removed: bool,
     /// The deployment that locks it.
     pub deployment: Option<DeploymentId>,
+    /// The progress of its current version.
+    pub stage: Stage,
     /// The latest version whose deployment has succeeded.
     pub stable: Option<Version>,
     /// Number of instances of the current version that have failed since its deployment began.
@@ -39,6 +44,41 @@ pub struct Workload {
     pub wanted: u32,
     /// The launches that wait for an offer or for the end of the delay.
     pub waiting: Option<Waiting>,
+    /// The reason why it makes no progress, other than a lack of offers.
+    pub obstacle: Option<Obstacle>,
+}
+
+/// The progress of a workload's current version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stage {
+    /// It waits for its dependencies.
+    Waiting {
+        /// The version that runs meanwhile. `None` for a new service.
+        before: Option<Version>,
+        /// The change that began the wait. Changes of dependencies count from this one on.
+        since: Version,
+    },
+    /// Its rollout began at this time, and has not been completed.
+    Started(Timestamp),
+    /// All its instances have been available.
+    Done,
+}
+
+/// The reason why a service makes no progress.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Obstacle {
+    /// This service has to be rolled out first.
+    Dependency(Name),
+    /// The master has not confirmed all tasks since the scheduler has subscribed.
+    Unconfirmed,
+    /// An instance can't be replaced while the agent on this host is away.
+    AgentAway(String),
+    /// The agent on this host does not have an instance's volumes.
+    VolumeMissing(String),
+    /// A singleton's task on this host has to end before the next one starts.
+    Ending(String),
+    /// Most instances fail their health checks, so they are replaced one at a time.
+    MostFailing,
 }
 
 /// An immutable version of a workload.
@@ -140,8 +180,10 @@ impl Workload {
             revisions: OrdMap::unit(current.version, Arc::clone(&current)),
             current,
             instances: OrdMap::new(),
+            spares: Vec::new(),
             is_removed: false,
             deployment: None,
+            stage: Stage::Done,
             stable: None,
             rollout_failures: 0,
             delay: None,
@@ -149,12 +191,22 @@ impl Workload {
             runs: Runs::default(),
             wanted: 0,
             waiting: None,
+            obstacle: None,
         }
     }
 
     /// Returns the current definition.
     pub fn spec(&self) -> &Spec {
         &self.current.spec
+    }
+
+    /// Returns the version that should run now: the current one, or an earlier one while it waits for
+    /// its dependencies. `None` if nothing should run.
+    pub fn target(&self) -> Option<&Arc<Revision>> {
+        match self.stage {
+            Stage::Waiting { before, .. } => self.revisions.get(&before?),
+            _ => Some(&self.current).filter(|_| !self.is_removed),
+        }
     }
 
     /// Returns the number of instances in its definition, or else the number that should run now.
@@ -175,6 +227,34 @@ impl Workload {
     pub fn tasks(&self) -> impl Iterator<Item = &Instance> {
         let all = self.instances.values().map(Arc::as_ref);
         all.filter(|instance| instance.phase != Phase::Idle)
+    }
+
+    /// Iterates over the instances that keep persistent volumes, also those that don't run.
+    pub fn volume_holders(&self) -> impl Iterator<Item = &Instance> {
+        let all = self.instances.values().map(Arc::as_ref);
+        all.filter(|instance| instance.keeps_volumes())
+    }
+
+    /// Returns whether an instance with volumes runs, or is meant to.
+    pub fn uses_volumes_of(&self, instance: &Instance) -> bool {
+        let is_wanted = !self.is_removed
+            && self.spec().task.has_persistent_volumes()
+            && !instance.is_abandoned
+            && !self.spares.contains(&instance.id);
+        is_wanted || !matches!(instance.phase, Phase::Idle | Phase::Unreachable)
+    }
+
+    /// Returns the size in MB of an instance's volume at `path`.
+    pub fn volume_size(&self, instance: &Instance, path: &str) -> Option<u64> {
+        let disk = instance.disks.get(instance.volumes.get(path)?);
+        let mut defined = self.spec_of(instance).task.persistent_volumes();
+        disk.map(|disk| disk.megabytes)
+            .or_else(|| Some(defined.find(|(volume, _)| volume.path == path)?.1))
+    }
+
+    /// Returns whether an instance must have ended for certain before another takes its place.
+    pub fn needs_proof_of_end(&self, instance: &Instance) -> bool {
+        instance.keeps_volumes() || self.spec().service().is_some_and(Service::is_singleton)
     }
 
     /// Counts the tasks.

@@ -7,7 +7,8 @@ use std::time::Duration;
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::{
-    AgentId, AgentInfo, ExecutorInfo, Offer, OfferId, TaskId, TaskInfo, TaskState, TaskStatus,
+    AgentId, AgentInfo, Attribute, ExecutorInfo, Offer, OfferId, TaskId, TaskInfo, TaskState,
+    TaskStatus, task_status::Reason, value,
 };
 use model::{Resources, Role};
 use runtime_core::{Env, Time};
@@ -39,6 +40,26 @@ pub(crate) struct Cluster {
     pub(crate) loses_calls: bool,
     /// The executor of each task of a group.
     pub(crate) executors: BTreeMap<String, ExecutorInfo>,
+    /// The attribute `zone` of each agent that has one.
+    pub(crate) zones: BTreeMap<String, String>,
+    /// The agents that make no offers, and that the master says nothing about but their names.
+    pub(crate) away: BTreeSet<String>,
+    /// The agents that the master has marked as unreachable.
+    pub(crate) unreachable: BTreeSet<String>,
+    /// The agents whose offers another framework holds.
+    pub(crate) withheld: BTreeSet<String>,
+    /// The agents on which no container can be created.
+    pub(crate) broken: BTreeSet<String>,
+    /// The tasks that fail their probes, whatever their command is.
+    pub(crate) sick: BTreeSet<String>,
+    /// Whether probes reach neither tasks nor agents.
+    pub(crate) is_cut_from_agents: bool,
+    /// Whether each step offers only one agent, as under quota.
+    pub(crate) offers_one_agent: bool,
+    /// The agents whose offers were declined since the latest revive.
+    filtered: BTreeSet<String>,
+    /// The monotonic clock.
+    uptime: Duration,
     used_ids: BTreeSet<String>,
     inputs: VecDeque<Input>,
     answer: Option<Answer>,
@@ -119,6 +140,16 @@ impl Cluster {
             loses_calls: false,
             executors: BTreeMap::new(),
             inputs: VecDeque::from([Input::Subscribed("F".to_owned())]),
+            zones: BTreeMap::new(),
+            away: BTreeSet::new(),
+            unreachable: BTreeSet::new(),
+            withheld: BTreeSet::new(),
+            broken: BTreeSet::new(),
+            sick: BTreeSet::new(),
+            is_cut_from_agents: false,
+            offers_one_agent: false,
+            filtered: BTreeSet::new(),
+            uptime: Duration::ZERO,
             used_ids: BTreeSet::new(),
             answer: None,
             random: 1,
@@ -209,15 +240,24 @@ impl Cluster {
     }
 
     pub(crate) fn report_health(&mut self, id: &str, state: TaskState, healthy: Option<bool>) {
+        self.send(id, state, |it| it.healthy = healthy);
+    }
+
+    pub(crate) fn send(
+        &mut self,
+        id: &str,
+        state: TaskState,
+        change: impl FnOnce(&mut TaskStatus),
+    ) {
         let task_id = TaskId {
             value: id.to_owned(),
         };
-        let status = TaskStatus {
+        let mut status = TaskStatus {
             task_id,
             state: state.into(),
-            healthy,
             ..TaskStatus::default()
         };
+        change(&mut status);
         self.inputs.push_back(Input::Update(Box::new(status)));
     }
 
@@ -236,16 +276,26 @@ impl Cluster {
     /// Lets the scheduler handle one batch, and carries out its effects.
     pub(crate) fn step(&mut self) {
         self.now = self.now + STEP;
+        self.uptime += STEP;
         let offer = |(id, free): (&String, &Resources)| Offer {
             id: OfferId { value: id.clone() },
             agent_id: AgentId { value: id.clone() },
             hostname: id.clone(),
+            attributes: self.attributes(id),
             resources: free.to_proto(),
             ..Offer::default()
         };
-        let offers = self
-            .wants_offers
-            .then(|| Input::Offers(self.free.iter().map(offer).collect()));
+        let present = self
+            .free
+            .iter()
+            .filter(|(id, _)| self.is_present(id) && !self.withheld.contains(*id));
+        let offers: Vec<_> = match self.offers_one_agent {
+            true => Vec::from_iter(
+                (present.map(offer)).find(|it| !self.filtered.contains(&it.id.value)),
+            ),
+            false => present.map(offer).collect(),
+        };
+        let offers = self.wants_offers.then_some(Input::Offers(offers));
         let mut random = || {
             self.random = self
                 .random
@@ -254,7 +304,7 @@ impl Cluster {
             self.random
         };
         let mut env = Env::new(
-            Duration::ZERO,
+            self.uptime,
             Time::from(self.now.since(Timestamp(0))),
             &mut random,
         );
@@ -274,6 +324,100 @@ impl Cluster {
             self.inputs.push_back(Input::Subscribed("F".to_owned()));
         }
         effects.into_iter().for_each(|it| self.carry_out(it));
+        if self.fails_over {
+            self.answer_for_all();
+        }
+    }
+
+    /// Lets a new scheduler continue from the records after an outage.
+    pub(crate) fn restart_after(&mut self, outage: Duration) {
+        self.now = self.now + outage;
+        self.scheduler = scheduler(&self.records, self.now);
+        self.inputs = VecDeque::from([Input::Subscribed("F".to_owned())]);
+        self.answer_for_all();
+    }
+
+    pub(crate) fn feed(&mut self, input: Input) {
+        self.inputs.push_back(input);
+    }
+
+    /// Answers the reconciliation that follows a subscription.
+    pub(crate) fn answer_for_all(&mut self) {
+        let is_answer = |it: &TaskStatus| it.reason() == Reason::Reconciliation;
+        (self.inputs).retain(|it| !matches!(it, Input::Update(it) if is_answer(it)));
+        for task in self.scheduler.tasks() {
+            self.answer_for(&task.task_id, &task.agent_id.unwrap());
+        }
+    }
+
+    fn answer_for(&mut self, task: &str, agent: &str) {
+        let is_reported = |it: &Input| matches!(it, Input::Update(it) if it.task_id.value == task);
+        if self.is_silent || self.away.contains(agent) || self.inputs.iter().any(is_reported) {
+            return;
+        }
+        let (state, message) = match self.running.contains_key(task) {
+            _ if self.unreachable.contains(agent) => (TaskState::TaskUnreachable, ""),
+            _ if !self.free.contains_key(agent) => (TaskState::TaskGoneByOperator, ""),
+            true => (TaskState::TaskRunning, ""),
+            false => (TaskState::TaskGone, "Task is unknown to the agent"),
+        };
+        self.send(task, state, |it| {
+            it.agent_id = Some(AgentId {
+                value: agent.to_owned(),
+            });
+            it.message = Some(message.to_owned());
+            it.set_reason(Reason::Reconciliation);
+        });
+    }
+
+    fn is_present(&self, agent: &str) -> bool {
+        !self.away.contains(agent) && !self.unreachable.contains(agent)
+    }
+
+    fn attributes(&self, agent: &str) -> Vec<Attribute> {
+        let zone = |zone: &String| Attribute {
+            name: "zone".to_owned(),
+            r#type: value::Type::Text.into(),
+            text: Some(value::Text {
+                value: zone.clone(),
+            }),
+            ..Attribute::default()
+        };
+        self.zones.get(agent).map(zone).into_iter().collect()
+    }
+
+    /// Returns the IDs of the tasks that run on an agent.
+    pub(crate) fn tasks_on(&self, agent: &str) -> Vec<String> {
+        let all = self.running.iter();
+        let own = all.filter(|(_, task)| task.agent_id.value == agent);
+        own.map(|(id, _)| id.clone()).collect()
+    }
+
+    /// Marks an agent as unreachable. Its tasks go on.
+    pub(crate) fn cut_off(&mut self, agent: &str) {
+        self.unreachable.insert(agent.to_owned());
+        self.answer_for_all();
+    }
+
+    pub(crate) fn heal(&mut self) {
+        self.away.clear();
+        self.unreachable.clear();
+        self.answer_for_all();
+    }
+
+    /// Ends an agent's tasks unheard, and returns its resources.
+    pub(crate) fn take_out(&mut self, agent: &str) -> Resources {
+        let total = self.total_of(agent);
+        self.running.retain(|_, task| task.agent_id.value != agent);
+        self.free.remove(agent);
+        total
+    }
+
+    /// Returns the IDs of all volumes that exist.
+    pub(crate) fn volumes(&self) -> Vec<String> {
+        let all = self.free.keys().flat_map(|it| self.total_of(it).to_proto());
+        let ids = all.filter_map(|it| Some(it.disk?.persistence?.id));
+        ids.collect()
     }
 
     fn carry_out(&mut self, effect: Effect) {
@@ -283,7 +427,17 @@ impl Cluster {
             Effect::Accept(offer, operations) => operations
                 .into_iter()
                 .for_each(|it| self.operate(&offer.value, it)),
-            Effect::Revive => self.wants_offers = true,
+            Effect::Decline(offers) => self.filtered.extend(offers.into_iter().map(|it| it.value)),
+            Effect::Revive => {
+                self.wants_offers = true;
+                self.filtered.clear();
+            }
+            Effect::Reconcile(tasks) => {
+                for task in tasks {
+                    self.answer_for(&task.task_id, &task.agent_id.unwrap());
+                }
+            }
+            Effect::Kill(task) if !task.agent_id.as_ref().is_none_or(|it| self.is_present(it)) => {}
             Effect::Suppress => self.wants_offers = false,
             Effect::Kill(task) => self.end(&task.task_id, TaskState::TaskKilled),
             Effect::ListAgents => {
@@ -291,20 +445,30 @@ impl Cluster {
                     agent_info: AgentInfo {
                         hostname: id.clone(),
                         id: Some(AgentId { value: id.clone() }),
+                        attributes: self.attributes(id),
                         ..AgentInfo::default()
                     },
-                    active: true,
+                    active: !self.away.contains(id),
                     total_resources: self.total_of(id).to_proto(),
+                    allocated_resources: (self.total_of(id) - &self.free[id]).to_proto(),
                     ..get_agents::Agent::default()
                 };
-                self.inputs
-                    .push_back(Input::Agents(Some(self.free.keys().map(agent).collect())));
+                let listed = self
+                    .free
+                    .keys()
+                    .filter(|it| !self.unreachable.contains(*it));
+                let listed = listed.map(agent).collect();
+                self.inputs.push_back(Input::Agents(Some(listed)));
+            }
+            Effect::Probe(check, _) if self.is_cut_from_agents => {
+                self.feed(Input::NotReached(check, "no route".to_owned()));
             }
             Effect::Probe(check, _) => {
                 let is_well = self
                     .running
                     .get(&check.task_id)
-                    .is_some_and(|it| command(it) != "sick");
+                    .is_some_and(|it| command(it) != "sick")
+                    && !self.sick.contains(&check.task_id);
                 self.inputs.push_back(Input::Probed(
                     check,
                     Ok(Some(if is_well { 200 } else { 500 })),
@@ -348,6 +512,10 @@ impl Cluster {
             exchange(plain(&volumes), volumes);
         } else if let Some(volumes) = operation.destroy.map(|it| resources(&it.volumes)) {
             exchange(volumes.clone(), plain(&volumes));
+        } else if let Some(grow) = operation.grow_volume {
+            let parts = resources(&[grow.volume.clone(), grow.addition]);
+            let grown = resources(&[grow.volume]).map(|it| *it = it.with_amount(parts.disk()));
+            exchange(parts, grown);
         }
         let mut tasks = operation.launch.map(|it| it.task_infos).unwrap_or_default();
         if let Some(group) = operation.launch_group {
@@ -364,6 +532,12 @@ impl Cluster {
             let id = task.task_id.value.clone();
             assert!(self.used_ids.insert(id.clone()), "{id} is used twice");
             self.launched.push(task.clone());
+            if self.broken.contains(agent) {
+                *self.free.get_mut(agent).unwrap() += resources(&task.resources);
+                let reason = Reason::ContainerLaunchFailed;
+                self.send(&id, TaskState::TaskFailed, |it| it.set_reason(reason));
+                continue;
+            }
             self.running.insert(id.clone(), task.clone());
             if !self.is_silent {
                 self.report(&id, TaskState::TaskRunning);

@@ -3,10 +3,13 @@
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 mod cluster;
+mod doubt;
 mod jobs;
 mod placement;
 mod pods;
 mod ports;
 mod records;
 mod rollouts;
+mod spreading;
 mod triggers;
+mod volumes;

@@ -1,15 +1,15 @@
 //! Spreading, ports, volumes and secrets.
 
-use messages::v1::{TaskInfo, TaskState, container_info};
+use messages::v1::{TaskInfo, container_info};
 use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{
-    Constraint, Container, Count, Engine, EnvValue, HostPort, Network, Operator, Port, Spec,
-    Volume, VolumeSource,
+    Constraint, Container, Count, Engine, EnvValue, HostPort, Network, Operator, Port,
 };
 use scheduler_core::state::Outcome;
 
 use crate::cluster::{Cluster, name, put, service};
 use crate::rollouts::with_and_without_failovers;
+use crate::volumes::database;
 
 pub(crate) fn variable<'a>(
     task: &'a TaskInfo,
@@ -21,22 +21,6 @@ pub(crate) fn variable<'a>(
         .iter()
         .find(|it| it.name == name)
         .unwrap()
-}
-
-fn volume_id(task: &TaskInfo) -> String {
-    let disk = task.resources.iter().find_map(|it| it.disk.clone());
-    disk.unwrap().persistence.unwrap().id
-}
-
-fn database(command: &str, count: u32) -> Spec {
-    let mut spec = service(command, count, |_| {});
-    let source = VolumeSource::Persistent { megabytes: 60 };
-    spec.task.volumes.push(Volume {
-        path: "data".to_owned(),
-        read_only: false,
-        source,
-    });
-    spec
 }
 
 #[test]
@@ -120,66 +104,6 @@ fn ports_are_distinct_and_in_the_environment() {
 }
 
 #[test]
-fn volumes_outlive_tasks_versions_and_scaling_until_the_service_is_removed() {
-    with_and_without_failovers(2, |cluster| {
-        cluster.deploy(put("db", database("one", 1)));
-        let first = cluster.launched[0].clone();
-        cluster.deploy(Change::Scale(name("db"), 2));
-        cluster.deploy(Change::Scale(name("db"), 1));
-        cluster.end(&first.task_id.value, TaskState::TaskFailed);
-        cluster.pass(10);
-        cluster.deploy(put("db", database("two", 1)));
-        assert_eq!(
-            cluster.running.values().map(volume_id).collect::<Vec<_>>(),
-            [volume_id(&first)]
-        );
-        cluster.deploy(Change::Scale(name("db"), 2));
-        assert_eq!(
-            volume_id(cluster.launched.last().unwrap()),
-            volume_id(&cluster.launched[1])
-        );
-
-        let without = cluster.change(vec![put("db", service("two", 2, |_| {}))]);
-        assert!(matches!(without, Err(Refusal::Invalid { .. })));
-        cluster.deploy(Change::Remove(name("db")));
-        cluster.pass(3);
-        assert!(cluster.is_pristine() && !cluster.wants_offers);
-    });
-}
-
-#[test]
-fn a_first_launch_that_the_master_has_forgotten_keeps_its_volume() {
-    with_and_without_failovers(2, |cluster| {
-        cluster.is_silent = true;
-        let id = cluster.start(put("db", database("one", 1)));
-        cluster.pass(2);
-        cluster.is_silent = false;
-        let first = cluster.launched[0].clone();
-        // It still runs, so its agent's offers lack the volume.
-        cluster.report(&first.task_id.value, TaskState::TaskUnknown);
-        cluster.pass(30);
-        assert_eq!(cluster.launched.len(), 1);
-        cluster.report(&first.task_id.value, TaskState::TaskRunning);
-        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
-        assert_eq!(volume_id(&cluster.launched[1]), volume_id(&first));
-    });
-}
-
-#[test]
-fn a_first_launch_that_never_arrived_gets_a_new_volume() {
-    with_and_without_failovers(1, |cluster| {
-        cluster.loses_calls = true;
-        let id = cluster.start(put("db", database("one", 1)));
-        cluster.pass(2);
-        cluster.loses_calls = false;
-        let lost = cluster.scheduler.tasks().remove(0);
-        cluster.report(&lost.task_id, TaskState::TaskUnknown);
-        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
-        assert_eq!(cluster.workload("db").instances.len(), 1);
-    });
-}
-
-#[test]
 fn no_instance_stops_for_a_version_that_can_never_fit() {
     let mut with_port = service("one", 1, |it| it.rollout.min_healthy = 0.0);
     with_port.task.ports.push(Port {
@@ -233,23 +157,6 @@ fn an_image_for_any_containerizer_has_the_fields_of_both_and_keeps_docker_instan
     assert!(container.mesos.unwrap().image.is_some());
     assert_eq!(container.network_infos[0].name(), "mesos-bridge");
     assert_eq!(container.network_infos[0].port_mappings.len(), 1);
-}
-
-#[test]
-fn undoing_a_first_deployment_keeps_the_data() {
-    let mut cluster = Cluster::new(1);
-    // Only one of the two volumes fits, so the deployment does not end.
-    let id = cluster.start(put("db", database("one", 2)));
-    cluster.pass(5);
-    let undo = Request::CancelDeployment { id, revert: true };
-    cluster.request(undo).unwrap();
-    cluster.pass(10);
-    assert!(cluster.running.is_empty());
-    cluster.deploy(Change::Scale(name("db"), 1));
-    assert_eq!(
-        volume_id(&cluster.launched[1]),
-        volume_id(&cluster.launched[0])
-    );
 }
 
 #[test]

@@ -113,6 +113,7 @@ fn a_health_report_counts_while_another_container_still_starts() {
         cluster.pass(5);
         let instance = cluster.workload("web").tasks().next().unwrap();
         assert_eq!(instance.phase, Phase::Staging);
+        cluster.is_silent = false;
         cluster.report(&main, TaskState::TaskRunning);
         assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
     });

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use messages::v1::TaskState;
 use scheduler_core::request::{AfterKill, Change, Refusal, Request};
 use scheduler_core::spec::{Checker, HealthCheck, Port, PortRef, Probe, Spec};
-use scheduler_core::state::{Outcome, Phase};
+use scheduler_core::state::{Obstacle, Outcome, Phase};
 
 use crate::cluster::{Cluster, command, name, put, service};
 
@@ -17,7 +16,7 @@ pub(crate) fn with_and_without_failovers(agents: usize, test: impl Fn(&mut Clust
     }
 }
 
-fn checked(command: &str, count: u32) -> Spec {
+pub(crate) fn checked(command: &str, count: u32) -> Spec {
     let check = HealthCheck {
         probe: Probe::Http {
             port: PortRef::Index(0),
@@ -268,10 +267,10 @@ fn an_unreachable_instance_is_replaced_and_one_is_stopped_when_it_returns() {
     with_and_without_failovers(2, |cluster| {
         cluster.deploy(put("web", service("one", 1, |_| {})));
         let first = cluster.launched[0].task_id.value.clone();
-        cluster.report(&first, TaskState::TaskUnreachable);
+        cluster.cut_off("a0");
         cluster.pass(5);
         assert_eq!(cluster.running.len(), 2);
-        cluster.report(&first, TaskState::TaskRunning);
+        cluster.heal();
         cluster.pass(2);
         assert_eq!(cluster.running.keys().collect::<Vec<_>>(), [&first]);
     });
@@ -290,4 +289,88 @@ fn a_drained_agents_instances_are_replaced_before_they_are_stopped() {
         assert!(cluster.running.len() >= 4);
     }
     assert_eq!(cluster.agents(), ["a1"; 4]);
+}
+
+#[test]
+fn a_revert_keeps_the_number_of_instances() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(put("web", service("one", 2, |_| {})));
+        cluster.deploy(put("web", service("two", 2, |_| {})));
+        cluster.deploy(Change::Scale(name("web"), 8));
+        cluster.deploy(Change::Revert(name("web"), None));
+        assert_eq!((cluster.count("one"), cluster.running.len()), (8, 8));
+    });
+}
+
+#[test]
+fn a_service_waits_only_for_its_own_dependencies() {
+    with_and_without_failovers(1, |cluster| {
+        let mut huge = service("huge", 1, |_| {});
+        huge.task.resources.cpus = 64.0;
+        let second = service("second", 1, |it| it.dependencies.push(name("first")));
+        let first = service("first", 1, |_| {});
+        let changes = vec![
+            put("first", first),
+            put("huge", huge),
+            put("second", second),
+        ];
+        cluster.change(changes).unwrap();
+        let obstacle = Obstacle::Dependency(name("first"));
+        cluster.pass(2);
+        assert_eq!(cluster.workload("second").obstacle, Some(obstacle));
+        cluster.pass(10);
+        assert_eq!(cluster.count("second"), 1);
+    });
+}
+
+#[test]
+fn nothing_starts_that_waited_for_a_failed_or_replaced_change() {
+    with_and_without_failovers(1, |cluster| {
+        let app = service("app", 1, |it| it.dependencies.push(name("db")));
+        let file = |db| vec![put("db", service(db, 1, |_| {})), put("app", app.clone())];
+        for _ in 0..2 {
+            let id = cluster
+                .change(file("crash"))
+                .unwrap()
+                .deployment
+                .unwrap()
+                .id
+                .clone();
+            assert!(matches!(
+                cluster.finish(&id, |_| {}),
+                Outcome::Failed { .. }
+            ));
+            cluster.pass(10);
+        }
+        cluster.change(file("crash")).unwrap();
+        let forced = |db| Request::Deploy {
+            changes: vec![put("db", service(db, 1, |_| {}))],
+            force: true,
+            dry_run: false,
+        };
+        let restart = Request::Deploy {
+            changes: vec![Change::Restart(name("db"))],
+            force: true,
+            dry_run: false,
+        };
+        cluster.request(restart).unwrap();
+        cluster.pass(30);
+        assert!(cluster.launched.iter().all(|it| command(it) != "app"));
+        cluster.request(forced("db")).unwrap();
+        cluster.pass(10);
+        assert_eq!(cluster.count("app"), 1);
+    });
+}
+
+#[test]
+fn the_end_of_an_evacuation_frees_the_agent_at_once() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("web", service("one", 2, |_| {})));
+    cluster.request(Request::Evacuate("a0".to_owned())).unwrap();
+    cluster.pass(5);
+    cluster
+        .request(Request::EndEvacuation("a0".to_owned()))
+        .unwrap();
+    cluster.deploy(Change::Scale(name("web"), 3));
+    assert_eq!(cluster.agents(), ["a0", "a1", "a1"]);
 }

@@ -31,14 +31,26 @@ pub(super) fn read(field: &Field<'_>, task: &Task) -> Service {
     let health = field.get("health").gives("health_checks").one_or_more();
     let ready = field.get("ready").gives("readiness_checks").one_or_more();
     let after = field.get("after").gives("dependencies").one_or_more();
+    let health_checks = Vec::from_iter(health.iter().map(|it| health_check(it, task)));
+    let commands = health.iter().zip(&health_checks);
+    for (check, _) in (commands.filter(|(_, it)| matches!(it.probe, Probe::Command(_)))).skip(1) {
+        check.forbid("only one check can be a command: join the commands with &&");
+    }
+    let singleton = field.get("singleton");
+    let is_singleton = singleton.is_on();
+    if is_singleton && !matches!(count, Count::Fixed(0 | 1)) {
+        singleton.forbid("needs 'instances' of 0 or 1");
+    }
+    let usual = Service::default();
     Service {
         count,
-        health_checks: health.iter().map(|it| health_check(it, task)).collect(),
+        health_checks,
         readiness_checks: ready.iter().map(|it| readiness_check(it, task)).collect(),
-        rollout: rollout(&field.get("rollout"), task, count),
+        rollout: rollout(&field.get("rollout"), task, count, is_singleton),
+        unreachable: usual.unreachable.filter(|_| !is_singleton),
         backoff: backoff(&field.get("backoff")),
         dependencies: after.iter().filter_map(Field::name).collect(),
-        ..Service::default()
+        ..usual
     }
 }
 
@@ -74,29 +86,26 @@ fn path(field: &Field<'_>) -> Option<String> {
 fn health_check(check: &Field<'_>, task: &Task) -> HealthCheck {
     let (target, check) = expand(check);
     let (port, tls) = (port(&check.get("port"), task), check.get("tls"));
-    let (probe, checker) = match (check.get("command").text(), path(&target)) {
+    let probe = match (check.get("command").text(), path(&target)) {
         (Some(command), _) => {
             for field in [target, check.get("port"), tls] {
                 field.forbid("can't be combined with 'command'");
             }
-            (Probe::Command(command), Checker::Agent)
+            Probe::Command(command)
         }
-        (None, Some(path)) => (
-            Probe::Http {
-                port,
-                path,
-                tls: tls.is_on(),
-            },
-            Checker::Scheduler,
-        ),
+        (None, Some(path)) => Probe::Http {
+            port,
+            path,
+            tls: tls.is_on(),
+        },
         (None, None) => {
             tls.forbid("needs a 'path'");
-            (Probe::Tcp(port), Checker::Scheduler)
+            Probe::Tcp(port)
         }
     };
     HealthCheck {
         probe,
-        checker,
+        checker: Checker::Any,
         grace: check.get("grace").duration().unwrap_or(CHECK_GRACE),
         interval: check.get("interval").duration().unwrap_or(CHECK_INTERVAL),
         timeout: check.get("timeout").duration().unwrap_or(CHECK_TIMEOUT),
@@ -118,21 +127,29 @@ fn readiness_check(check: &Field<'_>, task: &Task) -> ReadinessCheck {
     }
 }
 
-fn rollout(field: &Field<'_>, task: &Task, count: Count) -> Rollout {
+fn rollout(field: &Field<'_>, task: &Task, count: Count, is_singleton: bool) -> Rollout {
     let mut usual = Rollout::default();
     // An old instance must end before a new one can have its port or its volume.
     let has_fixed_port = task
         .ports
         .iter()
         .any(|it| matches!(it.host, HostPort::Fixed(_)));
-    if has_fixed_port || task.has_persistent_volumes() {
+    let get = |key| field.get(key).gives(&format!("rollout/{key}"));
+    if is_singleton {
+        (usual.min_healthy, usual.max_over) = (0.0, 0.0);
+        for key in ["min_healthy", "max_over"] {
+            get(key).forbid("can't be combined with 'singleton', which stops first");
+        }
+    } else if task.has_persistent_volumes() {
+        // One instance with volumes may always stop, so this also suits it before it is scaled up.
+        usual.min_healthy = 0.5;
+    } else if has_fixed_port {
         usual.min_healthy = if matches!(count, Count::Fixed(2..)) {
             0.5
         } else {
             0.0
         };
     }
-    let get = |key| field.get(key).gives(&format!("rollout/{key}"));
     Rollout {
         min_healthy: get("min_healthy").number().unwrap_or(usual.min_healthy),
         max_over: get("max_over").number().unwrap_or(usual.max_over),

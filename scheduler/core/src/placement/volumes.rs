@@ -1,0 +1,224 @@
+//! The operations on persistent volumes, and on the resources that are reserved with them.
+//!
+//! Each reservation has a label with the ID of a volume, so that only its instance uses it.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use messages::v1::offer::{Operation, operation};
+use messages::v1::resource::{DiskInfo, disk_info};
+use messages::v1::{self, Label, Labels};
+use model::Resources;
+use model::resources::{Reservation, ReservationKind, Resource, Scalar};
+
+use super::room::{Room, of, scalars, take_up_to};
+use crate::spec::{self, Task, Volume};
+use crate::state::{Disk, Shortage};
+
+/// Key of the label on a reservation for a persistent volume. Its value is the volume's ID.
+const VOLUME_LABEL: &str = "mesos-scheduler-volume";
+
+/// Returns the ID of the volume that a resource is, or for which a scheduler has reserved it.
+pub(crate) fn volume_of(resource: &Resource) -> Option<&str> {
+    resource.persistence_id().or_else(|| reserved_for(resource))
+}
+
+fn reserved_for(resource: &Resource) -> Option<&str> {
+    let labels = &resource.reservations().last()?.labels.as_ref()?.labels;
+    let label = labels.iter().find(|label| label.key == VOLUME_LABEL)?;
+    label.value.as_deref()
+}
+
+/// Describes the disk space of a volume.
+pub(super) fn disk_of(volume: &v1::Resource) -> Option<Disk> {
+    let volume = Resource::from_proto(volume).ok()?;
+    Some(Disk {
+        megabytes: volume.amount()?.to_f64() as u64,
+        role: volume.reservation_role()?.as_str().to_owned(),
+        folder: volume.volume_path(Path::new(""))?.display().to_string(),
+    })
+}
+
+impl Room {
+    /// Iterates over the offered volumes, and the resources that are reserved for one.
+    pub(crate) fn bound(&self) -> impl Iterator<Item = &Resource> {
+        self.volumes
+            .values()
+            .chain(self.reserved.values().flatten())
+    }
+
+    /// Returns whether the volume with this ID is offered.
+    pub(crate) fn has_volume(&self, id: &str) -> bool {
+        self.volumes.contains_key(id)
+    }
+
+    /// Returns the offered resources that are reserved with these volumes.
+    pub(super) fn reserved_with(&self, volumes: &BTreeMap<String, String>) -> Resources {
+        let parts = volumes.values().filter_map(|id| self.reserved.get(id));
+        parts.flatten().cloned().collect()
+    }
+
+    /// Returns resources as they are once reserved for a volume, and adds the operation for that.
+    /// Those that have the scheduler's role already can't be reserved again, and stay as they are.
+    pub(super) fn reserve(
+        &self,
+        resources: &Resources,
+        id: &str,
+        operations: &mut Vec<Operation>,
+    ) -> Resources {
+        let label = Label {
+            key: VOLUME_LABEL.to_owned(),
+            value: Some(id.to_owned()),
+        };
+        let reservation = Reservation {
+            kind: ReservationKind::Dynamic,
+            role: self.role.clone(),
+            principal: self.principal.as_deref().map(Arc::from),
+            labels: Some(Labels {
+                labels: vec![label],
+            }),
+        };
+        let has_role = |it: &Resource| it.reservation_role() == Some(&self.role);
+        let reserved = (resources.filter(|it| !has_role(it))).push_reservation(&reservation);
+        operations.extend(reserve(&reserved));
+        reserved + &resources.filter(has_role)
+    }
+
+    /// Finds disk space in one piece, since a volume has one reservation.
+    pub(super) fn find_disk(&self, usable: &Resources, megabytes: u64) -> Option<Resource> {
+        let size = Scalar::round(megabytes as f64);
+        let is_root = |it: &&Resource| it.name() == "disk" && it.disk().is_none();
+        let fits = |it: &&Resource| it.amount().is_some_and(|it| it >= size);
+        let disks = usable.iter().filter(is_root).filter(fits);
+        let disk = disks.max_by_key(|disk| disk.reservation_role() == Some(&self.role))?;
+        Some(disk.with_amount(size))
+    }
+
+    /// Adds the operations that make a volume of disk space, and returns the volume.
+    pub(super) fn create(
+        &self,
+        disk: Resource,
+        volume: &Volume,
+        id: &str,
+        operations: &mut Vec<Operation>,
+    ) -> Option<v1::Resource> {
+        let reserved = self.reserve(&Resources::from_iter([disk]), id, operations);
+        let mut created = reserved.to_proto().pop()?;
+        created.disk = Some(Box::new(DiskInfo {
+            persistence: Some(disk_info::Persistence {
+                id: id.to_owned(),
+                principal: self.principal.clone(),
+            }),
+            volume: Some(super::container::mount(volume)),
+            source: created.disk.take().and_then(|disk| disk.source),
+        }));
+        let create = Some(operation::Create {
+            volumes: vec![created.clone()],
+        });
+        operations.push(Operation {
+            create,
+            ..of(operation::Type::Create)
+        });
+        Some(created)
+    }
+
+    /// Grows the offered volumes that are smaller than a task wants them. Returns whether there are
+    /// any. Mesos must offer them again before a task can use them.
+    pub(crate) fn grow(
+        &mut self,
+        task: &Task,
+        volumes: &BTreeMap<String, String>,
+    ) -> Result<bool, Shortage> {
+        let mut has_grown = false;
+        for (wanted, megabytes) in task.persistent_volumes() {
+            let id = volumes.get(&wanted.path);
+            let Some((id, volume)) = id.and_then(|id| Some((id, self.volumes.get(id)?.clone())))
+            else {
+                continue;
+            };
+            let size = volume.amount().unwrap_or(Scalar::ZERO);
+            let missing = Scalar::round(megabytes as f64).saturating_sub(size);
+            if missing.is_zero() {
+                continue;
+            }
+            let addition = volume.without_volume().with_amount(missing);
+            self.take_addition(id, &addition)?;
+            let grow_volume = Some(operation::GrowVolume {
+                volume: volume.to_proto(),
+                addition: addition.to_proto(),
+            });
+            self.operations.push(Operation {
+                grow_volume,
+                ..of(operation::Type::GrowVolume)
+            });
+            has_grown = true;
+        }
+        Ok(has_grown)
+    }
+
+    /// Takes disk space with the same reservation as a volume, and reserves it first if need be.
+    fn take_addition(&mut self, id: &str, addition: &Resource) -> Result<(), Shortage> {
+        let addition = Resources::from_iter([addition.clone()]);
+        if (self.reserved.get(id)).is_some_and(|it| it.contains(&addition)) {
+            return Ok(());
+        }
+        let labelled = addition.filter(|it| reserved_for(it).is_some());
+        let space = match labelled.is_empty() {
+            true => addition,
+            false => labelled.pop_reservation(),
+        };
+        if !self.free.contains(&space) {
+            return Err(Shortage::Disk);
+        }
+        self.free -= space;
+        self.operations.extend(reserve(&labelled));
+        Ok(())
+    }
+
+    /// Returns a part of the resources that are reserved with these volumes.
+    pub(crate) fn release(&mut self, volumes: &BTreeMap<String, String>, part: spec::Resources) {
+        let (mut reserved, mut released) = (self.reserved_with(volumes), Resources::new());
+        for (name, amount, _) in scalars(part) {
+            released += take_up_to(&mut reserved, name, Scalar::round(amount), |_| false);
+        }
+        self.operations.extend(unreserve(&released));
+    }
+
+    /// Destroys a volume, and returns all that was reserved for it.
+    pub(crate) fn destroy(&mut self, id: &str) {
+        let mut reserved = self.reserved.remove(id).unwrap_or_default();
+        if let Some(volume) = self.volumes.remove(id) {
+            let destroy = Some(operation::Destroy {
+                volumes: vec![volume.to_proto()],
+            });
+            self.operations.push(Operation {
+                destroy,
+                ..of(operation::Type::Destroy)
+            });
+            if reserved_for(&volume).is_some() {
+                reserved.add_one(volume.without_volume());
+            }
+        }
+        self.operations.extend(unreserve(&reserved));
+    }
+}
+
+fn reserve(resources: &Resources) -> Option<Operation> {
+    (!resources.is_empty()).then(|| Operation {
+        reserve: Some(operation::Reserve {
+            resources: resources.to_proto(),
+            source: Vec::new(),
+        }),
+        ..of(operation::Type::Reserve)
+    })
+}
+
+fn unreserve(resources: &Resources) -> Option<Operation> {
+    (!resources.is_empty()).then(|| Operation {
+        unreserve: Some(operation::Unreserve {
+            resources: resources.to_proto(),
+        }),
+        ..of(operation::Type::Unreserve)
+    })
+}

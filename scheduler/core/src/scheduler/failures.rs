@@ -1,0 +1,92 @@
+//! The agents on which tasks have failed lately. A broken agent is the emptiest one, so it would
+//! otherwise attract every launch.
+
+use std::time::Duration;
+
+use imbl::OrdMap;
+
+use crate::placement::Reputation;
+use crate::{Name, Timestamp, Version};
+
+/// Time for which a failure counts against an agent, at least.
+const FAILURE_MEMORY: Duration = Duration::from_secs(600);
+
+/// Recent failures. Cloning is cheap.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Failures {
+    /// The failures of each workload's latest failing configuration, by workload and agent.
+    of_workloads: OrdMap<(Name, String), Streak>,
+    /// Time of the latest task of any workload that could not start, by agent.
+    of_launches: OrdMap<String, Timestamp>,
+}
+
+/// Consecutive failures of a workload on an agent.
+#[derive(Debug, Clone, Copy)]
+struct Streak {
+    config: Version,
+    latest: Timestamp,
+    /// Whether the agent is the likely cause. One crash of a task that has started proves nothing.
+    is_blamed: bool,
+}
+
+impl Failures {
+    /// Records an early end of a task. Returns whether the workload had failed there before.
+    pub(super) fn add(
+        &mut self,
+        (name, config): (&Name, Version),
+        agent: &str,
+        has_started: bool,
+        now: Timestamp,
+    ) -> bool {
+        let key = (name.clone(), agent.to_owned());
+        let is_repeated = (self.of_workloads.get(&key)).is_some_and(|it| it.config == config);
+        let streak = Streak {
+            config,
+            latest: now,
+            is_blamed: is_repeated || !has_started,
+        };
+        self.of_workloads.insert(key, streak);
+        if !has_started {
+            self.of_launches.insert(agent.to_owned(), now);
+        }
+        is_repeated
+    }
+
+    /// Records that a task has started on an agent.
+    pub(super) fn started(&mut self, agent: &str) {
+        self.of_launches.remove(agent);
+    }
+
+    /// Records that a workload's task has worked on an agent.
+    pub(super) fn clear(&mut self, name: &Name, agent: &str) {
+        self.of_workloads.remove(&(name.clone(), agent.to_owned()));
+    }
+
+    pub(super) fn reputation(&self, (name, config): (&Name, Version), agent: &str) -> Reputation {
+        let streak = || self.of_workloads.get(&(name.clone(), agent.to_owned()));
+        Reputation {
+            is_failing: !self.of_workloads.is_empty()
+                && streak().is_some_and(|it| it.config == config && it.is_blamed),
+            is_suspect: self.of_launches.contains_key(agent),
+        }
+    }
+
+    /// Forgets the failures that are older than [`FAILURE_MEMORY`].
+    pub(super) fn expire(&mut self, now: Timestamp) {
+        let is_recent = |time: Timestamp| now.since(time) < FAILURE_MEMORY;
+        let streaks = std::mem::take(&mut self.of_workloads).into_iter();
+        self.of_workloads = streaks.filter(|(_, it)| is_recent(it.latest)).collect();
+        let launches = std::mem::take(&mut self.of_launches).into_iter();
+        self.of_launches = launches.filter(|(_, time)| is_recent(*time)).collect();
+    }
+
+    pub(super) fn shift(&mut self, shift: impl Fn(Timestamp) -> Timestamp) {
+        for (key, streak) in self.of_workloads.clone() {
+            let latest = shift(streak.latest);
+            self.of_workloads.insert(key, Streak { latest, ..streak });
+        }
+        for (agent, time) in self.of_launches.clone() {
+            self.of_launches.insert(agent, shift(time));
+        }
+    }
+}

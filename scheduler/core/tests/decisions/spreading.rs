@@ -1,0 +1,99 @@
+//! Instances stay spread over agents and zones, whatever is offered or fails.
+
+use scheduler_core::request::{AfterKill, Change, Request};
+use scheduler_core::spec::{Constraint, Operator, Spec};
+
+use crate::cluster::{Cluster, name, put, service};
+
+/// Returns a cluster with an agent in each of these zones.
+fn zoned(zones: &str) -> Cluster {
+    let mut cluster = Cluster::new(zones.len());
+    let ids = cluster.free.keys().cloned();
+    cluster.zones = ids.zip(zones.chars().map(String::from)).collect();
+    cluster
+}
+
+fn spread(count: u32, zones: Option<u32>) -> Spec {
+    let mut spec = service("web", count, |_| {});
+    spec.task.constraints.push(Constraint {
+        field: "zone".to_owned(),
+        operator: Operator::GroupBy(zones),
+    });
+    spec
+}
+
+/// Returns the zones of the running tasks on reachable agents, sorted.
+fn zones(cluster: &Cluster) -> String {
+    let agents = cluster.agents().into_iter();
+    let reachable = agents.filter(|it| !cluster.unreachable.contains(*it));
+    let mut zones = Vec::from_iter(reachable.map(|it| cluster.zones[it].as_str()));
+    zones.sort_unstable();
+    zones.concat()
+}
+
+#[test]
+fn zones_are_filled_and_emptied_evenly() {
+    for number in [None, Some(2)] {
+        let mut cluster = zoned("xxxy");
+        cluster.deploy(put("web", spread(4, number)));
+        assert_eq!(zones(&cluster), "xxyy");
+        // The instances of one zone become the youngest.
+        let kill = Request::Kill {
+            ids: cluster.tasks_on("a3"),
+            then: AfterKill::Replace,
+            force: false,
+        };
+        cluster.request(kill).unwrap();
+        cluster.pass(10);
+        cluster.deploy(Change::Scale(name("web"), 2));
+        assert_eq!(zones(&cluster), "xy");
+    }
+}
+
+#[test]
+fn a_lost_zone_holds_up_no_other_and_gets_its_share_back() {
+    let mut cluster = zoned("xyz");
+    cluster.deploy(put("web", spread(6, Some(3))));
+    cluster.cut_off("a2");
+    cluster.pass(20);
+    assert_eq!(zones(&cluster), "xxxyyy");
+    cluster.heal();
+    cluster.pass(10);
+    assert_eq!(zones(&cluster), "xxyyzz");
+}
+
+#[test]
+fn a_drained_instance_is_replaced_in_its_zone() {
+    let mut cluster = zoned("xyyx");
+    cluster.deploy(put("web", spread(2, None)));
+    let agent = cluster.agents()[0].to_owned();
+    cluster.request(Request::Evacuate(agent.clone())).unwrap();
+    cluster.pass(10);
+    assert!(cluster.tasks_on(&agent).is_empty());
+    assert_eq!(zones(&cluster), "xy");
+}
+
+#[test]
+fn instances_spread_while_one_agent_is_offered_at_a_time() {
+    let mut cluster = Cluster::new(3);
+    cluster.offers_one_agent = true;
+    cluster.deploy(put("web", service("one", 6, |_| {})));
+    assert_eq!(cluster.agents(), ["a0", "a0", "a1", "a1", "a2", "a2"]);
+}
+
+#[test]
+fn an_agent_that_is_never_offered_holds_up_no_launch() {
+    let mut cluster = Cluster::new(2);
+    cluster.withheld.insert("a1".to_owned());
+    cluster.deploy(put("web", service("one", 3, |_| {})));
+    assert_eq!(cluster.agents(), ["a0"; 3]);
+}
+
+#[test]
+fn an_agent_on_which_launches_fail_is_tried_last_and_fails_no_rollout() {
+    let mut cluster = Cluster::new(3);
+    cluster.deploy(put("web", service("one", 9, |_| {})));
+    cluster.broken.insert("a2".to_owned());
+    cluster.deploy(put("web", service("two", 9, |_| {})));
+    assert_eq!(cluster.launched.len(), 9 + 9 + 3);
+}

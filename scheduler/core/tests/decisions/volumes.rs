@@ -1,0 +1,261 @@
+//! Persistent volumes, and the instances that are bound to them.
+
+use messages::v1::{TaskInfo, TaskState};
+use model::resources::Scalar;
+use scheduler_core::request::{Change, Refusal, Request};
+use scheduler_core::spec::{Spec, Volume, VolumeSource};
+use scheduler_core::state::{Obstacle, Outcome};
+
+use crate::cluster::{Cluster, name, put, service};
+use crate::rollouts::with_and_without_failovers;
+
+fn volume_id(task: &TaskInfo) -> String {
+    let disk = task.resources.iter().find_map(|it| it.disk.clone());
+    disk.unwrap().persistence.unwrap().id
+}
+
+pub(crate) fn database(command: &str, count: u32) -> Spec {
+    let mut spec = service(command, count, |_| {});
+    let source = VolumeSource::Persistent { megabytes: 60 };
+    spec.task.volumes.push(Volume {
+        path: "data".to_owned(),
+        read_only: false,
+        source,
+    });
+    spec
+}
+
+fn sized(cpus: f64, megabytes: u64) -> Spec {
+    let mut spec = database("db", 1);
+    spec.task.resources.cpus = cpus;
+    spec.task.volumes[0].source = VolumeSource::Persistent { megabytes };
+    spec
+}
+
+fn used_volumes(cluster: &Cluster) -> Vec<String> {
+    cluster.running.values().map(volume_id).collect()
+}
+
+#[test]
+fn volumes_outlive_tasks_versions_and_scaling_until_the_service_is_removed() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(put("db", database("one", 1)));
+        let first = cluster.launched[0].clone();
+        cluster.deploy(Change::Scale(name("db"), 2));
+        cluster.deploy(Change::Scale(name("db"), 1));
+        cluster.end(&first.task_id.value, TaskState::TaskFailed);
+        cluster.pass(10);
+        cluster.deploy(put("db", database("two", 1)));
+        assert_eq!(
+            cluster.running.values().map(volume_id).collect::<Vec<_>>(),
+            [volume_id(&first)]
+        );
+        cluster.deploy(Change::Scale(name("db"), 2));
+        assert_eq!(
+            volume_id(cluster.launched.last().unwrap()),
+            volume_id(&cluster.launched[1])
+        );
+
+        let without = cluster.change(vec![put("db", service("two", 2, |_| {}))]);
+        assert!(matches!(without, Err(Refusal::Invalid { .. })));
+        cluster.deploy(Change::Remove(name("db")));
+        cluster.pass(3);
+        assert!(cluster.is_pristine() && !cluster.wants_offers);
+    });
+}
+
+#[test]
+fn a_first_launch_that_the_master_has_forgotten_keeps_its_volume() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.is_silent = true;
+        let id = cluster.start(put("db", database("one", 1)));
+        cluster.pass(2);
+        let first = cluster.launched[0].clone();
+        // It still runs.
+        cluster.report(&first.task_id.value, TaskState::TaskUnknown);
+        cluster.pass(30);
+        assert_eq!(cluster.launched.len(), 1);
+        cluster.is_silent = false;
+        cluster.report(&first.task_id.value, TaskState::TaskRunning);
+        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+        assert_eq!(used_volumes(cluster), [volume_id(&first)]);
+    });
+}
+
+#[test]
+fn a_first_launch_that_never_arrived_gets_a_new_volume() {
+    with_and_without_failovers(1, |cluster| {
+        cluster.loses_calls = true;
+        let id = cluster.start(put("db", database("one", 1)));
+        cluster.pass(2);
+        cluster.loses_calls = false;
+        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+        assert_eq!(cluster.workload("db").instances.len(), 1);
+    });
+}
+
+#[test]
+fn undoing_a_first_deployment_keeps_the_data() {
+    let mut cluster = Cluster::new(1);
+    // Only one of the two volumes fits, so the deployment does not end.
+    let id = cluster.start(put("db", database("one", 2)));
+    cluster.pass(5);
+    let undo = Request::CancelDeployment { id, revert: true };
+    cluster.request(undo).unwrap();
+    cluster.pass(10);
+    assert!(cluster.running.is_empty());
+    cluster.deploy(put("db", database("one", 1)));
+    assert_eq!(
+        volume_id(&cluster.launched[1]),
+        volume_id(&cluster.launched[0])
+    );
+}
+
+#[test]
+fn a_retired_service_leaves_its_volumes_until_they_are_destroyed() {
+    with_and_without_failovers(1, |cluster| {
+        cluster.deploy(put("db", database("one", 1)));
+        let volumes = cluster.volumes();
+        let destroy = Request::DestroyVolume(volumes[0].clone());
+        assert!(cluster.request(destroy.clone()).is_err(), "it is in use");
+        cluster.deploy(Change::Retire(name("db")));
+        cluster.pass(10);
+        assert!(cluster.running.is_empty());
+        cluster.deploy(put("db", database("two", 1)));
+        assert_eq!(used_volumes(cluster), volumes);
+
+        cluster.deploy(Change::Retire(name("db")));
+        cluster.request(destroy).unwrap();
+        cluster.pass(10);
+        assert!(cluster.is_pristine() && cluster.scheduler.state().workloads.is_empty());
+    });
+}
+
+#[test]
+fn a_lost_destroy_is_repeated_and_a_destroyed_volume_is_forgotten() {
+    with_and_without_failovers(1, |cluster| {
+        cluster.deploy(put("db", database("one", 1)));
+        cluster.deploy(Change::Scale(name("db"), 0));
+        // The master shows the result, but the agent has never heard of the operation.
+        let before = cluster.free.clone();
+        cluster.deploy(Change::Remove(name("db")));
+        cluster.pass(60);
+        assert!(cluster.is_pristine());
+        cluster.free = before;
+        cluster.pass(10);
+        assert!(cluster.is_pristine());
+        cluster.pass(15 * 60);
+        assert!(cluster.scheduler.state().discarded_volumes.is_empty());
+    });
+}
+
+#[test]
+fn a_database_keeps_its_cpus_and_returns_those_that_it_no_longer_needs() {
+    with_and_without_failovers(1, |cluster| {
+        cluster.deploy(put("db", sized(1.0, 60)));
+        let mut web = service("web", 2, |_| {});
+        web.task.resources.cpus = 0.75;
+        cluster.start(put("web", web));
+        cluster.pass(5);
+        let db = cluster.launched[0].task_id.value.clone();
+        cluster.end(&db, TaskState::TaskFailed);
+        cluster.pass(10);
+        assert_eq!((cluster.count("db"), cluster.count("web")), (1, 1));
+
+        cluster.deploy(put("db", sized(0.5, 60)));
+        cluster.pass(10);
+        assert_eq!((cluster.count("db"), cluster.count("web")), (1, 2));
+
+        let id = cluster.start(put("db", sized(1.0, 60)));
+        let outcome = cluster.finish(&id, |it| assert_eq!(it.count("db"), 1));
+        assert!(
+            matches!(outcome, Outcome::Failed { .. }),
+            "the agent is full"
+        );
+    });
+}
+
+#[test]
+fn a_volume_grows_and_never_shrinks() {
+    with_and_without_failovers(1, |cluster| {
+        let size = |cluster: &Cluster| Scalar::whole(100).saturating_sub(cluster.free["a0"].disk());
+        cluster.deploy(put("db", sized(0.1, 30)));
+        let volumes = cluster.volumes();
+        cluster.deploy(put("db", sized(0.1, 80)));
+        assert_eq!(
+            (size(cluster), used_volumes(cluster)),
+            (Scalar::whole(80), volumes)
+        );
+        let refusal = cluster.change(vec![put("db", sized(0.1, 50))]).unwrap_err();
+        assert!(refusal.to_string().contains("has 80 MB, and can't shrink"));
+        cluster.deploy(Change::Revert(name("db"), None));
+        assert_eq!(size(cluster), Scalar::whole(80));
+    });
+}
+
+#[test]
+fn an_instance_follows_its_volume_to_a_new_agent_id() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(put("db", database("one", 1)));
+        let volumes = cluster.volumes();
+        cluster.cut_off("a0");
+        cluster.pass(700);
+        let obstacle = Obstacle::AgentAway("a0".to_owned());
+        assert_eq!(cluster.workload("db").obstacle, Some(obstacle));
+        let resources = cluster.take_out("a0");
+        cluster.free.insert("again".to_owned(), resources);
+        cluster.pass(10);
+        assert_eq!(
+            (cluster.agents(), used_volumes(cluster)),
+            (vec!["again"], volumes)
+        );
+    });
+}
+
+#[test]
+fn an_instance_starts_anew_once_its_agent_is_gone_and_the_old_volume_is_kept() {
+    for is_running in [true, false] {
+        with_and_without_failovers(2, |cluster| {
+            cluster.deploy(put("db", database("one", 1)));
+            cluster.deploy(Change::Scale(name("db"), is_running.into()));
+            let resources = cluster.take_out("a0");
+            cluster.answer_for_all();
+            cluster.deploy(Change::Scale(name("db"), 1));
+            cluster.pass(15);
+            assert_eq!(cluster.agents(), ["a1"]);
+
+            cluster.free.insert("again".to_owned(), resources);
+            cluster.deploy(Change::Restart(name("db")));
+            assert_eq!((cluster.agents(), cluster.volumes().len()), (vec!["a1"], 2));
+            cluster.deploy(Change::Scale(name("db"), 2));
+            assert_eq!(
+                (cluster.agents(), cluster.volumes().len()),
+                (vec!["a1", "again"], 2)
+            );
+        });
+    }
+}
+
+#[test]
+fn scaling_down_keeps_the_instance_that_serves_and_resumes_the_same_one() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(put("db", database("one", 1)));
+        cluster.deploy(Change::Scale(name("db"), 2));
+        cluster.cut_off("a0");
+        cluster.deploy(Change::Scale(name("db"), 1));
+        cluster.heal();
+        cluster.pass(70);
+        assert_eq!(cluster.agents(), ["a1"]);
+        cluster.deploy(Change::Scale(name("db"), 0));
+        cluster.deploy(Change::Scale(name("db"), 1));
+        assert_eq!(cluster.agents(), ["a1"]);
+    });
+}
+
+#[test]
+fn a_new_database_is_not_bound_to_an_agent_that_cannot_start_it() {
+    let mut cluster = Cluster::new(2);
+    cluster.broken.insert("a0".to_owned());
+    cluster.deploy(put("db", database("one", 1)));
+    assert_eq!((cluster.agents(), cluster.volumes().len()), (vec!["a1"], 1));
+}

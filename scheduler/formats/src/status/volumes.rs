@@ -1,0 +1,56 @@
+//! The summary of a persistent volume.
+
+use scheduler_core::state::{Instance, Workload};
+use serde::{Deserialize, Serialize};
+
+/// A persistent volume of a service, or one that a removed service has left.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct VolumeStatus {
+    /// Its ID.
+    pub id: String,
+    /// The service that it belongs to.
+    pub service: String,
+    /// Its path in the task's sandbox.
+    pub path: String,
+    /// Its size.
+    pub megabytes: Option<u64>,
+    /// The host name of its agent.
+    pub host: String,
+    /// The ID of its agent.
+    pub agent_id: String,
+    /// Its folder on the agent. A relative one is in the agent's `--work_dir`. `None` until this
+    /// release has launched a task on it.
+    pub folder: Option<String>,
+    /// `in use`; `spare` after scaling down; `left` by a removal; or `abandoned` with its agent.
+    pub state: String,
+}
+
+impl VolumeStatus {
+    /// Describes the volumes of a workload.
+    pub fn of(workload: &Workload) -> impl Iterator<Item = Self> {
+        workload.volume_holders().flat_map(move |instance| {
+            instance.volumes.iter().map(move |(path, id)| Self {
+                id: id.clone(),
+                service: workload.name.to_string(),
+                path: path.clone(),
+                megabytes: workload.volume_size(instance, path),
+                host: instance.agent.host.clone(),
+                agent_id: instance.agent.id.clone(),
+                folder: instance.disks.get(id).map(|disk| disk.folder.clone()),
+                state: state(workload, instance).to_owned(),
+            })
+        })
+    }
+}
+
+fn state(workload: &Workload, instance: &Instance) -> &'static str {
+    if workload.uses_volumes_of(instance) {
+        "in use"
+    } else if instance.is_abandoned {
+        "abandoned"
+    } else if workload.is_removed || !workload.spec().task.has_persistent_volumes() {
+        "left"
+    } else {
+        "spare"
+    }
+}
