@@ -116,7 +116,7 @@ enum Command {
     Unreserve(reserve::Unreserve),
     /// Lists, creates, resizes or destroys persistent volumes.
     Volumes(volumes::Volumes),
-    /// Kills all tasks of an agent and stops offering it. Waits until the agent is empty.
+    /// Moves services off an agent, kills its other tasks, and stops offering it.
     Drain(drain::Drain),
     /// Stops offering an agent, and leaves its tasks running.
     Deactivate(drain::Host),

@@ -118,6 +118,8 @@ impl AgentPage {
         facts.extend(self.attributes.iter().cloned());
         let tasks = self.active_tasks.iter().chain(&self.completed_tasks);
         render(&AgentView {
+            scheduler: None,
+            visited: String::new(),
             id: self.row.id.clone(),
             hostname: self.row.hostname.clone(),
             state: self.row.state.to_lowercase(),

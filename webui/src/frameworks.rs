@@ -29,6 +29,12 @@ pub struct FrameworkRow {
     pub registered: f64,
 }
 
+/// Returns whether a framework says that it is a `mesos-scheduler`, whatever its name is.
+pub fn is_scheduler(framework: &messages::v1::FrameworkInfo) -> bool {
+    let mut labels = framework.labels.iter().flat_map(|it| &it.labels);
+    labels.any(|it| it.key == "scheduler" && it.value() == "mesos-scheduler")
+}
+
 impl FrameworkRow {
     /// Returns the framework's URL if it is HTTP or HTTPS. Other schemes could run scripts.
     pub(crate) fn link(&self) -> Option<&str> {

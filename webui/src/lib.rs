@@ -18,7 +18,7 @@ mod tasks;
 pub use agents::{ListedAgent, agent_table};
 #[doc(hidden)]
 pub use former_paths::{AgentPage, FrameworkPage, Overview, TaskPage, TaskRow, render_overview};
-pub use frameworks::{FrameworkRow, framework_table};
+pub use frameworks::{FrameworkRow, framework_table, is_scheduler};
 pub use graphs::Graphs;
 pub use maintenance::{AgentRow, MachineRow, MaintenancePage};
 pub use pages::{

@@ -157,11 +157,20 @@ pub struct AgentView {
     pub usage: Graphs,
     /// Its tasks.
     pub table: Table,
+    /// The next scheduler that should move its tasks away before a drain.
+    pub scheduler: Option<FrameworkRow>,
+    /// The IDs of the schedulers whose pages the user has visited for that, with commas.
+    pub visited: String,
     /// Beginning of all links.
     pub root: String,
 }
 
 impl AgentView {
+    /// Returns the URL of the scheduler that a drain begins with.
+    fn scheduler_url(&self) -> Option<&str> {
+        Some(self.scheduler.as_ref()?.link()?.trim_end_matches('/'))
+    }
+
     /// Returns an operator's call for this agent, such as `drain_agent`.
     fn call(&self, name: &str) -> String {
         json!({"type": name.to_uppercase(), name: {"agent_id": {"value": self.id}}}).to_string()

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use super::operator::{POLL_INTERVAL, call, find_agent, id_of, note, send, some_of};
 use super::print_text;
+use super::workloads::evacuate::{Evacuate, Evacuated};
 use crate::find;
 
 /// Time without progress after which the user is told what a drain can wait for.
@@ -42,9 +43,11 @@ pub(crate) struct Drain {
     /// Removes the agent from the cluster when it is empty. Its ID can never register again.
     #[arg(long)]
     gone: bool,
-    /// Returns as soon as the drain has started.
+    /// Returns once services have moved and the drain has started.
     #[arg(long)]
     no_wait: bool,
+    #[command(flatten)]
+    evacuate: Evacuate,
 }
 
 /// The progress of a drain.
@@ -81,9 +84,7 @@ impl Drain {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let agent = find_agent(cluster, &self.agent.host).await?;
         let (id, host) = (id_of(&agent), &agent.agent_info.hostname);
-        if !self.no_wait {
-            super::workloads::evacuate::evacuate(cluster, id).await?;
-        }
+        let evacuated = self.evacuate.run(cluster, vec![id.to_owned()]).await?;
         let drain_agent = Some(DrainAgent {
             agent_id: agent_id(&agent),
             max_grace_period: self.grace_period.map(TryInto::try_into).transpose()?,
@@ -93,7 +94,9 @@ impl Drain {
             drain_agent,
             ..call(Type::DrainAgent)
         };
-        if let Err(error) = send(cluster, call).await {
+        let result = send(cluster, call).await;
+        evacuated.end().await;
+        if let Err(error) = result {
             let mut message = error.to_string();
             if message.contains("maintenance schedule") {
                 message += &format!("\nRun `mesos maintenance cancel {host}` first.");
@@ -227,6 +230,11 @@ pub(crate) async fn deactivate(cluster: &Cluster, agent: &Host) -> Result<(), Bo
 pub(crate) async fn reactivate(cluster: &Cluster, agent: &Host) -> Result<(), Box<dyn Error>> {
     let name = &agent.host;
     let agent = find_agent(cluster, name).await?;
+    // A drain may have been interrupted while services moved.
+    Evacuated::possibly(cluster, id_of(&agent))
+        .await
+        .end()
+        .await;
     match agent.drain_info.as_ref().map(|info| info.state()) {
         Some(DrainState::Draining) => {
             let advice = format!("`mesos drain {name}` waits for its end");

@@ -12,13 +12,17 @@ use messages::v1::master::Call;
 use messages::v1::master::call::{
     StartMaintenance, StopMaintenance, Type, UpdateMaintenanceSchedule,
 };
+use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{DurationInfo, MachineId, TimeInfo, Unavailability};
 use runtime::units::parse_duration;
 use webui::format::{ago, utc};
 
 use super::lists::{now, print_json};
-use super::operator::{ONLY_LISTS_HAVE_JSON, call, ip_of, is_named, no_agent, send, some_of};
+use super::operator::{
+    ONLY_LISTS_HAVE_JSON, call, id_of, ip_of, is_named, no_agent, send, some_of,
+};
 use super::print_text;
+use super::workloads::evacuate::Evacuate;
 use crate::table::table;
 
 const NANOS_PER_SECOND: f64 = 1e9;
@@ -39,8 +43,13 @@ enum Change {
     Schedule(Plan),
     /// Removes machines from the schedule.
     Cancel(Hosts),
-    /// Shuts down the agents of scheduled machines and kills their tasks. They can't register again.
-    Down(Hosts),
+    /// Moves services off scheduled machines, then shuts their agents down. They can't register again.
+    Down {
+        #[command(flatten)]
+        hosts: Hosts,
+        #[command(flatten)]
+        evacuate: Evacuate,
+    },
     /// Lets the agents of machines that are down register again, and ends their maintenance.
     Up(Hosts),
 }
@@ -84,8 +93,12 @@ impl Maintenance {
                 let call = update(without(schedule, &machines));
                 (call, hosts, "Cancelled the maintenance of")
             }
-            Some(Change::Down(hosts)) => {
+            Some(Change::Down { hosts, evacuate }) => {
                 let machines = hosts.scheduled(&schedule)?;
+                let mut agents = cluster.agents().await?.agents;
+                agents.retain(|agent| machines.iter().any(|it| is_same(it, &machine_of(agent))));
+                let ids = agents.iter().map(|it| id_of(it).to_owned()).collect();
+                evacuate.run(cluster, ids).await?;
                 let call = Call {
                     start_maintenance: Some(StartMaintenance { machines }),
                     ..call(Type::StartMaintenance)
@@ -139,16 +152,12 @@ impl Hosts {
 
 impl Plan {
     async fn run(&self, cluster: &Cluster, schedule: Schedule) -> Result<(), Box<dyn Error>> {
-        // A machine matches its agents only with both their host name and their address.
         let agents = cluster.agents().await?.agents;
         let hosts = &self.hosts.hosts;
         let chosen = agents
             .iter()
             .filter(|it| hosts.iter().any(|host| is_named(it, host)));
-        let known = chosen.map(|agent| MachineId {
-            hostname: Some(agent.agent_info.hostname.to_lowercase()),
-            ip: ip_of(agent).map(str::to_owned),
-        });
+        let known = chosen.map(machine_of);
         let machine_ids = self
             .hosts
             .select(&Vec::from_iter(known))
@@ -177,6 +186,14 @@ impl Plan {
         print_text(&format!(
             "Scheduled the maintenance of {hosts} for {start}.\n"
         ))
+    }
+}
+
+/// Returns an agent's machine, which matches it only with both its host name and its address.
+fn machine_of(agent: &Agent) -> MachineId {
+    MachineId {
+        hostname: Some(agent.agent_info.hostname.to_lowercase()),
+        ip: ip_of(agent).map(str::to_owned),
     }
 }
 

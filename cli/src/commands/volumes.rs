@@ -1,7 +1,7 @@
 //! `mesos volumes`.
 
 use std::cmp::Ordering;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::error::Error;
 use std::io::{self, IsTerminal as _};
 
@@ -13,6 +13,7 @@ use messages::v1::resource::{SharedInfo, disk_info::Persistence};
 use messages::v1::{self, value, volume::Mode};
 use model::{Resource, Resources, Role, Scalar};
 use runtime::units::Bytes;
+use scheduler_formats::status::VolumeStatus;
 use webui::format::megabytes;
 
 use super::inventory::{Inventory, describe, disk_root, is_on_disk, principal, take};
@@ -20,6 +21,7 @@ use super::lists::print_json;
 use super::operator::{ONLY_LISTS_HAVE_JSON, call, is_named, note, some_of};
 use super::print_text;
 use super::reserve::parse_role;
+use super::workloads::volumes::ServiceVolumes;
 use crate::find;
 use crate::table::table;
 
@@ -45,7 +47,7 @@ enum Change {
         #[arg(long, value_parser = parse_size)]
         size: Scalar,
     },
-    /// Destroys a volume and deletes its data. The disk space stays reserved.
+    /// Destroys a volume and deletes its data. Unless a service had it, the disk space stays reserved.
     Destroy {
         #[command(flatten)]
         name: VolumeName,
@@ -108,7 +110,11 @@ impl Volumes {
                 name.find(cluster).await?.resize(cluster, *size).await
             }
             Some(Change::Destroy { name, yes }) => {
-                name.find(cluster).await?.destroy(cluster, *yes).await
+                let of_services = ServiceVolumes::read(cluster).await;
+                match of_services.get(&name.id) {
+                    Some(volume) => destroy_by_scheduler(&of_services, volume, *yes).await,
+                    None => name.find(cluster).await?.destroy(cluster, *yes).await,
+                }
             }
             None if self.json => list_as_json(cluster).await,
             None => list(cluster).await,
@@ -260,7 +266,7 @@ impl IdleVolume {
     async fn destroy(self, cluster: &Cluster, is_confirmed: bool) -> Result<(), Box<dyn Error>> {
         let (title, role) = (&self.title, role_of(&self.resource));
         if !is_confirmed {
-            self.confirm()?;
+            confirm(title, self.resource.persistence_id().unwrap_or_default())?;
         }
         let destroy_volumes = Some(DestroyVolumes {
             agent_id: self.agent.id.clone(),
@@ -275,20 +281,37 @@ impl IdleVolume {
             "Destroyed {title}. Its space stays reserved for '{role}'.\n"
         ))
     }
+}
 
-    /// Asks the user to type the volume's ID.
-    fn confirm(&self) -> Result<(), Box<dyn Error>> {
-        let warning = format!("This deletes all data of {} for good.", self.title);
-        if !io::stdin().is_terminal() {
-            return Err(format!("{warning} Add --yes to confirm.").into());
-        }
-        note(&format!("{warning} Type its ID to confirm:"));
-        let mut answer = String::new();
-        io::stdin().read_line(&mut answer)?;
-        match self.resource.persistence_id() == Some(answer.trim()) {
-            true => Ok(()),
-            false => Err("That is not its ID. Nothing was deleted.".into()),
-        }
+/// Destroys a service's volume. Its scheduler also returns the reservations.
+async fn destroy_by_scheduler(
+    all: &ServiceVolumes<'_>,
+    volume: &VolumeStatus,
+    is_confirmed: bool,
+) -> Result<(), Box<dyn Error>> {
+    let is_sibling = |it: &&VolumeStatus| it.instance == volume.instance;
+    let paths = Vec::from_iter(all.iter().filter(is_sibling).map(|it| it.path.clone()));
+    let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
+    let title = format!("'{paths}' of {service} on {host}");
+    if !is_confirmed {
+        confirm(&title, &volume.id)?;
+    }
+    all.destroy(&volume.id).await?;
+    print_text(&format!("The scheduler destroys {title}.\n"))
+}
+
+/// Asks the user to type a volume's ID.
+fn confirm(title: &str, id: &str) -> Result<(), Box<dyn Error>> {
+    let warning = format!("This deletes all data of {title} for good.");
+    if !io::stdin().is_terminal() {
+        return Err(format!("{warning} Add --yes to confirm.").into());
+    }
+    note(&format!("{warning} Type its ID to confirm:"));
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    match answer.trim() == id {
+        true => Ok(()),
+        false => Err("That is not its ID. Nothing was deleted.".into()),
     }
 }
 
@@ -332,6 +355,8 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
             users.entry(volume).or_default().push(task.name.clone());
         }
     }
+    let of_services = ServiceVolumes::read(cluster).await;
+    let idle = |it: &VolumeStatus| format!("- ({}: {})", it.service, it.state);
     let mut rows = Vec::new();
     for agent in cluster.agents().await?.agents {
         let agent = Inventory::of(&agent)?;
@@ -346,7 +371,7 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
                 None if agent.used.contains_one(volume) => {
                     "an executor or a hidden task".to_owned()
                 }
-                None => "-".to_owned(),
+                None => of_services.get(id).map_or_else(|| "-".to_owned(), idle),
             };
             rows.push([
                 id.to_owned(),
@@ -360,6 +385,20 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
                 users + sharing,
             ]);
         }
+    }
+    // The master doesn't list the volumes of agents that are away.
+    let listed = HashSet::<String>::from_iter(rows.iter().map(|[id, ..]| id.clone()));
+    for volume in of_services.iter().filter(|it| !listed.contains(&it.id)) {
+        let size = volume.megabytes.map(|size| megabytes(size as f64));
+        rows.push([
+            volume.id.clone(),
+            format!("{} (missing)", volume.host),
+            "-".to_owned(),
+            size.unwrap_or_default(),
+            "-".to_owned(),
+            volume.path.clone(),
+            idle(volume),
+        ]);
     }
     rows.sort();
     let titles = ["ID", "HOST", "ROLE", "SIZE", "DISK", "PATH", "USED BY"];

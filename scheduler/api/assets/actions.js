@@ -5,7 +5,7 @@
 
   document.addEventListener("click", async (event) => {
     if (!(event.target instanceof HTMLElement)) return;
-    const { method = "POST", path, question, parameter } = event.target.dataset;
+    const { method = "POST", path, question, parameter, repeat } = event.target.dataset;
     if (!path) return;
     const url = new URL(path, root);
     if (parameter) {
@@ -19,6 +19,8 @@
       const answer = await fetch(url, { method });
       if (!answer.ok) window.alert(await answer.text());
       else if (method === "DELETE") location.assign(root);
+      // The scheduler forgets an evacuation after a minute.
+      else if (repeat) setInterval(() => fetch(url, { method }).catch(() => {}), 10000);
     } catch {
       window.alert("The scheduler does not answer.");
     }

@@ -50,6 +50,11 @@ type Handler = fn(&Call<'_>, &[&str]) -> Handled;
 const ROUTES: &[(&str, Handler, &str)] = &[
     ("", pages::overview, "Shows services, jobs and deployments."),
     ("assets", pages::asset, "Serves the files of the pages."),
+    (
+        "evacuate",
+        pages::evacuation,
+        "Shows the tasks that a drain of an agent waits for.",
+    ),
     ("ping", marathon::info::ping, "Answers 'pong'."),
     ("scheduler", chronos::serve, "The API of Chronos 2."),
     ("ui", pages::workload, "Shows a service or job."),

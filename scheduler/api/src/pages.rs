@@ -3,7 +3,7 @@
 use askama::Template;
 use runtime::http::Response;
 use scheduler_core::state::Outcome;
-use scheduler_formats::status::{DeploymentStatus, Status};
+use scheduler_formats::status::{DeploymentStatus, Evacuation, Status};
 
 use crate::call::{Call, Handled};
 use crate::error::Error;
@@ -38,6 +38,19 @@ struct Overview {
 struct WorkloadPage {
     frame: Frame,
     it: Status,
+}
+
+/// The page to which the master's button for a drain leads.
+#[derive(Template)]
+#[template(path = "evacuation.html")]
+struct EvacuationPage {
+    frame: Frame,
+    agent: String,
+    /// The agent's host name, or its ID if it has no task of this scheduler.
+    host: String,
+    it: Evacuation,
+    /// The IDs of the schedulers that the user has visited, for the master's page.
+    visited: String,
 }
 
 impl Frame {
@@ -103,6 +116,24 @@ pub(crate) fn workload(call: &Call<'_>, path: &[&str]) -> Handled {
     let it = Status::full(find(call.state, path)?, call.now);
     page(&WorkloadPage {
         frame: Frame::new(call),
+        it,
+    })
+}
+
+pub(crate) fn evacuation(call: &Call<'_>, path: &[&str]) -> Handled {
+    let ("GET", [agent]) = (call.method(), path) else {
+        return call.unknown();
+    };
+    let it = Evacuation::new(call.state, agent, call.now);
+    let mut tasks = call.state.workloads.values().flat_map(|it| it.tasks());
+    let task = tasks.find(|it| it.agent.id == *agent);
+    let earlier = call.request.query("visited").filter(|it| !it.is_empty());
+    let visited = earlier.into_iter().chain(it.framework_id.as_deref());
+    page(&EvacuationPage {
+        frame: Frame::new(call),
+        agent: agent.to_string(),
+        host: task.map_or(*agent, |it| &it.agent.host).to_owned(),
+        visited: Vec::from_iter(visited).join(","),
         it,
     })
 }

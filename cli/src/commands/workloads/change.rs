@@ -1,4 +1,4 @@
-//! `mesos scale`, `restart`, `rollback`, `remove` and `trigger`.
+//! `mesos scale`, `restart`, `rollback`, `remove`, `abandon` and `trigger`.
 
 use std::error::Error;
 
@@ -38,7 +38,7 @@ pub(crate) struct Rollback {
     /// The service or job.
     name: Name,
     /// One of the versions that `mesos status NAME` lists. By default the latest one that differs in
-    /// more than the number of instances.
+    /// more than the number of instances. That number stays as it is.
     #[arg(id = "to", value_name = "VERSION")]
     version: Option<Version>,
     #[command(flatten)]
@@ -54,6 +54,12 @@ pub(crate) struct Remove {
     destroy_volumes: bool,
     #[command(flatten)]
     watch: Watch,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Abandon {
+    /// The service. If its old task still runs somewhere, it then runs twice.
+    name: Name,
 }
 
 #[derive(Debug, Args)]
@@ -116,6 +122,14 @@ impl Remove {
         let receipt: Receipt = scheduler.call(Method::DELETE, &path, Bytes::new()).await?;
         self.watch.follow(scheduler, receipt.deployment).await?;
         print_text(&format!("Removed {name}\n"))
+    }
+}
+
+impl Abandon {
+    pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
+        let path = format!("abandon/{}", self.name);
+        let () = scheduler.call(Method::POST, &path, Bytes::new()).await?;
+        print_text(&headline(&scheduler.status(&self.name).await?))
     }
 }
 

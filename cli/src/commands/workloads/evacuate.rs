@@ -1,51 +1,243 @@
-//! Moves the instances of services off an agent, before `mesos drain` kills what is left.
+//! Moves the instances of services off agents, before a drain or a maintenance kills what is left.
 
+use std::collections::BTreeSet;
 use std::error::Error;
+use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use bytes::Bytes;
+use clap::Args;
 use client::cluster::Cluster;
 use http::Method;
+use runtime::units::parse_duration;
 use scheduler_formats::status::Evacuation;
 use tokio::time::{Instant, sleep};
 
 use super::scheduler::{Scheduler, SchedulerError};
-use crate::commands::operator::{id_of, note};
+use crate::commands::operator::{id_of, note, some_of};
 use crate::commands::print_text;
 
-/// Interval of the requests. Each makes the scheduler avoid the agent for another minute.
+/// Interval of the requests. Each makes a scheduler avoid the agent for another minute.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Time without a moved instance after which the drain begins anyway.
-const STALL_TIMEOUT: Duration = Duration::from_secs(300);
+/// The arguments of the commands that empty an agent.
+#[derive(Debug, Args)]
+pub(crate) struct Evacuate {
+    /// Stops services with persistent volumes without asking.
+    #[arg(long)]
+    yes: bool,
+    /// Time without a moved instance or an ended run, after which the rest is stopped.
+    #[arg(long, value_name = "DURATION", default_value = "10mins", value_parser = parse_duration)]
+    move_timeout: Duration,
+    /// URL of a scheduler that needs your credentials, besides that in MESOS_SCHEDULER. Repeatable.
+    #[arg(long = "scheduler", value_name = "URL")]
+    schedulers: Vec<String>,
+}
 
-/// Waits until the scheduler has replaced its instances on the agent with this ID.
-pub(crate) async fn evacuate(cluster: &Cluster, id: &str) -> Result<(), Box<dyn Error>> {
-    let agents = cluster.agents().await?.agents;
-    if !agents.iter().any(|it| it.active && id_of(it) != id) {
-        return Ok(());
-    }
-    let (scheduler, path) = (Scheduler::optional(cluster), format!("evacuate/{id}"));
-    let (mut fewest, mut progress) = (usize::MAX, Instant::now());
-    while progress.elapsed() < STALL_TIMEOUT {
-        let left = match scheduler.call(Method::POST, &path, Bytes::new()).await {
-            Ok(Evacuation { left: 0 }) | Err(SchedulerError::Missing) => return Ok(()),
-            Ok(Evacuation { left }) => left,
-            Err(error) => {
-                note(&format!(
-                    "Services are stopped before they are replaced. {error}"
-                ));
-                return Ok(());
+/// The schedulers that keep their tasks off some agents.
+pub(crate) struct Evacuated<'a> {
+    schedulers: Vec<Scheduler<'a>>,
+    agents: Vec<String>,
+}
+
+impl Evacuate {
+    /// Waits until all schedulers have replaced their instances on the agents with these IDs, and the
+    /// runs of jobs there have ended.
+    pub(crate) async fn run<'a>(
+        &self,
+        cluster: &'a Cluster,
+        agents: Vec<String>,
+    ) -> Result<Evacuated<'a>, Box<dyn Error>> {
+        let (evacuated, tasks) = self.survey(cluster, agents).await?;
+        if !tasks.bound.is_empty() && !self.yes {
+            let names = some_of(&tasks.bound);
+            let warning = format!("This stops {names}, whose persistent volumes can't move.");
+            if !confirm(&warning)?.ok_or_else(|| format!("{warning} Add --yes to confirm."))? {
+                return Err("Nothing was stopped.".into());
             }
-        };
-        if left < fewest {
-            (fewest, progress) = (left, Instant::now());
-            print_text(&format!(
-                "Instances of services that wait for their replacement: {left}\n"
-            ))?;
         }
-        sleep(POLL_INTERVAL).await;
+        let all = cluster.agents().await?.agents;
+        let mut others = all.iter().filter(|it| it.active && !it.deactivated());
+        let can_move = others.any(|it| !evacuated.agents.iter().any(|id| id == id_of(it)));
+        if let Some(left) = evacuated.wait(can_move, self.move_timeout).await? {
+            let warning = format!("These have not left in time, and are stopped: {left}.");
+            match confirm(&warning) {
+                Ok(None) => note(&warning),
+                Ok(Some(true)) => {}
+                _ => {
+                    evacuated.end().await;
+                    return Err("Nothing was stopped.".into());
+                }
+            }
+        }
+        Ok(evacuated)
     }
-    note("The remaining instances find no replacement, and are stopped. See `mesos status`.");
-    Ok(())
+
+    /// Finds the schedulers that answer, and their tasks on the agents. Changes nothing.
+    async fn survey<'a>(
+        &self,
+        cluster: &'a Cluster,
+        agents: Vec<String>,
+    ) -> Result<(Evacuated<'a>, Evacuation), Box<dyn Error>> {
+        let named = (self.schedulers.iter()).map(|url| Scheduler::chosen(cluster, url.clone()));
+        let (mut schedulers, mut ids) = (Vec::new(), BTreeSet::new());
+        let mut tasks = Evacuation::default();
+        for scheduler in named.chain(Scheduler::all(cluster).await?) {
+            if ids.contains(scheduler.choice()) {
+                continue;
+            }
+            // Earlier releases only know `POST`.
+            let found = match ask(&scheduler, Method::GET, &agents).await {
+                Err(SchedulerError::Refused { status: 404, .. }) => Ok(Evacuation::default()),
+                found => found,
+            };
+            match found {
+                Ok(found) => {
+                    ids.extend(found.framework_id.clone());
+                    add(&mut tasks, found);
+                    schedulers.push(scheduler);
+                }
+                Err(error) => {
+                    let warning =
+                        format!("Services may be stopped before they are replaced. {error}");
+                    match confirm(&warning)? {
+                        Some(false) => return Err("Nothing was stopped.".into()),
+                        Some(true) => {}
+                        None => note(&warning),
+                    }
+                }
+            }
+        }
+        Ok((Evacuated { schedulers, agents }, tasks))
+    }
+}
+
+impl<'a> Evacuated<'a> {
+    /// Returns the schedulers that may be keeping their tasks off an agent.
+    pub(crate) async fn possibly(cluster: &'a Cluster, agent: &str) -> Self {
+        Self {
+            schedulers: Scheduler::all(cluster).await.unwrap_or_default(),
+            agents: vec![agent.to_owned()],
+        }
+    }
+
+    /// Has the tasks moved, and says what that waits for. Returns the names of those that are left
+    /// after `timeout` without progress.
+    async fn wait(
+        &self,
+        can_move: bool,
+        timeout: Duration,
+    ) -> Result<Option<String>, Box<dyn Error>> {
+        let (mut fewest, mut progress, mut shown) = (usize::MAX, Instant::now(), String::new());
+        let mut refusing = BTreeSet::new();
+        loop {
+            let (mut tasks, mut silent) = (Evacuation::default(), Vec::new());
+            for scheduler in &self.schedulers {
+                if refusing.contains(scheduler.choice()) {
+                    continue;
+                }
+                match ask(scheduler, Method::POST, &self.agents).await {
+                    Ok(found) => add(&mut tasks, found),
+                    Err(error @ SchedulerError::Unauthenticated(_)) => {
+                        note(&format!(
+                            "Services are stopped before they are replaced. {error}"
+                        ));
+                        refusing.insert(scheduler.choice());
+                    }
+                    // Another scheduler may be taking over.
+                    Err(error) => silent.push(error.to_string()),
+                }
+            }
+            if !can_move {
+                (tasks.left, tasks.moving) = (0, Vec::new());
+            }
+            let count = tasks.left + tasks.runs.len();
+            if count == 0 && silent.is_empty() {
+                return Ok(None);
+            }
+            if count < fewest && silent.is_empty() {
+                (fewest, progress) = (count, Instant::now());
+            }
+            let text = describe(&tasks, &silent);
+            if text != shown {
+                print_text(&text)?;
+                shown = text;
+            }
+            if progress.elapsed() >= timeout {
+                let names = tasks.moving.into_iter().map(|(name, _)| name);
+                let names = Vec::from_iter(names.chain(tasks.runs).chain(silent));
+                return Ok(Some(some_of(&names)));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Lets the schedulers use the agents again whenever the master offers them.
+    pub(crate) async fn end(&self) {
+        for scheduler in &self.schedulers {
+            for agent in &self.agents {
+                // Without an answer, the scheduler forgets the evacuation within a minute.
+                let path = format!("evacuate/{agent}");
+                let _ = scheduler
+                    .call::<()>(Method::DELETE, &path, Bytes::new())
+                    .await;
+            }
+        }
+    }
+}
+
+/// Returns a scheduler's tasks on the agents.
+async fn ask(
+    scheduler: &Scheduler<'_>,
+    method: Method,
+    agents: &[String],
+) -> Result<Evacuation, SchedulerError> {
+    let mut all = Evacuation::default();
+    for agent in agents {
+        let path = format!("evacuate/{agent}");
+        add(
+            &mut all,
+            scheduler.call(method.clone(), &path, Bytes::new()).await?,
+        );
+    }
+    Ok(all)
+}
+
+fn add(all: &mut Evacuation, more: Evacuation) {
+    all.framework_id = more.framework_id;
+    all.left += more.left;
+    all.moving.extend(more.moving);
+    all.runs.extend(more.runs);
+    all.bound.extend(more.bound);
+}
+
+/// Returns the lines that say what an evacuation waits for.
+fn describe(tasks: &Evacuation, errors: &[String]) -> String {
+    let mut lines = errors.to_vec();
+    if tasks.left > 0 {
+        let left = tasks.left;
+        lines.push(format!(
+            "Instances of services that wait for their replacement: {left}"
+        ));
+    }
+    for (name, summary) in &tasks.moving {
+        // The countdown alone is no news.
+        let state = summary.split(", next try").next().unwrap_or_default();
+        lines.push(format!("  {name} {state}"));
+    }
+    if !tasks.runs.is_empty() {
+        lines.push(format!("Waiting for the runs of: {}", some_of(&tasks.runs)));
+    }
+    lines.iter().flat_map(|line| [line, "\n"]).collect()
+}
+
+/// Asks the user whether to go on. Returns `None` without a terminal.
+fn confirm(warning: &str) -> io::Result<Option<bool>> {
+    if !io::stdin().is_terminal() {
+        return Ok(None);
+    }
+    note(&format!("{warning} Go on? [y/N]"));
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(Some(matches!(answer.trim(), "y" | "Y" | "yes")))
 }

@@ -8,6 +8,7 @@ mod rollout;
 mod scheduler;
 mod secret;
 mod status;
+pub(super) mod volumes;
 
 use std::error::Error;
 
@@ -30,6 +31,8 @@ pub(super) enum Command {
     Rollback(change::Rollback),
     /// Removes a service or job, and kills its tasks.
     Remove(change::Remove),
+    /// Gives up a service's instances whose agents are away, so that others start. Deletes no data.
+    Abandon(change::Abandon),
     /// Runs a job now, and waits for its result.
     Trigger(change::Trigger),
     /// Lists, sets or removes the secrets that services and jobs use.
@@ -46,6 +49,7 @@ impl Command {
             Self::Restart(command) => command.run(scheduler).await,
             Self::Rollback(command) => command.run(scheduler).await,
             Self::Remove(command) => command.run(scheduler).await,
+            Self::Abandon(command) => command.run(scheduler).await,
             Self::Trigger(command) => command.run(scheduler).await,
             Self::Secret(command) => command.run(scheduler).await,
         }

@@ -18,6 +18,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
+use webui::is_scheduler;
 
 /// The variable that selects one of several schedulers.
 const CHOICE: &str = "MESOS_SCHEDULER";
@@ -82,6 +83,8 @@ pub(super) struct Scheduler<'a> {
     /// The leader's URL, until a request to it fails.
     url: RefCell<Option<String>>,
     failover_timeout: Duration,
+    /// The URL that the user has named, or else the name or ID of the framework. Empty for any.
+    choice: String,
 }
 
 impl<'a> Scheduler<'a> {
@@ -92,7 +95,39 @@ impl<'a> Scheduler<'a> {
             node,
             url,
             failover_timeout: FAILOVER_TIMEOUT,
+            choice: env::var(CHOICE).unwrap_or_default(),
         }
+    }
+
+    /// Creates a client of the scheduler with this URL or framework ID.
+    pub(super) fn chosen(cluster: &'a Cluster, choice: String) -> Self {
+        Self {
+            choice,
+            ..Self::new(cluster)
+        }
+    }
+
+    /// Returns clients of all schedulers that repeat no request: first of the one whose URL is in the
+    /// environment, which may then appear twice.
+    pub(super) async fn all(cluster: &'a Cluster) -> Result<Vec<Self>, ClusterError> {
+        let named = Some(Self::optional(cluster)).filter(Self::is_named_by_url);
+        let frameworks = cluster.frameworks().await?.frameworks;
+        let schedulers = frameworks.iter();
+        let schedulers = schedulers.filter(|it| it.connected && is_scheduler(&it.framework_info));
+        let others = schedulers.map(|it| Self {
+            choice: id(it).to_owned(),
+            ..Self::optional(cluster)
+        });
+        Ok(named.into_iter().chain(others).collect())
+    }
+
+    /// Returns the URL or framework ID by which the scheduler was chosen.
+    pub(super) fn choice(&self) -> &str {
+        &self.choice
+    }
+
+    fn is_named_by_url(&self) -> bool {
+        self.choice.contains("://")
     }
 
     /// Creates a client that repeats no request, for commands that also work without a scheduler.
@@ -150,7 +185,7 @@ impl<'a> Scheduler<'a> {
         let mut request = Request::new(body);
         *request.method_mut() = method;
         // Any framework can claim to be a scheduler, and must not get the secret for that.
-        if let (Some(authorization), Some(_)) = (&self.cluster.authorization, chosen_url()) {
+        if let (Some(authorization), true) = (&self.cluster.authorization, self.is_named_by_url()) {
             request
                 .headers_mut()
                 .insert(AUTHORIZATION, authorization.header().clone());
@@ -185,12 +220,15 @@ impl<'a> Scheduler<'a> {
 
     /// Returns the URL that the leading scheduler has registered.
     async fn find(&self) -> Result<String, SchedulerError> {
-        if let Some(url) = chosen_url() {
-            return Ok(url);
+        let choice = self.choice.clone();
+        if self.is_named_by_url() {
+            return Ok(choice);
         }
-        let choice = env::var(CHOICE).unwrap_or_default();
         let all = self.cluster.frameworks().await?.frameworks;
-        let all: Vec<_> = all.into_iter().filter(is_scheduler).collect();
+        let all: Vec<_> = all
+            .into_iter()
+            .filter(|it| is_scheduler(&it.framework_info))
+            .collect();
         let is_chosen = |it: &&Framework| ["", &it.framework_info.name, id(it)].contains(&&*choice);
         let mut found: Vec<_> = all.iter().filter(is_chosen).collect();
         if found.iter().any(|it| it.connected) {
@@ -209,24 +247,10 @@ impl<'a> Scheduler<'a> {
     }
 }
 
-/// Returns the scheduler's URL, if the user has named one.
-fn chosen_url() -> Option<String> {
-    env::var(CHOICE).ok().filter(|it| it.contains("://"))
-}
-
 fn id(framework: &Framework) -> &str {
     framework
         .framework_info
         .id
         .as_ref()
         .map_or("", |id| &id.value)
-}
-
-fn is_scheduler(framework: &Framework) -> bool {
-    let mut labels = framework
-        .framework_info
-        .labels
-        .iter()
-        .flat_map(|it| &it.labels);
-    labels.any(|it| it.key == "scheduler" && it.value() == "mesos-scheduler")
 }

@@ -5,9 +5,11 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use scheduler_core::Name;
-use scheduler_formats::status::{InstanceStatus, RunStatus, Status};
+use scheduler_formats::status::{InstanceStatus, RunStatus, Status, VolumeStatus};
+use webui::format::megabytes;
 
 use super::scheduler::Scheduler;
+use super::volumes::resolve_folders;
 use crate::commands::operator::some_of;
 use crate::commands::print_text;
 use crate::table::table;
@@ -27,10 +29,14 @@ pub(crate) struct Show {
 impl Show {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         let text = match &self.name {
-            Some(name) if self.json => {
-                format!("{:#}\n", serde_json::json!(scheduler.status(name).await?))
+            Some(name) => {
+                let mut status = scheduler.status(name).await?;
+                resolve_folders(scheduler.cluster, &mut status.volumes).await;
+                match self.json {
+                    true => format!("{:#}\n", serde_json::json!(status)),
+                    false => details(&status),
+                }
             }
-            Some(name) => details(&scheduler.status(name).await?),
             None => match scheduler.get::<Vec<Status>>("workloads").await? {
                 all if self.json => format!("{:#}\n", serde_json::json!(all)),
                 all if all.is_empty() => {
@@ -98,6 +104,14 @@ pub(super) fn details(status: &Status) -> String {
     if let Some(problem) = status.instances.iter().find_map(|it| it.problem.as_ref()) {
         let _ = writeln!(text, "A health check fails: {problem}");
     }
+    if !status.volumes.is_empty() {
+        let rows = Vec::from_iter(status.volumes.iter().map(volume_row));
+        let titles = ["VOLUME", "STATE", "SIZE", "HOST", "FOLDER"];
+        let _ = write!(text, "\n{}", table(titles, &rows));
+    }
+    if let Some(advice) = &status.advice {
+        let _ = writeln!(text, "\n{advice}");
+    }
     if !status.runs.is_empty() {
         let rows = Vec::from_iter(status.runs.iter().take(MAX_HISTORY).map(run_row));
         let _ = write!(
@@ -118,6 +132,17 @@ fn instance_row(it: &InstanceStatus) -> [String; 5] {
         &it.task_id,
     ]
     .map(String::clone)
+}
+
+fn volume_row(it: &VolumeStatus) -> [String; 5] {
+    let size = it.megabytes.map(|size| megabytes(size as f64));
+    let folder = match &it.folder {
+        Some(folder) if folder.starts_with('/') => folder.clone(),
+        Some(folder) => format!("WORK_DIR/{folder}"),
+        None => format!("…/{}", it.id),
+    };
+    let (path, state, host) = (it.path.clone(), it.state.clone(), it.host.clone());
+    [path, state, size.unwrap_or_default(), host, folder]
 }
 
 fn run_row(it: &RunStatus) -> [String; 5] {

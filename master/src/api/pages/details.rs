@@ -5,12 +5,14 @@ use std::sync::Arc;
 use daemon::usage::History;
 use master_core::Snapshot;
 use master_core::agents::Agent;
+use master_core::frameworks::Framework;
 use messages::v1::TaskState;
 use model::acls::Action;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
 use model::{sandbox, task_reason};
 use webui::format::ago;
+use webui::is_scheduler;
 use webui::{
     AgentView, FrameworkView, Graphs, HistoryEntry, ListedAgent as _, ListedTask as _, TaskView,
     facts, task_table,
@@ -68,8 +70,18 @@ pub(super) fn agent(visit: &Visit<'_>) -> Option<String> {
     let info = agent.registered.map(Agent::info).into_iter();
     let placement = info.flat_map(|it| facts::placement(it.domain(), it.attributes()));
     let resources = |it: &Agent| facts::resources(it.total(), &it.total_used(), it.offered());
+    let visited = visit.request.query("visited").unwrap_or_default();
+    let is_due = |it: &&Framework| {
+        let is_visited = visited.split(',').any(|id| id == it.id().as_str());
+        is_scheduler(it.info()) && it.is_connected() && !is_visited
+    };
+    let live = visit.seen.tasks_on(agent.id);
+    let live = live.filter(|it| !it.task.state().is_terminal());
+    let scheduler = live.map(|it| it.framework).find(is_due);
     let tasks = visit.seen.tasks_on(agent.id);
     Some(webui::render(&AgentView {
+        scheduler: scheduler.map(|it| framework_row(&visit.seen.snapshot, it)),
+        visited: visited.to_owned(),
         id: id.to_owned(),
         hostname: agent.agent()[1].to_owned(),
         state: agent.state().to_owned(),

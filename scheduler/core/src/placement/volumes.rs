@@ -31,7 +31,7 @@ fn reserved_for(resource: &Resource) -> Option<&str> {
 }
 
 /// Describes the disk space of a volume.
-pub(super) fn disk_of(volume: &v1::Resource) -> Option<Disk> {
+pub(crate) fn disk_of(volume: &v1::Resource) -> Option<Disk> {
     let volume = Resource::from_proto(volume).ok()?;
     Some(Disk {
         megabytes: volume.amount()?.to_f64() as u64,

@@ -9,6 +9,7 @@ use messages::v1::master::response::get_agents;
 use model::resources::Resource;
 use model::{Resources, Role};
 
+use super::drains::DrainCause;
 use super::{Effect, Scheduler, Timer, Turn};
 use crate::placement::{Constraints, shortage, volume_of};
 use crate::spec::{Count, Task};
@@ -136,8 +137,11 @@ impl Scheduler {
     }
 
     pub(super) fn list_agents_if_needed(&mut self, turn: &mut Turn<'_, '_>) {
-        let is_needed =
-            !self.demands.is_empty() || !self.agents.held.is_empty() || self.watches_agents();
+        let is_useful = !self.drains.is_empty() || !self.volumes.undescribed.is_empty();
+        let is_needed = !self.demands.is_empty()
+            || !self.agents.held.is_empty()
+            || self.watches_agents()
+            || (is_useful && self.agents.is_listed != Some(false));
         if self.agents.is_listing || !is_needed {
             return;
         }
@@ -155,6 +159,11 @@ impl Scheduler {
         listed: Option<Vec<get_agents::Agent>>,
         turn: &mut Turn<'_, '_>,
     ) {
+        // The master now keeps tasks away from these, and only until they are reactivated.
+        let drained = listed.iter().flatten().filter(|it| it.drain_info.is_some());
+        for id in drained.filter_map(|it| it.agent_info.id.as_ref()) {
+            self.end_drain(&id.value, DrainCause::Request);
+        }
         let agents = &mut self.agents;
         agents.is_listing = false;
         let size = listed.as_ref().map_or(0, Vec::len);

@@ -31,6 +31,10 @@ impl Drains {
         self.0.contains_key(agent)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut Timestamp> {
         self.0.values_mut().flat_map(BTreeMap::values_mut)
     }

@@ -13,7 +13,7 @@ use model::resources::Resource;
 use super::deploy::invalid;
 use super::ends::Ending;
 use super::{Effect, Scheduler, TaskRef, Turn};
-use crate::placement::{Room, volume_of};
+use crate::placement::{Room, disk_of, volume_of};
 use crate::plan::{Launch, Plan};
 use crate::request::Refusal;
 use crate::spec::Resources;
@@ -34,6 +34,8 @@ pub(super) struct Volumes {
     unused: BTreeSet<Name>,
     /// The services that wait for an unreachable task on its volumes.
     pub(super) stranded: BTreeSet<Name>,
+    /// The services with volumes from a release that did not store their disks.
+    pub(super) undescribed: BTreeSet<Name>,
     /// The services for which more is reserved than their tasks use.
     oversized: BTreeSet<Name>,
     /// The discarded volumes that are yet to be offered.
@@ -88,6 +90,9 @@ impl Scheduler {
         let volumes = &mut self.volumes;
         update(&mut volumes.unused, &is_unused);
         update(&mut volumes.stranded, &|it| it.phase == Phase::Unreachable);
+        update(&mut volumes.undescribed, &|it| {
+            it.disks.is_empty() && !it.is_abandoned
+        });
         update(&mut volumes.oversized, &|it| excess(workload, it).is_some());
         waiting_instances(workload, &plan.launch).find_map(|it| self.volume_obstacle(it))
     }
@@ -135,6 +140,7 @@ impl Scheduler {
                 self.stop(&workload, &instance, Goal::Wipe, Duration::ZERO, turn);
             }
         }
+        self.describe_disks();
         self.ask_about_missing_agents(turn);
         let listed = present().filter(|it| it.resources.is_some());
         let listed = Vec::from_iter(listed.map(|it| &*it.agent));
@@ -199,6 +205,28 @@ impl Scheduler {
             }
             if let Some(moved) = edited.instances.get_mut(&instance.id).map(Arc::make_mut) {
                 (moved.agent, moved.is_abandoned) = (Arc::clone(agent), false);
+            }
+        }
+    }
+
+    /// Fills in the disks of volumes from the list of agents.
+    fn describe_disks(&mut self) {
+        let names = self.volumes.undescribed.iter();
+        let workloads = names.filter_map(|name| self.state.workloads.get(name).cloned());
+        for workload in Vec::from_iter(workloads) {
+            for instance in workload.volume_holders().filter(|it| it.disks.is_empty()) {
+                let agent = self.agents.known.get(&instance.agent.id);
+                let disk = |resource: &Resource| {
+                    let mut ids = instance.volumes.values();
+                    let id = ids.find(|id| resource.persistence_id() == Some(id))?;
+                    Some((id.clone(), disk_of(&resource.to_proto())?))
+                };
+                let total = agent.into_iter().flat_map(|it| it.total());
+                let disks = BTreeMap::from_iter(total.filter_map(disk));
+                if !disks.is_empty() {
+                    let instance = instance.clone();
+                    self.put_instance(&workload.name, Instance { disks, ..instance });
+                }
             }
         }
     }

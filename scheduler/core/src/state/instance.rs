@@ -32,7 +32,7 @@ pub struct Instance {
     pub addresses: Vec<String>,
     /// The persistence ID of each persistent volume, by its path.
     pub volumes: BTreeMap<String, String>,
-    /// The disk of each persistent volume, by its ID. Missing if an earlier release has launched it.
+    /// The disk of each persistent volume, by its ID. Earlier releases did not store them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub disks: BTreeMap<String, Disk>,
     /// The resources that are reserved for it beside its volumes.

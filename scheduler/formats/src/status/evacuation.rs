@@ -11,6 +11,8 @@ use super::Status;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Evacuation {
+    /// The scheduler's framework ID.
+    pub framework_id: Option<String>,
     /// Number of tasks of services that are yet to be replaced or to end.
     pub left: usize,
     /// The name and summary of each of those services.
@@ -24,7 +26,10 @@ pub struct Evacuation {
 impl Evacuation {
     /// Describes the tasks on the agent with this ID. Those of per-agent services just end with it.
     pub fn new(state: &State, agent: &str, now: Timestamp) -> Self {
-        let mut evacuation = Self::default();
+        let mut evacuation = Self {
+            framework_id: state.framework_id.clone(),
+            ..Self::default()
+        };
         for (name, workload) in &state.workloads {
             let tasks = workload.tasks().filter(|it| it.agent.id == agent);
             let tasks = Vec::from_iter(tasks.filter(|it| it.phase != Phase::Unreachable));

@@ -10,6 +10,8 @@ pub struct VolumeStatus {
     pub id: String,
     /// The service that it belongs to.
     pub service: String,
+    /// The ID of its instance. The volumes of an instance are destroyed together.
+    pub instance: String,
     /// Its path in the task's sandbox.
     pub path: String,
     /// Its size.
@@ -18,8 +20,8 @@ pub struct VolumeStatus {
     pub host: String,
     /// The ID of its agent.
     pub agent_id: String,
-    /// Its folder on the agent. A relative one is in the agent's `--work_dir`. `None` until this
-    /// release has launched a task on it.
+    /// Its folder on the agent. A relative one is in the agent's `--work_dir`. `None` for a
+    /// volume of an earlier release until the master has listed it.
     pub folder: Option<String>,
     /// `in use`; `spare` after scaling down; `left` by a removal; or `abandoned` with its agent.
     pub state: String,
@@ -32,6 +34,7 @@ impl VolumeStatus {
             instance.volumes.iter().map(move |(path, id)| Self {
                 id: id.clone(),
                 service: workload.name.to_string(),
+                instance: instance.id.clone(),
                 path: path.clone(),
                 megabytes: workload.volume_size(instance, path),
                 host: instance.agent.host.clone(),

@@ -1,0 +1,88 @@
+//! The persistent volumes of services, for `mesos volumes` and `mesos status`.
+
+use std::collections::{BTreeMap, HashMap};
+use std::error::Error;
+use std::path::Path;
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::agent_client::AgentClient;
+use client::cluster::Cluster;
+use http::Method;
+use messages::v1::agent::{Call, call};
+use scheduler_formats::status::VolumeStatus;
+
+use super::scheduler::Scheduler;
+use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
+use crate::commands::operator::id_of;
+
+/// Maximum time for asking agents for their folders.
+const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The volumes of all schedulers that answer.
+pub(crate) struct ServiceVolumes<'a> {
+    schedulers: Vec<Scheduler<'a>>,
+    /// Each volume with the index of its scheduler, by the volume's ID.
+    volumes: BTreeMap<String, (VolumeStatus, usize)>,
+}
+
+impl<'a> ServiceVolumes<'a> {
+    pub(crate) async fn read(cluster: &'a Cluster) -> Self {
+        let schedulers = Scheduler::all(cluster).await.unwrap_or_default();
+        let mut volumes = BTreeMap::new();
+        for (index, scheduler) in schedulers.iter().enumerate() {
+            let own = scheduler.get::<Vec<VolumeStatus>>("volumes").await;
+            for volume in own.unwrap_or_default() {
+                volumes.entry(volume.id.clone()).or_insert((volume, index));
+            }
+        }
+        Self {
+            schedulers,
+            volumes,
+        }
+    }
+
+    pub(crate) fn get(&self, id: &str) -> Option<&VolumeStatus> {
+        self.volumes.get(id).map(|(volume, _)| volume)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &VolumeStatus> {
+        self.volumes.values().map(|(volume, _)| volume)
+    }
+
+    /// Has a volume destroyed by its scheduler, with the others of its instance.
+    pub(crate) async fn destroy(&self, id: &str) -> Result<(), Box<dyn Error>> {
+        let scheduler = (self.volumes.get(id)).and_then(|(_, index)| self.schedulers.get(*index));
+        let scheduler = scheduler.ok_or("No scheduler has this volume.")?;
+        let path = format!("volumes/{id}");
+        Ok(scheduler.call(Method::DELETE, &path, Bytes::new()).await?)
+    }
+}
+
+/// Makes the folders of volumes absolute, if their agents tell their `--work_dir`.
+pub(super) async fn resolve_folders(cluster: &Cluster, volumes: &mut [VolumeStatus]) {
+    if volumes.is_empty() {
+        return;
+    }
+    let mut agents = cluster.agents().await.unwrap_or_default().agents;
+    agents.retain(|agent| agent.active && volumes.iter().any(|it| it.agent_id == id_of(agent)));
+    let login = &login_for_agents(cluster, &master_flags(cluster).await);
+    let call = &Call {
+        r#type: Some(call::Type::GetFlags.into()),
+        ..Call::default()
+    };
+    let answers = within(AGENT_TIMEOUT, &agents, |agent| async move {
+        let client = AgentClient::new(address_of(agent), login.clone()).ok()?;
+        let flags = client.call(call, AGENT_TIMEOUT).await.ok()?.get_flags?;
+        let flag = flags.flags.into_iter().find(|it| it.name == "work_dir")?;
+        Some((id_of(agent), flag.value?))
+    });
+    let work_dirs = HashMap::<_, _>::from_iter(answers.await.into_iter().flatten());
+    for volume in volumes {
+        if let Some((folder, work_dir)) =
+            volume.folder.as_mut().zip(work_dirs.get(&*volume.agent_id))
+        {
+            *folder = Path::new(work_dir).join(&*folder).display().to_string();
+        }
+    }
+}
