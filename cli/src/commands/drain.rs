@@ -84,7 +84,8 @@ impl Drain {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let agent = find_agent(cluster, &self.agent.host).await?;
         let (id, host) = (id_of(&agent), &agent.agent_info.hostname);
-        let evacuated = self.evacuate.run(cluster, vec![id.to_owned()]).await?;
+        let agents = vec![id.to_owned()];
+        let evacuated = self.evacuate.run(cluster, agents, self.gone).await?;
         let drain_agent = Some(DrainAgent {
             agent_id: agent_id(&agent),
             max_grace_period: self.grace_period.map(TryInto::try_into).transpose()?,

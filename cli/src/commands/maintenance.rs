@@ -98,7 +98,7 @@ impl Maintenance {
                 let mut agents = cluster.agents().await?.agents;
                 agents.retain(|agent| machines.iter().any(|it| is_same(it, &machine_of(agent))));
                 let ids = agents.iter().map(|it| id_of(it).to_owned()).collect();
-                evacuate.run(cluster, ids).await?;
+                evacuate.run(cluster, ids, false).await?;
                 let call = Call {
                     start_maintenance: Some(StartMaintenance { machines }),
                     ..call(Type::StartMaintenance)

@@ -329,3 +329,23 @@ fn a_failing_service_says_when_it_is_tried_again() {
     );
     assert_eq!(status.summary, "0/3, failing, next try in 8 s");
 }
+
+#[test]
+fn a_singleton_is_one_in_both_forms_and_takes_no_setting_that_would_double_it() {
+    let short = "service: lock\ncommand: x\nsingleton: true\n";
+    let app = r#"{"id": "lock", "cmd": "x", "unreachableStrategy": "disabled",
+        "upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}"#;
+    let is_singleton = |text| workload(text).spec().service().unwrap().is_singleton();
+    assert!(is_singleton(short) && is_singleton(app));
+    assert!(!is_singleton(
+        "service: web\ncommand: x\nrollout: {min_healthy: 0, max_over: 0}"
+    ));
+    for more in [
+        "instances: 2",
+        "instances: per-agent",
+        "rollout: {max_over: 1}",
+    ] {
+        let document = Document::parse(format!("{short}{more}").as_bytes()).unwrap();
+        assert!(read(&document.value).is_err(), "{more}");
+    }
+}

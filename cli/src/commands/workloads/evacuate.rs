@@ -42,16 +42,20 @@ pub(crate) struct Evacuated<'a> {
 
 impl Evacuate {
     /// Waits until all schedulers have replaced their instances on the agents with these IDs, and the
-    /// runs of jobs there have ended.
+    /// runs of jobs there have ended. `is_final` says whether the agents will be marked as gone.
     pub(crate) async fn run<'a>(
         &self,
         cluster: &'a Cluster,
         agents: Vec<String>,
+        is_final: bool,
     ) -> Result<Evacuated<'a>, Box<dyn Error>> {
         let (evacuated, tasks) = self.survey(cluster, agents).await?;
         if !tasks.bound.is_empty() && !self.yes {
             let names = some_of(&tasks.bound);
-            let warning = format!("This stops {names}, whose persistent volumes can't move.");
+            let mut warning = format!("This stops {names}, whose persistent volumes can't move.");
+            if is_final {
+                warning += " Once the agent is gone, new instances start on empty volumes.";
+            }
             if !confirm(&warning)?.ok_or_else(|| format!("{warning} Add --yes to confirm."))? {
                 return Err("Nothing was stopped.".into());
             }

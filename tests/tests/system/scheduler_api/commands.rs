@@ -7,10 +7,7 @@ use tests::cluster::write_credentials;
 use tests::process::{Process, program};
 use tests::{http, skip};
 
-use super::{Site, WEB_SERVER, assert_has, eventually};
-
-/// Settings that make rollouts quick.
-const QUICK: &str = "rollout: {min_uptime: 300ms, handover: 0}\nbackoff: {initial: 50ms}";
+use super::{QUICK, Site, WEB_SERVER, assert_has};
 
 #[test]
 fn a_service_is_deployed_changed_reverted_and_removed() {
@@ -55,7 +52,7 @@ fn a_service_is_deployed_changed_reverted_and_removed() {
         "shop/web 1/1, healthy",
     );
     site.mesos(0, "restart shop/web", "");
-    site.mesos(0, "rollback shop/web", "");
+    assert_has(&site.mesos(0, "rollback shop/web", ""), "shop/web 1/1");
     assert_has(&site.mesos(0, "exec shop/web cat index.html", ""), "1\n");
     assert_has(&site.mesos(1, "trigger shop/web", ""), "is a service");
     site.mesos(0, "remove shop/web", "");
@@ -113,40 +110,6 @@ fn a_job_gets_a_secret_that_is_shown_nowhere() {
             .contains("<b>")
     );
     assert!(!site.cluster.get("/state").to_string().contains("hunter2"));
-}
-
-#[test]
-fn data_survives_a_restart() {
-    let site = Site::start(29_300);
-    let command = "echo start >> data/log; wc -l < data/log; exec sleep 600";
-    site.deploy(
-        0,
-        &format!("service: db\ncommand: {command}\nvolumes: [{{path: data, size: 10}}]\n{QUICK}"),
-    );
-    site.mesos(0, "restart db", "");
-    eventually("the second start is logged", || {
-        site.mesos(0, "logs db", "").contains("2\n")
-    });
-    assert_has(&site.mesos(1, "remove db", ""), "--destroy-volumes");
-    site.mesos(0, "remove db --destroy-volumes", "");
-}
-
-#[test]
-fn a_drain_replaces_instances_first() {
-    let mut site = Site::start(29_400);
-    site.deploy(
-        0,
-        &format!("service: a\ncommand: sleep 600\nports: []\n{QUICK}"),
-    );
-    site.cluster.add_agent(&["--hostname=localhost"]);
-    let agent = site.get("/v2/tasks")["tasks"][0]["slaveId"].clone();
-    assert_has(
-        &site.mesos(0, &format!("drain {}", agent.as_str().unwrap()), ""),
-        "wait for their replacement: 1",
-    );
-    let app = site.get("/v2/apps/a");
-    assert_eq!(app["app"]["tasks"][0]["host"], "localhost");
-    assert!(app["app"]["lastTaskFailure"].is_null());
 }
 
 #[test]

@@ -3,12 +3,14 @@
 mod clients;
 mod commands;
 mod containers;
+mod drains;
 mod encryption;
 mod failover;
 mod images;
 mod pages;
 mod pods;
 mod routes;
+mod volumes;
 
 use std::io::Write as _;
 use std::net::SocketAddr;
@@ -23,9 +25,12 @@ use tests::process::{EVENT_TIMEOUT, Process, program};
 /// A web server that starts quickly.
 const WEB_SERVER: &str = "echo $VERSION > index.html; exec busybox httpd -f -p $PORT0";
 
+/// Settings that make rollouts quick.
+const QUICK: &str = "rollout: {min_uptime: 300ms, handover: 0}\nbackoff: {initial: 50ms}";
+
 /// A cluster with one agent and a scheduler.
 struct Site {
-    _scheduler: Process,
+    scheduler: Process,
     address: SocketAddr,
     cluster: Cluster,
 }
@@ -46,6 +51,18 @@ fn subscribed(scheduler: &Process) -> SocketAddr {
         answer.status == 200 && answer.json()["frameworkId"].is_string()
     });
     address
+}
+
+/// Starts a scheduler that keeps its state in the cluster's folder `name`.
+fn start_scheduler(cluster: &Cluster, name: &str, flags: &[&str]) -> Process {
+    let work_dir = cluster.folder.path().join(name);
+    Process::start(
+        Command::new(program("mesos-scheduler"))
+            .args(["--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=0"])
+            .arg(format!("--master={}", cluster.address))
+            .arg(format!("--work_dir={}", work_dir.display()))
+            .args(flags),
+    )
 }
 
 /// Returns the command `mesos` for the cluster of this master.
@@ -92,18 +109,10 @@ impl Site {
         let ports = format!("ports:[{first_port}-{}]", first_port + 99);
         let resources = format!("--resources=cpus:8;mem:4096;disk:1000;{ports}");
         cluster.add_agent(&[&[&resources, "--hostname=127.0.0.1"], flags].concat());
-        let scheduler = Process::start(
-            Command::new(program("mesos-scheduler"))
-                .args(["--ip=127.0.0.1", "--hostname=127.0.0.1", "--port=0"])
-                .arg(format!("--master={}", cluster.address))
-                .arg(format!(
-                    "--work_dir={}",
-                    cluster.folder.path().join("scheduler").display()
-                )),
-        );
+        let scheduler = start_scheduler(&cluster, "scheduler", &[]);
         let address = subscribed(&scheduler);
         Self {
-            _scheduler: scheduler,
+            scheduler,
             address,
             cluster,
         }

@@ -27,9 +27,15 @@ fn buttons_scale_restart_roll_back_trigger_undo_and_remove() {
     press(&mut browser, "Scale");
     browser.wait_for_text("2/2, running");
     browser.check_looks("scheduler-service");
-    press(&mut browser, "Roll back");
-    browser.wait_for_text("1/1, running");
     press(&mut browser, "Restart");
+    site.deploy(0, &format!("{web}\ninstances: 3\nmem: 40"));
+    browser.open(&format!("http://{}/ui/web", site.address));
+    press(&mut browser, "Roll back");
+    let app = site.get("/v2/apps/web")["app"].take();
+    assert_eq!(
+        (app["mem"].as_f64(), app["instances"].as_u64()),
+        (Some(32.0), Some(3))
+    );
 
     site.mesos(0, "deploy --no-wait -", &format!("{web}\ncpus: 1000"));
     browser.open(&format!("http://{}/", site.address));

@@ -1,0 +1,86 @@
+//! Services with persistent volumes, through changes that must not lose their data.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use super::{QUICK, Site, assert_has, eventually, start_scheduler};
+
+const LOG_START: &str = "echo start >> data/log; exec sleep 600";
+
+pub(super) fn database(megabytes: u32) -> String {
+    format!(
+        "service: shop/db\ncommand: {LOG_START}\nports: []\n\
+         volumes: [{{path: data, size: {megabytes}}}]\n{QUICK}"
+    )
+}
+
+/// Returns the only volume as `mesos status` shows it.
+fn volume(site: &Site) -> Value {
+    let status = site.mesos(0, "status shop/db --json", "");
+    serde_json::from_str::<Value>(&status).unwrap()["volumes"][0].take()
+}
+
+fn wait_for_starts(site: &Site, log: &Path, count: usize) {
+    eventually("the database has logged its start", || {
+        site.get("/v1/workloads/shop/db")["summary"] == "1/1, running"
+            && fs::read_to_string(log).is_ok_and(|text| text.lines().count() == count)
+    });
+}
+
+#[test]
+fn data_survives_growth_a_rollback_and_a_group_that_leaves_it_out() {
+    let site = Site::start(29_300);
+    site.deploy(0, &database(10));
+    let first = volume(&site);
+    let (id, folder) = (
+        first["id"].as_str().unwrap(),
+        first["folder"].as_str().unwrap(),
+    );
+    let log = PathBuf::from(folder).join("log");
+    wait_for_starts(&site, &log, 1);
+    assert_has(&site.mesos(0, "status shop/db", ""), folder);
+
+    site.deploy(0, &database(20));
+    wait_for_starts(&site, &log, 2);
+    assert_has(
+        &site.deploy(1, &database(15)),
+        "has 20 MB, and can't shrink",
+    );
+    site.mesos(0, "rollback shop/db", "");
+    assert_eq!(volume(&site)["megabytes"], 20);
+    wait_for_starts(&site, &log, 3);
+
+    let destroy = format!("volumes destroy {id} --yes");
+    assert_has(&site.mesos(1, &destroy, ""), "`mesos scale shop/db 0`");
+    let retire = || {
+        let answer = site.call("PUT", "/v2/groups/shop", &json!({"apps": []}));
+        assert_eq!(answer.status, 200, "{}", answer.text());
+        site.wait_for_deployments();
+    };
+    retire();
+    assert_has(&site.mesos(0, "status", ""), "removed, keeps 1 volume");
+    assert_has(&site.mesos(0, "volumes", ""), "(shop/db: left)");
+    site.deploy(0, &database(20));
+    wait_for_starts(&site, &log, 4);
+
+    assert_has(&site.mesos(1, "remove shop/db", ""), "--destroy-volumes");
+    retire();
+    site.mesos(0, &destroy, "");
+    eventually("the volume and all reservations are gone", || {
+        let agent = &site.cluster.get("/slaves")["slaves"][0];
+        !log.exists() && agent["reserved_resources"] == json!({})
+    });
+    assert_has(&site.mesos(0, "status", ""), "no services or jobs");
+}
+
+#[test]
+fn a_role_that_could_not_use_the_volumes_is_refused() {
+    let mut site = Site::start(31_100);
+    site.deploy(0, &database(10));
+    site.scheduler.terminate();
+    let mut other = start_scheduler(&site.cluster, "scheduler", &["--role=other"]);
+    assert!(!other.wait().success());
+    other.wait_for_line("Start with --role=scheduler");
+}
