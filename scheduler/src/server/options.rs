@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actors::framework::current_user;
@@ -15,7 +16,7 @@ use messages::v1::{FrameworkId, FrameworkInfo, Label, Labels};
 use model::Role;
 use scheduler_core::Config;
 use scheduler_core::backend::Info;
-use zookeeper::detector::{default_master, detector};
+use zookeeper::detector::{Detector, default_master, detector};
 
 /// Minimum length of the key for secrets.
 const MIN_KEY_BYTES: usize = 32;
@@ -116,6 +117,7 @@ pub struct Options {
     pub(super) zk_session_timeout: Duration,
     pub(super) secrets_key: Option<String>,
     master: MasterLocator,
+    detector: Option<Arc<dyn Detector>>,
     name: String,
     user: String,
     failover_timeout: Duration,
@@ -189,6 +191,7 @@ impl Options {
             zk_session_timeout: flags.get("zk_session_timeout")?,
             secrets_key,
             master: master.parse()?,
+            detector: None,
             name: flags.get("name")?,
             user: match flags.get("user")? {
                 Some(user) => user,
@@ -197,6 +200,13 @@ impl Options {
             failover_timeout: flags.get("failover_timeout")?,
             default_network: flags.get("default_network_name")?,
         })
+    }
+
+    /// Finds the leading master with `detector` instead of `--master`, as simulations must.
+    #[must_use]
+    pub fn with_detector(mut self, detector: Arc<dyn Detector>) -> Self {
+        self.detector = Some(detector);
+        self
     }
 
     /// Returns what the HTTP API shows of the settings.
@@ -247,6 +257,8 @@ impl Options {
             }),
             ..FrameworkInfo::default()
         };
+        let master = self.detector.clone();
+        let master = master.unwrap_or_else(|| detector(&self.master));
         SchedulerConfig {
             transport: Transport::Http {
                 content_type: ContentType::Protobuf,
@@ -254,7 +266,7 @@ impl Options {
             },
             // An update is acknowledged once its consequences are stored.
             acknowledgements: Acknowledgements::Explicit,
-            ..SchedulerConfig::new(detector(&self.master), framework_info)
+            ..SchedulerConfig::new(master, framework_info)
         }
     }
 }

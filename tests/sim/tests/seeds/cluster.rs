@@ -17,14 +17,13 @@ use crate::observer::{Hardships, Mode, Observer};
 use crate::operator::{self, Orders};
 use crate::plan::Plan;
 use crate::processes::Processes;
+use crate::scheduler::Site;
 use crate::seams::Seams;
 use crate::storage::Storage;
 use crate::timing::Timing;
 use crate::visible::{Leader, Machines, Visible};
 use crate::volumes::Volumes;
 
-/// Time step of the simulator. Each host runs alone within a step.
-const TICK: Duration = Duration::from_millis(20);
 /// Time of the wall clock at the start of a simulation.
 pub const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 /// Number of steps between checks whether the cluster is at rest.
@@ -59,75 +58,9 @@ pub struct Outcome {
 
 /// Runs a plan. If `tells` is set, prints all events.
 pub fn run(plan: &Plan, seams: Seams, tells: bool) -> Outcome {
-    auditor::watch_panics();
-    let visible = Visible::new(plan.masters, plan.agents.len());
-    let timing = Timing::default();
-    let settings = plan.zookeeper.clone().unwrap_or_default();
-    let session_timeout = settings.session_timeout;
-    let clock = || turmoil::sim_elapsed().unwrap_or_default();
-    let zookeeper = Ensemble::with_clock(settings, plan.seed, clock);
-    let observer = Observer::new(plan, zookeeper.clone(), tells);
-    let ledgers: Vec<_> = plan
-        .frameworks
-        .iter()
-        .map(|plan| Ledger::new(plan.jobs.len()))
-        .collect();
-    let mut sim = turmoil::Builder::new()
-        .rng_seed(plan.seed)
-        .epoch(SystemTime::UNIX_EPOCH + EPOCH)
-        .tick_duration(TICK)
-        .simulation_duration(Duration::MAX)
-        .max_message_latency(plan.latency)
-        .tcp_capacity(1 << 12)
-        .enable_random_order()
-        .build();
-    let orders = Orders::default();
-    let processes = Processes::default();
-    let scene = Scene {
-        lives: Lives::new(plan.seed),
-        observer: observer.clone(),
-        seams,
-        visible: visible.clone(),
-        timing: timing.clone(),
-        processes: processes.clone(),
-        zookeeper: plan.zookeeper.is_some().then(|| zookeeper.clone()),
-        orders: orders.clone(),
-    };
-    let disk = |number| Disk::new(number as u64, scene.seams.clone());
-    let checkpoints: Vec<_> = (0..plan.agents.len()).map(disk).collect();
-    let hosts = make_hosts(plan, &mut sim, &scene, &ledgers, &checkpoints);
-    let faults = Injector::new(
-        plan.faults.clone(),
-        hosts,
-        plan.latency,
-        timing.clone(),
-        processes,
-        zookeeper,
-        observer.clone(),
-    );
-    let mut stage = Stage {
-        faults,
-        sim,
-        observer: observer.clone(),
-        visible,
-        timing,
-        orders,
-        ledgers,
-        checkpoints,
-        masters: plan.masters,
-        session_timeout,
-        away: vec![false; plan.agents.len()],
-        nodes: Vec::new(),
-    };
+    let mut stage = Stage::new(plan, None, seams, tells);
     stage.play(plan);
-    let (hash, lines) = observer.trace();
-    Outcome {
-        violations: observer.violations(),
-        hash,
-        lines,
-        elapsed: stage.sim.elapsed(),
-        hardships: observer.hardships(),
-    }
+    stage.outcome()
 }
 
 /// Creates the hosts: first the masters, then the agents, then the others.
@@ -181,6 +114,9 @@ fn make_hosts(
             scene.timing.clone().run(host.clone(), framework)
         });
     }
+    if let Some(site) = &scene.site {
+        hosts.extend(site.add_hosts(sim, scene));
+    }
     let has_operator = |fault: &Fault| matches!(fault.kind, Kind::Gone(_));
     if plan.faults.iter().any(has_operator) {
         let (masters, orders, observer) =
@@ -203,10 +139,11 @@ fn make_hosts(
 }
 
 /// A running simulation.
-struct Stage<'a> {
+pub struct Stage<'a> {
     sim: Sim<'a>,
     faults: Injector,
-    observer: Observer,
+    pub observer: Observer,
+    site: Option<Site>,
     visible: Visible,
     timing: Timing,
     orders: Orders,
@@ -222,14 +159,101 @@ struct Stage<'a> {
 }
 
 impl Stage<'_> {
-    fn play(&mut self, plan: &Plan) {
-        while self.sim.elapsed() < plan.quiet_from {
-            self.step();
-            if self.is_broken() {
-                return;
-            }
+    /// Creates the cluster of a plan. With a `site`, it has schedulers and their operator.
+    pub fn new(plan: &Plan, site: Option<Site>, seams: Seams, tells: bool) -> Self {
+        auditor::watch_panics();
+        let visible = Visible::new(plan.masters, plan.agents.len());
+        let timing = Timing::default();
+        let settings = plan.zookeeper.clone().unwrap_or_default();
+        let session_timeout = settings.session_timeout;
+        let clock = || turmoil::sim_elapsed().unwrap_or_default();
+        let zookeeper = Ensemble::with_clock(settings, plan.seed, clock);
+        let observer = Observer::new(plan, zookeeper.clone(), tells);
+        let ledgers: Vec<_> = plan
+            .frameworks
+            .iter()
+            .map(|plan| Ledger::new(plan.jobs.len()))
+            .collect();
+        let mut sim = turmoil::Builder::new()
+            .rng_seed(plan.seed)
+            .epoch(SystemTime::UNIX_EPOCH + EPOCH)
+            .tick_duration(plan.tick)
+            .simulation_duration(Duration::MAX)
+            .max_message_latency(plan.latency)
+            .tcp_capacity(1 << 12)
+            .enable_random_order()
+            .build();
+        let orders = Orders::default();
+        let processes = Processes::default();
+        let scene = Scene {
+            lives: Lives::new(plan.seed),
+            observer: observer.clone(),
+            seams,
+            visible: visible.clone(),
+            timing: timing.clone(),
+            processes: processes.clone(),
+            zookeeper: plan.zookeeper.is_some().then(|| zookeeper.clone()),
+            orders: orders.clone(),
+            site: site.clone(),
+        };
+        let disk = |number| Disk::new(number as u64, scene.seams.clone());
+        let checkpoints: Vec<_> = (0..plan.agents.len()).map(disk).collect();
+        let hosts = make_hosts(plan, &mut sim, &scene, &ledgers, &checkpoints);
+        let faults = Injector::new(
+            plan.faults.clone(),
+            hosts,
+            plan.latency,
+            timing.clone(),
+            processes,
+            zookeeper,
+            observer.clone(),
+        );
+        Self {
+            faults,
+            sim,
+            observer,
+            site,
+            visible,
+            timing,
+            orders,
+            ledgers,
+            checkpoints,
+            masters: plan.masters,
+            session_timeout,
+            away: vec![false; plan.agents.len()],
+            nodes: Vec::new(),
         }
+    }
+
+    pub fn outcome(&self) -> Outcome {
+        let (hash, lines) = self.observer.trace();
+        Outcome {
+            violations: self.observer.violations(),
+            hash,
+            lines,
+            elapsed: self.sim.elapsed(),
+            hardships: self.observer.hardships(),
+        }
+    }
+
+    /// Ends all faults.
+    pub fn heal(&mut self) {
         self.faults.heal(&mut self.sim);
+    }
+
+    /// Runs the simulation until a time, or until an invariant is violated.
+    pub fn run_until(&mut self, time: Duration) {
+        while self.sim.elapsed() < time && !self.is_broken() {
+            self.step();
+        }
+    }
+
+    fn play(&mut self, plan: &Plan) {
+        self.run_until(plan.quiet_from);
+        if self.is_broken() {
+            return;
+        }
+        self.heal();
         self.observer.set_mode(match plan.has_teams {
             true => Mode::Restoring,
             false => Mode::Settling,
@@ -281,7 +305,7 @@ impl Stage<'_> {
 
     /// Runs the simulation until `in_the_way` returns `None`. Returns the last reason if that takes
     /// longer than `within`.
-    fn wait<Why>(
+    pub fn wait<Why>(
         &mut self,
         within: Duration,
         in_the_way: impl Fn(&Sight<'_>, &Observer) -> Option<Why>,
@@ -309,6 +333,7 @@ impl Stage<'_> {
             visible: &self.visible,
             observer: &self.observer,
             orders: &self.orders,
+            site: self.site.as_ref(),
         };
         self.faults.act(&mut self.sim, &machines);
         let (hosts, sim) = (self.faults.hosts(), &mut self.sim);
@@ -317,6 +342,9 @@ impl Stage<'_> {
             self.observer.complain("hosts", error.to_string());
         }
         self.observer.advance(self.sim.elapsed());
+        if let Some(site) = &self.site {
+            site.look(self.faults.is_disturbing(), &self.observer);
+        }
         self.with_sight(|sight, observer| observer.look(sight));
     }
 

@@ -8,6 +8,7 @@ use model::Resources;
 use model::ids::{AgentId, FrameworkId, OfferId, TaskId};
 
 use crate::operations;
+use crate::scheduler::Fact;
 
 /// An event, as its source saw it.
 #[derive(Debug, Clone)]
@@ -100,6 +101,8 @@ pub enum Event {
         container: String,
         how: &'static str,
     },
+    /// Something that only happens in a cluster with schedulers.
+    Fact(Fact),
 }
 
 impl Event {
@@ -117,6 +120,7 @@ impl Event {
                     _ => kind.to_owned(),
                 });
             }
+            Self::Fact(fact) => fact.hardship()?,
             Self::Ended(..) => "DaemonEnds",
             Self::Doubled(_) => "SecondScheduler",
             Self::Left(_) => "Teardown",

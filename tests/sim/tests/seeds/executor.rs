@@ -26,12 +26,27 @@ use crate::seams::{Seam, Seams};
 /// Time after which an idle custom executor exits.
 const IDLE: Duration = Duration::from_secs(3);
 /// Time that an executor takes to shut down.
-const SHUTDOWN_TIME: Duration = Duration::from_millis(300);
+pub const SHUTDOWN_TIME: Duration = Duration::from_millis(300);
 
 /// An executor to start.
 pub struct Launch {
-    config: ContainerConfig,
-    fake: FakeContainerizer,
+    pub config: ContainerConfig,
+    pub fake: FakeContainerizer,
+}
+
+impl Launch {
+    /// Returns the executor's environment, unless the container was destroyed before its process
+    /// started.
+    pub fn environment(&self) -> Option<ExecutorEnvironment> {
+        let (config, running) = (&self.config, self.fake.running());
+        let mut running = running.iter();
+        running.find(|it| it.container_id == config.container_id)?;
+        let variable = |name: &'static str| {
+            let found = config.environment.iter().find(|(known, _)| known == name);
+            found.map(|(_, value)| value.clone())
+        };
+        Some(ExecutorEnvironment::read(variable).expect("the agent gives executors what they need"))
+    }
 }
 
 /// Creates the containerizer of a machine. Its containers are executors on `node`, which must be started
@@ -63,22 +78,11 @@ pub fn containerizer(
 
 /// Starts an executor of agent number `agent`.
 pub fn start(agent: usize, launch: Launch, node: &Node, scene: &Scene) {
-    let Launch { config, fake } = launch;
-    if !fake
-        .running()
-        .iter()
-        .any(|it| it.container_id == config.container_id)
-    {
-        // It was destroyed before its process started.
+    let Some(environment) = launch.environment() else {
         return;
-    }
-    let (observer, seams) = (scene.observer.clone(), scene.seams.clone());
-    let variable = |name: &'static str| {
-        let found = config.environment.iter().find(|(known, _)| known == name);
-        found.map(|(_, value)| value.clone())
     };
-    let environment =
-        ExecutorEnvironment::read(variable).expect("the agent gives executors what they need");
+    let Launch { config, fake } = launch;
+    let (observer, seams) = (scene.observer.clone(), scene.seams.clone());
     let is_own = environment.executor_id.as_str().contains("-e");
     let framework = environment.framework_id.clone();
     if is_own {

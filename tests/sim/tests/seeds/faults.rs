@@ -52,11 +52,30 @@ pub enum Kind {
     Expire(String),
     /// Takes the majority from the ZooKeeper ensemble.
     NoQuorum,
+    /// Cuts the power of an agent's machine. It returns with less memory, and so with a new ID.
+    NewId(String),
+    /// Fails the next check of each task on an agent's machine.
+    Hiccup(String),
+    /// Fails all further checks of one task on an agent's machine.
+    Sickness(String),
+    /// Fails all launches on an agent's machine.
+    BrokenAgent(String),
+    /// Separates a host from all agents.
+    CutFromAgents(String, Cut),
+    /// Separates a host from all masters.
+    CutFromMasters(String, Cut),
+}
+
+/// What happens to the segments between separated hosts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cut {
+    Hold,
+    Lose,
 }
 
 impl Kind {
-    /// Puts the host of the leading master in the place of [`LEADER`].
-    fn with_leader(mut self, leader: &str) -> Self {
+    /// Puts the host of a leader in the place of [`LEADER`] or [`LEADING_SCHEDULER`].
+    fn with_leader(mut self, placeholder: &str, leader: &str) -> Self {
         let hosts = match &mut self {
             Self::Hold(a, b)
             | Self::HoldOneWay(a, b)
@@ -68,11 +87,13 @@ impl Kind {
             | Self::Pause(host)
             | Self::ClockStep(host, _)
             | Self::CutOff(host)
+            | Self::CutFromAgents(host, _)
+            | Self::CutFromMasters(host, _)
             | Self::Expire(host) => vec![host],
-            Self::Container(_) | Self::Launch(_) | Self::Gone(_) | Self::NoQuorum => Vec::new(),
+            _ => Vec::new(),
         };
         for host in hosts {
-            if host == LEADER {
+            if host == placeholder {
                 leader.clone_into(host);
             }
         }
@@ -100,6 +121,7 @@ impl Kind {
             Self::Pause(host) => BTreeSet::from([host.as_str()]),
             Self::CutOff(host) => BTreeSet::from([host.as_str(), "zookeeper"]),
             Self::NoQuorum => BTreeSet::from(["zookeeper"]),
+            Self::BrokenAgent(host) => BTreeSet::from([host.as_str(), "disk"]),
             _ => return None,
         })
     }
@@ -107,6 +129,8 @@ impl Kind {
 
 /// Stands for the host of the leading master in a fault that has not begun yet.
 pub const LEADER: &str = "leader";
+/// Does the same for the leading scheduler.
+pub const LEADING_SCHEDULER: &str = "leading-scheduler";
 
 /// Returns the host name of a master.
 pub fn master(number: usize) -> String {
@@ -116,6 +140,11 @@ pub fn master(number: usize) -> String {
 /// Returns the host name of an agent.
 pub fn agent(number: usize) -> String {
     format!("agent-{number}")
+}
+
+/// Returns the number of the agent on a host, if there is one.
+pub fn agent_number(host: &str) -> Option<usize> {
+    host.strip_prefix("agent-")?.parse().ok()
 }
 
 /// Returns the host name of a framework.

@@ -28,6 +28,7 @@ use crate::observer::Observer;
 use crate::operator::Orders;
 use crate::plan::{AgentPlan, FrameworkPlan, MasterPlan, Speech};
 use crate::processes::Processes;
+use crate::scheduler::Site;
 use crate::seams::{Seams, Tap};
 use crate::storage::Storage;
 use crate::timing::Timing;
@@ -50,6 +51,8 @@ pub struct Scene {
     /// The ensemble that elects the leader, if there is one.
     pub zookeeper: Option<Ensemble>,
     pub orders: Orders,
+    /// The schedulers and their tasks, in a cluster that has them instead of frameworks.
+    pub site: Option<Site>,
 }
 
 /// Numbers the lives of all hosts, and provides a random seed for each.
@@ -72,7 +75,7 @@ impl Lives {
 
 impl Scene {
     /// Creates a simulated environment for a process.
-    fn world(&self, host: &str) -> World {
+    pub fn world(&self, host: &str) -> World {
         self.world_of_life(self.lives.begin(), host)
     }
 
@@ -93,16 +96,20 @@ impl Scene {
         World::simulated(life, now).with_clock_steps(self.timing.clock_steps(host))
     }
 
-    /// Returns a client of the ensemble that elects the leader, if there is one.
-    fn zookeeper(&self, host: &str) -> Option<Arc<dyn ZooKeeper>> {
+    /// Returns a client of the ensemble, if there is one. Its paths are below `root`.
+    pub fn zookeeper(&self, host: &str, root: &'static str) -> Option<Arc<dyn ZooKeeper>> {
         let client = self.zookeeper.as_ref()?.client(host);
         let seams = self.seams.clone();
-        Some(Arc::new(WatchedClient { client, seams }))
+        Some(Arc::new(WatchedClient {
+            client,
+            root,
+            seams,
+        }))
     }
 
     /// Returns the detector with which a host finds the leading master.
-    fn detector(&self, host: &str) -> Arc<dyn Detector> {
-        match self.zookeeper(host) {
+    pub fn detector(&self, host: &str) -> Arc<dyn Detector> {
+        match self.zookeeper(host, "") {
             Some(zookeeper) => Arc::new(ZooKeeperDetector::new(zookeeper)),
             None => Arc::new(FixedDetector::at("master-0:5050").expect("this is an address")),
         }
@@ -118,7 +125,7 @@ pub struct MasterDisk {
     pub copy: MemoryStore,
 }
 
-fn load(program: &Program, args: &[String]) -> Flags {
+pub fn load(program: &Program, args: &[String]) -> Flags {
     let none: [(String, String); 0] = [];
     let args = args.iter().cloned();
     match program.load(args, none) {
@@ -128,7 +135,7 @@ fn load(program: &Program, args: &[String]) -> Flags {
 }
 
 /// Returns shorter timeouts than real daemons have, to shorten the simulation.
-fn limits() -> Limits {
+pub fn limits() -> Limits {
     Limits {
         peer_silence: Duration::from_secs(20),
         ..Limits::default()
@@ -136,7 +143,7 @@ fn limits() -> Limits {
 }
 
 /// Returns the flags for a daemon's address and folder.
-fn place(host: &str, port: u16) -> Vec<String> {
+pub fn place(host: &str, port: u16) -> Vec<String> {
     vec![
         "--ip=0.0.0.0".to_owned(),
         format!("--advertise_ip={}", turmoil::lookup(host)),
@@ -172,7 +179,7 @@ pub async fn run_master(
         shown: flags.shown(),
         limits: limits(),
     };
-    let ports = match scene.zookeeper(&host) {
+    let ports = match scene.zookeeper(&host, "") {
         Some(zookeeper) => {
             let copy = RegistryCopy::new(disk.copy, "/sim/registry_copy");
             master::Ports::shared(zookeeper, &"zk://zookeeper:2181/mesos".parse()?, copy)
@@ -197,19 +204,21 @@ pub async fn run_master(
 /// executors go on.
 pub async fn run_agent(
     number: usize,
-    plan: AgentPlan,
+    mut plan: AgentPlan,
     checkpoints: Disk,
     volumes: Volumes,
     scene: Scene,
 ) -> turmoil::Result {
     let host = faults::agent(number);
     scene.observer.note(Event::Started(host.clone()));
+    plan.mem -= scene.site.as_ref().map_or(0, |it| it.lost_memory(number));
     let executors = Node::offline(scene.world(&host));
     let (launches, mut launched) = mpsc::unbounded_channel();
     let containerizer =
         executor::containerizer(executors.clone(), scene.observer.clone(), launches);
     let machine = AgentMachine {
         number,
+        boot_id: plan.has_boot_id.then(|| scene.lives.begin().to_string()),
         plan,
         checkpoints,
         volumes,
@@ -230,8 +239,9 @@ pub async fn run_agent(
                         ended?;
                         break;
                     }
-                    Some(launch) = launched.recv() => {
-                        executor::start(number, launch, &machine.executors, &scene);
+                    Some(launch) = launched.recv() => match &scene.site {
+                        Some(site) => site.start_executor(number, launch, &machine.executors, &scene),
+                        None => executor::start(number, launch, &machine.executors, &scene),
                     }
                 }
             }
@@ -246,6 +256,7 @@ pub async fn run_agent(
 /// The parts of an agent's machine that outlive its process.
 struct AgentMachine {
     number: usize,
+    boot_id: Option<String>,
     plan: AgentPlan,
     checkpoints: Disk,
     volumes: Volumes,
@@ -267,9 +278,11 @@ impl AgentMachine {
                 self.plan.shutdown_grace.as_millis()
             ),
         ]);
+        args.extend(self.plan.zone.map(|it| format!("--attributes=zone:{it}")));
         let flags = load(&agent::PROGRAM, &args);
         let mut options = agent::Options::read(&flags, |_| None, &agent::Machine::default())?;
         options.core.command_executor = Ok(PathBuf::from("/sim/mesos-executor"));
+        options.core.boot_id.clone_from(&self.boot_id);
         let ports = agent::Ports {
             containerizer: Arc::new(self.containerizer.clone()),
             detector: scene.detector(&host),

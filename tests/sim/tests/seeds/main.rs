@@ -9,6 +9,7 @@ mod executor;
 mod faults;
 mod framework;
 mod hosts;
+mod kit;
 mod ledger;
 mod observer;
 mod operations;
@@ -16,6 +17,7 @@ mod operator;
 mod plan;
 mod processes;
 mod scenarios;
+mod scheduler;
 mod seams;
 mod storage;
 mod timing;
@@ -28,6 +30,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use cluster::Outcome;
 use observer::Hardships;
 use plan::Plan;
 use seams::Seams;
@@ -88,8 +91,8 @@ const TEAMWORK: [&str; 21] = [
     "UPDATE_WEIGHTS",
     "VolumeDeleted",
 ];
-/// Maximum number of failures before a run stops.
-const MAX_FAILURES: usize = 10;
+/// Default number of failures at which a run stops. `SIM_MAX_FAILURES` overrides it.
+const MAX_FAILURES: u64 = 10;
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
@@ -131,22 +134,24 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Runs seeds. Prints how to repeat those that fail.
-fn run(seeds: std::ops::Range<u64>) {
+/// Runs the seeds that the environment names, and checks that the `expected` hardships occur.
+/// Prints how to repeat a seed that fails with the test `one`.
+fn run(simulate: fn(u64) -> Outcome, one: &str, expected: &[&[&str]]) {
+    start_logging();
     let began = Instant::now();
-    let seeds: Vec<_> = seeds.collect();
+    let first = variable("SIM_FIRST").unwrap_or(0);
+    let seeds = Vec::from_iter(first..first + variable("SIM_SEEDS").unwrap_or(SEEDS));
+    let max_failures = variable("SIM_MAX_FAILURES").unwrap_or(MAX_FAILURES);
     let failures = Mutex::new(Vec::new());
     let hardships = Mutex::new(Hardships::new());
     let times = in_parallel(&seeds, |seed| {
-        if failures.lock().unwrap().len() >= MAX_FAILURES {
+        if failures.lock().unwrap().len() as u64 >= max_failures {
             return Duration::ZERO;
         }
-        let plan = Plan::new(*seed);
-        let outcome = cluster::run(&plan, Seams::default(), false);
+        let outcome = simulate(*seed);
         if let Some(first) = outcome.violations.first() {
             let text = format!(
-                "seed {seed}, {:?}: {first}\n    SIM_SEED={seed} cargo sim -- --exact one --nocapture",
-                plan.size
+                "seed {seed}: {first}\n    SIM_SEED={seed} cargo sim -- --exact {one} --nocapture"
             );
             println!("{text}");
             failures.lock().unwrap().push(text);
@@ -169,19 +174,16 @@ fn run(seeds: std::ops::Range<u64>) {
     println!("{hardships:?}");
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     if done >= SEEDS as usize {
-        let missing = HARDSHIPS
-            .iter()
-            .chain(&TEAMWORK)
-            .find(|kind| !hardships.contains_key(**kind));
-        assert_eq!(missing, None, "this never went wrong");
+        let mut missing = expected.concat();
+        missing.retain(|kind| !hardships.contains_key(*kind));
+        assert!(missing.is_empty(), "these never occurred: {missing:?}");
     }
 }
 
 #[test]
 fn seeds() {
-    start_logging();
-    let first = variable("SIM_FIRST").unwrap_or(0);
-    run(first..first + variable("SIM_SEEDS").unwrap_or(SEEDS));
+    let simulate = |seed| cluster::run(&Plan::new(seed), Seams::default(), false);
+    run(simulate, "one", &[&HARDSHIPS, &TEAMWORK]);
 }
 
 #[test]

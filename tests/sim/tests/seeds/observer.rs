@@ -7,11 +7,13 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use messages::internal::StatusUpdateAcknowledgementMessage;
 use zookeeper::model::Ensemble;
 
 use crate::auditor::{Auditor, Sight};
 use crate::events::Event;
 use crate::plan::Plan;
+use crate::scheduler::Rules;
 use crate::seams::Tap;
 use runtime::Mail;
 
@@ -40,6 +42,8 @@ struct Inner {
     lines: u64,
     tells: bool,
     auditor: Auditor,
+    /// The invariants of the scheduler, in a cluster that has one.
+    rules: Option<Rules>,
     /// Number of faults and disruptions by kind.
     hardships: Hardships,
 }
@@ -58,6 +62,7 @@ impl Observer {
             lines: 0,
             tells,
             auditor: Auditor::new(plan, zookeeper),
+            rules: None,
             hardships: Hardships::new(),
         })))
     }
@@ -87,12 +92,17 @@ impl Observer {
     /// Records an event.
     pub fn note(&self, event: Event) {
         let now = self.now();
-        let mut inner = self.inner();
-        inner.line(now, format_args!("{event:?}"));
-        if let Some(kind) = event.hardship() {
-            *inner.hardships.entry(kind).or_default() += 1;
-        }
-        inner.auditor.event(now, &event);
+        self.inner().note(now, &event);
+    }
+
+    /// Checks the rules of a scheduler from now on.
+    pub fn add_rules(&self, rules: Rules) {
+        self.inner().rules = Some(rules);
+    }
+
+    /// Calls `read` with the rules of the scheduler.
+    pub fn with_rules<T>(&self, read: impl FnOnce(&mut Rules) -> T) -> T {
+        read(self.inner().rules.as_mut().expect("there is a scheduler"))
     }
 
     /// Records a message in transit.
@@ -105,6 +115,15 @@ impl Observer {
         if inner.tells {
             println!("{:>8.3} {from} to {to}: {name}", now.as_secs_f64());
         }
+        if let Some(rules) = &inner.rules {
+            // Only simulated frameworks tell the auditor what they acknowledge.
+            if message.is::<StatusUpdateAcknowledgementMessage>() {
+                return;
+            }
+            for event in rules.events_in(message) {
+                inner.note(now, &event);
+            }
+        }
         inner.auditor.mail(now, tap, mail, message);
     }
 
@@ -114,6 +133,10 @@ impl Observer {
         let now = inner.now;
         if let Some(line) = inner.auditor.look(now, sight) {
             inner.line(now, format_args!("{line}"));
+        }
+        let broken = inner.rules.as_mut().map(|it| it.look(now, sight));
+        for (rule, text) in broken.into_iter().flatten() {
+            inner.auditor.complain(now, rule, text);
         }
     }
 
@@ -158,6 +181,18 @@ impl Observer {
 }
 
 impl Inner {
+    fn note(&mut self, now: Duration, event: &Event) {
+        self.line(now, format_args!("{event:?}"));
+        if let Some(kind) = event.hardship() {
+            *self.hardships.entry(kind).or_default() += 1;
+        }
+        self.auditor.event(now, event);
+        let broken = self.rules.as_mut().map(|it| it.event(now, event));
+        for (rule, text) in broken.into_iter().flatten() {
+            self.auditor.complain(now, rule, text);
+        }
+    }
+
     fn line(&mut self, now: Duration, text: fmt::Arguments<'_>) {
         self.lines += 1;
         now.hash(&mut self.hash);

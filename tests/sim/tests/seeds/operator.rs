@@ -60,7 +60,7 @@ pub async fn run(masters: usize, orders: Orders, observer: Observer) -> turmoil:
 }
 
 /// Sends a call once. Returns the status code of the response, if there is one in time.
-async fn post(master: usize, body: String) -> Option<u16> {
+pub async fn post(master: usize, body: String) -> Option<u16> {
     let status = timeout(EVENT_TIMEOUT, exchange(master, body)).await;
     status.ok()?.ok()?
 }

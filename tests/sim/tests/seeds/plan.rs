@@ -18,7 +18,6 @@ const FOR_EVER: Duration = Duration::from_secs(100_000);
 #[derive(Debug, Clone)]
 pub struct Plan {
     pub seed: u64,
-    pub size: Size,
     /// Number of masters.
     pub masters: usize,
     pub master: MasterPlan,
@@ -28,6 +27,8 @@ pub struct Plan {
     pub frameworks: Vec<FrameworkPlan>,
     /// Maximum latency of a segment without faults.
     pub latency: Duration,
+    /// Time step of the simulator. Each host runs alone within a step.
+    pub tick: Duration,
     /// Time when the last fault ends.
     pub quiet_from: Duration,
     pub faults: Vec<Fault>,
@@ -71,12 +72,19 @@ pub struct AgentPlan {
     pub cpus: u32,
     pub mem: u32,
     pub shutdown_grace: Duration,
+    /// Ranges of its ports.
+    pub ports: &'static str,
+    /// Its attribute `zone`.
+    pub zone: Option<&'static str>,
+    /// Whether the machine has a boot ID, by which the agent notices a reboot.
+    pub has_boot_id: bool,
 }
 
 impl AgentPlan {
     /// Returns the value of the agent's `--resources` flag.
     pub fn resources(&self) -> String {
-        format!("cpus:{};mem:{};disk:1000;ports:[]", self.cpus, self.mem)
+        let (cpus, mem, ports) = (self.cpus, self.mem, self.ports);
+        format!("cpus:{cpus};mem:{mem};disk:1000;ports:[{ports}]")
     }
 }
 
@@ -234,7 +242,7 @@ pub fn millis(rng: &mut StdRng, from: u64, to: u64) -> Duration {
     Duration::from_millis(rng.random_range(from..=to))
 }
 
-fn choose<T: Clone>(rng: &mut StdRng, of: &[T]) -> T {
+pub fn choose<T: Clone>(rng: &mut StdRng, of: &[T]) -> T {
     of[rng.random_range(0..of.len())].clone()
 }
 
@@ -277,13 +285,13 @@ impl Plan {
         let faults = faults::draw(rng, &members, quiet_from);
         Self {
             seed,
-            size,
             masters,
             master,
             zookeeper,
             agents,
             frameworks,
             latency,
+            tick: Duration::from_millis(20),
             quiet_from,
             faults,
             has_teams: false,
@@ -314,6 +322,9 @@ fn agent(rng: &mut StdRng) -> AgentPlan {
         cpus: rng.random_range(1..=8),
         mem: rng.random_range(2..=16) * 128,
         shutdown_grace: millis(rng, 500, 5_000),
+        ports: "",
+        zone: None,
+        has_boot_id: false,
     }
 }
 

@@ -10,9 +10,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use agent_core::checkpoint::Changes;
 use messages::v1::{Offer, TaskInfo, TaskStatus};
 use runtime::{Mail, MessageFilter};
+use scheduler_core::records::Write;
+use serde_json::Value;
 use zookeeper::Version;
 
 use crate::observer::Observer;
+use crate::scheduler::Request;
 
 /// A message or action that a bug can change.
 pub enum Seam<'a> {
@@ -44,6 +47,12 @@ pub enum Seam<'a> {
     Watch,
     /// Notice that the connection to ZooKeeper was lost during a write.
     LostResponse,
+    /// A request of the operator to a scheduler.
+    Request(&'a mut Request),
+    /// The status of a service or job that a scheduler tells the operator.
+    Status(&'a mut Value),
+    /// Records that a scheduler stores.
+    Records(&'a mut Vec<Write>),
 }
 
 /// Whether a message is delivered or dropped.

@@ -1,6 +1,7 @@
 //! Handles to the running daemons, for use outside of their hosts.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use containerizer::fake::FakeContainerizer;
 use master_core::Snapshot;
@@ -10,6 +11,7 @@ use crate::executor;
 use crate::faults;
 use crate::observer::Observer;
 use crate::operator::Orders;
+use crate::scheduler::Site;
 
 /// The running daemons. Clones share the handles.
 #[derive(Clone)]
@@ -135,12 +137,23 @@ pub struct Machines<'a> {
     pub visible: &'a Visible,
     pub observer: &'a Observer,
     pub orders: &'a Orders,
+    pub site: Option<&'a Site>,
 }
 
 impl faults::Daemons for Machines<'_> {
     fn leader(&self) -> String {
         let leader = self.visible.leader();
         faults::master(leader.map_or(0, |leader| leader.number))
+    }
+
+    fn leading_scheduler(&self) -> String {
+        faults::framework(self.site.and_then(Site::leader).unwrap_or(0))
+    }
+
+    fn begin(&self, kind: &faults::Kind, lasts: Duration) {
+        if let Some(site) = self.site {
+            site.begin(kind, lasts, self.observer);
+        }
     }
 
     fn kill_one(&self, agent: usize) {

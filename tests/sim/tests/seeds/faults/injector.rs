@@ -7,7 +7,7 @@ use std::time::Duration;
 use turmoil::Sim;
 use zookeeper::model::Ensemble;
 
-use super::{Fault, Kind};
+use super::{Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
 use crate::events::Event;
 use crate::observer::Observer;
 use crate::processes::Processes;
@@ -47,6 +47,10 @@ pub struct Injector {
 pub trait Daemons {
     /// Returns the host of the leading master, or of another one if there is none.
     fn leader(&self) -> String;
+    /// Does the same for schedulers.
+    fn leading_scheduler(&self) -> String;
+    /// Tells of a fault that begins, for its effects on tasks.
+    fn begin(&self, kind: &Kind, lasts: Duration);
     /// Kills one of the agent's containers, if it has any.
     fn kill_one(&self, agent: usize);
     fn fail_next_launch(&self, agent: usize);
@@ -112,25 +116,32 @@ impl Injector {
 
     fn begin(&mut self, sim: &mut Sim<'_>, fault: Fault, daemons: &impl Daemons) {
         let Fault { at, lasts, kind } = fault;
-        let kind = kind.with_leader(&daemons.leader());
+        let kind = kind
+            .with_leader(LEADER, &daemons.leader())
+            .with_leader(LEADING_SCHEDULER, &daemons.leading_scheduler());
         let is_down = |host: &String| self.down.contains_key(host);
         // There can be only one fault of a link or process at a time.
         let subject = kind.subject();
         let mut active = self.on.iter().map(|(_, other)| other.subject());
         let is_impossible = match &kind {
-            Kind::Crash(host) | Kind::PowerLoss(host) | Kind::Pause(host) if is_down(host) => true,
+            Kind::Crash(host) | Kind::PowerLoss(host) | Kind::NewId(host) | Kind::Pause(host)
+                if is_down(host) =>
+            {
+                true
+            }
             _ => subject.is_some() && active.any(|other| other == subject),
         };
         if is_impossible {
             return;
         }
         self.observer.note(Event::Fault(format!("{kind:?}")));
+        daemons.begin(&kind, lasts);
         match &kind {
             Kind::Crash(host) if self.processes.set_running(host, false) => {
                 self.down.insert(host.clone(), at + lasts);
             }
             Kind::Crash(host) => self.crash(sim, host, at + lasts),
-            Kind::PowerLoss(host) => {
+            Kind::PowerLoss(host) | Kind::NewId(host) => {
                 // Also drop the segments in transit, and those that the host sends while it stops.
                 let cut = self.healthy_links(host);
                 for other in &cut {
@@ -158,6 +169,21 @@ impl Injector {
             }
             Kind::CutOff(host) => self.zookeeper.set_reachable(host, false),
             Kind::NoQuorum => self.zookeeper.set_quorum(false),
+            Kind::CutFromAgents(host, cut) | Kind::CutFromMasters(host, cut) => {
+                let side = match kind {
+                    Kind::CutFromAgents(..) => "agent",
+                    _ => "master",
+                };
+                let others = self.hosts.iter().map(|it| it.name.clone());
+                for other in Vec::from_iter(others.filter(|it| it.starts_with(side))) {
+                    let kind = match cut {
+                        Cut::Hold => Kind::Hold(host.clone(), other),
+                        Cut::Lose => Kind::Lose(host.clone(), other),
+                    };
+                    self.begin(sim, Fault { at, lasts, kind }, daemons);
+                }
+            }
+            Kind::Hiccup(_) | Kind::Sickness(_) | Kind::BrokenAgent(_) => {}
         }
         if kind.subject().is_some() {
             self.on.push((at + lasts, kind));
@@ -188,6 +214,12 @@ impl Injector {
     fn resume(&self, host: &str) {
         self.timing.resume(host);
         self.zookeeper.set_paused(host, false);
+    }
+
+    /// Returns whether a daemon is down, or a fault may hold up what daemons tell each other.
+    pub fn is_disturbing(&self) -> bool {
+        let disturbs = |(_, kind): &(Duration, Kind)| !matches!(kind, Kind::BrokenAgent(_));
+        !self.down.is_empty() || self.on.iter().any(disturbs)
     }
 
     pub fn hosts(&self) -> &[Host] {

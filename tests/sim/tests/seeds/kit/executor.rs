@@ -1,6 +1,6 @@
 //! An executor whose tasks only wait.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex};
@@ -13,17 +13,13 @@ use messages::v1::{KillPolicy, TaskGroupInfo, TaskId, TaskInfo, TaskState, TaskS
 use model::ids::ContainerId;
 use runtime::{Actor, Context, Declaration, Placement};
 
-use crate::cluster::Launched;
+use super::cluster::Launched;
 
 /// The record of all executors of a simulation.
 #[derive(Debug, Default)]
-pub(crate) struct Observed {
-    /// Number of started tasks by command.
-    pub(crate) starts: BTreeMap<String, u32>,
+pub struct Observed {
     /// Number of completed runs by command.
-    pub(crate) ends: BTreeMap<String, u32>,
-    /// The IDs of the tasks that run.
-    pub(crate) running: BTreeSet<String>,
+    pub ends: BTreeMap<String, u32>,
 }
 
 /// An executor with a single task, whose command is its duration in seconds.
@@ -42,14 +38,6 @@ impl Executor {
             task_id: task.task_id.clone(),
             state: state.into(),
             ..TaskStatus::default()
-        };
-        let (id, running) = (
-            &task.task_id.value,
-            &mut self.observed.lock().unwrap().running,
-        );
-        match state {
-            TaskState::TaskRunning => running.insert(id.clone()),
-            _ => running.remove(id),
         };
         self.driver.update(status, context).unwrap();
     }
@@ -78,13 +66,6 @@ impl ExecutorActor for Executor {
     fn launch(&mut self, task: TaskInfo, context: &mut Context<'_, Self>) {
         let command = task.command.clone().unwrap().value.unwrap();
         let seconds: u64 = command.split(' ').next_back().unwrap().parse().unwrap();
-        *self
-            .observed
-            .lock()
-            .unwrap()
-            .starts
-            .entry(command.clone())
-            .or_default() += 1;
         self.task = Some(task);
         self.say(TaskState::TaskRunning, context);
         context.after(Duration::from_secs(seconds), move |executor, context| {
@@ -119,7 +100,7 @@ impl ExecutorActor for Executor {
     }
 }
 
-pub(crate) fn start(launched: Launched, observed: Arc<Mutex<Observed>>) {
+pub fn start(launched: Launched, observed: Arc<Mutex<Observed>>) {
     let Launched {
         environment,
         container,

@@ -1,5 +1,7 @@
 //! Tests the stores of `mesos-scheduler`.
 
+#![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
+
 use std::future::ready;
 use std::net::TcpListener;
 use std::sync::Arc;

@@ -19,7 +19,7 @@ use runtime::{Actor, Context, Declaration, Placement};
 use serde::{Deserialize, Serialize};
 use zookeeper::detector::FixedDetector;
 
-use crate::cluster::{self, Launched, cluster};
+use super::cluster::{self, Launched, cluster};
 
 const ROUNDS: u32 = 5;
 

@@ -17,9 +17,10 @@ use rand::{RngExt as _, SeedableRng as _};
 use runtime::{Placement, World};
 use zookeeper::detector::FixedDetector;
 
-use crate::cluster::{self, cluster};
-use crate::executor::{Observed, start};
+use super::cluster::{self, cluster};
+use super::executor::{Observed, start};
 
+const SEEDS: u64 = 30;
 const COMMANDS: usize = 30;
 const AGENTS: usize = 2;
 /// Maximum time from the last crash until all commands are done.
@@ -128,8 +129,7 @@ fn advance(sim: &mut turmoil::Sim<'_>, millis: u64, done: &OnceLock<Commands>) {
 
 #[test]
 fn all_commands_complete_despite_crashes() {
-    let seeds = std::env::var("SIM_SEEDS").map_or(30, |text| text.parse().unwrap());
-    for seed in 0..seeds {
+    for seed in 0..SEEDS {
         run(seed);
     }
 }

@@ -6,28 +6,28 @@ use std::time::{Duration, SystemTime};
 
 use actors::executor_driver::ExecutorEnvironment;
 use containerizer::fake::{ContainerEvent, FakeContainerizer};
-use daemon::flags::{Flags, Loaded, Program};
+use daemon::flags::{Flags, Program};
 use master::registrar::MemoryLog;
 use model::ids::ContainerId;
 use runtime::{Limits, Node, NodeConfig, World};
 use turmoil::Sim;
 
-/// Time of the wall clock at the start of a simulation.
-const EPOCH: Duration = Duration::from_secs(1_795_000_000);
+use crate::cluster::EPOCH;
+use crate::hosts;
 
 /// A launched container. The test must start an executor on `node` with the container's ID as its
 /// name, and report its exit to `fake`.
-pub(crate) struct Launched {
-    pub(crate) environment: ExecutorEnvironment,
-    pub(crate) container: ContainerId,
-    pub(crate) fake: FakeContainerizer,
-    pub(crate) node: Node,
+pub struct Launched {
+    pub environment: ExecutorEnvironment,
+    pub container: ContainerId,
+    pub fake: FakeContainerizer,
+    pub node: Node,
 }
 
 type Launch = Arc<dyn Fn(Launched) + Send + Sync>;
 
 /// Creates a simulation with a master and agents with 2 CPUs each.
-pub(crate) fn cluster(seed: u64, agents: usize, launch: Launch) -> (Sim<'static>, Seeds) {
+pub fn cluster(seed: u64, agents: usize, launch: Launch) -> (Sim<'static>, Seeds) {
     let mut sim = turmoil::Builder::new()
         .rng_seed(seed)
         .epoch(SystemTime::UNIX_EPOCH + EPOCH)
@@ -51,7 +51,7 @@ pub(crate) fn cluster(seed: u64, agents: usize, launch: Launch) -> (Sim<'static>
 }
 
 /// Starts a node for frameworks or executors. It has a port, which libprocess needs.
-pub(crate) async fn node(host: &str, world: World) -> Result<Node, runtime::NodeError> {
+pub async fn node(host: &str, world: World) -> Result<Node, runtime::NodeError> {
     let mut config = NodeConfig::new(([0, 0, 0, 0], 7000).into());
     config.advertise = Some((turmoil::lookup(host), 7000).into());
     config.world = world;
@@ -81,31 +81,20 @@ fn containerizer(node: Node, launch: Launch) -> FakeContainerizer {
 
 /// Provides a different random seed for each life of each host.
 #[derive(Clone)]
-pub(crate) struct Seeds(Arc<Mutex<u64>>);
+pub struct Seeds(Arc<Mutex<u64>>);
 
 impl Seeds {
-    pub(crate) fn world(&self) -> World {
+    pub fn world(&self) -> World {
         let mut next = self.0.lock().unwrap();
         *next = next.wrapping_add(1);
         World::simulated(*next, turmoil::since_epoch().unwrap_or(EPOCH))
     }
 }
 
-pub(crate) fn load(program: &Program, host: &str, port: u16, more: &[&str]) -> Flags {
-    let place = [
-        "--ip=0.0.0.0".to_owned(),
-        format!("--advertise_ip={}", turmoil::lookup(host)),
-        format!("--hostname={host}"),
-        format!("--port={port}"),
-        "--work_dir=/sim".to_owned(),
-    ];
-    let args = place
-        .into_iter()
-        .chain(more.iter().map(|&flag| flag.to_owned()));
-    match program.load(args, []) {
-        Ok(Loaded::Run(flags)) => flags,
-        other => panic!("the flags are good: {other:?}"),
-    }
+fn load(program: &Program, host: &str, port: u16, more: &[&str]) -> Flags {
+    let mut args = hosts::place(host, port);
+    args.extend(more.iter().map(|&flag| flag.to_owned()));
+    hosts::load(program, &args)
 }
 
 async fn run_master(log: MemoryLog, world: World) -> turmoil::Result {

@@ -1,0 +1,169 @@
+//! The events that only a cluster with schedulers has, and how they are read from messages.
+
+use std::time::Duration;
+
+use messages::v1::{Resource, TaskInfo};
+use model::Resources;
+use model::ids::{AgentId, TaskId};
+
+use super::workloads::{PERIOD, Program, Settings};
+use crate::faults;
+
+#[derive(Debug, Clone)]
+#[allow(dead_code)] // Some fields are only for the trace.
+pub enum Fact {
+    /// The operator sends a request that changes these workloads.
+    Asked(Vec<(usize, Change)>),
+    /// The scheduler has answered the operator's last request, or may have carried it out.
+    Answered {
+        /// The name of the operator's action.
+        action: &'static str,
+        is_accepted: bool,
+        /// The number of the run that it has made due.
+        run: Option<u64>,
+    },
+    /// The operator wants the instances off an agent.
+    Draining(usize),
+    /// The scheduler has answered that no instance is left to move off an agent.
+    Evacuated(usize),
+    /// The scheduler has stored a version with another program.
+    Defined(Program),
+    /// The master has passed a launch on.
+    Sent(Launch),
+    /// The master has passed the first kill of a task on.
+    KillSent(TaskId),
+    /// An agent has reported that it received a task that has not started.
+    Arrived(TaskId),
+    /// An agent has reported the end of a task that has not started.
+    NeverStarts(TaskId),
+    /// The master gives up waiting for an agent.
+    Unreachable(AgentId),
+    MarkedGone(AgentId),
+    /// A task has begun to serve its clients.
+    Serves(TaskId),
+    /// The scheduler has checked a task.
+    Probed(TaskId),
+    /// A task that serves has failed one check.
+    FailedCheck(TaskId),
+    /// A task fails all further checks.
+    Sickened(TaskId),
+    /// A task has failed because its agent is broken.
+    FailedLaunch(TaskId),
+    /// A write has ended the leading scheduler.
+    FailedWrite,
+    /// An agent's machine has lost its power.
+    PowerLost(usize),
+    /// An agent's machine stands still.
+    Frozen(usize),
+    /// All launches fail on an agent for a time.
+    Broken(usize, Duration),
+    /// The wall clock of a scheduler has stepped.
+    ClockStepped,
+    /// A daemon may not know what happens.
+    Disturbed,
+}
+
+/// What a request asks of one workload.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Change {
+    /// A definition, and the program of the same request that it waits for.
+    Define(Settings, Option<Program>),
+    Scale(u32),
+    Rollback,
+    Trigger,
+    Remove,
+    Retire,
+    /// The deletion of the volume with this ID.
+    Destroy(String),
+}
+
+/// The launch of an instance.
+#[derive(Debug, Clone)]
+pub struct Launch {
+    /// Its task, or the first one of a pod.
+    pub task: TaskId,
+    pub sidecars: Vec<TaskId>,
+    pub program: Program,
+    pub agent: usize,
+    pub agent_id: AgentId,
+    pub volume: Option<String>,
+    /// Whether its CPUs and memory are reserved.
+    pub is_reserved: bool,
+    pub run: Option<Run>,
+}
+
+/// A run of a job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Run {
+    /// The time on the wall clock for which it is due, in milliseconds.
+    pub due: u64,
+    pub number: u64,
+}
+
+impl Run {
+    /// Returns whether it is due at a time of a schedule. One that was triggered almost never is.
+    pub const fn is_scheduled(self) -> bool {
+        self.due.is_multiple_of(PERIOD.as_secs() * 1000)
+    }
+}
+
+impl Fact {
+    /// Returns the kind of fault or action, if this fact is one.
+    pub const fn hardship(&self) -> Option<&'static str> {
+        Some(match self {
+            Self::Answered {
+                action,
+                is_accepted: true,
+                ..
+            } => action,
+            Self::Unreachable(_) => "Unreachable",
+            Self::FailedCheck(_) => "FailedCheck",
+            Self::Sickened(_) => "Sickened",
+            Self::FailedLaunch(_) => "FailedLaunch",
+            Self::FailedWrite => "FailedWrite",
+            _ => return None,
+        })
+    }
+}
+
+/// Returns a variable of a task.
+pub fn variable<'a>(task: &'a TaskInfo, name: &str) -> Option<&'a str> {
+    let variables = &task.command.as_ref()?.environment.as_ref()?.variables;
+    Some(variables.iter().find(|it| it.name == name)?.value())
+}
+
+pub fn program(task: &TaskInfo) -> Option<Program> {
+    Program::find(task.command.as_ref()?.value())
+}
+
+/// Returns the ID of the volume that a resource is.
+pub fn volume_id(resource: &Resource) -> Option<String> {
+    Some(resource.disk.as_ref()?.persistence.as_ref()?.id.clone())
+}
+
+impl Launch {
+    /// Describes the launch of a task or a group of tasks.
+    pub fn of(tasks: &[TaskInfo]) -> Option<Self> {
+        let (task, sidecars) = tasks.split_first()?;
+        let resources = Resources::from_proto_lossy(&task.resources);
+        let mut needs = resources
+            .iter()
+            .filter(|it| ["cpus", "mem"].contains(&it.name()));
+        let run = || {
+            Some(Run {
+                due: variable(task, "CHRONOS_JOB_RUN_TIME")?.parse().ok()?,
+                number: task.task_id.value.rsplit(':').next()?.parse().ok()?,
+            })
+        };
+        Some(Self {
+            task: (&task.task_id).into(),
+            sidecars: sidecars.iter().map(|it| (&it.task_id).into()).collect(),
+            program: program(task)?,
+            agent: faults::agent_number(variable(task, "HOST")?)?,
+            agent_id: (&task.agent_id).into(),
+            volume: task.resources.iter().find_map(volume_id),
+            is_reserved: needs.all(|it| !it.is_unreserved()),
+            run: run(),
+        })
+    }
+}

@@ -1,0 +1,453 @@
+//! Draws a simulation from its seed: the cluster, the workloads, the operator's work and the faults.
+
+use std::fmt;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use zookeeper::model::Settings;
+
+use super::workloads::{Checks, Flaw, Form, Job, Layout, Service, Trigger, Workload};
+use crate::faults::{self, Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
+use crate::plan::{AgentPlan, Chore, Members, choose, millis};
+
+/// Time by which the first deployment has usually ended, in milliseconds. Most faults and changes
+/// come later.
+const DEPLOYED: u64 = 12_000;
+/// Duration of a fault that only ends when the cluster is healed.
+const LASTING: Duration = Duration::from_secs(86_400);
+/// CPUs of each agent.
+const CPUS: u32 = 4;
+
+/// Setup of a simulation.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// The masters, the agents and all faults. The schedulers have the hosts of frameworks.
+    pub cluster: crate::plan::Plan,
+    pub schedulers: usize,
+    /// Maximum duration of a write to the store of a single scheduler, in milliseconds.
+    pub write_millis: u64,
+    /// Numbers of the writes that end the leader, each with whether the write has an effect.
+    pub fatal_writes: Vec<(u32, bool)>,
+    pub workloads: Vec<Workload>,
+    /// The operator's work, with the times when it is due.
+    pub actions: Vec<(Duration, Action)>,
+    /// A trouble that outlasts the other faults.
+    pub lasting: Option<Lasting>,
+}
+
+/// Something that the operator does. Workloads and agents are identified by their numbers.
+#[derive(Debug, Clone)]
+pub enum Action {
+    /// Deploys new programs in one request. A workload that doesn't exist gets the count.
+    Deploy(Vec<(usize, Flaw, u32)>),
+    /// Deploys the last definition again.
+    DeployAgain(usize),
+    /// Deploys a larger volume.
+    Grow(usize),
+    Scale(usize, u32),
+    Rollback(usize),
+    PauseJob(usize),
+    ResumeJob(usize),
+    Trigger(usize),
+    /// Deletes a workload with its volumes.
+    Remove(usize),
+    /// Updates a service's group to have no services, which leaves the volumes.
+    Retire(usize),
+    /// Deletes the volumes that a retired service has left.
+    DestroyLeft(usize),
+    /// Deploys the filler with this count.
+    Fill(usize, u32),
+    /// Moves the instances off an agent, drains it, and reactivates it after a while.
+    Drain(usize, Duration),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lasting {
+    FullCluster,
+    BrokenAgent,
+    DeadZone,
+}
+
+impl Plan {
+    pub fn new(seed: u64) -> Self {
+        let rng = &mut StdRng::seed_from_u64(seed ^ 0x5c4e_d000_0000_0000);
+        let cluster = cluster(seed, rng);
+        let mut plan = Self {
+            schedulers: match cluster.zookeeper {
+                Some(_) => choose(rng, &[1, 2, 2, 3]),
+                None => 1,
+            },
+            write_millis: choose(rng, &[0, 20, 300]),
+            fatal_writes: Vec::new(),
+            workloads: workloads(rng),
+            actions: Vec::new(),
+            lasting: None,
+            cluster,
+        };
+        plan.add_actions(rng);
+        plan.add_faults_of_tasks(rng);
+        // Without these, the scheduler knows all that happens, and stricter rules apply.
+        if rng.random_bool(0.6) {
+            plan.add_faults_of_daemons(rng);
+        }
+        if rng.random_bool(0.25) {
+            plan.add_lasting_trouble(rng);
+        }
+        plan.actions.sort_by_key(|(at, _)| *at);
+        plan.cluster.chores.sort_by_key(|(at, _)| *at);
+        plan.cluster.faults.sort_by_key(|fault| fault.at);
+        plan
+    }
+
+    fn end_millis(&self) -> u64 {
+        u64::try_from(self.cluster.quiet_from.as_millis()).unwrap_or(u64::MAX)
+    }
+
+    fn some_time(&self, rng: &mut StdRng) -> Duration {
+        let from = choose(rng, &[0, DEPLOYED, DEPLOYED, DEPLOYED]);
+        millis(rng, from, self.end_millis())
+    }
+
+    fn some_agent(&self, rng: &mut StdRng) -> usize {
+        rng.random_range(0..self.cluster.agents.len())
+    }
+
+    fn some_count(&self, workload: usize, least: u32, rng: &mut StdRng) -> u32 {
+        let most = match self.workloads[workload].layout() {
+            Some(Layout::Anywhere | Layout::Zones) => 5,
+            Some(Layout::Unique | Layout::Volumes) => 2,
+            _ => return 1,
+        };
+        rng.random_range(least..=most)
+    }
+
+    fn some_deployment(
+        &self,
+        workload: usize,
+        flawed: f64,
+        rng: &mut StdRng,
+    ) -> (usize, Flaw, u32) {
+        let flaw = match self.workloads[workload].checks() {
+            _ if !rng.random_bool(flawed) => Flaw::None,
+            Checks::None => Flaw::Crashes,
+            _ => choose(rng, &[Flaw::Crashes, Flaw::Hangs]),
+        };
+        (workload, flaw, self.some_count(workload, 1, rng))
+    }
+
+    fn add_actions(&mut self, rng: &mut StdRng) {
+        if rng.random_bool(0.2) {
+            // With less than one agent has, the master offers one agent at a time.
+            let quota = Chore::Quota("scheduler", "", "cpus:3.5");
+            self.cluster.chores.push((Duration::ZERO, quota));
+        }
+        let all = (0..self.workloads.len()).map(|it| self.some_deployment(it, 0.03, rng));
+        self.actions = vec![(Duration::ZERO, Action::Deploy(all.collect()))];
+        for _ in 0..rng.random_range(1..=6) {
+            let (mut at, workload) = (
+                self.some_time(rng),
+                rng.random_range(0..self.workloads.len()),
+            );
+            let actions = match &self.workloads[workload] {
+                Workload::Service(service) => self.change_service(workload, service, rng),
+                Workload::Job(_) => self.change_job(workload, rng),
+            };
+            for action in actions {
+                self.actions.push((at, action));
+                at += millis(rng, 0, 12_000);
+            }
+        }
+        let (at, agent) = (self.some_time(rng), self.some_agent(rng));
+        match rng.random_range(0..10) {
+            0 | 1 => self
+                .actions
+                .push((at, Action::Drain(agent, millis(rng, 0, 10_000)))),
+            2 => self.cluster.chores.push((at, Chore::Schedule(agent))),
+            _ => {}
+        }
+    }
+
+    fn change_service(&self, workload: usize, service: &Service, rng: &mut StdRng) -> Vec<Action> {
+        let deploy = |flawed, rng: &mut StdRng| {
+            let all = service.after.into_iter().chain([workload]);
+            Action::Deploy(
+                all.map(|it| self.some_deployment(it, flawed, rng))
+                    .collect(),
+            )
+        };
+        let scale = |rng: &mut StdRng| Action::Scale(workload, self.some_count(workload, 0, rng));
+        let has_count = !matches!(service.layout, Layout::PerAgent | Layout::Singleton);
+        let has_volumes = service.layout == Layout::Volumes;
+        match rng.random_range(0..12) {
+            0..3 if has_count => vec![scale(rng)],
+            3 if has_count => vec![deploy(0.0, rng), scale(rng), Action::Rollback(workload)],
+            4 => vec![Action::Rollback(workload)],
+            5 | 6 if has_volumes => match rng.random_range(0..3) {
+                0 => vec![Action::Grow(workload)],
+                1 => vec![Action::Retire(workload), Action::DestroyLeft(workload)],
+                _ => vec![Action::Retire(workload), deploy(0.0, rng)],
+            },
+            5 => vec![Action::DeployAgain(workload)],
+            7 => vec![Action::Remove(workload)],
+            _ => vec![deploy(0.3, rng)],
+        }
+    }
+
+    fn change_job(&self, workload: usize, rng: &mut StdRng) -> Vec<Action> {
+        let deploy = Action::Deploy(vec![self.some_deployment(workload, 0.7, rng)]);
+        match rng.random_range(0..12) {
+            0..3 => vec![Action::PauseJob(workload), Action::ResumeJob(workload)],
+            3 => vec![Action::DeployAgain(workload)],
+            4..7 => vec![deploy, Action::Trigger(workload)],
+            7 => vec![Action::Remove(workload)],
+            _ => vec![Action::Trigger(workload)],
+        }
+    }
+
+    fn add_fault(&mut self, at: Duration, most: u64, kind: Kind, rng: &mut StdRng) {
+        let lasts = millis(rng, 0, most).min(self.cluster.quiet_from.saturating_sub(at));
+        self.cluster.faults.push(Fault { at, lasts, kind });
+    }
+
+    /// Adds faults that don't keep the scheduler from knowing what happens.
+    fn add_faults_of_tasks(&mut self, rng: &mut StdRng) {
+        for _ in 0..rng.random_range(0..=3) {
+            let (at, agent) = (self.some_time(rng), self.some_agent(rng));
+            let host = faults::agent(agent);
+            let kinds = match rng.random_range(0..8) {
+                0 => vec![Kind::Container(agent)],
+                1 => vec![Kind::Launch(agent)],
+                2 => vec![Kind::Sickness(host)],
+                3 => vec![Kind::BrokenAgent(host)],
+                4 | 5 => {
+                    let hosts = (0..self.cluster.agents.len()).map(faults::agent);
+                    hosts.map(Kind::Hiccup).collect()
+                }
+                _ => {
+                    let seconds = choose(rng, &[-86_400, -3_600, -20, 20, 3_600, 86_400]);
+                    vec![Kind::ClockStep(LEADING_SCHEDULER.to_owned(), seconds)]
+                }
+            };
+            for kind in kinds {
+                self.add_fault(at, 30_000, kind, rng);
+            }
+        }
+    }
+
+    fn add_faults_of_daemons(&mut self, rng: &mut StdRng) {
+        let members = Members {
+            masters: self.cluster.masters,
+            agents: self.cluster.agents.len(),
+            frameworks: self.schedulers,
+            has_zookeeper: self.cluster.zookeeper.is_some(),
+        };
+        if rng.random_bool(0.6) {
+            let from = Duration::from_millis(choose(rng, &[0, DEPLOYED, DEPLOYED]));
+            for mut fault in faults::draw(rng, &members, self.cluster.quiet_from - from) {
+                fault.at += from;
+                self.cluster.faults.push(fault);
+            }
+        }
+        for _ in 0..rng.random_range(0..=2) {
+            let leader = LEADING_SCHEDULER.to_owned();
+            let (agent, cut) = (self.some_agent(rng), choose(rng, &[Cut::Hold, Cut::Lose]));
+            let kind = match rng.random_range(0..12) {
+                0 | 1 => Kind::CutFromAgents(leader, cut),
+                2 => Kind::CutFromMasters(leader, cut),
+                3 | 8 if members.has_zookeeper => Kind::CutOff(leader),
+                9 if members.has_zookeeper => choose(rng, &[Kind::Expire(leader), Kind::NoQuorum]),
+                3 | 8 | 9 => choose(rng, &[Kind::Crash(leader.clone()), Kind::PowerLoss(leader)]),
+                10 => Kind::Pause(leader),
+                4 => Kind::NewId(faults::agent(agent)),
+                5 => Kind::CutFromMasters(faults::agent(agent), cut),
+                6 => Kind::Crash(LEADER.to_owned()),
+                7 => Kind::Gone(agent),
+                _ => Kind::PowerLoss(faults::agent(agent)),
+            };
+            // A fault is most dangerous while something changes.
+            let (action, _) = choose(rng, &self.actions);
+            let times = [self.some_time(rng), action + millis(rng, 0, 3_000)];
+            let at = choose(rng, &times);
+            self.add_fault(at.min(self.cluster.quiet_from), 40_000, kind, rng);
+        }
+        if rng.random_bool(0.3) {
+            let write = |_| (rng.random_range(1..60), rng.random_bool(0.5));
+            self.fatal_writes = (0..2).map(write).collect();
+        }
+        if let Some(zookeeper) = &mut self.cluster.zookeeper {
+            zookeeper.loss = choose(rng, &[0.0, 0.0, 0.01]);
+        }
+    }
+
+    fn add_lasting_trouble(&mut self, rng: &mut StdRng) {
+        let (at, agent) = (self.some_time(rng), self.some_agent(rng));
+        let agents = &self.cluster.agents;
+        let all = [
+            Lasting::FullCluster,
+            Lasting::BrokenAgent,
+            Lasting::DeadZone,
+        ];
+        let lasting = *self.lasting.insert(choose(rng, &all));
+        let kinds = match lasting {
+            Lasting::FullCluster => {
+                let count = u32::try_from(agents.len()).unwrap_or(0) * CPUS * 2 + 1;
+                self.actions
+                    .push((at, Action::Fill(self.workloads.len(), count)));
+                let filler = service(Form::Short, Layout::Filler, Checks::None);
+                self.workloads.push(Workload::Service(filler));
+                Vec::new()
+            }
+            Lasting::BrokenAgent => vec![Kind::BrokenAgent(faults::agent(agent))],
+            Lasting::DeadZone => (0..agents.len())
+                .filter(|it| agents[*it].zone == agents[agent].zone)
+                .map(|it| Kind::PowerLoss(faults::agent(it)))
+                .collect(),
+        };
+        let lasts = LASTING;
+        let faults = kinds.into_iter().map(|kind| Fault { at, lasts, kind });
+        self.cluster.faults.extend(faults);
+    }
+}
+
+/// Draws a small cluster with short timeouts and a coarse tick, so that a seed is cheap.
+fn cluster(seed: u64, rng: &mut StdRng) -> crate::plan::Plan {
+    let zones = choose(rng, &[&["a", "b"][..], &["a", "b", "c"]]);
+    let agent = |number: usize| AgentPlan {
+        cpus: CPUS,
+        mem: 4096,
+        shutdown_grace: Duration::from_secs(3),
+        ports: "31000-31099",
+        zone: Some(zones[number % zones.len()]),
+        has_boot_id: true,
+    };
+    let zookeeper = rng.random_bool(0.4).then(|| Settings {
+        session_timeout: Duration::from_secs(choose(rng, &[5, 10])),
+        latency: Duration::from_millis(choose(rng, &[1, 20])),
+        lag: Duration::from_millis(choose(rng, &[0, 500])),
+        loss: 0.0,
+    });
+    let mut plan = crate::plan::Plan {
+        masters: zookeeper.as_ref().map_or(1, |_| choose(rng, &[1, 1, 2])),
+        zookeeper,
+        agents: (0..choose(rng, &[2, 2, 3, 3, 4, 5])).map(agent).collect(),
+        frameworks: Vec::new(),
+        latency: Duration::from_millis(choose(rng, &[5, 200])),
+        tick: Duration::from_millis(100),
+        quiet_from: millis(rng, 25_000, 55_000),
+        faults: Vec::new(),
+        ..crate::plan::Plan::basic(seed)
+    };
+    plan.master.ping_timeout = Duration::from_secs(choose(rng, &[2, 5]));
+    plan.master.reregister_timeout = millis(rng, 10_000, 30_000);
+    plan.master.storage.slow = Duration::ZERO;
+    plan.master.storage.fails = 0.0;
+    plan
+}
+
+fn service(form: Form, layout: Layout, checks: Checks) -> Service {
+    Service {
+        form,
+        layout,
+        checks,
+        min_healthy: 1.0,
+        max_over: 1.0,
+        after: None,
+    }
+}
+
+fn workloads(rng: &mut StdRng) -> Vec<Workload> {
+    let mut all: Vec<Workload> = Vec::new();
+    for _ in 0..rng.random_range(1..=3) {
+        if rng.random_bool(0.25) {
+            all.push(Workload::Job(Job {
+                trigger: choose(rng, &[Trigger::Manual, Trigger::Periodic, Trigger::Daily]),
+                retries: choose(rng, &[0, 0, 2]),
+            }));
+            continue;
+        }
+        let mut service = some_service(rng);
+        // The cluster has room for the volumes of one service.
+        if all.iter().any(|it| it.layout() == Some(Layout::Volumes)) && !service.can_move() {
+            service.layout = Layout::Anywhere;
+        }
+        if service.form == Form::Short && rng.random_bool(0.4) {
+            service.after = all.iter().rposition(|it| it.service().is_some());
+        }
+        all.push(Workload::Service(service));
+    }
+    all
+}
+
+fn some_service(rng: &mut StdRng) -> Service {
+    use Layout::{Anywhere, PerAgent, Singleton, Unique, Volumes, Zones};
+    let form = choose(
+        rng,
+        &[
+            Form::Short,
+            Form::Short,
+            Form::Short,
+            Form::App,
+            Form::App,
+            Form::Pod,
+        ],
+    );
+    let (layouts, checks): (&[_], &[_]) = match form {
+        Form::Short => (
+            &[
+                Anywhere, Anywhere, Zones, Unique, PerAgent, Singleton, Volumes, Volumes, Volumes,
+            ],
+            &[Checks::None, Checks::Agent, Checks::AgentAndReadiness],
+        ),
+        Form::App => (
+            &[Anywhere, Anywhere, Zones, Zones, Unique, Singleton],
+            &[
+                Checks::None,
+                Checks::Agent,
+                Checks::Scheduler,
+                Checks::Scheduler,
+            ],
+        ),
+        Form::Pod => (&[Anywhere], &[Checks::None, Checks::Agent]),
+    };
+    let mut service = service(form, choose(rng, layouts), choose(rng, checks));
+    (service.min_healthy, service.max_over) = match service.layout {
+        Singleton => (0.0, 0.0),
+        Volumes => (0.5, 0.0),
+        _ => choose(rng, &[(1.0, 1.0), (1.0, 0.25), (0.5, 0.0), (0.5, 0.5)]),
+    };
+    service
+}
+
+impl fmt::Display for Plan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let cluster = &self.cluster;
+        let zones = Vec::from_iter(cluster.agents.iter().filter_map(|it| it.zone));
+        writeln!(
+            f,
+            "{} schedulers, {} masters, agents in {zones:?}",
+            self.schedulers, cluster.masters
+        )?;
+        writeln!(f, "{:?}\n{:?}", cluster.zookeeper, cluster.master)?;
+        writeln!(
+            f,
+            "fatal writes {:?}, chores {:?}",
+            self.fatal_writes, cluster.chores
+        )?;
+        writeln!(
+            f,
+            "quiet from {:?}, lasting {:?}",
+            cluster.quiet_from, self.lasting
+        )?;
+        for (number, workload) in self.workloads.iter().enumerate() {
+            writeln!(f, "w{number}: {workload:?}")?;
+        }
+        for action in &self.actions {
+            writeln!(f, "{action:?}")?;
+        }
+        cluster
+            .faults
+            .iter()
+            .try_for_each(|it| writeln!(f, "{it:?}"))
+    }
+}

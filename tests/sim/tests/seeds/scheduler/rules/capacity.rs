@@ -1,0 +1,74 @@
+//! It never makes things worse: no stop of the scheduler takes a service below its minimum of
+//! available instances, unless a user asked for fewer.
+
+use std::collections::BTreeSet;
+
+use super::Rule;
+use crate::events::Event;
+use crate::scheduler::facts::Fact;
+use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::workloads::Layout;
+
+pub struct Capacity;
+
+/// Returns whether the scheduler may count a task as available: it serves, or was lost too recently
+/// for the scheduler to know.
+fn counts(task: &Task, truth: &Truth) -> bool {
+    let is_just_lost = task.lost.is_some_and(|it| it >= truth.horizon());
+    task.serves() || (task.serves_from.is_some() && is_just_lost)
+}
+
+/// Returns whether the scheduler must know that a task was available.
+fn is_established(task: &Task, truth: &Truth) -> bool {
+    task.lost.is_none()
+        && task.ending.is_none()
+        && task.serves_from.is_some_and(|it| it < truth.horizon())
+}
+
+fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
+    let workload = victim.workload();
+    let (service, count) = (truth.service(workload)?, truth.least_count(workload)?);
+    let others = Vec::from_iter(truth.tasks_of(workload).filter(|it| counts(it, truth)));
+    let share = |count: usize| (count as f64 * service.min_healthy).ceil() as usize;
+    let minimum = match service.layout {
+        Layout::Anywhere | Layout::Zones | Layout::Unique => share(count),
+        Layout::PerAgent if truth.is_draining(victim.launch.agent) => 0,
+        Layout::PerAgent => {
+            let agents = others.iter().chain([&victim]).map(|it| it.launch.agent);
+            share(BTreeSet::from_iter(agents.filter(|it| !truth.is_draining(*it))).len())
+        }
+        // These stop before their replacement starts.
+        Layout::Volumes => share(count).min(count.saturating_sub(1)),
+        Layout::Singleton | Layout::Filler => 0,
+    };
+    (is_established(victim, truth) && others.len() < minimum).then(|| {
+        let (task, rest) = (&victim.launch.task, truth.describe(workload));
+        format!("{task} was stopped, which leaves fewer than {minimum}: {rest}")
+    })
+}
+
+impl Rule for Capacity {
+    fn name(&self) -> &'static str {
+        "capacity"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Fact(Fact::KillSent(task)) => check_stop(&truth.tasks[task], truth),
+            // The drain that follows stops all that is left.
+            Event::Fact(Fact::Evacuated(agent)) if truth.is_calm_since(truth.horizon()) => {
+                let mut left = truth
+                    .tasks
+                    .values()
+                    .filter(|it| it.launch.agent == *agent && it.serves());
+                let task =
+                    left.find(|it| truth.service(it.workload()).is_some_and(|it| it.can_move()))?;
+                Some(format!(
+                    "agent {agent} is called empty, and has {}",
+                    task.launch.task
+                ))
+            }
+            _ => None,
+        }
+    }
+}

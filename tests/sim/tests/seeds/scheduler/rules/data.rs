@@ -1,0 +1,68 @@
+//! Data is deleted only by a request to delete it or its service, and then it is deleted. Any other
+//! removal leaves the volumes, and they are listed.
+
+use super::{Expectation, Report, Rule};
+use crate::events::Event;
+use crate::scheduler::facts::Change;
+use crate::scheduler::truth::{Truth, Volume, Wish};
+
+pub struct Data;
+
+fn names(wish: &Wish, id: &str) -> bool {
+    matches!(&wish.change, Change::Destroy(it) if it == id)
+}
+
+/// Returns whether the operator may have asked for a volume's deletion.
+pub fn may_be_deleted(id: &str, volume: &Volume, truth: &Truth) -> bool {
+    let wishes = &truth.wishes[volume.workload];
+    let is_recent = |it: &Wish| {
+        it.answered
+            .is_none_or(|it| it >= volume.first_sent.min(truth.horizon()))
+    };
+    wishes
+        .iter()
+        .any(|it| names(it, id) || (it.change == Change::Remove && is_recent(it)))
+}
+
+/// Returns whether the operator has surely asked for a volume's deletion.
+fn must_be_deleted(id: &str, volume: &Volume, truth: &Truth) -> bool {
+    let is_later = |it: &&Wish| it.asked > volume.last_sent;
+    let mut later = truth.wishes[volume.workload].iter().filter(is_later);
+    let removal = later.clone().find(|it| it.count.is_none());
+    removal.is_some_and(|it| it.change == Change::Remove) || later.any(|it| names(it, id))
+}
+
+impl Rule for Data {
+    fn name(&self) -> &'static str {
+        "data"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        let Event::VolumeDeleted(_, id) = event else {
+            return None;
+        };
+        let volume = truth.volumes.get(id).filter(|it| it.has_data)?;
+        (!may_be_deleted(id, volume, truth))
+            .then(|| format!("{id} had data, and was deleted unasked"))
+    }
+
+    fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
+        let volumes = truth
+            .volumes
+            .iter()
+            .filter(|_| expectation.despite.is_none());
+        volumes
+            .filter(|(_, it)| it.has_data && !it.is_deleted)
+            .find_map(|(id, volume)| {
+                if must_be_deleted(id, volume, truth) && !volume.is_given_up {
+                    return Some(format!("{id} is not deleted, as was asked"));
+                }
+                let is_left = truth.count(volume.workload).is_none() || volume.is_given_up;
+                let mut tasks = truth.tasks_of(volume.workload);
+                let is_used = tasks.any(|it| it.runs() && it.launch.volume.as_ref() == Some(id));
+                let is_listed = report.volumes.to_string().contains(id);
+                (is_left && !is_used && !is_listed)
+                    .then(|| format!("{id} was left, and is not in {}", report.volumes))
+            })
+    }
+}

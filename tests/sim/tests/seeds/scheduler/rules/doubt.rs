@@ -1,0 +1,55 @@
+//! Doubt is not death: the scheduler stops a healthy instance only to replace it by another version,
+//! to move it, or because there are too many. A single failed check, an incomplete list of agents
+//! and the scheduler's own outage or isolation are no reasons.
+
+use super::Rule;
+use crate::events::Event;
+use crate::scheduler::facts::Fact;
+use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::workloads::{Flaw, Layout};
+
+pub struct Doubt;
+
+/// Returns whether the scheduler may have seen more instances than are wanted.
+fn is_surplus(victim: &Task, count: usize, truth: &Truth) -> bool {
+    let horizon = truth.horizon();
+    let may_count = |it: &&Task| {
+        let is_stopped = it.killed.is_some() && it.lost.is_none();
+        it.launch.task != victim.launch.task
+            && !is_stopped
+            && it.ended.is_none_or(|it| it >= horizon)
+    };
+    let mut others = truth.tasks_of(victim.workload()).filter(may_count);
+    match truth.plan.workloads[victim.workload()].layout() {
+        Some(Layout::PerAgent) => others.any(|it| it.launch.agent == victim.launch.agent),
+        _ => others.count() >= count,
+    }
+}
+
+impl Rule for Doubt {
+    fn name(&self) -> &'static str {
+        "doubt"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        let Event::Fact(Fact::KillSent(task)) = event else {
+            return None;
+        };
+        let victim = &truth.tasks[task];
+        let (workload, program) = (victim.workload(), victim.launch.program);
+        let (count, (defined, since)) = (truth.least_count(workload)?, truth.defined[workload]?);
+        let has_reason = victim.lost.is_some()
+            || victim.ending.is_some()
+            || program.flaw != Flaw::None
+            || truth.was_removed_since(workload, victim.sent.min(truth.horizon()))
+            || truth.is_draining(victim.launch.agent)
+            || (truth.service(workload).is_some()
+                && (program != defined || since > victim.sent || is_surplus(victim, count, truth)));
+        (!has_reason).then(|| {
+            format!(
+                "{task} was stopped without a reason: {}",
+                truth.describe(workload)
+            )
+        })
+    }
+}

@@ -1,0 +1,215 @@
+//! The scheduler's rules, as invariants. Each has its own file.
+
+mod capacity;
+mod changes;
+mod clocks;
+mod data;
+mod doubt;
+mod once;
+mod places;
+mod spread;
+mod waits;
+
+use std::any::Any;
+use std::sync::Arc;
+use std::time::Duration;
+
+use master::registrar::messages::Apply;
+use master_core::registry::Operation;
+use messages::internal::{
+    ApplyOperationMessage, KillTaskMessage, RunTaskGroupMessage, RunTaskMessage,
+    StatusUpdateMessage,
+};
+use messages::v1::{TaskInfo, TaskState};
+use model::ids::{AgentId, OfferId, TaskId};
+use model::task_state::TaskStateExt as _;
+use serde_json::Value;
+
+use super::facts::{self, Fact, Launch};
+use super::plan::{Lasting, Plan};
+use super::truth::Truth;
+use crate::auditor::Sight;
+use crate::events::{Event, Request};
+
+/// Time between two looks at the whole cluster.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A promise of the scheduler. Each method returns a description of how it is broken.
+trait Rule: Send {
+    fn name(&self) -> &'static str;
+
+    /// Checks an event, which the truth already contains.
+    fn event(&mut self, _event: &Event, _truth: &Truth) -> Option<String> {
+        None
+    }
+
+    /// Checks the whole cluster from time to time.
+    fn look(&mut self, _truth: &Truth) -> Option<String> {
+        None
+    }
+
+    /// Returns what still has to happen after the faults.
+    fn unmet(
+        &self,
+        _expectation: &Expectation,
+        _report: &Report,
+        _truth: &Truth,
+    ) -> Option<String> {
+        None
+    }
+}
+
+/// The circumstances in which the cluster should come to rest.
+pub struct Expectation {
+    /// Time when the faults ended.
+    pub since: Duration,
+    /// The trouble that goes on.
+    pub despite: Option<Lasting>,
+}
+
+/// What a scheduler has told the operator.
+pub struct Report {
+    pub asked: Duration,
+    /// The status of each workload that exists.
+    pub statuses: Vec<Option<Value>>,
+    /// The list of volumes.
+    pub volumes: Value,
+}
+
+/// Checks all rules.
+pub struct Rules {
+    pub truth: Truth,
+    /// Whether the operator has done all actions of the plan.
+    pub is_work_done: bool,
+    /// The operator's latest look at the status.
+    pub report: Option<Report>,
+    all: Vec<Box<dyn Rule>>,
+    next_look: Duration,
+}
+
+type Broken = Vec<(&'static str, String)>;
+
+impl Rules {
+    pub fn new(plan: Arc<Plan>) -> Self {
+        Self {
+            truth: Truth::new(plan),
+            is_work_done: false,
+            report: None,
+            all: vec![
+                Box::new(capacity::Capacity),
+                Box::new(doubt::Doubt),
+                Box::new(data::Data),
+                Box::new(once::Once),
+                Box::new(places::Places),
+                Box::new(spread::Spread::default()),
+                Box::new(changes::Changes),
+                Box::new(waits::Waits),
+                Box::new(clocks::Clocks::default()),
+            ],
+            next_look: Duration::ZERO,
+        }
+    }
+
+    pub fn event(&mut self, at: Duration, event: &Event) -> Broken {
+        // Within a step, the clocks of hosts differ.
+        self.truth.now = self.truth.now.max(at);
+        self.truth.apply(event);
+        let all = self.all.iter_mut();
+        all.filter_map(|it| Some((it.name(), it.event(event, &self.truth)?)))
+            .collect()
+    }
+
+    pub fn look(&mut self, at: Duration, sight: &Sight<'_>) -> Broken {
+        self.truth.now = self.truth.now.max(at);
+        if at < self.next_look {
+            return Broken::new();
+        }
+        self.next_look = at + LOOK_INTERVAL;
+        sight.snapshot.into_iter().for_each(|it| self.truth.see(it));
+        let all = self.all.iter_mut();
+        all.filter_map(|it| Some((it.name(), it.look(&self.truth)?)))
+            .collect()
+    }
+
+    /// Returns a rule whose promise is still open, and the reason.
+    pub fn unmet(&self, expectation: &Expectation) -> Option<(&'static str, String)> {
+        let wishes = self.truth.wishes.iter().flatten();
+        let changed = wishes.map(|it| it.answered.unwrap_or(Duration::MAX));
+        let since = changed.fold(expectation.since, Duration::max);
+        let Some(report) = self.report.as_ref().filter(|it| it.asked > since) else {
+            return Some(("waits", "the operator has no recent status".to_owned()));
+        };
+        let mut all = self.all.iter();
+        all.find_map(|it| Some((it.name(), it.unmet(expectation, report, &self.truth)?)))
+    }
+
+    /// Returns the IDs of a service's volumes.
+    pub fn volumes_of(&self, workload: usize) -> Vec<String> {
+        let volumes = self.truth.volumes.iter();
+        let own = volumes.filter(|(_, it)| it.workload == workload && !it.is_deleted);
+        own.map(|(id, _)| id.clone()).collect()
+    }
+
+    /// Returns what a message between the daemons tells of the scheduler's calls and their effects.
+    pub fn events_in(&self, message: &dyn Any) -> Vec<Event> {
+        let instance = |id| {
+            let id = TaskId::from(id);
+            self.truth
+                .tasks
+                .get(self.truth.pods.get(&id).unwrap_or(&id))
+        };
+        let mut facts = Vec::new();
+        if let Some(RunTaskMessage { task, .. }) = message.downcast_ref() {
+            return launches(std::slice::from_ref(task));
+        } else if let Some(RunTaskGroupMessage { task_group, .. }) = message.downcast_ref() {
+            return launches(&task_group.tasks);
+        } else if let Some(ApplyOperationMessage { operation_info, .. }) = message.downcast_ref() {
+            let request = Request::of(&AgentId::from(""), operation_info);
+            let destroyed = operation_info
+                .destroy
+                .iter()
+                .flat_map(|it| &it.volumes)
+                .skip(1);
+            let more = destroyed.map(|it| Request {
+                destroys: facts::volume_id(it),
+                ..request.clone()
+            });
+            return more
+                .chain([request.clone()])
+                .map(|it| Event::Requested(Some(0), it))
+                .collect();
+        } else if let Some(KillTaskMessage { task_id, .. }) = message.downcast_ref() {
+            let task = instance(task_id).filter(|it| it.killed.is_none());
+            facts.extend(task.map(|it| Fact::KillSent(it.launch.task.clone())));
+        } else if let Some(StatusUpdateMessage { update, .. }) = message.downcast_ref()
+            && let Some(task) = instance(&update.status.task_id)
+                .filter(|it| it.started.is_none() && it.ended.is_none())
+            && update.status.state().is_terminal()
+        {
+            if update.status.state() != TaskState::TaskDropped {
+                facts.push(Fact::Arrived(task.launch.task.clone()));
+            }
+            facts.push(Fact::NeverStarts(task.launch.task.clone()));
+        } else if let Some(Apply { operation, .. }) = message.downcast_ref() {
+            facts.extend(match operation {
+                Operation::MarkUnreachable { agent, .. } | Operation::RemoveAgent { agent } => {
+                    Some(Fact::Unreachable(agent.clone()))
+                }
+                Operation::MarkGone { agent, .. } => Some(Fact::MarkedGone(agent.clone())),
+                _ => None,
+            });
+        }
+        facts.into_iter().map(Event::Fact).collect()
+    }
+}
+
+fn launches(tasks: &[TaskInfo]) -> Vec<Event> {
+    let ids = tasks
+        .iter()
+        .map(|it| ((&it.task_id).into(), (&it.agent_id).into()));
+    let launch = Launch::of(tasks).expect("the scheduler launches only programs");
+    vec![
+        Event::Accepted(0, OfferId::from(""), ids.collect()),
+        Event::Fact(Fact::Sent(launch)),
+    ]
+}

@@ -1,0 +1,68 @@
+//! An instance with a volume keeps its place: its CPUs and memory are reserved, so it returns in a
+//! full cluster. It gets an empty volume only if the service has none with data to spare, whichever
+//! ID their agents have now.
+
+use std::time::Duration;
+
+use super::data::may_be_deleted;
+use super::{Expectation, Report, Rule};
+use crate::events::Event;
+use crate::scheduler::facts::Fact;
+use crate::scheduler::plan::Lasting;
+use crate::scheduler::truth::Truth;
+use crate::scheduler::workloads::Layout;
+
+pub struct Places;
+
+/// Returns the number of a service's volumes whose data it should use.
+fn kept_volumes(workload: usize, truth: &Truth) -> usize {
+    let own = truth
+        .volumes
+        .iter()
+        .filter(|(_, it)| it.workload == workload && it.has_data);
+    own.filter(|(id, it)| !it.is_given_up && !may_be_deleted(id, it, truth))
+        .count()
+}
+
+impl Rule for Places {
+    fn name(&self) -> &'static str {
+        "places"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        let Event::Fact(Fact::Sent(launch)) = event else {
+            return None;
+        };
+        let (task, workload, id) = (
+            &launch.task,
+            launch.program.workload,
+            launch.volume.as_ref()?,
+        );
+        if !launch.is_reserved {
+            return Some(format!("the CPUs or the memory of {task} are not reserved"));
+        }
+        let volume = &truth.volumes[id];
+        let wishes = truth.wishes_since(workload, truth.horizon());
+        let count = wishes.iter().filter_map(|it| it.count).max()? as usize;
+        let is_new = volume.first_sent == truth.now && !volume.has_data;
+        (is_new && count > 0 && kept_volumes(workload, truth) >= count)
+            .then(|| format!("{task} gets the empty {id}, despite {:?}", truth.volumes))
+    }
+
+    fn unmet(&self, expectation: &Expectation, _: &Report, truth: &Truth) -> Option<String> {
+        expectation
+            .despite
+            .filter(|it| *it == Lasting::FullCluster)?;
+        let workloads = &truth.plan.workloads;
+        let workload = workloads
+            .iter()
+            .position(|it| it.layout() == Some(Layout::Volumes))?;
+        // The reservations end with the service.
+        if truth.was_removed_since(workload, Duration::ZERO) {
+            return None;
+        }
+        let serving = truth.tasks_of(workload).filter(|it| it.serves()).count();
+        (serving < truth.count(workload)?.min(kept_volumes(workload, truth)))
+            .then(|| truth.describe(workload))
+    }
+}

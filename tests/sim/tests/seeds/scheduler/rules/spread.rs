@@ -1,0 +1,138 @@
+//! Spreading holds: a change leaves a service as evenly spread over the agents or zones as it was,
+//! also under quota, in a drain and when it scales down. An agent on which launches fail is tried
+//! last.
+//!
+//! The scheduler doesn't move instances back after a fault, so only calm times are judged.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::Rule;
+use crate::events::Event;
+use crate::scheduler::facts::{Fact, Launch};
+use crate::scheduler::truth::{LAG, Truth};
+use crate::scheduler::workloads::{Layout, Program};
+
+/// Number of failed launches after which an agent must be avoided, and for how long.
+const AVOIDED_AFTER: usize = 2;
+const AVOIDED_FOR: Duration = Duration::from_secs(20);
+/// Time in which the scheduler learns of a failed launch.
+const REPORTED_WITHIN: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub struct Spread {
+    /// The latest moment at which each service was complete.
+    rests: BTreeMap<usize, Rest>,
+}
+
+struct Rest {
+    at: Duration,
+    program: Option<Program>,
+    /// Number of the operator's requests until then.
+    wishes: usize,
+    /// The agent of each instance.
+    agents: Vec<usize>,
+}
+
+/// Returns whether the scheduler has had no reason to avoid an agent since a time.
+fn is_good(agent: usize, since: Duration, truth: &Truth) -> bool {
+    let agent = &truth.agents[agent];
+    agent.usable_since.is_some_and(|it| it <= since) && agent.last_loss.is_none()
+}
+
+/// Returns by how many instances the fullest of the good agents or their zones exceeds the emptiest.
+fn skew(agents: &[usize], layout: Layout, since: Duration, truth: &Truth) -> usize {
+    let zone = |agent: usize| truth.plan.cluster.agents[agent].zone;
+    let count = |agent: usize| {
+        let is_near =
+            |it: &&usize| **it == agent || (layout == Layout::Zones && zone(**it) == zone(agent));
+        agents.iter().filter(is_near).count()
+    };
+    let counts = (0..truth.agents.len())
+        .filter(|it| is_good(*it, since, truth))
+        .map(count);
+    counts.clone().max().unwrap_or(0) - counts.min().unwrap_or(0)
+}
+
+fn check_launch(launch: &Launch, truth: &Truth) -> Option<String> {
+    let (workload, agent, now) = (launch.program.workload, launch.agent, truth.now);
+    truth
+        .service(workload)
+        .filter(|it| it.layout == Layout::Anywhere)?;
+    let here = truth
+        .tasks_of(workload)
+        .filter(|it| it.launch.agent == agent && it.launch.program == launch.program);
+    let ends = here
+        .filter(|it| it.serves_from.is_none())
+        .filter_map(|it| it.lost);
+    let failures = ends
+        .filter(|it| *it + REPORTED_WITHIN < now && now < *it + AVOIDED_FOR)
+        .count();
+    let other = (0..truth.agents.len()).find(|it| is_good(*it, truth.horizon(), truth))?;
+    let is_judged = now < truth.agents[agent].broken_until
+        && truth.is_calm_since(truth.horizon())
+        && !truth.was_filled();
+    (is_judged && failures >= AVOIDED_AFTER).then(|| {
+        format!(
+            "{} goes to agent {agent} after {failures} failures there, and not to {other}",
+            launch.task
+        )
+    })
+}
+
+impl Spread {
+    fn check_rest(&mut self, workload: usize, truth: &Truth) -> Option<String> {
+        let layout = truth.service(workload).filter(|it| it.can_move())?.layout;
+        let wishes = &truth.wishes[workload];
+        let is_answered = wishes.last().is_none_or(|it| it.answered.is_some());
+        if !is_answered || !truth.is_complete(workload) {
+            return None;
+        }
+        let running = truth.tasks_of(workload).filter(|it| it.runs());
+        let now = Rest {
+            at: truth.now,
+            program: truth.defined[workload].map(|it| it.0),
+            wishes: wishes.len(),
+            agents: running.map(|it| it.launch.agent).collect(),
+        };
+        let before = self.rests.insert(workload, now)?;
+        let now = &self.rests[&workload];
+        let since = before.at.saturating_sub(LAG);
+        let has_losses = truth
+            .agents
+            .iter()
+            .any(|it| it.last_loss.is_some_and(|it| it >= since));
+        if now.wishes > before.wishes + 1
+            || has_losses
+            || !truth.is_calm_since(since)
+            || truth.was_filled()
+        {
+            return None;
+        }
+        let skew = |rest: &Rest| skew(&rest.agents, layout, before.at, truth);
+        let allowed = if now.program == before.program {
+            skew(&before)
+        } else {
+            0
+        };
+        (skew(now) > allowed.max(1))
+            .then(|| format!("after {:?}, {}", before.agents, truth.describe(workload)))
+    }
+}
+
+impl Rule for Spread {
+    fn name(&self) -> &'static str {
+        "spread"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Fact(Fact::Sent(launch)) => check_launch(launch, truth),
+            _ => None,
+        }
+    }
+
+    fn look(&mut self, truth: &Truth) -> Option<String> {
+        (0..truth.wishes.len()).find_map(|it| self.check_rest(it, truth))
+    }
+}

@@ -1,0 +1,89 @@
+//! Every wait has a stated reason, and ends with its cause: after the last fault, each service has
+//! all its instances and each due run has started. While a trouble lasts, a service that needn't
+//! wait for its end doesn't, and any other says why it waits.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{Expectation, Report, Rule};
+use crate::scheduler::facts::Change;
+use crate::scheduler::plan::Lasting;
+use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::workloads::{Layout, Service};
+
+pub struct Waits;
+
+/// Returns whether a service may have to wait until a trouble ends.
+fn may_wait(service: &Service, trouble: Lasting, truth: &Truth) -> bool {
+    let is_free = matches!(service.layout, Layout::Anywhere | Layout::Zones);
+    let awaited = service.after.and_then(|it| truth.service(it));
+    trouble == Lasting::FullCluster
+        || !is_free
+        || awaited.is_some_and(|it| may_wait(it, trouble, truth))
+}
+
+fn check_service(
+    workload: usize,
+    status: &Value,
+    despite: Option<Lasting>,
+    truth: &Truth,
+) -> Option<String> {
+    let service = truth.service(workload)?;
+    let running = || truth.tasks_of(workload).filter(|it| it.runs());
+    let describe = || format!("{}. Its status is {status}", truth.describe(workload));
+    if despite.is_some_and(|it| may_wait(service, it, truth)) {
+        // One instance on each agent means on each that is there.
+        let is_short =
+            service.layout != Layout::PerAgent && running().count() < truth.count(workload)?;
+        let has_reason =
+            status["summary"].as_str()?.contains("waiting for") || status["is_troubled"] == true;
+        return (is_short && !has_reason).then(|| format!("no reason is given: {}", describe()));
+    }
+    let agents = BTreeSet::from_iter(running().map(|it| it.launch.agent));
+    let is_placed = !matches!(service.layout, Layout::PerAgent | Layout::Unique)
+        || agents.len() == running().count();
+    // A deployment lasts until all its services are done.
+    let is_done = despite.is_some() || status["deployment"].is_null();
+    (!truth.is_complete(workload) || !is_placed || !is_done).then(describe)
+}
+
+/// Returns a run that the scheduler has accepted, and that has not reached an agent.
+fn check_runs(workload: usize, truth: &Truth) -> Option<String> {
+    let wishes = truth.wishes[workload].iter();
+    let mut triggers = wishes
+        .filter(|it| it.change == Change::Trigger && !truth.was_removed_since(workload, it.asked));
+    // An agent that has lost its ID can't prove that a launch never arrived.
+    let has_lost_agents = truth.agent_ids.len() > truth.agents.len();
+    triggers.find_map(|wish| {
+        let number = wish.run?;
+        let is_attempt =
+            |it: &Task| it.has_arrived && it.launch.run.is_some_and(|it| it.number == number);
+        (!truth.tasks_of(workload).any(is_attempt) && !has_lost_agents)
+            .then(|| format!("run {number} of w{workload} has not started"))
+    })
+}
+
+impl Rule for Waits {
+    fn name(&self) -> &'static str {
+        "waits"
+    }
+
+    fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
+        let despite = expectation.despite;
+        report
+            .statuses
+            .iter()
+            .enumerate()
+            .find_map(|(workload, status)| match (truth.count(workload), status) {
+                (None, _) if despite.is_some() => None,
+                (None, None) => (!truth.is_complete(workload)).then(|| truth.describe(workload)),
+                (None, Some(status)) => Some(format!("w{workload} is not removed: {status}")),
+                (Some(_), None) => Some(format!("w{workload} is missing")),
+                (Some(_), Some(status)) if truth.service(workload).is_some() => {
+                    check_service(workload, status, despite, truth)
+                }
+                (Some(_), Some(_)) => check_runs(workload, truth).filter(|_| despite.is_none()),
+            })
+    }
+}

@@ -1,0 +1,258 @@
+//! What the hosts of a cluster with schedulers share: the running schedulers, and the ailments of
+//! machines and tasks.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use model::ids::TaskId;
+use runtime::Node;
+use scheduler_core::backend::Backend;
+use scheduler_core::state::State;
+use scheduler_core::{Name, Timestamp, Version};
+use scheduler_formats::status::Status;
+use turmoil::Sim;
+
+use super::facts::Fact;
+use super::plan::Plan;
+use super::store::Disk;
+use super::workloads::Program;
+use super::{executor, host, operator};
+use crate::events::Event;
+use crate::executor::Launch;
+use crate::faults::{self, Kind};
+use crate::hosts::Scene;
+use crate::observer::Observer;
+
+/// The parts of a simulation that belong to schedulers. Clones share them.
+#[derive(Clone)]
+pub struct Site {
+    pub plan: Arc<Plan>,
+    shared: Arc<Mutex<Shared>>,
+}
+
+#[derive(Default)]
+struct Shared {
+    schedulers: BTreeMap<usize, Process>,
+    lives: u64,
+    /// The latest version of each workload that any scheduler has shown, and its program.
+    versions: BTreeMap<Name, (Version, Program)>,
+    /// Megabytes that each machine has lost.
+    lost_memory: BTreeMap<usize, u32>,
+    /// Time until which launches fail, by agent.
+    broken: BTreeMap<usize, Duration>,
+    /// The tasks that have passed a check.
+    patients: BTreeMap<TaskId, Patient>,
+}
+
+/// The process of a scheduler.
+struct Process {
+    life: u64,
+    backend: Arc<dyn Backend>,
+    shown: Arc<State>,
+}
+
+struct Patient {
+    agent: usize,
+    health: Health,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Health {
+    Well,
+    FailsOnce,
+    /// It passes the next check, so that hiccups don't add up.
+    Recovering,
+    Sick,
+}
+
+/// Keeps a scheduler in the list of those that run.
+pub struct Presence(Site, usize);
+
+impl Drop for Presence {
+    fn drop(&mut self) {
+        let process = self.0.shared().schedulers.remove(&self.1);
+        drop(process);
+    }
+}
+
+impl Site {
+    pub fn new(plan: Plan) -> Self {
+        Self {
+            plan: Arc::new(plan),
+            shared: Arc::default(),
+        }
+    }
+
+    fn shared(&self) -> MutexGuard<'_, Shared> {
+        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Creates the hosts of the schedulers and of their operator. Returns those that can have faults.
+    pub fn add_hosts(&self, sim: &mut Sim<'_>, scene: &Scene) -> Vec<String> {
+        let disk = Disk::new(&self.plan, scene);
+        let hosts = Vec::from_iter((0..self.plan.schedulers).map(faults::framework));
+        for (number, name) in hosts.iter().cloned().enumerate() {
+            let (disk, site, scene) = (disk.clone(), self.clone(), scene.clone());
+            sim.host(name.clone(), move || {
+                let scheduler = host::run(number, disk.clone(), site.clone(), scene.clone());
+                scene.timing.clone().run(name.clone(), scheduler)
+            });
+        }
+        let (site, scene) = (self.clone(), scene.clone());
+        sim.host(operator::HOST, move || {
+            operator::run(site.clone(), scene.clone())
+        });
+        hosts
+    }
+
+    pub fn start_executor(&self, agent: usize, launch: Launch, node: &Node, scene: &Scene) {
+        executor::start(agent, launch, node, self.clone(), scene.observer.clone());
+    }
+
+    pub fn add_scheduler(&self, number: usize, backend: Arc<dyn Backend>) -> Presence {
+        let mut shared = self.shared();
+        shared.lives += 1;
+        let process = Process {
+            life: shared.lives,
+            shown: backend.snapshot(),
+            backend,
+        };
+        shared.schedulers.insert(number, process);
+        Presence(self.clone(), number)
+    }
+
+    /// Returns a number that is different for each process of a scheduler, while one runs.
+    pub fn life(&self, scheduler: usize) -> Option<u64> {
+        self.shared().schedulers.get(&scheduler).map(|it| it.life)
+    }
+
+    /// Returns a scheduler that is subscribed with a master.
+    pub fn leader(&self) -> Option<usize> {
+        let shared = self.shared();
+        let mut schedulers = shared.schedulers.iter();
+        let leader = schedulers.find(|(_, it)| it.backend.info().master_url.is_some());
+        leader.map(|(number, _)| *number)
+    }
+
+    /// Tells the observer what has changed in the last step.
+    pub fn look(&self, is_disturbed: bool, observer: &Observer) {
+        if is_disturbed {
+            let now = observer.now();
+            observer.with_rules(|rules| rules.truth.disturb(now));
+        }
+        for program in self.shared().new_programs() {
+            observer.note(Event::Fact(Fact::Defined(program)));
+        }
+    }
+
+    /// Applies the effects of a fault on machines and tasks.
+    pub fn begin(&self, kind: &Kind, lasts: Duration, observer: &Observer) {
+        let now = observer.now();
+        let facts = self.shared().begin(kind, now, lasts);
+        facts
+            .into_iter()
+            .for_each(|it| observer.note(Event::Fact(it)));
+    }
+
+    /// Lets launches succeed on all machines.
+    pub fn repair_agents(&self) {
+        self.shared().broken.clear();
+    }
+
+    pub fn lost_memory(&self, agent: usize) -> u32 {
+        self.shared().lost_memory.get(&agent).copied().unwrap_or(0)
+    }
+
+    pub fn is_broken(&self, agent: usize, now: Duration) -> bool {
+        self.shared().broken.get(&agent).is_some_and(|it| now < *it)
+    }
+
+    /// Returns whether a task that serves passes a check.
+    pub fn check(&self, task: &TaskId, agent: usize, observer: &Observer) -> bool {
+        let health = {
+            let (mut shared, health) = (self.shared(), Health::Well);
+            let patient = shared.patients.entry(task.clone());
+            let patient = patient.or_insert(Patient { agent, health });
+            let next = match patient.health {
+                Health::Well | Health::Recovering => Health::Well,
+                Health::FailsOnce => Health::Recovering,
+                Health::Sick => Health::Sick,
+            };
+            std::mem::replace(&mut patient.health, next)
+        };
+        if health == Health::FailsOnce {
+            observer.note(Event::Fact(Fact::FailedCheck(task.clone())));
+        }
+        matches!(health, Health::Well | Health::Recovering)
+    }
+
+    /// Forgets a task that has ended.
+    pub fn discharge(&self, task: &TaskId) {
+        self.shared().patients.remove(task);
+    }
+}
+
+impl Shared {
+    /// Returns the programs that the schedulers show for the first time, or again.
+    fn new_programs(&mut self) -> Vec<Program> {
+        let mut programs = Vec::new();
+        for process in self.schedulers.values_mut() {
+            let state = process.backend.snapshot();
+            if Arc::ptr_eq(&state, &process.shown) {
+                continue;
+            }
+            for (name, workload) in &state.workloads {
+                let (version, known) = (workload.current.version, self.versions.get(name));
+                if known.is_some_and(|(known, _)| *known >= version) {
+                    continue;
+                }
+                let command = Status::brief(workload, Timestamp::default()).command;
+                let program = Program::find(&command).expect("each command is a program");
+                let before = self.versions.insert(name.clone(), (version, program));
+                if before.is_none_or(|(_, before)| before != program) {
+                    programs.push(program);
+                }
+            }
+            process.shown = state;
+        }
+        programs
+    }
+
+    fn begin(&mut self, kind: &Kind, now: Duration, lasts: Duration) -> Option<Fact> {
+        let well_on = |host: &str| {
+            let agent = faults::agent_number(host);
+            move |(_, it): &(&TaskId, &mut Patient)| {
+                Some(it.agent) == agent && it.health == Health::Well
+            }
+        };
+        match kind {
+            Kind::Hiccup(host) => {
+                for (_, patient) in self.patients.iter_mut().filter(well_on(host)) {
+                    patient.health = Health::FailsOnce;
+                }
+                None
+            }
+            Kind::Sickness(host) => {
+                let (task, patient) = self.patients.iter_mut().find(well_on(host))?;
+                patient.health = Health::Sick;
+                Some(Fact::Sickened(task.clone()))
+            }
+            Kind::BrokenAgent(host) => {
+                let agent = faults::agent_number(host)?;
+                self.broken.insert(agent, now + lasts);
+                Some(Fact::Broken(agent, lasts))
+            }
+            Kind::PowerLoss(host) | Kind::NewId(host) => {
+                let agent = faults::agent_number(host)?;
+                *self.lost_memory.entry(agent).or_default() +=
+                    u32::from(matches!(kind, Kind::NewId(_)));
+                Some(Fact::PowerLost(agent))
+            }
+            Kind::Pause(host) => faults::agent_number(host).map(Fact::Frozen),
+            Kind::ClockStep(host, _) => host.starts_with("framework").then_some(Fact::ClockStepped),
+            Kind::Expire(_) | Kind::Gone(_) => Some(Fact::Disturbed),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! The simulated disk of a single scheduler, and the writes that end a leader with any store.
+
+use std::future::ready;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use frameworks::server::store::{Pending, Store, StoreError};
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use scheduler_core::records::{Records, Write};
+use tokio::time::sleep;
+
+use super::facts::Fact;
+use super::plan::Plan;
+use crate::events::Event;
+use crate::hosts::Scene;
+use crate::observer::{Mode, Observer};
+use crate::plan::millis;
+use crate::seams::{Seam, Seams};
+
+/// Records whose writes take a while. A scheduler can die before or after a write has an effect.
+/// Clones share them.
+#[derive(Clone)]
+pub struct Disk {
+    contents: Arc<Mutex<Contents>>,
+    observer: Observer,
+    seams: Seams,
+}
+
+struct Contents {
+    records: Records,
+    rng: StdRng,
+    write_millis: u64,
+    /// Number of writes so far, to any store.
+    writes: u32,
+    fatal_writes: Vec<(u32, bool)>,
+}
+
+/// A store in which the plan's fatal writes fail, and in which bugs can be planted.
+pub struct FaultyStore(Arc<dyn Store>, Disk);
+
+impl Disk {
+    pub fn new(plan: &Plan, scene: &Scene) -> Self {
+        let contents = Contents {
+            records: Records::new(),
+            rng: StdRng::seed_from_u64(plan.cluster.seed),
+            write_millis: plan.write_millis,
+            writes: 0,
+            fatal_writes: plan.fatal_writes.clone(),
+        };
+        Self {
+            contents: Arc::new(Mutex::new(contents)),
+            observer: scene.observer.clone(),
+            seams: scene.seams.clone(),
+        }
+    }
+
+    pub fn with_faults(self, store: Arc<dyn Store>) -> FaultyStore {
+        FaultyStore(store, self)
+    }
+
+    fn contents(&self) -> MutexGuard<'_, Contents> {
+        self.contents.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn latency(&self) -> Duration {
+        let contents = &mut *self.contents();
+        millis(&mut contents.rng, 0, contents.write_millis / 2)
+    }
+
+    /// Counts a write. If it is fatal, returns whether it has an effect.
+    fn count_write(&self) -> Option<bool> {
+        let contents = &mut *self.contents();
+        contents.writes += 1;
+        let fatal = contents
+            .fatal_writes
+            .iter()
+            .find(|it| it.0 == contents.writes);
+        fatal
+            .map(|it| it.1)
+            .filter(|_| self.observer.mode() == Mode::Working)
+    }
+}
+
+impl Store for Disk {
+    fn take_over(&self) -> Pending<Records> {
+        Box::pin(ready(Ok(self.contents().records.clone())))
+    }
+
+    fn commit(&self, writes: Vec<Write>) -> Pending<()> {
+        let (disk, before, after) = (self.clone(), self.latency(), self.latency());
+        Box::pin(async move {
+            sleep(before).await;
+            for write in writes {
+                write.apply_to(&mut disk.contents().records);
+            }
+            sleep(after).await;
+            Ok(())
+        })
+    }
+}
+
+impl Store for FaultyStore {
+    fn take_over(&self) -> Pending<Records> {
+        self.0.take_over()
+    }
+
+    fn commit(&self, mut writes: Vec<Write>) -> Pending<()> {
+        let Self(store, disk) = self;
+        if writes.is_empty() {
+            return store.commit(writes);
+        }
+        disk.seams.pass(Seam::Records(&mut writes));
+        let Some(has_effect) = disk.count_write() else {
+            return store.commit(writes);
+        };
+        disk.observer.note(Event::Fact(Fact::FailedWrite));
+        let commit = has_effect.then(|| store.commit(writes));
+        Box::pin(async move {
+            if let Some(commit) = commit {
+                commit.await?;
+            }
+            Err(StoreError::LeaseExpired)
+        })
+    }
+
+    fn lease(&self) -> Option<Duration> {
+        self.0.lease()
+    }
+}

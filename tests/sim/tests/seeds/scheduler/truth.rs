@@ -1,0 +1,477 @@
+//! What really happens in a cluster with schedulers: what the operator has asked for, which tasks run
+//! and serve, and which volumes have data.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use master_core::Snapshot;
+use messages::v1::TaskState;
+use model::ids::{AgentId, TaskId};
+use model::task_state::TaskStateExt as _;
+
+use super::facts::{Change, Fact, Launch};
+use super::plan::Plan;
+use super::workloads::{Flaw, Layout, Program, Service};
+use crate::events::Event;
+use crate::faults;
+
+/// Maximum time from an event until the scheduler's last call that was decided without knowing of
+/// it, while nothing disturbs the daemons. It includes a check's interval and the handover.
+pub const LAG: Duration = Duration::from_secs(8);
+/// Maximum time from the end of a disturbance until all daemons are in touch again. A stream that
+/// has lost data is only given up after five heartbeats of 15 seconds each.
+const RECOVERY: Duration = Duration::from_secs(100);
+
+pub struct Truth {
+    pub plan: Arc<Plan>,
+    pub now: Duration,
+    /// The operator's requests for each workload, without those that were refused.
+    pub wishes: Vec<Vec<Wish>>,
+    /// The program of each workload's latest version, and since when it is that.
+    pub defined: Vec<Option<(Program, Duration)>>,
+    pub tasks: BTreeMap<TaskId, Task>,
+    /// The first task of each sidecar's pod.
+    pub pods: BTreeMap<TaskId, TaskId>,
+    /// The volumes on which a task was launched, by their IDs.
+    pub volumes: BTreeMap<String, Volume>,
+    pub agents: Vec<Agent>,
+    /// The agent with each ID that was ever registered.
+    pub agent_ids: BTreeMap<AgentId, usize>,
+    pub gone: BTreeSet<AgentId>,
+    pub has_clock_stepped: bool,
+    /// Time until which the scheduler's role last had a quota.
+    pub quota_until: Option<Duration>,
+    /// The first and the last moment of the latest series of disturbances.
+    disturbance: Option<(Duration, Duration)>,
+}
+
+/// A request for one workload.
+#[derive(Debug)]
+pub struct Wish {
+    pub asked: Duration,
+    pub answered: Option<Duration>,
+    pub change: Change,
+    /// The number of instances from now on. `None` if the workload should not exist.
+    pub count: Option<u32>,
+    /// The number of the run that it has made due.
+    pub run: Option<u64>,
+}
+
+/// The task of an instance, or the first task of its pod.
+#[derive(Debug)]
+pub struct Task {
+    pub launch: Launch,
+    pub sent: Duration,
+    pub has_arrived: bool,
+    container: Option<String>,
+    pub started: Option<Duration>,
+    pub serves_from: Option<Duration>,
+    pub is_sick: bool,
+    /// Time of the scheduler's first kill.
+    pub killed: Option<Duration>,
+    /// Time from which the scheduler had a reason to do without it, other than its own kill.
+    pub lost: Option<Duration>,
+    /// Time when it began to end.
+    pub ending: Option<Duration>,
+    pub ended: Option<Duration>,
+}
+
+#[derive(Debug)]
+pub struct Volume {
+    pub workload: usize,
+    pub agent: usize,
+    /// Times of the first and of the latest launch on it.
+    pub first_sent: Duration,
+    pub last_sent: Duration,
+    pub has_data: bool,
+    pub is_deleted: bool,
+    /// Whether the operator has marked its agent as gone.
+    pub is_given_up: bool,
+}
+
+#[derive(Debug, Default, Clone)]
+pub struct Agent {
+    /// Time since which it is active, and nobody wants it empty.
+    pub usable_since: Option<Duration>,
+    /// The last time at which the operator wanted it empty.
+    pub drained: Option<Duration>,
+    pub broken_until: Duration,
+    /// The last time at which a task was lost on it.
+    pub last_loss: Option<Duration>,
+}
+
+impl Task {
+    pub const fn workload(&self) -> usize {
+        self.launch.program.workload
+    }
+
+    /// Returns whether its process exists.
+    pub const fn runs(&self) -> bool {
+        self.started.is_some() && self.ended.is_none()
+    }
+
+    /// Returns whether it answers clients, and nothing is about to end it.
+    pub const fn serves(&self) -> bool {
+        self.serves_from.is_some()
+            && !self.is_sick
+            && self.ending.is_none()
+            && self.killed.is_none()
+    }
+
+    /// Notes that something other than the scheduler takes it out of service.
+    fn lose(&mut self, now: Duration) {
+        if self.killed.is_none() && self.ending.is_none() {
+            self.lost = Some(now);
+        }
+    }
+
+    fn end(&mut self, now: Duration) {
+        self.lose(now);
+        self.ending.get_or_insert(now);
+        self.ended.get_or_insert(now);
+    }
+}
+
+impl Truth {
+    pub fn new(plan: Arc<Plan>) -> Self {
+        Self {
+            now: Duration::ZERO,
+            wishes: plan.workloads.iter().map(|_| Vec::new()).collect(),
+            defined: vec![None; plan.workloads.len()],
+            tasks: BTreeMap::new(),
+            pods: BTreeMap::new(),
+            volumes: BTreeMap::new(),
+            agents: vec![Agent::default(); plan.cluster.agents.len()],
+            agent_ids: BTreeMap::new(),
+            gone: BTreeSet::new(),
+            has_clock_stepped: false,
+            quota_until: None,
+            disturbance: None,
+            plan,
+        }
+    }
+
+    /// Notes that the daemons may be out of touch at this time.
+    pub fn disturb(&mut self, now: Duration) {
+        self.now = self.now.max(now);
+        self.disturbance = Some((self.disturbed_since().unwrap_or(now), now));
+    }
+
+    fn disturbed_since(&self) -> Option<Duration> {
+        let zookeeper = self.plan.cluster.zookeeper.as_ref();
+        if zookeeper.is_some_and(|it| it.loss > 0.0) {
+            return Some(Duration::ZERO);
+        }
+        let (from, until) = self.disturbance?;
+        (self.now < until + RECOVERY).then_some(from)
+    }
+
+    /// Returns whether the scheduler has been able to know all that has happened since a time.
+    pub fn is_calm_since(&self, time: Duration) -> bool {
+        self.disturbed_since().is_none()
+            && self.disturbance.is_none_or(|it| it.1 + RECOVERY <= time)
+    }
+
+    /// Returns the time before which the scheduler knew everything when it decided on a call that
+    /// arrives now.
+    pub fn horizon(&self) -> Duration {
+        self.disturbed_since()
+            .unwrap_or(self.now)
+            .saturating_sub(LAG)
+    }
+
+    pub fn service(&self, workload: usize) -> Option<&Service> {
+        self.plan.workloads[workload].service()
+    }
+
+    pub fn tasks_of(&self, workload: usize) -> impl Iterator<Item = &Task> {
+        self.tasks
+            .values()
+            .filter(move |it| it.workload() == workload)
+    }
+
+    /// Returns the number of instances that the operator wants. `None` if it wants no such workload.
+    pub fn count(&self, workload: usize) -> Option<usize> {
+        let count = self.wishes[workload].last()?.count?;
+        Some(match self.plan.workloads[workload].layout() {
+            Some(Layout::PerAgent) => self.agents.len(),
+            _ => count as usize,
+        })
+    }
+
+    /// Returns the wishes that may have been in force at some moment since a time.
+    pub fn wishes_since(&self, workload: usize, time: Duration) -> &[Wish] {
+        let wishes = &self.wishes[workload];
+        let is_older = |it: &Wish| it.answered.is_some_and(|it| it < time);
+        &wishes[wishes.iter().rposition(is_older).unwrap_or(0)..]
+    }
+
+    /// Returns the lowest count that a call which arrives now may rest on. `None` if it may rest on
+    /// a removal.
+    pub fn least_count(&self, workload: usize) -> Option<usize> {
+        let wishes = self.wishes_since(workload, self.horizon()).iter();
+        Some(wishes.map(|it| it.count).min()?? as usize)
+    }
+
+    /// Returns whether the operator has asked for a workload's removal since a time.
+    pub fn was_removed_since(&self, workload: usize, time: Duration) -> bool {
+        self.wishes_since(workload, time)
+            .iter()
+            .any(|it| it.count.is_none())
+    }
+
+    /// Returns whether the scheduler may think that the operator wants an agent empty.
+    pub fn is_draining(&self, agent: usize) -> bool {
+        self.agents[agent]
+            .drained
+            .is_some_and(|it| self.horizon() < it + RECOVERY)
+    }
+
+    /// Returns whether the filler has ever been asked for.
+    pub fn was_filled(&self) -> bool {
+        let mut workloads = self.plan.workloads.iter().zip(&self.wishes);
+        workloads.any(|(it, wishes)| it.layout() == Some(Layout::Filler) && !wishes.is_empty())
+    }
+
+    /// Returns whether anything has happened for which a deployment may fail.
+    pub fn has_had_trouble(&self) -> bool {
+        let is_flawed = |it: &Wish| matches!(&it.change, Change::Define(it, _) if it.program.flaw != Flaw::None);
+        let is_troubled = |it: &Agent| it.drained.is_some() || it.last_loss.is_some();
+        !self.is_calm_since(Duration::ZERO)
+            || self.was_filled()
+            || self.quota_until.is_some()
+            || self.agents.iter().any(is_troubled)
+            || self.wishes.iter().flatten().any(is_flawed)
+    }
+
+    /// Returns whether a service has exactly the wanted instances, and all serve its latest version.
+    pub fn is_complete(&self, workload: usize) -> bool {
+        let program = self.defined[workload].map(|it| it.0);
+        let running = || self.tasks_of(workload).filter(|it| it.runs());
+        running().count() == self.count(workload).unwrap_or(0)
+            && running().all(|it| it.serves() && Some(it.launch.program) == program)
+    }
+
+    /// Describes the instances of a workload that run.
+    pub fn describe(&self, workload: usize) -> String {
+        let describe = |it: &Task| {
+            let (program, agent) = (it.launch.program, it.launch.agent);
+            let state = if it.serves() { "serves" } else { "is useless" };
+            format!("#{} {state} on {agent}", program.generation)
+        };
+        let running = Vec::from_iter(self.tasks_of(workload).filter(|it| it.runs()).map(describe));
+        let (count, defined) = (
+            self.count(workload),
+            self.defined[workload].map(|it| it.0.generation),
+        );
+        format!("w{workload} should have {count:?} of #{defined:?}, and has {running:?}")
+    }
+
+    /// Notes the state of the leading master.
+    pub fn see(&mut self, snapshot: &Snapshot) {
+        let now = self.now;
+        let mut usable = vec![false; self.agents.len()];
+        for (id, agent) in snapshot.agents.registered() {
+            let Some(number) = faults::agent_number(agent.hostname()) else {
+                continue;
+            };
+            if !self.agent_ids.contains_key(id) {
+                self.agent_ids.insert(id.clone(), number);
+            }
+            if agent.deactivation().is_some() || agent.unavailability().is_some() {
+                self.agents[number].drained = Some(now);
+            }
+            usable[number] = agent.is_active() && !self.is_draining(number);
+        }
+        for (agent, is_usable) in self.agents.iter_mut().zip(usable) {
+            agent.usable_since = is_usable.then(|| agent.usable_since.unwrap_or(now));
+        }
+        if !snapshot.quotas.is_empty() {
+            self.quota_until = Some(now);
+        }
+    }
+
+    pub fn apply(&mut self, event: &Event) {
+        let now = self.now;
+        match event {
+            Event::Fact(fact) => self.learn(fact),
+            Event::Ended(..) => self.disturb(now),
+            Event::Healed => self
+                .agents
+                .iter_mut()
+                .for_each(|it| it.broken_until = it.broken_until.min(now)),
+            Event::Launched {
+                task, container, ..
+            } => {
+                let Some(task) = self.tasks.get_mut(task) else {
+                    return;
+                };
+                (task.started, task.container) = (Some(now), Some(container.clone()));
+                task.has_arrived = true;
+                if let Some(volume) = task
+                    .launch
+                    .volume
+                    .as_ref()
+                    .and_then(|it| self.volumes.get_mut(it))
+                {
+                    volume.has_data = true;
+                }
+            }
+            Event::Said { task, state, .. } if state.is_terminal() => {
+                self.change(|id, _| id == task, |it| it.end(now));
+            }
+            Event::Said {
+                task,
+                state: TaskState::TaskKilling,
+                ..
+            } => {
+                self.change(
+                    |id, _| id == task,
+                    |it| {
+                        it.lose(now);
+                        it.ending.get_or_insert(now);
+                    },
+                );
+            }
+            Event::Exited { container, .. } => {
+                self.change(
+                    |_, it| it.container.as_ref() == Some(container),
+                    |it| it.end(now),
+                );
+            }
+            Event::VolumeDeleted(_, id) => {
+                self.volumes
+                    .get_mut(id)
+                    .into_iter()
+                    .for_each(|it| it.is_deleted = true);
+            }
+            _ => {}
+        }
+    }
+
+    /// Changes some tasks, and notes on their agents if a service has lost one.
+    fn change(&mut self, is_meant: impl Fn(&TaskId, &Task) -> bool, change: impl Fn(&mut Task)) {
+        for (_, task) in self.tasks.iter_mut().filter(|(id, it)| is_meant(id, it)) {
+            change(task);
+            let is_failure = task.launch.run.is_none() || task.launch.program.flaw != Flaw::None;
+            if task.lost == Some(self.now) && is_failure {
+                self.agents[task.launch.agent].last_loss = Some(self.now);
+            }
+        }
+    }
+
+    fn learn(&mut self, fact: &Fact) {
+        let now = self.now;
+        match fact {
+            Fact::Asked(changes) => changes
+                .iter()
+                .for_each(|(workload, it)| self.wish(*workload, it)),
+            Fact::Answered {
+                is_accepted, run, ..
+            } => {
+                for wishes in &mut self.wishes {
+                    match wishes.last_mut().filter(|it| it.answered.is_none()) {
+                        Some(wish) if *is_accepted => (wish.answered, wish.run) = (Some(now), *run),
+                        Some(_) => drop(wishes.pop()),
+                        None => {}
+                    }
+                }
+            }
+            Fact::Draining(agent) => {
+                self.agents[*agent].drained = Some(now);
+                self.agents[*agent].usable_since = None;
+            }
+            Fact::Defined(program) => self.defined[program.workload] = Some((*program, now)),
+            Fact::Sent(launch) => self.add(launch),
+            Fact::KillSent(task) => self.change(|id, _| id == task, |it| it.killed = Some(now)),
+            Fact::Arrived(task) => self.change(|id, _| id == task, |it| it.has_arrived = true),
+            Fact::NeverStarts(task) => self.change(|id, _| id == task, |it| it.end(now)),
+            Fact::Serves(task) => self.change(|id, _| id == task, |it| it.serves_from = Some(now)),
+            Fact::Sickened(task) => self.change(
+                |id, _| id == task,
+                |it| {
+                    it.lose(now);
+                    it.is_sick = true;
+                },
+            ),
+            Fact::FailedLaunch(task) => {
+                if let Some(task) = self.tasks.get(task) {
+                    self.agents[task.launch.agent].last_loss = Some(now);
+                }
+            }
+            Fact::Unreachable(agent) => {
+                self.change(|_, it| it.launch.agent_id == *agent, |it| it.lose(now))
+            }
+            Fact::MarkedGone(id) => {
+                self.gone.insert(id.clone());
+                self.change(|_, it| it.launch.agent_id == *id, |it| it.lose(now));
+                let agent = self.agent_ids.get(id).copied();
+                for volume in self.volumes.values_mut() {
+                    volume.is_given_up |= Some(volume.agent) == agent;
+                }
+                self.disturb(now);
+            }
+            Fact::PowerLost(agent) => self.change(
+                |_, it| it.launch.agent == *agent && it.runs(),
+                |it| it.end(now),
+            ),
+            Fact::Frozen(agent) => {
+                self.change(|_, it| it.launch.agent == *agent, |it| it.lose(now))
+            }
+            Fact::Broken(agent, lasts) => self.agents[*agent].broken_until = now + *lasts,
+            Fact::ClockStepped => self.has_clock_stepped = true,
+            Fact::Disturbed | Fact::FailedWrite => self.disturb(now),
+            Fact::Evacuated(_) | Fact::Probed(_) | Fact::FailedCheck(_) => {}
+        }
+    }
+
+    fn wish(&mut self, workload: usize, change: &Change) {
+        let before = self.wishes[workload].last().and_then(|it| it.count);
+        self.wishes[workload].push(Wish {
+            asked: self.now,
+            answered: None,
+            change: change.clone(),
+            count: match change {
+                Change::Define(settings, _) => Some(settings.count),
+                Change::Scale(count) => Some(*count),
+                Change::Remove | Change::Retire => None,
+                Change::Rollback | Change::Trigger | Change::Destroy(_) => before,
+            },
+            run: None,
+        });
+    }
+
+    fn add(&mut self, launch: &Launch) {
+        let now = self.now;
+        for sidecar in &launch.sidecars {
+            self.pods.insert(sidecar.clone(), launch.task.clone());
+        }
+        if let Some(id) = &launch.volume {
+            let volume = self.volumes.entry(id.clone()).or_insert(Volume {
+                workload: launch.program.workload,
+                agent: launch.agent,
+                first_sent: now,
+                last_sent: now,
+                has_data: false,
+                is_deleted: false,
+                is_given_up: false,
+            });
+            volume.last_sent = now;
+        }
+        let task = Task {
+            launch: launch.clone(),
+            sent: now,
+            has_arrived: false,
+            container: None,
+            started: None,
+            serves_from: None,
+            is_sick: false,
+            killed: None,
+            lost: None,
+            ending: None,
+            ended: None,
+        };
+        self.tasks.insert(launch.task.clone(), task);
+    }
+}
