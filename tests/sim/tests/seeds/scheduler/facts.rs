@@ -101,7 +101,7 @@ pub struct Run {
 }
 
 impl Run {
-    /// Returns whether it is due at a time of a schedule. One that was triggered almost never is.
+    /// Returns whether it is due at a time of a schedule. One that was triggered rarely is.
     pub const fn is_scheduled(self) -> bool {
         self.due.is_multiple_of(PERIOD.as_secs() * 1000)
     }

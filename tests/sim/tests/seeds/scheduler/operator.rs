@@ -408,7 +408,8 @@ impl Operator {
         };
         let statuses = Vec::from_iter((0..self.wanted.len()).map(find));
         for (workload, status) in statuses.iter().enumerate() {
-            self.repair(workload, status.as_ref()).await;
+            self.repair(workload, status.as_ref().unwrap_or(&Value::Null))
+                .await;
         }
         let plan = self.site.plan.clone();
         let mut volumes = Value::Null;
@@ -432,12 +433,27 @@ impl Operator {
         Some(())
     }
 
-    /// Removes the filler in the end, replaces flawed programs, and repeats a deployment that has
-    /// failed before it reached a service.
-    async fn repair(&mut self, workload: usize, status: Option<&Value>) -> Option<()> {
+    /// Removes the filler in the end, replaces flawed programs, repeats a deployment that has failed
+    /// before it reached a service, and gives up a singleton whose agent has a new ID.
+    async fn repair(&mut self, workload: usize, status: &Value) -> Option<()> {
         let (plan, observer) = (self.site.plan.clone(), self.scene.observer.clone());
-        let (wanted, status) = (self.wanted[workload]?, status?);
-        let service = plan.workloads[workload].service()?;
+        let (service, name) = (
+            plan.workloads[workload].service()?,
+            workloads::name(workload),
+        );
+        let advice = status["advice"].as_str().unwrap_or_default();
+        if service.layout == Layout::Singleton
+            && advice.contains(&format!("`mesos abandon {name}`"))
+            && observer.with_rules(|it| it.truth.is_stranded(workload))
+        {
+            self.call("POST", format!("/v1/abandon/{name}")).await?;
+            self.note(Fact::Answered {
+                action: "Abandon",
+                is_accepted: true,
+                run: None,
+            });
+        }
+        let wanted = self.wanted[workload]?;
         if service.layout == Layout::Filler {
             if observer.mode() == Mode::Settling {
                 self.act(&Action::Remove(workload)).await;
@@ -445,8 +461,10 @@ impl Operator {
             return None;
         }
         let is_deploying = !status["deployment"].is_null();
-        let is_flawed = Program::find(status["command"].as_str()?)?.flaw != Flaw::None;
-        let is_complete = observer.with_rules(|it| it.truth.is_complete(workload));
+        let program = status["command"].as_str().and_then(Program::find);
+        let is_flawed = program.is_some_and(|it| it.flaw != Flaw::None);
+        let is_complete =
+            program.is_some() && observer.with_rules(|it| it.truth.is_complete(workload));
         let is_held = !is_deploying && !is_complete && self.dependent.contains(&workload);
         // The short form reverts by itself.
         if is_held || (is_flawed && !(is_deploying && service.form == Form::Short)) {

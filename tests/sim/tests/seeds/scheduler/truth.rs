@@ -92,6 +92,8 @@ pub struct Volume {
 
 #[derive(Debug, Default, Clone)]
 pub struct Agent {
+    /// The ID with which it was last registered.
+    pub id: Option<AgentId>,
     /// Time since which it is active, and nobody wants it empty.
     pub usable_since: Option<Duration>,
     /// The last time at which the operator wanted it empty.
@@ -228,6 +230,24 @@ impl Truth {
             .is_some_and(|it| self.horizon() < it + RECOVERY)
     }
 
+    /// Returns whether a job has been triggered, so that not all its runs are its schedule's.
+    pub fn was_triggered(&self, workload: usize) -> bool {
+        self.wishes[workload]
+            .iter()
+            .any(|it| it.change == Change::Trigger)
+    }
+
+    /// Returns whether the operator knows that a service runs nowhere, because the agent of its last
+    /// task has a new ID. Nobody can prove that to the scheduler.
+    pub fn is_stranded(&self, workload: usize) -> bool {
+        let last = self.tasks_of(workload).max_by_key(|it| it.sent);
+        let is_former =
+            |it: &Task| self.agents[it.launch.agent].id.as_ref() != Some(&it.launch.agent_id);
+        last.is_none_or(is_former)
+            && self.agent_ids.len() > self.agents.len()
+            && !self.tasks_of(workload).any(Task::runs)
+    }
+
     /// Returns whether the filler has ever been asked for.
     pub fn was_filled(&self) -> bool {
         let mut workloads = self.plan.workloads.iter().zip(&self.wishes);
@@ -278,6 +298,7 @@ impl Truth {
             };
             if !self.agent_ids.contains_key(id) {
                 self.agent_ids.insert(id.clone(), number);
+                self.agents[number].id = Some(id.clone());
             }
             if agent.deactivation().is_some() || agent.unavailability().is_some() {
                 self.agents[number].drained = Some(now);

@@ -7,7 +7,7 @@ use super::Rule;
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::truth::{Task, Truth};
-use crate::scheduler::workloads::Layout;
+use crate::scheduler::workloads::{Layout, Service};
 
 pub struct Capacity;
 
@@ -61,8 +61,10 @@ impl Rule for Capacity {
                     .tasks
                     .values()
                     .filter(|it| it.launch.agent == *agent && it.serves());
-                let task =
-                    left.find(|it| truth.service(it.workload()).is_some_and(|it| it.can_move()))?;
+                let task = left.find(|it| {
+                    let is_wanted = truth.least_count(it.workload()).is_some();
+                    is_wanted && truth.service(it.workload()).is_some_and(Service::can_move)
+                })?;
                 Some(format!(
                     "agent {agent} is called empty, and has {}",
                     task.launch.task

@@ -93,8 +93,9 @@ fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
             _ => false,
         });
     let was_paused = pauses.next() == Some(true) && pauses.all(|it| it);
-    let is_scheduled =
-        job.trigger == Trigger::Periodic && run.is_scheduled() && !truth.has_clock_stepped;
+    let is_scheduled = job.trigger == Trigger::Periodic
+        && !truth.was_triggered(workload)
+        && !truth.has_clock_stepped;
     let began = truth.wishes_since(workload, due).first()?.answered?;
     (is_scheduled && was_paused && began < due)
         .then(|| format!("{} was due while its job was paused", launch.task))

@@ -38,7 +38,10 @@ impl Rule for Doubt {
         let victim = &truth.tasks[task];
         let (workload, program) = (victim.workload(), victim.launch.program);
         let (count, (defined, since)) = (truth.least_count(workload)?, truth.defined[workload]?);
-        let has_reason = victim.lost.is_some()
+        // The kill can be seen before the version that is its reason.
+        let is_changing = truth.wishes[workload].last()?.answered.is_none();
+        let has_reason = is_changing
+            || victim.lost.is_some()
             || victim.ending.is_some()
             || program.flaw != Flaw::None
             || truth.was_removed_since(workload, victim.sent.min(truth.horizon()))

@@ -39,10 +39,10 @@ impl Rule for Once {
             Workload::Job(job) => {
                 let run = task.launch.run?;
                 // After a step of the clock, a time of the schedule can come again.
+                let are_times_unique = !truth.has_clock_stepped && !truth.was_triggered(workload);
                 let is_same = |it: &&Task| {
                     it.launch.run.is_some_and(|it| {
-                        it.number == run.number
-                            || (it.due == run.due && run.is_scheduled() && !truth.has_clock_stepped)
+                        it.number == run.number || (it.due == run.due && are_times_unique)
                     })
                 };
                 let starts = others.filter(is_same).count() + 1;

@@ -4,13 +4,16 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Expectation, Report, Rule};
 use crate::scheduler::facts::Change;
 use crate::scheduler::plan::Lasting;
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Layout, Service};
+
+/// Words of which a summary has one if it says why instances are missing.
+const REASONS: [&str; 3] = ["waiting for", "can't fit", "failing"];
 
 pub struct Waits;
 
@@ -36,8 +39,8 @@ fn check_service(
         // One instance on each agent means on each that is there.
         let is_short =
             service.layout != Layout::PerAgent && running().count() < truth.count(workload)?;
-        let has_reason =
-            status["summary"].as_str()?.contains("waiting for") || status["is_troubled"] == true;
+        let summary = status["summary"].as_str()?;
+        let has_reason = REASONS.iter().any(|it| summary.contains(it));
         return (is_short && !has_reason).then(|| format!("no reason is given: {}", describe()));
     }
     let agents = BTreeSet::from_iter(running().map(|it| it.launch.agent));
@@ -64,6 +67,12 @@ fn check_runs(workload: usize, truth: &Truth) -> Option<String> {
     })
 }
 
+fn has_left_volumes(workload: usize, truth: &Truth) -> bool {
+    let last = truth.wishes[workload].last();
+    truth.plan.workloads[workload].layout() == Some(Layout::Volumes)
+        && last.is_some_and(|it| it.change != Change::Remove)
+}
+
 impl Rule for Waits {
     fn name(&self) -> &'static str {
         "waits"
@@ -77,8 +86,11 @@ impl Rule for Waits {
             .enumerate()
             .find_map(|(workload, status)| match (truth.count(workload), status) {
                 (None, _) if despite.is_some() => None,
-                (None, None) => (!truth.is_complete(workload)).then(|| truth.describe(workload)),
-                (None, Some(status)) => Some(format!("w{workload} is not removed: {status}")),
+                // A service that has left volumes stays in the list.
+                (None, status) if status.is_none() || has_left_volumes(workload, truth) => {
+                    (!truth.is_complete(workload)).then(|| truth.describe(workload))
+                }
+                (None, _) => Some(format!("w{workload} is not removed: {}", json!(status))),
                 (Some(_), None) => Some(format!("w{workload} is missing")),
                 (Some(_), Some(status)) if truth.service(workload).is_some() => {
                     check_service(workload, status, despite, truth)
