@@ -40,16 +40,20 @@ pub(super) async fn probe(node: &Node, request: &ProbeRequest) -> Outcome {
         // What follows the status can't change the result.
         _ if progress.status.is_some() => return Outcome::Probed(Ok(progress.status)),
         Ok(Ok(())) => return Outcome::Probed(Ok(None)),
-        Ok(Err(error)) => (format!("{address}: {error}"), is_answer(&error)),
+        Ok(Err(error)) => (format!("{address}: {error}"), is_refusal(&error)),
         Err(_) => {
             let time = request.timeout;
             (format!("{address} did not respond within {time:?}"), false)
         }
     };
-    let is_silent = !progress.is_connected && !is_refused;
-    if let Some((host, port)) = request.agent.as_ref().filter(|_| is_silent) {
-        let agent = timeout(request.timeout, connect(node, host, *port)).await;
-        if !agent.is_ok_and(|it| it.map_or_else(|error| is_answer(&error), |_| true)) {
+    if let Some((host, port)) = request.agent.as_ref().filter(|_| !progress.is_connected) {
+        // A firewall drops or refuses all connections alike, so only a difference proves something.
+        let is_alike = match timeout(request.timeout, connect(node, host, *port)).await {
+            Ok(Ok(_)) => false,
+            Ok(Err(error)) => is_refusal(&error) == is_refused,
+            Err(_) => !is_refused,
+        };
+        if is_alike {
             return Outcome::NotReached(format!(
                 "{failure}, and its agent can't be reached either"
             ));
@@ -58,8 +62,7 @@ pub(super) async fn probe(node: &Node, request: &ProbeRequest) -> Outcome {
     Outcome::Probed(Err(failure))
 }
 
-/// Returns whether a failed connection shows that the host can be reached.
-fn is_answer(error: &io::Error) -> bool {
+fn is_refusal(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::ConnectionRefused
 }
 
