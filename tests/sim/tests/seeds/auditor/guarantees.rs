@@ -72,6 +72,7 @@ fn unmet(snapshot: &Snapshot, roles: &BTreeSet<&Role>) -> Quantities {
             let descendants = roles.iter().copied().filter(|it| is_below(it, role));
             let below = unmet(snapshot, &descendants.collect());
             let own = snapshot.quotas[*role].guarantees.clone() - &consumption(snapshot, role);
+            // The larger of both, since differences stop at zero.
             sum += &(own - &below + &below);
         }
     }
