@@ -186,8 +186,12 @@ mod tests {
                     path: path.map(str::to_owned),
                     tls,
                     timeout: Duration::from_secs(5),
+                    agent: None,
                 };
-                probe(&Node::offline(World::Real), &request).await
+                match probe(&Node::offline(World::Real), &request).await {
+                    Outcome::Probed(result) => result,
+                    Outcome::NotReached(reason) => panic!("{reason}"),
+                }
             };
             assert_eq!(ask(None, false).await, Ok(None));
             assert_eq!(ask(Some("/metrics/snapshot"), false).await, Ok(Some(200)));
