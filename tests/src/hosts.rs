@@ -1,11 +1,18 @@
-//! Hosts of their own for processes: network namespaces that a test can cut off from each other.
+//! Hosts of their own for processes: network namespaces that a test can cut off from each other, and reboot.
 
+use std::collections::HashSet;
+use std::ffi::OsStr;
+use std::fs;
 use std::io::Write as _;
 use std::net::Ipv4Addr;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::process::Process;
 use crate::skip;
 
 /// Number of networks that can exist at the same time on this machine.
@@ -25,6 +32,23 @@ pub struct Host {
     /// The address.
     pub ip: Ipv4Addr,
     namespace: String,
+    /// The namespace of the network's bridge.
+    bridge: String,
+}
+
+/// A partition between two groups of hosts. It leaves other partitions, and the rules of containers, as they are.
+pub struct Cut {
+    table: String,
+    hosts: Vec<Host>,
+}
+
+/// One boot of a host: a mount namespace with a boot ID of its own. It ends when the host is powered off.
+pub struct Boot {
+    /// The process that keeps the namespace alive.
+    holder: Process,
+    /// A link to the namespace. The next boot has the same path, so commands can be repeated.
+    link: PathBuf,
+    host: Host,
 }
 
 impl Host {
@@ -34,7 +58,7 @@ impl Host {
     }
 
     /// Creates the command that runs `program` on this host.
-    pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let [ip, arguments @ ..] = self.wrapper();
         let mut command = Command::new(ip);
         command.args(arguments).arg(program);
@@ -42,7 +66,7 @@ impl Host {
     }
 
     /// Does the same as [`command`](Self::command), but leaves `/sys` as it is, with its cgroups.
-    pub fn command_with_cgroups(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
+    pub fn command_with_cgroups(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/{}", self.namespace));
         command.arg(program);
@@ -51,11 +75,19 @@ impl Host {
 
     /// Drops all packets that arrive from `others`. Packets to them still leave.
     pub fn ignore(&self, others: &[&Self]) {
-        let others: Vec<_> = others.iter().map(|host| host.ip.to_string()).collect();
-        let rules = format!(
-            "table ip cut {{\n chain input {{\n type filter hook input priority 0\n ip saddr {{ {} }} drop\n }}\n}}\n",
-            others.join(", ")
-        );
+        self.drop_packets("cut", others);
+    }
+
+    fn drop_packets(&self, table: &str, from: &[&Self]) {
+        let from: Vec<_> = from.iter().map(|host| host.ip.to_string()).collect();
+        // Before the routing, so that packets for containers are dropped, too.
+        self.nft(&format!(
+            "table ip {table} {{\n chain arriving {{\n type filter hook prerouting priority -300\n ip saddr {{ {} }} drop\n }}\n}}\n",
+            from.join(", ")
+        ));
+    }
+
+    fn nft(&self, rules: &str) {
         let mut command = self.command("nft");
         let mut nft = command
             .args(["-f", "-"])
@@ -66,6 +98,128 @@ impl Host {
         input.write_all(rules.as_bytes()).unwrap();
         drop(input);
         assert!(nft.wait().unwrap().success(), "{rules}");
+    }
+
+    /// Ends the processes in the host's network namespace without a last packet, and forgets its sockets and rules.
+    pub fn power_off(&self) {
+        let Self {
+            namespace, bridge, ..
+        } = self;
+        // There is no link if the host is off already.
+        let _ = ip(&format!("-n {bridge} link del {}", self.link()));
+        self.remove();
+        let _ = ip(&format!("netns add {namespace}"));
+    }
+
+    /// Connects the host again after [`power_off`](Self::power_off). It has no processes.
+    pub fn power_on(&self) {
+        self.connect().unwrap();
+    }
+
+    /// Returns the name of its interface at the bridge.
+    fn link(&self) -> String {
+        format!("host{}", self.ip.octets()[3])
+    }
+
+    fn connect(&self) -> Result<(), String> {
+        let Self {
+            namespace,
+            bridge,
+            ip: address,
+        } = self;
+        // The others remember the hardware address across a reboot.
+        let (link, mac) = (
+            self.link(),
+            format!("02:00:00:00:00:{:02x}", address.octets()[3]),
+        );
+        ip(&format!(
+            "-n {bridge} link add {link} type veth peer name eth0 address {mac} netns {namespace}"
+        ))?;
+        ip(&format!("-n {bridge} link set {link} master bridge up"))?;
+        ip(&format!("-n {namespace} addr add {address}/24 dev eth0"))?;
+        ip(&format!("-n {namespace} link set eth0 up"))?;
+        ip(&format!("-n {namespace} link set lo up")).map(drop)
+    }
+
+    /// Kills its processes and removes its namespace.
+    fn remove(&self) {
+        let mut killed = HashSet::new();
+        loop {
+            let pids = ip(&format!("netns pids {}", self.namespace)).unwrap_or_default();
+            let pids = pids
+                .lines()
+                .filter_map(|pid| Pid::from_raw(pid.parse().ok()?));
+            let new = Vec::from_iter(pids.filter(|pid| killed.insert(*pid)));
+            if new.is_empty() {
+                break;
+            }
+            // All stop first, so that none reacts to the end of another.
+            for signal in [Signal::STOP, Signal::KILL] {
+                for pid in &new {
+                    let _ = kill_process(*pid, signal);
+                }
+            }
+        }
+        let _ = ip(&format!("netns del {}", self.namespace));
+    }
+}
+
+impl Cut {
+    /// Drops all packets between the two groups.
+    pub fn between(one: &[&Host], other: &[&Host]) -> Self {
+        static COUNT: AtomicUsize = AtomicUsize::new(0);
+        let table = format!("cut{}", COUNT.fetch_add(1, Ordering::Relaxed));
+        for (hosts, from) in [(one, other), (other, one)] {
+            for host in hosts {
+                host.drop_packets(&table, from);
+            }
+        }
+        let hosts = one.iter().chain(other).map(|&host| host.clone()).collect();
+        Self { table, hosts }
+    }
+
+    /// Ends the partition.
+    pub fn heal(self) {
+        for host in &self.hosts {
+            // A host that has rebooted no longer has the table.
+            host.nft(&format!(
+                "add table ip {0}\ndelete table ip {0}\n",
+                self.table
+            ));
+        }
+    }
+}
+
+impl Boot {
+    /// Begins a boot of a host, with its files in `folder`. As under systemd, all its mounts are shared.
+    pub fn begin(host: &Host, folder: &Path) -> Self {
+        let [id, link] = ["boot-id", "mounts"].map(|it| folder.join(format!("{it}-{}", host.ip)));
+        let _ = (fs::remove_file(&id), fs::remove_file(&link));
+        fs::write(&id, fs::read("/proc/sys/kernel/random/uuid").unwrap()).unwrap();
+        let script = "mount --bind $0 /proc/sys/kernel/random/boot_id && mount --make-rshared / && \
+            echo booted && exec sleep infinity";
+        let mut unshare = host.command_with_cgroups("unshare");
+        unshare.args(["--mount", "--propagation=slave", "sh", "-c", script]);
+        let holder = Process::start(unshare.arg(id));
+        holder.wait_for_line("booted");
+        symlink(format!("/proc/{}/ns/mnt", holder.id()), &link).unwrap();
+        let host = host.clone();
+        Self { holder, link, host }
+    }
+
+    /// Creates the command that runs `program` in the host's latest boot, with the machine's cgroups.
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
+        let mut command = self
+            .host
+            .command_with_cgroups(format!("--mount={}", self.link.display()));
+        command.arg(program);
+        command
+    }
+
+    /// Returns the lines of its table of mounts.
+    pub fn mounts(&self) -> Vec<String> {
+        let table = fs::read_to_string(format!("/proc/{}/mountinfo", self.holder.id())).unwrap();
+        table.lines().map(str::to_owned).collect()
     }
 }
 
@@ -124,20 +278,15 @@ impl Network {
         ip(&format!("addr add {}/24 dev mesos{number}", address(254)))?;
         ip(&format!("link set mesos{number} up"))?;
         ip(&format!("-n {bridge} link set test master bridge up"))?;
-        for host in 1..=count {
-            let (namespace, address) = (format!("mesos{number}-{host}"), address(host));
-            ip(&format!("netns add {namespace}"))?;
-            network.hosts.push(Host {
-                ip: address,
-                namespace: namespace.clone(),
-            });
-            ip(&format!(
-                "-n {bridge} link add host{host} type veth peer name eth0 netns {namespace}"
-            ))?;
-            ip(&format!("-n {bridge} link set host{host} master bridge up"))?;
-            ip(&format!("-n {namespace} addr add {address}/24 dev eth0"))?;
-            ip(&format!("-n {namespace} link set eth0 up"))?;
-            ip(&format!("-n {namespace} link set lo up"))?;
+        for index in 1..=count {
+            let host = Host {
+                ip: address(index),
+                namespace: format!("mesos{number}-{index}"),
+                bridge: bridge.clone(),
+            };
+            ip(&format!("netns add {}", host.namespace))?;
+            network.hosts.push(host.clone());
+            host.connect()?;
         }
         Ok(network)
     }
@@ -185,16 +334,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        for Host { namespace, .. } in &self.hosts {
-            let pids = ip(&format!("netns pids {namespace}")).unwrap_or_default();
-            for pid in pids
-                .lines()
-                .filter_map(|pid| Pid::from_raw(pid.parse().ok()?))
-            {
-                let _ = kill_process(pid, Signal::KILL);
-            }
-            let _ = ip(&format!("netns del {namespace}"));
-        }
+        self.hosts.iter().for_each(Host::remove);
         let _ = ip(&format!("link del mesos{}", self.number));
         let _ = ip(&format!("netns del mesos{}-0", self.number));
     }
@@ -207,7 +347,6 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::process::Process;
 
     #[test]
     fn a_host_can_be_cut_off_and_return() {
@@ -231,5 +370,33 @@ mod tests {
         assert_eq!(from_here.unwrap_err().kind(), ErrorKind::ConnectionRefused);
         network.heal();
         assert_eq!(connect(one), Some(0));
+
+        let [first, second] = [(); 2].map(|()| Cut::between(&[one], &[two]));
+        first.heal();
+        assert_eq!(connect(one), Some(124));
+        second.heal();
+        assert_eq!(connect(one), Some(0));
+    }
+
+    #[test]
+    fn a_reboot_ends_processes_and_changes_the_boot_id() {
+        let Some(network) = Network::create(1) else {
+            return;
+        };
+        let (host, folder) = (&network.hosts[0], tempfile::tempdir().unwrap());
+        let boot = Boot::begin(host, folder.path());
+        let mut command = boot.command("sh");
+        command.args(["-c", "cat /proc/sys/kernel/random/boot_id; exec sleep 1000"]);
+        let mut first = Process::start(&mut command);
+        let id = first.line(0);
+        host.power_off();
+        assert!(!first.wait().success());
+
+        host.power_on();
+        let _next = Boot::begin(host, folder.path());
+        let next_id = Process::start(&mut command).line(0);
+        assert!(next_id != id && next_id.len() == id.len(), "{next_id}");
+        let from_here = TcpStream::connect_timeout(&(host.ip, 1).into(), Duration::from_secs(5));
+        assert_eq!(from_here.unwrap_err().kind(), ErrorKind::ConnectionRefused);
     }
 }
