@@ -1,44 +1,33 @@
-//! The work of the long run, and the comparison of what the scheduler, the master and the tasks themselves say of it.
+//! The comparison of what the scheduler, the master and the tasks themselves say of the work.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tests::leftovers::processes_with;
 
-use super::Random;
-use super::site::{AGENTS, Role, Site, items, require};
+use super::changes::{Change, VOLUMES, Wanted};
+use super::client;
+use super::site::{AGENTS, Role, Site, items, require, text};
 
-/// The services. Only `web` is scaled, and `steady` is never changed.
-const SERVICES: [&str; 3] = ["web", "db", "steady"];
-const VOLUMES: usize = 2;
 /// Number of runs of the job `batch` in each round.
 const RUNS_PER_ROUND: usize = 3;
-
-/// Reports the first task that has used its volume, and the number of all that have. Two at once are reported, too.
-const DATABASE: &str = "exec 9> data/lock; flock -n 9 || echo $MESOS_TASK_ID >> $LEDGER/doubled; \
-    echo $MESOS_TASK_ID >> data/history; \
-    echo $(head -n 1 data/history) $(wc -l < data/history) >> $LEDGER/volumes; exec sleep 1000000";
 
 type Ids = BTreeSet<String>;
 
 pub(super) struct Books {
     /// The folder in which tasks note their starts.
     ledger: PathBuf,
-    web_instances: usize,
+    pub(super) wanted: Wanted,
     /// The instances of each service at the end of the last round.
     instances: BTreeMap<&'static str, Ids>,
-    /// The services that this round changes, each with the ID of its deployment.
-    changed: BTreeMap<&'static str, String>,
+    /// The change of this round, and the ID of its deployment if it has one.
+    change: Option<(Change, String)>,
     /// The number of the latest run of `batch` that the scheduler has accepted.
     last_run: u64,
     /// The number of attempts of each run of `batch` that has ended, and the last one's task.
     runs: BTreeMap<u64, (u64, String)>,
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }
 
 impl Books {
@@ -47,56 +36,20 @@ impl Books {
         let ledger = site.folder.path().join("ledger");
         fs::create_dir(&ledger).unwrap();
         let mut books = Self {
+            wanted: Wanted::new(&ledger),
             ledger,
-            web_instances: 2,
             instances: BTreeMap::new(),
-            changed: BTreeMap::new(),
+            change: None,
             last_run: 0,
             runs: BTreeMap::new(),
         };
-        let definitions = books.definitions().to_string();
-        site.until(|site| site.call(Role::Scheduler, "POST", "/v1/workloads", &definitions));
+        books.wanted.deploy(site, false);
         books.settle(site, true);
         books
     }
 
-    fn definitions(&self) -> Value {
-        let define = |mut keys: Value, command: &str, has_image: bool| {
-            keys["command"] = json!(format!("echo $MESOS_TASK_ID >> $LEDGER/starts; {command}"));
-            keys["env"] = json!({"LEDGER": self.ledger});
-            if has_image {
-                (keys["image"], keys["containerizer"]) = (json!("busybox"), json!("mesos"));
-                keys["volumes"] = json!([{"path": self.ledger, "host": self.ledger}]);
-                keys["network"] = json!("apps");
-            }
-            keys["mem"] = json!(128);
-            keys
-        };
-        let rollout = json!({"min_uptime": 1, "handover": 1, "max_failures": 100});
-        let backoff = json!({"max": 2});
-        let web = json!({
-            "service": "web", "instances": self.web_instances, "ports": [{"name": "http", "container": 80}],
-            "health": {"path": "/passwd", "failures": 30}, "rollout": rollout, "backoff": backoff,
-        });
-        let db = json!({
-            "service": "db", "instances": VOLUMES, "ports": [], "volumes": [{"path": "data", "size": 10}],
-            "rollout": rollout, "backoff": backoff,
-        });
-        let steady =
-            json!({"service": "steady", "instances": AGENTS, "ports": [], "backoff": backoff});
-        let batch = json!({"job": "batch", "concurrent": true, "retries": 10, "retry_delay": 1});
-        let tick = json!({"job": "tick", "schedule": "*/5 * * * * *"});
-        json!([
-            define(web, "exec httpd -f -p 80 -h /etc", true),
-            define(db, DATABASE, false),
-            define(steady, "exec sleep 1000000", false),
-            define(batch, "echo $MESOS_TASK_ID >> $LEDGER/batch; sleep 2", true),
-            define(tick, "echo $CHRONOS_JOB_RUN_TIME >> $LEDGER/ticks", false),
-        ])
-    }
-
-    /// Starts runs of a job and changes a service, without waiting. Returns a description.
-    pub(super) fn add_work(&mut self, site: &mut Site, random: &mut Random) -> String {
+    /// Starts runs of a job and begins a change, without waiting.
+    pub(super) fn add_work(&mut self, site: &mut Site, change: Change) {
         for _ in 0..RUNS_PER_ROUND {
             let receipt =
                 site.until(|site| site.call(Role::Scheduler, "POST", "/v1/trigger/batch", ""));
@@ -104,41 +57,27 @@ impl Books {
             assert!(run > self.last_run, "the accepted run {run} was forgotten");
             self.last_run = run;
         }
-        match random.below(3) {
-            0 => self.change(site, "db", "restart/db?"),
-            1 => self.change(site, "web", "restart/web?"),
-            _ => {
-                // Any other number from 1 to 4.
-                self.web_instances = (self.web_instances + random.below(3)) % 4 + 1;
-                self.change(
-                    site,
-                    "web",
-                    &format!("scale/web?instances={}&", self.web_instances),
-                )
-            }
-        }
+        self.begin(site, change);
     }
 
-    /// Begins a deployment. `request` ends with the place for a further parameter.
-    fn change(&mut self, site: &mut Site, service: &'static str, request: &str) -> String {
-        let path = format!("/v1/{request}force=true");
-        let receipt = site.until(|site| site.call(Role::Scheduler, "POST", &path, ""));
-        self.changed.insert(service, text(&receipt["deployment"]));
-        request.trim_end_matches(['?', '&']).to_owned()
+    fn begin(&mut self, site: &mut Site, change: Change) {
+        self.change = Some((change, self.wanted.change(site, change)));
     }
 
     /// Waits until all work is done and everybody agrees on the instances, and checks the books.
     pub(super) fn settle(&mut self, site: &mut Site, may_have_ended: bool) {
         let instances = site.until(|site| self.agreed_instances(site));
-        for (service, before) in &self.instances {
-            let is_explained = may_have_ended || self.changed.contains_key(service);
+        let change = self.change.take().map(|(change, _)| change);
+        for (service, before) in self.instances.iter().filter(|_| !may_have_ended) {
+            let (now, replaced) = (&instances[service], change.and_then(Change::replaces));
+            // The counts are right already, so this allows for scaling and for nothing else.
+            let is_kept = before.is_subset(now) || now.is_subset(before);
             assert!(
-                is_explained || instances[service] == *before,
-                "{service} has lost tasks: {before:?}"
+                is_kept || replaced == Some(*service),
+                "{service} has lost tasks: {before:?} have become {now:?}"
             );
         }
         self.instances = instances;
-        self.changed.clear();
         site.until(|site| self.note_runs(site));
         self.check_ledger();
     }
@@ -162,24 +101,37 @@ impl Books {
         for machine in &site.machines {
             assert!(!machine.agent.has_ended(), "an agent has ended by itself");
         }
-        for id in self.changed.values().filter(|id| !id.is_empty()) {
+        if let Some((change, id)) = self.change.as_ref().filter(|(_, id)| !id.is_empty()) {
             let deployment = site.get(Role::Scheduler, &format!("/v1/deployments/{id}"))?;
-            require(!deployment["outcome"].is_null(), || {
-                format!("unfinished: {deployment:#}")
-            })?;
+            let outcome = &deployment["outcome"];
+            require(!outcome.is_null(), || format!("unfinished: {deployment:#}"))?;
+            let is_right = match change {
+                Change::DeployBadVersion => outcome["Failed"]["reverted_by"].is_string(),
+                _ => outcome == "Succeeded",
+            };
+            assert!(is_right, "{change:?} has ended as {deployment:#}");
         }
         let mut instances = BTreeMap::new();
-        for (service, count) in SERVICES
-            .into_iter()
-            .zip([self.web_instances, VOLUMES, AGENTS])
-        {
+        for (service, count) in self.wanted.services() {
             let status = site.get(Role::Scheduler, &format!("/v1/workloads/{service}"))?;
-            let ids = Ids::from_iter(items(&status["instances"]).map(|it| text(&it["task_id"])));
-            let is_done = ids.len() == count && status["deployment"].is_null();
+            // A stopped instance only keeps its volume.
+            let all =
+                Vec::from_iter(items(&status["instances"]).filter(|it| it["state"] != "stopped"));
+            let are_up = all
+                .iter()
+                .all(|it| it["state"] == "healthy" || it["state"] == "running");
+            let is_done = all.len() == count && are_up && status["deployment"].is_null();
             require(is_done, || {
                 format!("{service} should have {count} instances: {status:#}")
             })?;
-            instances.insert(service, ids);
+            for instance in all.iter().filter(|_| service == "web") {
+                let page = client::get(text(&instance["addresses"][0]).parse().unwrap(), "/")?;
+                assert_eq!(page, (200, self.wanted.page()), "{instance:#}");
+            }
+            instances.insert(
+                service,
+                Ids::from_iter(all.iter().map(|it| text(&it["task_id"]))),
+            );
         }
         let state = site.get(Role::Master, "/state")?;
         let active = items(&state["slaves"])
@@ -190,7 +142,7 @@ impl Books {
             items(&state["frameworks"]).count() <= 1,
             "the scheduler has registered twice"
         );
-        let is_instance = |id: &String| SERVICES.iter().any(|service| id.starts_with(service));
+        let is_instance = |id: &String| instances.keys().any(|service| id.starts_with(service));
         let tasks =
             items(&state["frameworks"][0]["tasks"]).filter(|it| it["state"] == "TASK_RUNNING");
         let of_master = Ids::from_iter(tasks.map(|it| text(&it["id"])).filter(is_instance));
@@ -224,6 +176,12 @@ impl Books {
                 assert!(seen.insert(line.clone()), "{line} is twice in {name}");
             }
         }
+        for due in self.lines("ticks") {
+            let is_paused = self.wanted.was_paused_at(due.parse().unwrap());
+            assert!(!is_paused, "tick has run for {due}, when it was paused");
+        }
+        let runs = self.lines("century");
+        assert!(runs.len() <= 1, "a change has started a run: {runs:?}");
         let batch = Ids::from_iter(self.lines("batch"));
         for (number, (_, task)) in &self.runs {
             assert!(
@@ -253,8 +211,10 @@ impl Books {
 
     /// Reads the volumes once more, removes all work, and checks that nothing is left of it.
     pub(super) fn close(mut self, site: &mut Site) {
+        self.begin(site, Change::Resume);
+        self.settle(site, false);
         let (uses, ticks) = (self.lines("volumes").len(), self.lines("ticks").len());
-        self.change(site, "db", "restart/db?");
+        self.begin(site, Change::Restart("db"));
         site.until(|_| {
             let goes_on =
                 self.lines("volumes").len() >= uses + VOLUMES && self.lines("ticks").len() > ticks;

@@ -1,25 +1,86 @@
-//! A whole cluster with services, volumes, images, networks and jobs, whose daemons are killed, paused and drained at
-//! random. `LONG_RUN_SECONDS` sets the time, and `LONG_RUN_SEED` repeats the choices of an earlier run.
+//! A whole cluster with services, volumes, images, networks and jobs goes through partitions, reboots, crashes and a
+//! day's changes, while a client sends requests to its web service. Random rounds follow that day.
+//! `LONG_RUN_SECONDS` sets the time, and `LONG_RUN_SEED` repeats the choices of an earlier run.
 //!
 //! Each round gives the scheduler some work, injects faults while that is under way, waits until the cluster has
-//! settled, and checks the books. So a slow machine has fewer rounds, but doesn't fail.
+//! settled, and checks the books. So a slow machine has fewer random rounds, but doesn't fail.
 
 mod books;
+mod changes;
+mod client;
 mod faults;
 mod growth;
+mod machine;
 mod site;
 
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use books::Books;
+use changes::Change;
+use client::Client;
 use faults::Fault;
 use growth::Growth;
-use site::Site;
+use site::{Role, Site};
 
 /// Duration of an ordinary test run.
 const DEFAULT_SECONDS: u64 = 120;
 const DEFAULT_SEED: u64 = 1_798_283_788;
+
+/// The rounds with which each run begins. They have each change, and a partition between any two kinds of daemons.
+const DAY: &[(Change, &[Fault])] = &[
+    (
+        Change::Deploy,
+        &[
+            Fault::CutSchedulersFromAgents,
+            Fault::CutLeaderFromZooKeeper(Role::Master),
+        ],
+    ),
+    (
+        Change::DeployBadVersion,
+        &[
+            Fault::CutLeaderFromZooKeeper(Role::Scheduler),
+            Fault::CutAgentFromZooKeeper(0),
+        ],
+    ),
+    (
+        Change::Scale(4),
+        &[
+            Fault::CutAgentFromMasters(1),
+            Fault::RebootZooKeeper(0),
+            Fault::KillLeader(Role::Scheduler),
+        ],
+    ),
+    (
+        Change::Rollback,
+        &[Fault::RebootAgent(2), Fault::RebootLeader(Role::Scheduler)],
+    ),
+    // With a new master, the scheduler notices its partition without waiting for missing heartbeats.
+    (
+        Change::Pause,
+        &[
+            Fault::CutSchedulerFromMasters,
+            Fault::RebootLeader(Role::Master),
+            Fault::KillAgent(1),
+        ],
+    ),
+    (
+        Change::Resume,
+        &[
+            Fault::RebootAgent(1),
+            Fault::PauseLeader(Role::Scheduler),
+            Fault::CutZooKeeper(2),
+        ],
+    ),
+    (
+        Change::Scale(3),
+        &[Fault::DrainByCommand(2), Fault::KillLeader(Role::Master)],
+    ),
+    (
+        Change::Restart("db"),
+        &[Fault::Drain(0), Fault::PauseZooKeeper(1)],
+    ),
+];
 
 /// A source of choices that follow from a seed: SplitMix64.
 struct Random(u64);
@@ -61,22 +122,27 @@ fn the_books_stay_right_under_random_faults() {
     };
     let (mut random, mut growth) = (Random(seed), Growth::default());
     let mut books = Books::deploy(&mut site);
-    for round in 1.. {
+    let client = Client::start(&mut site);
+    for round in 0.. {
         let progress = start.elapsed().div_duration_f64(time);
-        if progress >= 1.0 && round > 1 {
-            break;
-        }
-        // In the last third, the leaders live long enough to show a leak.
-        let faults = Fault::draw(&mut random, progress > 2.0 / 3.0);
-        let work = books.add_work(&mut site, &mut random);
-        println!(
-            "{:>5} s, round {round}: {work}; {faults:?}",
-            start.elapsed().as_secs()
-        );
+        let (change, faults) = match DAY.get(round) {
+            Some((change, faults)) => (*change, faults.to_vec()),
+            None if progress >= 1.0 => break,
+            // In the last third, the leaders live long enough to show a leak.
+            None => (
+                Change::draw(&books.wanted, &mut random),
+                Fault::draw(&mut random, progress > 2.0 / 3.0),
+            ),
+        };
+        let seconds = start.elapsed().as_secs();
+        println!("{seconds:>5} s, round {round}: {change:?}; {faults:?}");
+        books.add_work(&mut site, change);
         faults::inject(&faults, &mut site, &mut random);
         books.settle(&mut site, faults.iter().any(Fault::may_end_tasks));
-        growth.check(&site, progress < 1.0 / 3.0 || round == 1);
+        client.check(faults.iter().any(Fault::takes_instances_down));
+        growth.check(&site, progress < 1.0 / 3.0 || round == 0);
     }
+    client.finish();
     books.close(&mut site);
     growth.print();
 }

@@ -1,9 +1,8 @@
 //! The daemons of the long run, and their supervisor.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::os::unix::process::ExitStatusExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,21 +10,19 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
-use tests::agent::Agent;
-use tests::cni::Networks;
 use tests::hosts::{Host, Network};
 use tests::images::TestImage;
-use tests::leftovers;
 use tests::process::{Process, program};
 use tests::zookeeper::Ensemble;
 
+use super::machine::Machine;
+
 pub(super) const ZOOKEEPER_SERVERS: usize = 3;
 pub(super) const AGENTS: usize = 3;
-const AGENT_PORT: u16 = 5051;
 
 /// Maximum time until the cluster has recovered from the faults of a round.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(180);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The daemons that elect a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,70 +31,42 @@ pub(super) enum Role {
     Scheduler,
 }
 
-const REPLICAS: [(Role, u16); 5] = [
-    (Role::Master, 5050),
-    (Role::Master, 5060),
-    (Role::Master, 5070),
-    (Role::Scheduler, 8080),
-    (Role::Scheduler, 8090),
+const REPLICAS: [Role; 5] = [
+    Role::Master,
+    Role::Master,
+    Role::Master,
+    Role::Scheduler,
+    Role::Scheduler,
 ];
 
 /// A master or a scheduler.
 pub(super) struct Replica {
     pub(super) role: Role,
     pub(super) process: Process,
+    pub(super) host: Host,
     pub(super) is_paused: bool,
-    address: SocketAddr,
+    pub(super) is_off: bool,
+    pub(super) address: SocketAddr,
     command: Command,
 }
 
-/// An agent on a host of its own.
-pub(super) struct Machine {
-    pub(super) agent: Agent,
-    pub(super) host: Host,
-    work_dir: PathBuf,
-    networks: Networks,
-    cgroups: CgroupRoot,
-}
-
-/// The name of an agent's `--cgroups_root`. Dropping it removes those cgroups.
-struct CgroupRoot(String);
-
-impl CgroupRoot {
-    /// Returns the cgroups of the containers, then those that contain them, in either version of cgroups.
-    fn folders(&self) -> (Vec<String>, Vec<PathBuf>) {
-        let mut hierarchies = leftovers::entries(Path::new("/sys/fs/cgroup"));
-        hierarchies.push("/sys/fs/cgroup".to_owned());
-        let roots = Vec::from_iter(hierarchies.iter().map(|it| Path::new(it).join(&self.0)));
-        let entries = roots.iter().flat_map(|root| leftovers::entries(root));
-        (entries.filter(|it| Path::new(it).is_dir()).collect(), roots)
-    }
-}
-
-impl Drop for CgroupRoot {
-    fn drop(&mut self) {
-        let (containers, roots) = self.folders();
-        for folder in containers.into_iter().map(PathBuf::from).chain(roots) {
-            let _ = fs::remove_dir(folder);
-        }
-    }
-}
-
-/// The cluster. All but the agents share the first host. Dropping it kills everything.
+/// The cluster. Each daemon has a host of its own. Dropping it kills everything.
 pub(super) struct Site {
     pub(super) replicas: Vec<Replica>,
     pub(super) machines: Vec<Machine>,
     pub(super) ensemble: Ensemble,
-    _network: Network,
+    /// The hosts of the ZooKeeper servers, then those of the replicas and of the agents.
+    network: Network,
     pub(super) folder: TempDir,
 }
 
 impl Replica {
-    fn start(role: Role, port: u16, host: &Host, zk: &str, folder: &Path) -> Self {
-        let mut command = host.command(program(match role {
-            Role::Master => "mesos-master",
-            Role::Scheduler => "mesos-scheduler",
-        }));
+    fn start(role: Role, host: &Host, zk: &str, folder: &Path) -> Self {
+        let (name, port) = match role {
+            Role::Master => ("mesos-master", 5050),
+            Role::Scheduler => ("mesos-scheduler", 8080),
+        };
+        let mut command = host.command(program(name));
         command
             .args([
                 format!("--ip={}", host.ip),
@@ -107,7 +76,11 @@ impl Replica {
             .arg("--zk_session_timeout=6secs");
         match role {
             Role::Master => command
-                .arg(format!("--work_dir={}/master-{port}", folder.display()))
+                .arg(format!(
+                    "--work_dir={}/master-{}",
+                    folder.display(),
+                    host.ip
+                ))
                 .args(["--agent_ping_timeout=2secs", "--max_agent_ping_timeouts=10"])
                 .arg("--max_completed_tasks_per_framework=20"),
             Role::Scheduler => command.arg(format!("--master={zk}")),
@@ -115,7 +88,9 @@ impl Replica {
         Self {
             role,
             process: Process::start(&mut command),
+            host: host.clone(),
             is_paused: false,
+            is_off: false,
             address: (host.ip, port).into(),
             command,
         }
@@ -123,7 +98,7 @@ impl Replica {
 
     /// Starts it again if it has ended, which it may only do if it was killed or has lost its session.
     fn supervise(&mut self) {
-        if self.process.has_ended() {
+        if self.process.has_ended() && !self.is_off {
             let status = self.process.wait();
             let is_expected =
                 status.code() == Some(1) || status.signal() == Some(Signal::KILL.as_raw());
@@ -133,73 +108,51 @@ impl Replica {
     }
 }
 
-impl Machine {
-    fn start(host: &Host, zk: &str, folder: &Path) -> Option<Self> {
-        let (networks, ip) = (Networks::create()?, host.ip);
-        networks.add_bridge("apps", 1);
-        let cgroups = CgroupRoot(format!("long-run-{ip}"));
-        let mut command = host.command_with_cgroups(program("mesos-agent"));
-        command
-            .args([format!("--ip={ip}"), format!("--hostname={ip}"), format!("--port={AGENT_PORT}")])
-            .args([format!("--master={zk}"), format!("--cgroups_root={}", cgroups.0)])
-            .arg("--resources=cpus:8;mem:4096;disk:4096;ports:[31000-31999]")
-            .arg("--isolation=cgroups/cpu,cgroups/mem,filesystem/linux,docker/runtime,namespaces/pid")
-            .arg("--image_providers=docker")
-            .arg(format!("--docker_registry={}/images", folder.display()))
-            .args(["--zk_session_timeout=6secs", "--registration_backoff_factor=100ms"])
-            .arg("--executor_reregistration_timeout=15secs")
-            // The histories are full early, so that they don't look like leaks.
-            .args(["--gc_delay=1mins", "--max_completed_executors_per_framework=10"])
-            .args(networks.flags());
-        let work_dir = folder.join(format!("agent-{ip}"));
-        Some(Self {
-            agent: Agent::start(&mut command, &work_dir),
-            host: host.clone(),
-            work_dir,
-            networks,
-            cgroups,
-        })
-    }
-
-    pub(super) fn restart_agent(&mut self) {
-        self.agent.restart(AGENT_PORT);
-    }
-
-    /// Returns all that containers and volumes have left.
-    pub(super) fn leftovers(&self) -> Vec<String> {
-        let roles = leftovers::entries(&self.work_dir.join("volumes/roles"));
-        let volumes = roles
-            .iter()
-            .flat_map(|it| leftovers::entries(Path::new(it)));
-        let mut left = leftovers::of_agent(&self.work_dir);
-        left.extend(volumes.chain(self.cgroups.folders().0));
-        left.extend(self.networks.leftovers(&self.host));
-        left
-    }
-}
-
 impl Site {
     /// Returns `None` and reports the test as skipped if a program or a right is missing.
     pub(super) fn start() -> Option<Self> {
-        let network = Network::create(1 + u8::try_from(AGENTS).unwrap())?;
-        let (folder, (first, others)) =
-            (tempfile::tempdir().unwrap(), network.hosts.split_first()?);
+        let count = ZOOKEEPER_SERVERS + REPLICAS.len() + AGENTS;
+        let network = Network::create(count.try_into().unwrap())?;
+        let (servers, others) = network.hosts.split_at(ZOOKEEPER_SERVERS);
+        let (replicas, agents) = others.split_at(REPLICAS.len());
+        let folder = tempfile::tempdir().unwrap();
         TestImage::busybox().save(&folder.path().join("images"), "busybox");
-        let ensemble =
-            Ensemble::start_on(&[(first.ip.into(), &first.wrapper()[..]); ZOOKEEPER_SERVERS])?;
+        let servers = Vec::from_iter(servers.iter().map(|it| (it.ip.into(), it.wrapper())));
+        let servers = Vec::from_iter(servers.iter().map(|(ip, wrapper)| (*ip, &wrapper[..])));
+        let ensemble = Ensemble::start_on(&servers)?;
         let zk = ensemble.url("/mesos");
-        let replicas =
-            REPLICAS.map(|(role, port)| Replica::start(role, port, first, &zk, folder.path()));
-        let machines = others
+        let replicas = REPLICAS.into_iter().zip(replicas);
+        let replicas = replicas.map(|(role, host)| Replica::start(role, host, &zk, folder.path()));
+        let machines = agents
             .iter()
             .map(|host| Machine::start(host, &zk, folder.path()));
         Some(Self {
-            replicas: replicas.into(),
+            replicas: replicas.collect(),
             machines: machines.collect::<Option<_>>()?,
             ensemble,
-            _network: network,
+            network,
             folder,
         })
+    }
+
+    pub(super) fn zookeeper_hosts(&self) -> Vec<&Host> {
+        self.network.hosts.iter().take(ZOOKEEPER_SERVERS).collect()
+    }
+
+    pub(super) fn hosts_of(&self, role: Role) -> Vec<&Host> {
+        let replicas = self.replicas.iter().filter(|it| it.role == role);
+        replicas.map(|it| &it.host).collect()
+    }
+
+    pub(super) fn agent_hosts(&self) -> Vec<&Host> {
+        self.machines.iter().map(|it| &it.host).collect()
+    }
+
+    /// Starts the command `mesos`.
+    pub(super) fn mesos(&self, arguments: &[&str]) -> Process {
+        let mut command = Command::new(program("mesos"));
+        command.env("MESOS_MASTER", self.ensemble.url("/mesos"));
+        Process::start(command.args(arguments))
     }
 
     /// Repeats an attempt until it succeeds, and starts masters and schedulers again that end meanwhile.
@@ -228,7 +181,7 @@ impl Site {
         for replica in self
             .replicas
             .iter()
-            .filter(|it| it.role == role && !it.is_paused)
+            .filter(|it| it.role == role && !it.is_paused && !it.is_off)
         {
             let mut curl = Command::new("curl");
             curl.args([
@@ -286,6 +239,11 @@ impl Site {
 /// Returns the items of a JSON list. Anything else has none.
 pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
+}
+
+/// Returns a JSON text. Anything else is empty.
+pub(super) fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
 }
 
 /// Returns an error with this reason unless the condition holds.
