@@ -219,10 +219,11 @@ impl Upgrade {
         fs::write(Path::new(&sandbox).join(file), "").unwrap();
     }
 
-    /// Returns the response of each instance of a service.
+    /// Returns the response of each running instance of a service.
     fn served(&self, name: &str, path: &str) -> Vec<String> {
         let status = self.status(name);
-        let addresses = items(&status["instances"]).map(|it| text(&it["addresses"][0]));
+        let running = items(&status["instances"]).filter(|it| it["state"] != "stopped");
+        let addresses = running.map(|it| text(&it["addresses"][0]));
         Vec::from_iter(addresses.map(|it| http::get(it.parse().unwrap(), path).text()))
     }
 
@@ -276,10 +277,16 @@ impl Upgrade {
     /// Replaces instances that the release has launched.
     fn restart_services(&self) {
         let before = volumes(&self.cluster);
+        let history = self.served("shop/db", "/history").remove(0);
         self.mesos("restart --timeout=60 shop/db");
         self.mesos("scale --timeout=60 shop/db 2");
+        self.mesos("restart --timeout=60 shop/db");
         assert_eq!(self.served("shop/db", "/former"), [FORMER_DATA; 2]);
         assert_eq!(volumes(&self.cluster), before);
+        // The spare volume becomes the spare one again.
+        self.mesos("scale --timeout=60 shop/db 1");
+        let later = self.served("shop/db", "/history").remove(0);
+        assert!(later.starts_with(&history), "{history} has become {later}");
 
         self.mesos("restart --timeout=60 shop/web");
         let answers = self.served("shop/web", "/");
