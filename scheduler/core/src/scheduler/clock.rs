@@ -71,8 +71,8 @@ impl Scheduler {
         let due = self
             .next_tick()
             .map(|due| due.max(wall + now.since(expected)));
-        if due.is_some_and(|due| now.since(due) >= MIN_PAUSE) {
-            self.clock.resumed = self.clock.resumed.and(Some(now));
+        if self.is_subscribed && due.is_some_and(|due| now.since(due) >= MIN_PAUSE) {
+            self.clock.resumed = Some(now);
         }
     }
 
