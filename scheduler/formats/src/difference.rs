@@ -12,13 +12,16 @@ use crate::written;
 pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
     let mut new = new.clone();
     new.task.keep_service_ports(&old.task);
-    new.task.edition = old.task.edition;
     if let (Kind::Service(new), Some(before)) = (&mut new.kind, old.service()) {
         // Earlier releases have stored other values for these two, which users can't set or notice.
         for (check, before) in new.health_checks.iter_mut().zip(&before.health_checks) {
             if check.checker == Checker::Any {
                 check.checker = before.checker;
             }
+        }
+        // An instance with volumes always waits for its agent, whichever default was stored.
+        if old.task.has_persistent_volumes() && new.unreachable.is_none() {
+            new.unreachable = before.unreachable;
         }
         if old.task.has_persistent_volumes() && matches!(new.count, Count::Fixed(0 | 1)) {
             new.rollout.min_healthy = before.rollout.min_healthy;
@@ -61,6 +64,7 @@ fn flatten(path: &str, value: &Value, settings: &mut BTreeMap<String, String>) {
     match (value, duration) {
         (_, Some(duration)) => _ = settings.insert(path.to_owned(), format!("{duration:?}")),
         (Value::Null, _) => {}
+        _ if path == "edition" || path.ends_with(".task.edition") => {}
         (Value::Object(entries), _) => {
             for (key, value) in entries {
                 flatten(&below(key), value, settings);

@@ -227,9 +227,9 @@ fn removals(state: &State, path: &str, found: &Definitions) -> Vec<Change> {
     services.map(left_out).chain(groups).collect()
 }
 
-/// Returns the removal of a service that an update or a rollback of its group leaves out.
+/// Returns the removal of a service that an update or a rollback of its group leaves out. Its volumes stay.
 pub(super) fn left_out(service: &Workload) -> Change {
-    Change::Remove(service.name.clone())
+    Change::Retire(service.name.clone())
 }
 
 fn scale(call: &Call<'_>, path: &str, body: &Value) -> Handled {

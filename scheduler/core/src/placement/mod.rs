@@ -3,6 +3,7 @@
 mod arguments;
 mod constraints;
 mod container;
+mod disks;
 mod pod;
 mod room;
 mod spread;

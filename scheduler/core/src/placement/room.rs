@@ -9,6 +9,7 @@ use model::resources::{Resource, Scalar, Value, ValueRef};
 use model::{Resources, Role};
 use runtime_core::Env;
 
+use super::disks::{find_disk, has_disks};
 use super::volumes::{disk_of, volume_of};
 use crate::spec::{self, HostPort, Port, Task};
 use crate::state::{Agent, Disk, Shortage};
@@ -129,7 +130,7 @@ impl Room {
             let resource = if volumes.contains_key(&volume.path) {
                 self.volumes.get(id).ok_or(Shortage::Volume)?.to_proto()
             } else {
-                let disk = self.find_disk(&draft.usable, megabytes);
+                let disk = find_disk(&draft.usable, &self.role, task.disk_of(volume), megabytes);
                 let disk = disk.ok_or(Shortage::Disk)?;
                 draft.usable.sub_one(&disk);
                 draft.taken.add_one(disk.clone());
@@ -337,6 +338,9 @@ pub(crate) fn shortage(task: &Task, resources: &Resources) -> Option<Shortage> {
         if usable.scalar(name) < Scalar::round(amount + more) {
             return Some(shortage);
         }
+    }
+    if !has_disks(&usable, task) {
+        return Some(Shortage::Disk);
     }
     let lacks = |port: &Port| match port.host {
         HostPort::Any => port_ranges(&usable).next().is_none(),

@@ -85,16 +85,6 @@ impl Room {
         reserved + &resources.filter(has_role)
     }
 
-    /// Finds disk space in one piece, since a volume has one reservation.
-    pub(super) fn find_disk(&self, usable: &Resources, megabytes: u64) -> Option<Resource> {
-        let size = Scalar::round(megabytes as f64);
-        let is_root = |it: &&Resource| it.name() == "disk" && it.disk().is_none();
-        let fits = |it: &&Resource| it.amount().is_some_and(|it| it >= size);
-        let disks = usable.iter().filter(is_root).filter(fits);
-        let disk = disks.max_by_key(|disk| disk.reservation_role() == Some(&self.role))?;
-        Some(disk.with_amount(size))
-    }
-
     /// Adds the operations that make a volume of disk space, and returns the volume.
     pub(super) fn create(
         &self,
@@ -139,7 +129,8 @@ impl Room {
             };
             let size = volume.amount().unwrap_or(Scalar::ZERO);
             let missing = Scalar::round(megabytes as f64).saturating_sub(size);
-            if missing.is_zero() {
+            // A mount disk can't grow.
+            if missing.is_zero() || volume.without_volume().is_exclusive() {
                 continue;
             }
             let addition = volume.without_volume().with_amount(missing);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::{Scheduler, Turn};
 use crate::name::MAX_NAME_BYTES;
 use crate::request::{Accepted, Answer, Change, Expect, Refusal};
-use crate::spec::{Count, Kind, Problem, Spec, Task};
+use crate::spec::{Count, DiskKind, Kind, Problem, Spec, Task};
 use crate::state::{Revision, Stage, Workload};
 use crate::{Name, Timestamp, Version};
 
@@ -278,12 +278,15 @@ impl Scheduler {
         }
         // With another path, the service would start on an empty volume.
         let mounts = |task: &Task| {
-            let volumes = task.persistent_volumes();
-            BTreeSet::from_iter(volumes.map(|(it, _)| (it.path.clone(), it.read_only)))
+            BTreeMap::from_iter(task.persistent_volumes().map(|(it, megabytes)| {
+                let disk = task.disk_of(it).clone();
+                let fixed_size = (disk.kind == DiskKind::Mount).then_some(megabytes);
+                (it.path.clone(), (it.read_only, disk, fixed_size))
+            }))
         };
         if old.is_some_and(|old| mounts(&old.spec().task) != mounts(task)) {
-            let message = "only the size of persistent volumes can be changed: deploy the service \
-                           under another name";
+            let message = "only the size of persistent volumes can be changed, and not on a mount \
+                           disk: deploy the service under another name";
             problems.push(Problem::new("volumes", message));
         }
         problems

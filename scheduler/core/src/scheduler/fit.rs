@@ -155,6 +155,9 @@ fn lacking(task: &Task, shortage: Shortage) -> String {
         Shortage::Mem => format!("{} MB of memory", needs.mem),
         Shortage::Gpus => format!("{} GPUs", needs.gpus),
         Shortage::Ports => "these ports in its --resources".to_owned(),
+        _ if !task.disks.is_empty() => {
+            "enough space on the disks that its volumes ask for".to_owned()
+        }
         _ => "enough disk space".to_owned(),
     }
 }

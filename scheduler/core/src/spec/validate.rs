@@ -347,18 +347,11 @@ impl Problems {
     }
 
     fn checks(&mut self, service: &Service, task: &Task) {
-        let mut by_agent = false;
         for (index, check) in service.health_checks.iter().enumerate() {
             let path = format!("health_checks/{index}");
-            // The agent runs one check. The scheduler runs the others, but can't run a command.
-            let is_left =
-                by_agent && task.pod.is_none() && matches!(check.probe, Probe::Command(_));
-            self.require(
-                !is_left,
-                &path,
-                "only the first check on the agent can be a command",
-            );
-            by_agent |= check.checker == Checker::Agent;
+            let is_command = matches!(check.probe, Probe::Command(_));
+            let runs = !is_command || task.pod.is_some() || service.agent_check() == Some(index);
+            self.require(runs, &path, "only one check can be a command");
             self.check_times(&path, check.interval, check.timeout);
             match &check.probe {
                 Probe::Http {

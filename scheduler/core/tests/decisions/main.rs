@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing)]
 
 mod cluster;
+mod disks;
 mod doubt;
 mod jobs;
 mod placement;

@@ -42,16 +42,11 @@ pub(super) fn path(field: &Field<'_>) -> String {
 
 pub(super) fn health_checks(app: &Field<'_>) -> Vec<HealthCheck> {
     let list = app.get("healthChecks");
-    let mut checks = Vec::from_iter(list.items().map(|it| (health_check(&it), it)));
+    let checks = Vec::from_iter(list.items().map(|it| (health_check(&it), it)));
     let shown = checks.iter().map(|it| write_app::health_check(&it.0));
     list.echo(Some(Vec::from_iter(shown)));
-    // An agent runs the first of its checks, and the scheduler the others. It can't run a command.
+    // The agent runs one check, and the scheduler the others. It can't run a command.
     let is_command = |it: &HealthCheck| matches!(it.probe, Probe::Command(_));
-    let first = checks.iter().position(|it| it.0.checker == Checker::Agent);
-    let command = checks.iter().position(|it| is_command(&it.0));
-    if let Some((first, command)) = first.zip(command) {
-        checks.swap(first, command);
-    }
     let mut kept: Vec<HealthCheck> = Vec::new();
     for (check, field) in checks {
         if is_command(&check) && kept.iter().any(is_command) {

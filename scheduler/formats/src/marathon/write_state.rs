@@ -152,7 +152,7 @@ pub fn task(workload: &Workload, instance: &Instance) -> Value {
     extended(stopped, running)
 }
 
-/// Writes an instance's persistent volumes. The `persistenceId` is the name of the folder on its agent.
+/// Writes an instance's persistent volumes.
 pub(super) fn local_volumes(workload: &Workload, instance: &Instance) -> Value {
     let write = |(path, volume)| json!({"runSpecId": id(&workload.name), "containerPath": path, "uuid": volume, "persistenceId": volume});
     instance.volumes.iter().map(write).collect()

@@ -66,7 +66,7 @@ fn the_agent_gets_the_first_command_check_and_a_volume_its_disk() {
     let (task, service) = (&stored.spec().task, stored.spec().service().unwrap());
     assert_eq!(service.health_checks.len(), 3);
     assert_eq!(
-        service.health_checks[0].probe,
+        service.health_checks[service.agent_check().unwrap()].probe,
         Probe::Command("first".to_owned())
     );
     assert_eq!(task.disk_of(&task.volumes[1]).kind, DiskKind::Mount);

@@ -190,6 +190,13 @@ fn a_stopped_instance_is_listed_with_its_volume_and_can_be_wiped() {
         (&stopped["localVolumes"], &stopped["state"]),
         (&running["localVolumes"], &json!("TASK_KILLED"))
     );
+    // An update that leaves the app out keeps its volume for the app's return.
+    site.call("PUT", "/v2/groups", &json!({"apps": []}));
+    site.wait_for_deployments();
+    assert_eq!(site.get("/v2/apps")["apps"], json!([]));
+    assert_eq!(task_after(&app)["localVolumes"], running["localVolumes"]);
+
+    let stopped = task_after(&json!({"instances": 0}));
     let path = format!(
         "/v2/apps/db/tasks/{}?wipe=true",
         stopped["id"].as_str().unwrap()
