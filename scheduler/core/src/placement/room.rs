@@ -171,6 +171,11 @@ impl Room {
         Ok(own + &further)
     }
 
+    /// Returns whether the rest of the offer is enough for a task without volumes of its own.
+    pub(crate) fn fits(&self, task: &Task) -> bool {
+        shortage(task, &self.free).is_none()
+    }
+
     /// Adds a task whose resources were taken.
     pub(crate) fn launch(&mut self, task: TaskInfo) {
         self.tasks.push(task);

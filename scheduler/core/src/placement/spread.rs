@@ -35,8 +35,9 @@ pub(crate) struct Placing<'a> {
 /// The recent failures of tasks on an agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Reputation {
-    /// Whether this workload's tasks fail there. The agent is then tried last.
-    pub(crate) is_failing: bool,
+    /// Number of this workload's tasks that have failed there in a row. The agent with the most is
+    /// tried last.
+    pub(crate) failures: u32,
     /// Whether another workload's task could not start there. That may be the task's own fault, so
     /// it only decides among equal agents.
     pub(crate) is_suspect: bool,
@@ -55,7 +56,7 @@ struct Load {
 /// The properties of an agent that are worth waiting for. The least is the best.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
-    is_failing: bool,
+    failures: u32,
     staying: u32,
 }
 
@@ -221,7 +222,7 @@ impl<'a> Placing<'a> {
         let (load, reputation) = (self.load(agent), (self.reputation)(&agent.id));
         Preference {
             rank: Rank {
-                is_failing: reputation.is_failing,
+                failures: reputation.failures,
                 staying: load.staying,
             },
             is_suspect: reputation.is_suspect,

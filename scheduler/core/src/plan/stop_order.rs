@@ -2,25 +2,34 @@
 
 use std::collections::BTreeMap;
 
-use super::members::Member;
+use super::members::{Member, Standing};
 use crate::spec::{Constraint, KillOrder, Operator};
 
 /// Sorts members so that the rest stay available and spread when the first ones are stopped. `order`
 /// decides among equals.
 pub(super) fn sort(members: &mut Vec<Member<'_>>, constraints: &[Constraint], order: KillOrder) {
     // Until the last line, those that should stay come first.
-    members.sort_by_key(|it| (it.instance.created, it.instance.staged));
-    if order == KillOrder::OldestFirst {
+    members.sort_by_key(|it| (it.instance.created, &it.instance.id));
+    if order == KillOrder::OldestFirst && !members.iter().any(|it| it.instance.keeps_volumes()) {
         members.reverse();
     }
-    members.sort_by_key(|it| std::cmp::Reverse(it.standing));
+    members.sort_by_key(|it| std::cmp::Reverse(worth(it)));
     interleave(members, |it| Some(&it.instance.agent.id));
     let groups = constraints.iter().rev();
     for group in groups.filter(|it| matches!(it.operator, Operator::GroupBy(_))) {
         interleave(members, |it| it.instance.agent.field(&group.field));
     }
-    members.sort_by_key(|it| std::cmp::Reverse(it.standing));
+    members.sort_by_key(|it| std::cmp::Reverse(worth(it)));
     members.reverse();
+}
+
+/// Returns the standing by which a member stays. A restart or a failed check must not decide which
+/// data a service goes on with.
+fn worth(member: &Member<'_>) -> Standing {
+    match member.standing != Standing::Unreachable && member.instance.keeps_volumes() {
+        true => Standing::Available,
+        false => member.standing,
+    }
 }
 
 /// Reorders members as the first of each group, then the second of each, and so on.

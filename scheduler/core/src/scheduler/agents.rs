@@ -87,7 +87,10 @@ impl KnownAgent {
             Arc::new(AgentResources { total, free })
         });
         Some(Self {
-            agent: Arc::new(Agent::new(id, &info.hostname, &info.attributes, domain)),
+            agent: Arc::new(Agent {
+                port: info.port.and_then(|port| u16::try_from(port).ok()),
+                ..Agent::new(id, &info.hostname, &info.attributes, domain)
+            }),
             presence,
             resources,
         })
@@ -98,10 +101,11 @@ impl KnownAgent {
         self.presence == Presence::Active
     }
 
-    /// Returns whether it had room for a task when it was listed.
+    /// Returns whether it had room for a task when it was listed. One that only its offers have
+    /// shown may have.
     pub(super) fn has_room(&self, task: &Task) -> bool {
         let resources = self.resources.as_ref();
-        resources.is_some_and(|it| shortage(task, &it.free).is_none())
+        resources.is_none_or(|it| shortage(task, &it.free).is_none())
     }
 
     /// Iterates over all its resources that the scheduler's role may use.
@@ -121,6 +125,15 @@ impl Agents {
     pub(super) fn all_active(&self) -> impl Iterator<Item = &KnownAgent> + use<'_> {
         let all = self.known.values().filter(|_| self.is_listed == Some(true));
         all.filter(|it| it.takes_tasks())
+    }
+
+    /// Returns whether the list has another agent at the address of one that it lacks.
+    pub(super) fn has_successor(&self, former: &Agent) -> bool {
+        let is_there =
+            |it: &KnownAgent| (&it.agent.host, it.agent.port) == (&former.host, former.port);
+        former.port.is_some()
+            && !self.known.contains_key(&former.id)
+            && self.all_active().any(is_there)
     }
 
     pub(super) fn times_mut(&mut self) -> [&mut Timestamp; 3] {

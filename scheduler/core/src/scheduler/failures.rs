@@ -25,8 +25,9 @@ pub(super) struct Failures {
 struct Streak {
     config: Version,
     latest: Timestamp,
-    /// Whether the agent is the likely cause. One crash of a task that has started proves nothing.
-    is_blamed: bool,
+    /// Number of those whose likely cause is the agent. One crash of a task that has started proves
+    /// nothing.
+    blamed: u32,
 }
 
 impl Failures {
@@ -39,11 +40,12 @@ impl Failures {
         now: Timestamp,
     ) -> bool {
         let key = (name.clone(), agent.to_owned());
-        let is_repeated = (self.of_workloads.get(&key)).is_some_and(|it| it.config == config);
+        let before = self.of_workloads.get(&key).filter(|it| it.config == config);
+        let (is_repeated, blamed) = (before.is_some(), before.map_or(0, |it| it.blamed));
         let streak = Streak {
             config,
             latest: now,
-            is_blamed: is_repeated || !has_started,
+            blamed: blamed.saturating_add(u32::from(is_repeated || !has_started)),
         };
         self.of_workloads.insert(key, streak);
         if !has_started {
@@ -63,10 +65,14 @@ impl Failures {
     }
 
     pub(super) fn reputation(&self, (name, config): (&Name, Version), agent: &str) -> Reputation {
-        let streak = || self.of_workloads.get(&(name.clone(), agent.to_owned()));
+        let streak = match self.of_workloads.is_empty() {
+            true => None,
+            false => self.of_workloads.get(&(name.clone(), agent.to_owned())),
+        };
         Reputation {
-            is_failing: !self.of_workloads.is_empty()
-                && streak().is_some_and(|it| it.config == config && it.is_blamed),
+            failures: streak
+                .filter(|it| it.config == config)
+                .map_or(0, |it| it.blamed),
             is_suspect: self.of_launches.contains_key(agent),
         }
     }

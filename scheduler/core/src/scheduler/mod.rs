@@ -170,6 +170,8 @@ struct Demand {
     launches: Vec<Launch>,
     /// Time since when they wait for a better agent than the offered ones.
     deferred_since: Option<Timestamp>,
+    /// Whether an agent with room was offered without it, as under quota.
+    is_rationed: bool,
 }
 
 #[derive(Debug, Clone)]

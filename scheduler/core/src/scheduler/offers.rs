@@ -1,5 +1,6 @@
 //! Places the waiting launches on offers, and asks for offers only while there are any.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,9 +15,11 @@ use crate::spec::Task;
 use crate::state::{Instance, Revision, Shortage, Workload};
 use crate::{Name, Timestamp};
 
-/// Time for which a launch waits for a better agent than the offered ones. Under quota, the master
-/// offers one agent at a time.
+/// Time for which a launch waits for a better agent than the offered ones.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// The same under quota. The master then offers the rest of it on one agent after the other.
+const RATIONED_SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time after which such a launch waits anew, because the cluster has changed meanwhile.
 const SPREAD_RETRY: Duration = Duration::from_secs(60);
@@ -50,7 +53,14 @@ impl Demand {
     /// Returns whether its launches may still wait for a better agent.
     fn is_patient(&mut self, now: Timestamp) -> bool {
         (self.deferred_since).take_if(|since| now.since(*since) >= SPREAD_RETRY);
-        (self.deferred_since).is_none_or(|since| now.since(since) < SPREAD_TIMEOUT)
+        (self.deferred_since).is_none_or(|since| now.since(since) < self.patience())
+    }
+
+    fn patience(&self) -> Duration {
+        match self.is_rationed {
+            true => RATIONED_SPREAD_TIMEOUT,
+            false => SPREAD_TIMEOUT,
+        }
     }
 }
 
@@ -62,6 +72,7 @@ impl Scheduler {
         };
         let before = before.filter(|it| it.revision.version == demand.revision.version);
         demand.deferred_since = before.as_ref().and_then(|it| it.deferred_since);
+        demand.is_rationed = before.as_ref().is_some_and(|it| it.is_rationed);
         let is_further = |before: Demand| {
             let is_new = |it: &&Launch| **it != Launch::New;
             let known = BTreeSet::from_iter(before.launches.iter().filter(is_new));
@@ -170,7 +181,7 @@ impl Scheduler {
             all.filter(|it| it.takes_tasks() && !drains.contains(&it.agent.id))
         };
         if !free.is_empty() && is_listed == Some(true) && placing.constraints.has_groups() {
-            let sound = usable().filter(|it| !reputation(&it.agent.id).is_failing);
+            let sound = usable().filter(|it| reputation(&it.agent.id).failures == 0);
             let with_room = sound.map(|it| (&*it.agent, it.has_room(task)));
             placing.constraints.limit_groups(with_room, is_patient);
         }
@@ -179,27 +190,43 @@ impl Scheduler {
             candidates,
             agents: offered,
         } = market;
+        let (rooms, used) = (RefCell::new(rooms), RefCell::new(BTreeSet::new()));
+        // Under quota, an agent's offer may lack what the master has given to another one's.
+        let may_offer_more = |known: &&KnownAgent| {
+            offered.get(&known.agent.id).is_none_or(|index| {
+                !used.borrow().contains(index)
+                    && rooms.borrow().get(*index).is_some_and(|it| !it.fits(task))
+            })
+        };
         let best_elsewhere = |placing: &Placing<'_>| match is_listed {
             _ if !is_patient => None,
             None => Some(Rank::default()),
-            Some(_) => {
-                let others = usable().filter(|it| !offered.contains_key(&it.agent.id));
-                best_rank(others, task, placing)
-            }
+            Some(_) => best_rank(usable().filter(may_offer_more), task, placing),
         };
-        placing.spread(free.len(), candidates, best_elsewhere, |index| {
+        // Only the list tells which groups there are.
+        let awaits_list = is_patient && is_listed.is_none() && placing.constraints.has_groups();
+        let count = if awaits_list { 0 } else { free.len() };
+        placing.spread(count, candidates, best_elsewhere, |index| {
+            let mut rooms = rooms.borrow_mut();
             let room = rooms.get_mut(index).ok_or(Shortage::Constraint)?;
-            self.launch_next(name, &revision, &mut free, room, turn)
+            self.launch_next(name, &revision, &mut free, room, turn)?;
+            used.borrow_mut().insert(index);
+            Ok(())
         });
 
         if placing.used > 0 {
             demand.deferred_since = None;
         }
         let holds_out = placing.is_deferred || (is_patient && placing.constraints.has_groups());
-        if holds_out && !free.is_empty() && demand.deferred_since.is_none() {
-            demand.deferred_since = Some(turn.now);
-            let times = [REVIVE_DELAY, SPREAD_TIMEOUT].map(|delay| turn.now + delay);
-            self.timers.extend(times.map(|time| (time, Timer::Revive)));
+        if holds_out && !free.is_empty() {
+            let mut short = usable().filter(|it| offered.contains_key(&it.agent.id));
+            demand.is_rationed =
+                demand.is_rationed || short.any(|it| may_offer_more(&it) && it.has_room(task));
+            let since = *demand.deferred_since.get_or_insert(turn.now);
+            let times =
+                [REVIVE_DELAY, SPREAD_TIMEOUT, demand.patience()].map(|delay| since + delay);
+            let ahead = times.into_iter().filter(|time| *time > turn.now);
+            self.timers.extend(ahead.map(|time| (time, Timer::Revive)));
         }
         if let Some(waiting) = self.edit_quietly(name).and_then(|it| it.waiting.as_mut()) {
             waiting.offers += placing.used + placing.shortages.len() as u64;

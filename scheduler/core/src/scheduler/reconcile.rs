@@ -73,7 +73,7 @@ impl Scheduler {
             Progress::Ongoing => {}
             Progress::Failed(reason) => self.fail_deployment(&workload, &reason, turn),
         }
-        let follow_up = self.follow_up(&workload, turn);
+        let follow_up = self.follow_up(name, turn);
         let delay = workload
             .delay
             .map(|it| it.until)
@@ -94,6 +94,7 @@ impl Scheduler {
                 revision,
                 launches: plan.launch,
                 deferred_since: None,
+                is_rationed: false,
             }),
         );
         self.drop_if_terminated(name, turn);
@@ -175,7 +176,9 @@ impl Scheduler {
     }
 
     /// Sends kills, and asks about tasks whose state is in doubt. Returns the next time to do so.
-    fn follow_up(&mut self, workload: &Workload, turn: &mut Turn<'_, '_>) -> Option<Timestamp> {
+    fn follow_up(&mut self, name: &Name, turn: &mut Turn<'_, '_>) -> Option<Timestamp> {
+        // With the stops of this plan, or a question would take the place of their first kill.
+        let workload = &*self.state.workloads.get(name).cloned()?;
         let resumed = self.clock.resumed?;
         let (mut times, mut questions) = (Vec::new(), Vec::new());
         for instance in workload.tasks() {

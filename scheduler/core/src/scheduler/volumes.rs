@@ -16,7 +16,7 @@ use super::{Effect, Scheduler, TaskRef, Turn};
 use crate::placement::{Room, disk_of, volume_of};
 use crate::plan::{Launch, Plan};
 use crate::request::Refusal;
-use crate::spec::Resources;
+use crate::spec::{Resources, Service};
 use crate::state::{Agent, DiscardedVolume, Goal, Instance, Obstacle, Phase, Workload};
 use crate::{Name, Timestamp};
 
@@ -134,7 +134,12 @@ impl Scheduler {
         let sightings = Sightings::of(all);
         self.follow_volumes(&sightings, agents.listed, turn);
         for (workload, instance) in self.unused_volumes() {
-            if gone.contains(&instance.agent.id) && !instance.is_abandoned {
+            // Its agent has returned under a new ID without the volumes, and no task was seen on them.
+            let was_never_created = !instance.has_data
+                && !workload.spec().service().is_some_and(Service::is_singleton)
+                && agents.listed > instance.staged
+                && agents.has_successor(&instance.agent);
+            if (was_never_created || gone.contains(&instance.agent.id)) && !instance.is_abandoned {
                 self.abandon(&workload, &instance, turn);
             } else if was_never_used(&instance) && self.lacks_volumes(&instance) {
                 self.stop(&workload, &instance, Goal::Wipe, Duration::ZERO, turn);

@@ -374,3 +374,19 @@ fn the_end_of_an_evacuation_frees_the_agent_at_once() {
     cluster.deploy(Change::Scale(name("web"), 3));
     assert_eq!(cluster.agents(), ["a0", "a1", "a1"]);
 }
+
+#[test]
+fn a_task_that_has_not_started_yet_is_killed_at_once() {
+    let mut cluster = Cluster::new(1);
+    cluster.is_silent = true;
+    cluster.start(put("web", service("one", 1, |_| {})));
+    cluster.pass(1);
+    assert_eq!(cluster.count("one"), 1);
+    let request = Request::Deploy {
+        changes: vec![Change::Scale(name("web"), 0)],
+        force: true,
+        dry_run: false,
+    };
+    cluster.request(request).unwrap();
+    assert_eq!(cluster.count("one"), 0);
+}

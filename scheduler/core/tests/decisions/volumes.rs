@@ -259,3 +259,15 @@ fn a_new_database_is_not_bound_to_an_agent_that_cannot_start_it() {
     cluster.deploy(put("db", database("one", 1)));
     assert_eq!((cluster.agents(), cluster.volumes().len()), (vec!["a1"], 1));
 }
+
+#[test]
+fn scaling_down_keeps_the_first_volume_although_its_instance_restarts() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("db", database("one", 1)));
+    cluster.deploy(Change::Scale(name("db"), 2));
+    let first = cluster.launched[0].clone();
+    cluster.end(&first.task_id.value, TaskState::TaskFailed);
+    cluster.deploy(Change::Scale(name("db"), 1));
+    let running = Vec::from_iter(cluster.running.values().map(volume_id));
+    assert_eq!(running, [volume_id(&first)]);
+}
