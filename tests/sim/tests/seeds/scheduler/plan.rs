@@ -340,6 +340,8 @@ fn cluster(seed: u64, rng: &mut StdRng) -> crate::plan::Plan {
     };
     plan.master.ping_timeout = Duration::from_secs(choose(rng, &[2, 5]));
     plan.master.reregister_timeout = millis(rng, 10_000, 30_000);
+    // With the coarse tick, calls can queue for seconds. Offers that end sooner would never be used.
+    plan.master.offer_timeout = plan.master.offer_timeout.map(|_| Duration::from_secs(30));
     plan.master.storage.slow = Duration::ZERO;
     plan.master.storage.fails = 0.0;
     plan

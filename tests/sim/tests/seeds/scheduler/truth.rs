@@ -448,6 +448,10 @@ impl Truth {
     }
 
     fn wish(&mut self, workload: usize, change: &Change) {
+        // The calls for the filler's many tasks hold up all others.
+        if self.plan.workloads[workload].layout() == Some(Layout::Filler) {
+            self.disturb(self.now);
+        }
         let before = self.wishes[workload].last().and_then(|it| it.count);
         self.wishes[workload].push(Wish {
             asked: self.now,

@@ -4,7 +4,7 @@
 
 use super::Rule;
 use crate::events::Event;
-use crate::scheduler::facts::Fact;
+use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::truth::{Task, Truth};
 use crate::scheduler::workloads::{Flaw, Layout};
 
@@ -14,7 +14,12 @@ pub struct Doubt;
 fn is_surplus(victim: &Task, count: usize, truth: &Truth) -> bool {
     let horizon = truth.horizon();
     let may_count = |it: &&Task| {
-        let is_stopped = it.killed.is_some() && it.lost.is_none();
+        // One that was stopped for another reason may have counted when the victim was chosen.
+        let is_alike =
+            it.launch.program == victim.launch.program && !truth.is_draining(it.launch.agent);
+        let is_stopped = it
+            .killed
+            .is_some_and(|at| at < horizon || (is_alike && it.lost.is_none()));
         it.launch.task != victim.launch.task
             && !is_stopped
             && it.ended.is_none_or(|it| it >= horizon)
@@ -38,8 +43,12 @@ impl Rule for Doubt {
         let victim = &truth.tasks[task];
         let (workload, program) = (victim.workload(), victim.launch.program);
         let (count, (defined, since)) = (truth.least_count(workload)?, truth.defined[workload]?);
-        // The kill can be seen before the version that is its reason.
-        let is_changing = truth.wishes[workload].last()?.answered.is_none();
+        // Within a step, the kill can be seen before the version that is its reason.
+        let last = truth.wishes[workload].last()?;
+        let is_changing = matches!(last.change, Change::Define(..) | Change::Rollback)
+            && last
+                .answered
+                .is_none_or(|it| it + truth.plan.cluster.tick >= truth.now);
         let has_reason = is_changing
             || victim.lost.is_some()
             || victim.ending.is_some()
