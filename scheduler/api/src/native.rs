@@ -1,11 +1,12 @@
 //! `/v1`: the API of the `mesos` command and of the pages' buttons.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use runtime::http::Response;
 use scheduler_core::request::{Change, Expect, Request};
 use scheduler_core::spec::Spec;
-use scheduler_core::state::{Outcome, State, Workload};
+use scheduler_core::state::{Outcome, Revision, State, Workload};
 use scheduler_core::{Name, Timestamp, Version};
 use scheduler_formats::status::{DeploymentStatus, Evacuation, Receipt, Status, VolumeStatus};
 use scheduler_formats::{Definition, differences, similar_name};
@@ -128,16 +129,23 @@ fn job(state: &State, path: &[&str]) -> Result<Name, Error> {
 }
 
 /// Returns the latest version that differs in more than its scale, and whose deployment has not failed.
+/// One whose deployment was cancelled may never have worked, so it is the last choice.
 fn previous_version(workload: &Workload, state: &State) -> Result<Version, Error> {
     let past = state.past_deployments.iter();
-    let failed = past.filter(|it| matches!(it.end, Some((_, Outcome::Failed { .. }))));
-    let failed: BTreeSet<_> = failed.map(|it| it.version).collect();
+    let own = past.filter(|it| it.actions().any(|action| action.name == workload.name));
+    let outcomes = own.filter_map(|it| Some((it.version, &it.end.as_ref()?.1)));
+    let outcomes = BTreeMap::from_iter(outcomes);
     let differs = |spec: &Spec| match spec.job() {
         Some(_) => spec != workload.spec(),
         None => !spec.has_same_instances(workload.spec()),
     };
-    let mut revisions = workload.revisions.values().rev();
-    let found = revisions.find(|it| differs(&it.spec) && !failed.contains(&it.version));
+    let rank = |it: &&Arc<Revision>| match outcomes.get(&it.version) {
+        Some(Outcome::Failed { .. }) => None,
+        Some(Outcome::Cancelled) => Some((false, it.version)),
+        Some(Outcome::Succeeded) | None => Some((true, it.version)),
+    };
+    let others = workload.revisions.values().filter(|it| differs(&it.spec));
+    let found = others.filter(|it| rank(it).is_some()).max_by_key(rank);
     let name = &workload.name;
     let missing = || {
         Error::new(

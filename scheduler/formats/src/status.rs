@@ -308,6 +308,7 @@ fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::Dependency(name) => format!("waiting for {name}"),
         Obstacle::Unconfirmed => "waiting for the master to report its tasks".to_owned(),
         Obstacle::AgentAway(host) => format!("waiting for the agent on {host}"),
+        Obstacle::AgentDeactivated(host) => format!("its volumes are on {host}, which is drained"),
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
@@ -323,17 +324,18 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
         Obstacle::AgentAway(host) if is_endless => {
             format!("If the agent on {host} will not return and runs nothing")
         }
+        Obstacle::AgentDeactivated(host) => {
+            return Some(format!("`mesos reactivate {host}` lets it start again."));
+        }
         Obstacle::VolumeMissing(_) => "If the volume can't be restored".to_owned(),
         _ => return None,
     };
-    let volume = if has_volumes {
-        " on an empty volume"
-    } else {
-        ""
+    let effect = match (workload.is_removed, has_volumes) {
+        (true, _) => "stops waiting for it",
+        (false, true) => "starts another instance on an empty volume",
+        (false, false) => "starts another instance",
     };
-    Some(format!(
-        "{condition}, `mesos abandon {name}` starts another instance{volume}."
-    ))
+    Some(format!("{condition}, `mesos abandon {name}` {effect}."))
 }
 
 fn waiting_summary(workload: &Workload, waiting: &Waiting, now: Timestamp) -> Option<String> {

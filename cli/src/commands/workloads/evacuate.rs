@@ -9,13 +9,16 @@ use bytes::Bytes;
 use clap::Args;
 use client::cluster::Cluster;
 use http::Method;
+use messages::v1::Task;
+use messages::v1::master::response::get_frameworks::Framework;
 use runtime::units::parse_duration;
 use scheduler_formats::status::Evacuation;
 use tokio::time::{Instant, sleep};
 
-use super::scheduler::{Scheduler, SchedulerError};
+use super::scheduler::{Scheduler, SchedulerError, id};
 use crate::commands::operator::{id_of, note, some_of};
 use crate::commands::print_text;
+use crate::find::is_active;
 
 /// Interval of the requests. Each makes a scheduler avoid the agent for another minute.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -23,7 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The arguments of the commands that empty an agent.
 #[derive(Debug, Args)]
 pub(crate) struct Evacuate {
-    /// Stops services with persistent volumes without asking.
+    /// Asks nothing, and stops services that have persistent volumes or don't move.
     #[arg(long)]
     yes: bool,
     /// Time without a moved instance or an ended run, after which the rest is stopped.
@@ -65,12 +68,16 @@ impl Evacuate {
         let can_move = others.any(|it| !evacuated.agents.iter().any(|id| id == id_of(it)));
         if let Some(left) = evacuated.wait(can_move, self.move_timeout).await? {
             let warning = format!("These have not left in time, and are stopped: {left}.");
-            match confirm(&warning) {
+            match if self.yes {
+                Ok(None)
+            } else {
+                confirm(&warning)
+            } {
                 Ok(None) => note(&warning),
                 Ok(Some(true)) => {}
                 _ => {
                     evacuated.end().await;
-                    return Err("Nothing was stopped.".into());
+                    return Err("Cancelled. Instances that have moved stay where they are.".into());
                 }
             }
         }
@@ -86,7 +93,12 @@ impl Evacuate {
         let named = (self.schedulers.iter()).map(|url| Scheduler::chosen(cluster, url.clone()));
         let (mut schedulers, mut ids) = (Vec::new(), BTreeSet::new());
         let mut tasks = Evacuation::default();
-        for scheduler in named.chain(Scheduler::all(cluster).await?) {
+        let mut present = cluster.tasks().await?.tasks;
+        present.retain(|it| is_active(it) && agents.contains(&it.agent_id.value));
+        let tasks_of =
+            |id: &str| Vec::from_iter(present.iter().filter(|it| it.framework_id.value == id));
+        let is_concerned = |it: &Framework| it.connected || !tasks_of(id(it)).is_empty();
+        for scheduler in named.chain(Scheduler::all(cluster, is_concerned).await?) {
             if ids.contains(scheduler.choice()) {
                 continue;
             }
@@ -102,9 +114,14 @@ impl Evacuate {
                     schedulers.push(scheduler);
                 }
                 Err(error) => {
+                    let bound = tasks_of(scheduler.choice())
+                        .into_iter()
+                        .filter(|it| has_volume(it));
+                    tasks.bound.extend(bound.map(|it| it.name.clone()));
                     let warning =
                         format!("Services may be stopped before they are replaced. {error}");
-                    match confirm(&warning)? {
+                    let answer = if self.yes { None } else { confirm(&warning)? };
+                    match answer {
                         Some(false) => return Err("Nothing was stopped.".into()),
                         Some(true) => {}
                         None => note(&warning),
@@ -120,7 +137,9 @@ impl<'a> Evacuated<'a> {
     /// Returns the schedulers that may be keeping their tasks off an agent.
     pub(crate) async fn possibly(cluster: &'a Cluster, agent: &str) -> Self {
         Self {
-            schedulers: Scheduler::all(cluster).await.unwrap_or_default(),
+            schedulers: Scheduler::all(cluster, |it| it.connected)
+                .await
+                .unwrap_or_default(),
             agents: vec![agent.to_owned()],
         }
     }
@@ -205,6 +224,14 @@ async fn ask(
         );
     }
     Ok(all)
+}
+
+/// Returns whether a task uses a persistent volume, or what a scheduler has reserved with one.
+fn has_volume(task: &Task) -> bool {
+    task.resources.iter().any(|it| {
+        it.disk.iter().any(|disk| disk.persistence.is_some())
+            || it.reservations.iter().any(|it| it.labels.is_some())
+    })
 }
 
 fn add(all: &mut Evacuation, more: Evacuation) {

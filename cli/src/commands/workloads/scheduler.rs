@@ -109,11 +109,15 @@ impl<'a> Scheduler<'a> {
 
     /// Returns clients of all schedulers that repeat no request: first of the one whose URL is in the
     /// environment, which may then appear twice.
-    pub(super) async fn all(cluster: &'a Cluster) -> Result<Vec<Self>, ClusterError> {
+    /// `is_wanted` selects among the frameworks.
+    pub(super) async fn all(
+        cluster: &'a Cluster,
+        is_wanted: impl Fn(&Framework) -> bool,
+    ) -> Result<Vec<Self>, ClusterError> {
         let named = Some(Self::optional(cluster)).filter(Self::is_named_by_url);
         let frameworks = cluster.frameworks().await?.frameworks;
         let schedulers = frameworks.iter();
-        let schedulers = schedulers.filter(|it| it.connected && is_scheduler(&it.framework_info));
+        let schedulers = schedulers.filter(|it| is_scheduler(&it.framework_info) && is_wanted(it));
         let others = schedulers.map(|it| Self {
             choice: id(it).to_owned(),
             ..Self::optional(cluster)
@@ -247,7 +251,7 @@ impl<'a> Scheduler<'a> {
     }
 }
 
-fn id(framework: &Framework) -> &str {
+pub(super) fn id(framework: &Framework) -> &str {
     framework
         .framework_info
         .id

@@ -28,7 +28,9 @@ pub(crate) struct ServiceVolumes<'a> {
 
 impl<'a> ServiceVolumes<'a> {
     pub(crate) async fn read(cluster: &'a Cluster) -> Self {
-        let schedulers = Scheduler::all(cluster).await.unwrap_or_default();
+        let schedulers = Scheduler::all(cluster, |it| it.connected)
+            .await
+            .unwrap_or_default();
         let mut volumes = BTreeMap::new();
         for (index, scheduler) in schedulers.iter().enumerate() {
             let own = scheduler.get::<Vec<VolumeStatus>>("volumes").await;

@@ -103,12 +103,14 @@ fn stop_all(workload: &Workload) -> Plan {
     }
     if workload.tasks().all(|it| it.phase == Phase::Unreachable) {
         plan.progress = Progress::Done;
+        let away = workload.tasks().next();
+        plan.obstacle = away.map(|it| Obstacle::AgentAway(it.agent.host.clone()));
     }
     plan
 }
 
 impl Plan {
-    /// Returns whether `time` has come. If not, has the plan made again then.
+    /// Returns whether `time` has come. If not, asks for a new plan at that time.
     fn has_come(&mut self, time: Timestamp, now: Timestamp) -> bool {
         if time > now {
             self.wake = Some(self.wake.map_or(time, |wake| wake.min(time)));
@@ -116,7 +118,7 @@ impl Plan {
         time <= now
     }
 
-    /// Returns whether `timeout` has passed since `since`, without an outage of the scheduler.
+    /// Returns whether `timeout` has passed since `since`. It begins anew after each outage.
     fn has_timed_out(
         &mut self,
         since: Timestamp,

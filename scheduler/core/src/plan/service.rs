@@ -228,8 +228,8 @@ impl<'a> Planner<'a> {
             })
     }
 
-    /// Stops as many outdated members as leave `min_available` others. A member in doubt counts as
-    /// serving when it is the one to stop, and as not serving when an available one is.
+    /// Stops outdated members. An available one stops only if `min_available` available ones remain.
+    /// A failing or unreachable one stops only if that many remain, counting the others like it.
     fn stop_outdated(&mut self, min_available: usize) {
         let mut available = self.count(Standing::Available);
         let (current, mut outdated): (Vec<_>, Vec<_>) =
@@ -320,7 +320,11 @@ impl<'a> Planner<'a> {
         if let Some(away) = all.find(|it| it.phase == Phase::Unreachable) {
             return Some(Obstacle::AgentAway(away.agent.host.clone()));
         }
-        if let Some(ending) = ending.last().filter(|_| self.service.is_singleton()) {
+        if let Some(ending) = ending
+            .clone()
+            .next()
+            .filter(|_| self.service.is_singleton())
+        {
             return Some(Obstacle::Ending(ending.agent.host.clone()));
         }
         (!self.situation.is_confirmed).then_some(Obstacle::Unconfirmed)

@@ -64,9 +64,11 @@ impl Scheduler {
             workload.runs.redefine(before, job, turn.now);
         }
         let running = old.as_ref().and_then(|it| Some(it.target()?.version));
+        // A change that waits goes on waiting, unless this one undoes it.
+        let is_undone = (workload.target()).is_some_and(|it| it.config == revision.config);
         workload.stage = match (&revision.spec.kind, workload.stage) {
             (Kind::Job(_), _) => Stage::Done,
-            (_, waiting @ Stage::Waiting { .. }) => waiting,
+            (_, waiting @ Stage::Waiting { .. }) if !is_undone => waiting,
             _ => Stage::Waiting {
                 before: running,
                 since: revision.version,

@@ -1,11 +1,22 @@
 //! The order of rollouts. A service waits for its own dependencies, and for nothing else.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use super::Scheduler;
 use super::deploy::Edits;
 use crate::state::{Stage, Workload};
 use crate::{Name, Timestamp, Version};
+
+/// The services that wait, and what for.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Waits {
+    /// The services that wait for each service's rollout.
+    dependents: BTreeMap<Name, BTreeSet<Name>>,
+    /// The latest result of [`Scheduler::unfinished_within`] for each group and change. Many services
+    /// may wait for the same large group.
+    found: BTreeMap<(Name, Version), Option<Name>>,
+}
 
 impl Scheduler {
     /// Returns the dependencies of a service and of the groups above it, after the edits.
@@ -37,25 +48,47 @@ impl Scheduler {
         let dependencies = self.dependencies(&Edits::default(), name);
         let mut unfinished = dependencies.iter();
         let Some(other) = unfinished.find_map(|it| self.unfinished_within(it, name, since)) else {
-            self.edit_quietly(name)?.stage = Stage::Started(now);
+            let workload = self.edit_quietly(name)?;
+            (workload.stage, workload.delay) = (Stage::Started(now), None);
             return None;
         };
-        let dependents = self.dependents.entry(other.clone()).or_default();
+        let dependents = self.waits.dependents.entry(other.clone()).or_default();
         dependents.insert(name.clone());
         Some(other)
     }
 
-    /// Returns a service other than `own` that is `group` or within it, and has a change from `since`
-    /// or later that is not rolled out. That may be a forced change, in a deployment of its own.
-    fn unfinished_within(&self, group: &Name, own: &Name, since: Version) -> Option<Name> {
+    /// Returns a service in `group`, other than `own`, that has changed at or after `since` and is not
+    /// rolled out yet. A forced change may have moved it to another deployment.
+    fn unfinished_within(&mut self, group: &Name, own: &Name, since: Version) -> Option<Name> {
+        let key = (!own.is_within(group)).then(|| (group.clone(), since));
+        let first = match key.as_ref().and_then(|key| self.waits.found.get(key)) {
+            Some(found) => found.as_ref()?,
+            None => group,
+        };
         // Names with the same beginning are neighbours, so the others are not visited.
-        let range = (Bound::Included(group), Bound::Unbounded);
+        let range = (Bound::Included(first), Bound::Unbounded);
         let near = self.state.workloads.range::<_, Name>(range);
         let near = near.take_while(|(name, _)| name.as_str().starts_with(group.as_str()));
         let is_unfinished = |it: &Workload| it.stage != Stage::Done && it.current.version >= since;
         let mut members = near.filter(|(name, _)| name.is_within(group) && *name != own);
-        let (name, _) = members.find(|(_, it)| !it.is_removed && is_unfinished(it))?;
-        Some(name.clone())
+        let found = members.find(|(_, it)| !it.is_removed && is_unfinished(it));
+        let found = found.map(|(name, _)| name.clone());
+        self.waits.found.extend(key.map(|key| (key, found.clone())));
+        found
+    }
+
+    /// Returns the services in other deployments that wait for the current version of this one.
+    pub(super) fn waiting_elsewhere_for(&self, workload: &Workload) -> Vec<Name> {
+        let waits = |name: &&Name| {
+            let stage = self.state.workloads.get(*name).map(|it| it.stage);
+            matches!(stage, Some(Stage::Waiting { since, .. }) if since <= workload.current.version)
+                && (self.dependencies(&Edits::default(), name).iter())
+                    .any(|it| workload.name.is_within(it))
+        };
+        let all = self.state.deployments.values();
+        let others = all.filter(|it| workload.deployment.as_ref() != Some(&it.id));
+        let names = others.flat_map(|it| it.actions()).map(|it| &it.name);
+        names.filter(waits).cloned().collect()
     }
 
     /// Records that a workload has all that its target asks for.
@@ -65,14 +98,14 @@ impl Scheduler {
             && let Some(workload) = self.edit_quietly(name)
         {
             workload.stage = Stage::Done;
-            let dependents = self.dependents.remove(name);
+            let dependents = self.waits.dependents.remove(name);
             self.unplanned.extend(dependents.into_iter().flatten());
         }
     }
 
     /// Has all services that wait look at their dependencies again.
     pub(super) fn wake_dependents(&mut self) {
-        let all = std::mem::take(&mut self.dependents);
+        let all = std::mem::take(&mut self.waits).dependents;
         self.unplanned.extend(all.into_values().flatten());
     }
 }

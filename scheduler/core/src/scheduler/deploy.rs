@@ -214,7 +214,12 @@ impl Scheduler {
             _ => {}
         }
         let mut problems = spec.problems();
-        problems.extend(self.problems_in_context(name, &spec, present));
+        // A removed service's volumes return with a definition that has any.
+        let has_left_data = |it: &&Workload| it.volume_holders().next().is_some();
+        let left = old.map(Arc::as_ref).filter(has_left_data);
+        let left = left.filter(|it| it.spec().task.has_persistent_volumes());
+        let former = present.or(left.filter(|_| spec.task.has_persistent_volumes()));
+        problems.extend(self.problems_in_context(name, &spec, former));
         if !problems.is_empty() {
             return Err(Refusal::Invalid {
                 name: name.clone(),

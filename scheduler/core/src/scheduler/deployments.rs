@@ -234,6 +234,7 @@ impl Scheduler {
             }
         };
         let changes: Vec<_> = deployment.actions().filter_map(back).collect();
+        let (dependents, failed) = (self.waiting_elsewhere_for(workload), self.state.version);
         let mut reason = format!("{}: {reason}", workload.name);
         let revert = match changes.is_empty() {
             true => None,
@@ -257,6 +258,16 @@ impl Scheduler {
         if let Some((edits, revert)) = revert {
             self.apply(edits, turn);
             self.start_deployment(revert, turn);
+        }
+        let reason = format!("it waits for {}, which has failed", workload.name);
+        for name in dependents {
+            let dependent = self.state.workloads.get(&name).cloned();
+            // An earlier one may have ended the same deployment.
+            if let Some(dependent) =
+                dependent.filter(|it| it.current.version <= failed && !it.is_removed)
+            {
+                self.fail_deployment(&dependent, &reason, turn);
+            }
         }
     }
 

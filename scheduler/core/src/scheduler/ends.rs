@@ -19,14 +19,14 @@ use crate::{Name, Timestamp};
 /// text tells it from a repeated `TASK_GONE` of a task that has run.
 const UNKNOWN_TO_AGENT: &str = "unknown to the agent";
 
-/// The news of a task's end.
+/// The facts about a task's end.
 pub(super) struct Ending {
     pub(super) state: TaskState,
     pub(super) message: String,
     pub(super) reach: Reach,
 }
 
-/// The furthest point that a launch can have reached, by the news of its end.
+/// The furthest point that a launch can have reached, according to its terminal update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reach {
     /// The master has not passed it on.
@@ -154,14 +154,16 @@ impl Scheduler {
         }
         let mut finished = None;
         match &workload.spec().kind {
-            Kind::Service(service) => {
-                if matches!(end, End::Finished | End::Failed)
-                    && instance.config == workload.current.config
-                {
+            Kind::Service(_) if !matches!(end, End::Finished | End::Failed) => {}
+            Kind::Service(_) => {
+                let target = workload.target().filter(|it| it.config == instance.config);
+                if let Some(service) = target.and_then(|it| it.spec.service()) {
                     let uptime = uptime(instance, turn.now);
                     edited.delay = delay_after_end(edited.delay, service.backoff, uptime, turn.now);
-                    let count = u32::from(!is_agents_fault);
-                    edited.rollout_failures = edited.rollout_failures.saturating_add(count);
+                }
+                // Scaling keeps older instances, which say nothing about the change.
+                if instance.version == workload.current.version && !is_agents_fault {
+                    edited.rollout_failures = edited.rollout_failures.saturating_add(1);
                 }
             }
             Kind::Job(job) => {

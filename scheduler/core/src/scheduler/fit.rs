@@ -66,6 +66,7 @@ impl Scheduler {
         self.agents.held.remove(&workload.name);
         let target = target.filter(|_| plan.wanted > 0)?;
         let anywhere = LazyCell::new(|| self.why_never_fits(target, 1));
+        let fits_somewhere = LazyCell::new(|| self.is_known_to_fit(&target.spec.task));
         let is_informed = match (self.agents.is_listed, workload.stage) {
             (Some(true), Stage::Started(since)) => self.agents.listed + LIST_AGE >= since,
             (is_listed, _) => is_listed.is_some(),
@@ -82,7 +83,15 @@ impl Scheduler {
                 true => anywhere.clone(),
                 false => self.why_not_at_volumes(workload, old, &target.spec.task),
             };
-            let may_stop = reason.is_none() && is_informed;
+            // After a failover, the master does not know an agent's resources until it returns.
+            let is_known = match old.volumes.is_empty() {
+                _ if self.agents.is_listed != Some(true) => true,
+                true => *fits_somewhere,
+                false => {
+                    (self.agents.known.get(&old.agent.id)).is_some_and(|it| it.resources.is_some())
+                }
+            };
+            let may_stop = reason.is_none() && is_informed && is_known;
             first_reason = first_reason.take().or(reason);
             may_stop
         });
@@ -90,6 +99,16 @@ impl Scheduler {
             self.agents.held.insert(workload.name.clone());
         }
         first_reason
+    }
+
+    /// Returns whether the list has an agent that could run a task if it were idle.
+    fn is_known_to_fit(&self, task: &Task) -> bool {
+        let constraints = Constraints::new(&task.constraints);
+        self.agents.all_active().any(|known| {
+            let mut resources = known.resources.iter();
+            constraints.allow(&known.agent)
+                && resources.any(|it| shortage(task, &it.total).is_none())
+        })
     }
 
     /// Returns why a task could not take the place of an instance on its volumes.

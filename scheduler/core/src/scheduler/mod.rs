@@ -138,8 +138,7 @@ pub struct Scheduler {
     unwritten: BTreeSet<Name>,
     /// The workloads to plan again.
     unplanned: BTreeSet<Name>,
-    /// The services that wait for each service's rollout.
-    dependents: BTreeMap<Name, BTreeSet<Name>>,
+    waits: dependencies::Waits,
     /// The launches that wait only for offers.
     demands: BTreeMap<Name, Demand>,
     /// The tasks that have not ended, by their IDs.
@@ -220,7 +219,7 @@ impl Scheduler {
             state: state.clone(),
             unwritten: BTreeSet::new(),
             unplanned: state.workloads.keys().cloned().collect(),
-            dependents: BTreeMap::new(),
+            waits: dependencies::Waits::default(),
             demands: BTreeMap::new(),
             tasks: BTreeMap::new(),
             unconfirmed: BTreeSet::new(),

@@ -73,6 +73,8 @@ pub enum Obstacle {
     Unconfirmed,
     /// An instance can't be replaced while the agent on this host is away.
     AgentAway(String),
+    /// An instance's volumes are on this host, whose agent is deactivated or drained.
+    AgentDeactivated(String),
     /// The agent on this host does not have an instance's volumes.
     VolumeMissing(String),
     /// A singleton's task on this host has to end before the next one starts.

@@ -449,7 +449,10 @@ impl Cluster {
                         ..AgentInfo::default()
                     },
                     active: !self.away.contains(id),
-                    total_resources: self.total_of(id).to_proto(),
+                    total_resources: match self.away.contains(id) {
+                        true => Vec::new(),
+                        false => self.total_of(id).to_proto(),
+                    },
                     allocated_resources: (self.total_of(id) - &self.free[id]).to_proto(),
                     ..get_agents::Agent::default()
                 };

@@ -296,3 +296,15 @@ fn time_without_a_master_fails_no_rollout() {
     cluster.feed(Input::Subscribed("F".to_owned()));
     assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
 }
+
+#[test]
+fn an_agent_that_has_not_returned_is_no_proof_that_a_version_fits() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("lock", singleton("one")));
+    let mut huge = singleton("huge");
+    huge.task.resources.cpus = 64.0;
+    cluster.away.insert("a1".to_owned());
+    cluster.start(put("lock", huge));
+    cluster.pass(30);
+    assert_eq!(cluster.count("one"), 1);
+}

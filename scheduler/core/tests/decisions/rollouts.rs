@@ -358,6 +358,9 @@ fn nothing_starts_that_waited_for_a_failed_or_replaced_change() {
         assert!(cluster.launched.iter().all(|it| command(it) != "app"));
         cluster.request(forced("db")).unwrap();
         cluster.pass(10);
+        assert_eq!(cluster.count("app"), 0);
+        cluster.change(file("db")).unwrap();
+        cluster.pass(10);
         assert_eq!(cluster.count("app"), 1);
     });
 }
@@ -389,4 +392,43 @@ fn a_task_that_has_not_started_yet_is_killed_at_once() {
     };
     cluster.request(request).unwrap();
     assert_eq!(cluster.count("one"), 0);
+}
+
+#[test]
+fn a_service_whose_change_was_undone_no_longer_waits() {
+    with_and_without_failovers(1, |cluster| {
+        let db = |command| service(command, 1, |it| it.rollout.auto_revert = false);
+        let web = |command| service(command, 1, |it| it.dependencies.push(name("db")));
+        let file = |one, other| vec![put("db", db(one)), put("web", web(other))];
+        for (one, other) in [("db", "one"), ("crash", "two")] {
+            cluster.change(file(one, other)).unwrap();
+            cluster.pass(30);
+        }
+        cluster.deploy(Change::Scale(name("web"), 2));
+        assert_eq!((cluster.count("one"), cluster.count("two")), (2, 0));
+    });
+}
+
+#[test]
+fn instances_that_fail_while_their_service_waits_are_delayed_and_fail_no_deployment() {
+    let mut cluster = Cluster::new(1);
+    let web = |count| service("web", count, |it| it.dependencies.push(name("db")));
+    cluster.deploy(put("web", web(3)));
+    let db = service("db", 1, |it| {
+        it.rollout.min_uptime = Duration::from_secs(20)
+    });
+    let changes = vec![put("db", db), put("web", web(4))];
+    let id = cluster
+        .change(changes)
+        .unwrap()
+        .deployment
+        .unwrap()
+        .id
+        .clone();
+    for task in cluster.launched.clone().iter().take(3) {
+        cluster.end(&task.task_id.value, messages::v1::TaskState::TaskFailed);
+    }
+    cluster.step();
+    assert!(cluster.workload("web").delay.is_some());
+    assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
 }

@@ -121,6 +121,9 @@ fn a_retired_service_leaves_its_volumes_until_they_are_destroyed() {
         cluster.deploy(Change::Retire(name("db")));
         cluster.pass(10);
         assert!(cluster.running.is_empty());
+        let mut mistyped = database("two", 1);
+        mistyped.task.volumes[0].path = "dat".to_owned();
+        assert!(cluster.change(vec![put("db", mistyped)]).is_err());
         cluster.deploy(put("db", database("two", 1)));
         assert_eq!(used_volumes(cluster), volumes);
 

@@ -46,6 +46,8 @@ fn a_service_is_deployed_changed_reverted_and_removed() {
 
     assert_has(&site.mesos(1, "rollback shop/web", ""), "no other version");
 
+    // A version that was replaced before it had worked is no target for a rollback.
+    site.mesos(0, "deploy --no-wait -", &web("sleep 600", 2));
     site.deploy(0, &web(WEB_SERVER, 3));
     assert_has(
         &site.mesos(0, "scale shop/web 1", ""),

@@ -76,10 +76,12 @@ fn data_survives_growth_a_rollback_and_a_group_that_leaves_it_out() {
 }
 
 #[test]
-fn a_role_that_could_not_use_the_volumes_is_refused() {
+fn neither_a_drain_nor_another_role_strands_a_database_while_its_scheduler_is_down() {
     let mut site = Site::start(31_100);
     site.deploy(0, &database(10));
     site.scheduler.terminate();
+    // The master knows of the volume, too.
+    assert_has(&site.mesos(1, "drain 127.0.0.1", ""), "Add --yes");
     let mut other = start_scheduler(&site.cluster, "scheduler", &["--role=other"]);
     assert!(!other.wait().success());
     other.wait_for_line("Start with --role=scheduler");
