@@ -198,11 +198,25 @@ impl Upgrade {
         tasks.collect()
     }
 
-    /// Asserts that everything is as the release has left it.
+    /// Asserts that everything is as the release has left it, apart from a number of new versions of each service.
     #[track_caller]
-    fn assert_untouched(&self) {
+    fn assert_untouched(&self, max_new_versions: usize) {
         for (path, expected) in &self.responses {
-            self.wait_for(path, expected);
+            let mut expected = expected.clone();
+            let versions = expected
+                .as_object_mut()
+                .and_then(|it| it.remove("versions"));
+            self.wait_for(path, &expected);
+            if let Some(Value::Array(former)) = versions {
+                let status = http::get(self.address, path).json();
+                let now = status["versions"].as_array().unwrap();
+                let is_right =
+                    now.ends_with(&former) && now.len() <= former.len() + max_new_versions;
+                assert!(
+                    is_right,
+                    "{path} had the versions {former:?}, and has {now:?}"
+                );
+            }
         }
         let running = self.former_tasks.iter().map(|id| (id.clone(), true));
         assert_eq!(self.tasks(), running.collect());
@@ -228,18 +242,22 @@ impl Upgrade {
     }
 
     fn check(&self) {
-        self.assert_untouched();
+        self.assert_untouched(0);
         // Once the discarded volume is destroyed, the scheduler has made its plans and has had offers.
         until(|| match volumes(&self.cluster) {
             left if left.len() == 2 => Ok(()),
             left => Err(format!("only the database's volumes should stay: {left:?}")),
         });
-        self.assert_unchanged("shop.yaml", 5);
-        self.assert_unchanged("jobs.yaml", 7);
-        self.assert_unchanged("chronos.json", 1);
-        self.assert_unchanged("group.json", 2);
-        self.assert_unchanged("pod.json", 1);
-        self.assert_untouched();
+        self.assert_untouched(0);
+        // The first time stores today's reading of the short form, whose checks run on the agent, for later instances.
+        for _ in 0..2 {
+            self.assert_unchanged("shop.yaml", 5);
+            self.assert_unchanged("jobs.yaml", 7);
+            self.assert_unchanged("chronos.json", 1);
+            self.assert_unchanged("group.json", 2);
+            self.assert_unchanged("pod.json", 1);
+        }
+        self.assert_untouched(1);
         self.finish_work();
         self.restart_services();
     }
