@@ -10,7 +10,7 @@ use crate::spec::{Constraint, KillOrder, Operator};
 pub(super) fn sort(members: &mut Vec<Member<'_>>, constraints: &[Constraint], order: KillOrder) {
     // Until the last line, those that should stay come first.
     members.sort_by_key(|it| (it.instance.created, &it.instance.id));
-    if order == KillOrder::OldestFirst && !members.iter().any(|it| it.instance.keeps_volumes()) {
+    if order == KillOrder::OldestFirst {
         members.reverse();
     }
     members.sort_by_key(|it| std::cmp::Reverse(worth(it)));

@@ -20,6 +20,9 @@ use crate::{Name, Timestamp};
 /// a millisecond.
 const LIST_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Time after which a failed request is repeated while rollouts wait for the first list.
+const FIRST_LIST_RETRY: Duration = Duration::from_millis(500);
+
 /// Number of requests for the list that may fail in a row before the scheduler does without it.
 const MAX_LIST_FAILURES: u32 = 3;
 
@@ -30,6 +33,8 @@ pub(super) struct Agents {
     /// Whether the master tells its agents. `None` before the first answer.
     pub(super) is_listed: Option<bool>,
     is_listing: bool,
+    /// Whether the next list should fill in agents' ports, which earlier releases did not store.
+    pub(super) lacks_ports: bool,
     /// Number of requests that have failed since the latest list.
     failures: u32,
     /// Time of the latest request for the list.
@@ -155,7 +160,7 @@ impl Scheduler {
             || !self.agents.held.is_empty()
             || self.watches_agents()
             || (is_useful && self.agents.is_listed != Some(false));
-        if self.agents.is_listing || !is_needed {
+        if self.agents.is_listing || !(is_needed || self.agents.lacks_ports) {
             return;
         }
         if turn.now < self.agents.next_list {
@@ -178,14 +183,18 @@ impl Scheduler {
             self.end_drain(&id.value, DrainCause::Request);
         }
         let agents = &mut self.agents;
-        agents.is_listing = false;
+        let was_requested = std::mem::take(&mut agents.is_listing);
         let size = listed.as_ref().map_or(0, Vec::len);
         agents.next_list = turn.now + LIST_INTERVAL + Duration::from_millis(size as u64);
         agents.failures = match listed {
             Some(_) => 0,
             None => agents.failures.saturating_add(1),
         };
-        if agents.is_listed == Some(true) && (1..MAX_LIST_FAILURES).contains(&agents.failures) {
+        let may_pass = was_requested && agents.is_listed != Some(false);
+        if may_pass && (1..MAX_LIST_FAILURES).contains(&agents.failures) {
+            if agents.is_listed.is_none() {
+                agents.next_list = turn.now + FIRST_LIST_RETRY;
+            }
             return;
         }
         let mut has_changed = agents.is_listed.replace(listed.is_some()) != Some(listed.is_some());
@@ -206,7 +215,30 @@ impl Scheduler {
                 self.offers.revive();
             }
         }
+        if std::mem::take(&mut self.agents.lacks_ports) {
+            self.fill_in_ports();
+        }
         self.volumes_listed(turn);
+    }
+
+    fn fill_in_ports(&mut self) {
+        for workload in self.state.workloads.clone().values() {
+            for instance in workload.tasks().filter(|it| it.agent.port.is_none()) {
+                let known = self.agents.known.get(&instance.agent.id);
+                if let Some(port) = known.and_then(|it| it.agent.port) {
+                    let mut instance = instance.clone();
+                    Arc::make_mut(&mut instance.agent).port = Some(port);
+                    self.put_instance(&workload.name, instance);
+                }
+            }
+        }
+    }
+
+    /// Records that the master has lost an agent. Without the list, nothing else would tell.
+    pub(super) fn agent_lost(&mut self, id: &str) {
+        if self.agents.is_listed == Some(false) && self.agents.known.remove(id).is_some() {
+            self.unplanned.extend(self.agents.per_agent.iter().cloned());
+        }
     }
 
     /// Records that an agent makes offers.

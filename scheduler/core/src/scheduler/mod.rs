@@ -240,6 +240,7 @@ impl Scheduler {
             scheduler.index_definition(&workload.name, None, workload.spec());
             for instance in workload.tasks() {
                 scheduler.index_task(&workload.name, instance, Timestamp(0));
+                scheduler.agents.lacks_ports |= instance.agent.port.is_none();
                 if instance.started.is_some() {
                     scheduler.start_probes(instance, now);
                 }

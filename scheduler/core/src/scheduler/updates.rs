@@ -60,6 +60,11 @@ impl Scheduler {
             }
             None => {}
         }
+        if let (TaskState::TaskUnreachable | TaskState::TaskGoneByOperator, Some(agent)) =
+            (state, &status.agent_id)
+        {
+            self.agent_lost(&agent.value);
+        }
         if let (TaskState::TaskGoneByOperator, Some(agent)) = (state, &status.agent_id) {
             self.agent_gone(&agent.value, turn.now);
         }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use messages::v1::TaskState;
 use model::resources::Resource;
 
+use super::agents::Presence;
 use super::deploy::invalid;
 use super::ends::Ending;
 use super::{Effect, Scheduler, TaskRef, Turn};
@@ -100,7 +101,11 @@ impl Scheduler {
     /// Returns why an instance without a task can't be launched on its volumes.
     fn volume_obstacle(&self, instance: &Instance) -> Option<Obstacle> {
         let host = instance.agent.host.clone();
+        let known = self.agents.known.get(&instance.agent.id);
         match self.agents.active(&instance.agent.id) {
+            None if known.is_some_and(|it| it.presence == Presence::Deactivated) => {
+                Some(Obstacle::AgentDeactivated(host))
+            }
             None => (self.agents.is_listed == Some(true)).then_some(Obstacle::AgentAway(host)),
             Some(_) => (self.lacks_volumes(instance)).then_some(Obstacle::VolumeMissing(host)),
         }
