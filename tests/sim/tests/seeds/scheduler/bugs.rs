@@ -42,17 +42,17 @@ macro_rules! planted {
 const BUGS: &[Planted] = planted![
     ignores_min_healthy at 10 with ["Short"] => "capacity",
     kills_after_one_failed_check at 30 with ["Scheduler", "Hiccup"] => "doubt",
-    forgets_its_instances at 0 with ["Service", "true)"] => "doubt",
+    forgets_its_instances at 18 with ["Service", "true)"] => "doubt",
     destroys_what_a_group_leaves_out at 21 with ["Retire"] => "data",
-    replaces_an_unreachable_singleton at 0 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
+    replaces_an_unreachable_singleton at 1388 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
     forgets_its_runs at 41 with ["Job"] => "once",
-    acts_before_storing at 0 with ["Periodic", "true)"] => "once",
-    gives_no_reason at 0 with ["FullCluster"] => "waits",
-    reserves_only_the_disk at 0 with ["Volumes"] => "places",
-    ignores_zones at 0 with ["Short, layout: Zones"] => "spread",
-    ignores_after at 0 with ["after: Some"] => "changes",
-    ignores_a_pause at 0 with ["Periodic", "PauseJob"] => "changes",
-    retries_at_once at 0 with ["retries: 2", "Crashes"] => "clocks",
+    acts_before_storing at 87 with ["Singleton"] => "once",
+    gives_no_reason at 18 with ["FullCluster"] => "waits",
+    reserves_only_the_disk at 10 with ["Volumes"] => "places",
+    ignores_zones at 39 with ["Short, layout: Zones"] => "spread",
+    ignores_after at 5 with ["after: Some"] => "changes",
+    ignores_a_pause at 48 with ["Periodic", "PauseJob"] => "changes",
+    retries_at_once at 8 with ["retries: 2", "Crashes"] => "clocks",
 ];
 
 /// Sets a value in each definition that has it.

@@ -1,7 +1,6 @@
 //! The operator of the schedulers. It uses their HTTP API, and waits for each answer before it sends
 //! the next request.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -67,8 +66,6 @@ struct Operator {
     generations: u32,
     /// The largest size that a volume has had.
     volume_megabytes: u32,
-    /// The services whose last deployment waited for another service.
-    dependent: BTreeSet<usize>,
 }
 
 fn request(method: &'static str, path: String) -> Request {
@@ -86,7 +83,6 @@ pub async fn run(site: Site, scene: Scene) -> turmoil::Result {
         wanted: vec![None; plan.workloads.len()],
         generations: 0,
         volume_megabytes: VOLUME_MEGABYTES,
-        dependent: BTreeSet::new(),
         site,
         scene,
     };
@@ -247,12 +243,7 @@ impl Operator {
         match self.ask(action, changes.collect(), deploy).await {
             Ok(()) => {
                 for settings in all {
-                    let workload = settings.program.workload;
-                    self.wanted[workload] = Some(*settings);
-                    match awaited(settings) {
-                        Some(_) => self.dependent.insert(workload),
-                        None => self.dependent.remove(&workload),
-                    };
+                    self.wanted[settings.program.workload] = Some(*settings);
                 }
             }
             Err((409, _)) => {}
@@ -463,9 +454,11 @@ impl Operator {
         let is_deploying = !status["deployment"].is_null();
         let program = status["command"].as_str().and_then(Program::find);
         let is_flawed = program.is_some_and(|it| it.flaw != Flaw::None);
-        let is_complete =
-            program.is_some() && observer.with_rules(|it| it.truth.is_complete(workload));
-        let is_held = !is_deploying && !is_complete && self.dependent.contains(&workload);
+        // The summary of a service that was undone has no counts.
+        let summary = status["summary"].as_str().unwrap_or_default();
+        let is_undone = !summary.starts_with(|it: char| it.is_ascii_digit());
+        let awaits = |other| summary.contains(&format!("waiting for {}", workloads::name(other)));
+        let is_held = !is_deploying && service.after.is_some_and(|it| is_undone || awaits(it));
         // The short form reverts by itself.
         if is_held || (is_flawed && !(is_deploying && service.form == Form::Short)) {
             let settings = self.next_settings(workload, Flaw::None, wanted.count);

@@ -28,8 +28,10 @@ pub struct Truth {
     pub now: Duration,
     /// The operator's requests for each workload, without those that were refused.
     pub wishes: Vec<Vec<Wish>>,
-    /// The program of each workload's latest version, and since when it is that.
-    pub defined: Vec<Option<(Program, Duration)>>,
+    /// The program of each workload's latest version.
+    pub defined: Vec<Option<Program>>,
+    /// The last time at which each program was replaced by another.
+    pub replaced: BTreeMap<Program, Duration>,
     pub tasks: BTreeMap<TaskId, Task>,
     /// The first task of each sidecar's pod.
     pub pods: BTreeMap<TaskId, TaskId>,
@@ -141,6 +143,7 @@ impl Truth {
             now: Duration::ZERO,
             wishes: plan.workloads.iter().map(|_| Vec::new()).collect(),
             defined: vec![None; plan.workloads.len()],
+            replaced: BTreeMap::new(),
             tasks: BTreeMap::new(),
             pods: BTreeMap::new(),
             volumes: BTreeMap::new(),
@@ -267,7 +270,7 @@ impl Truth {
 
     /// Returns whether a service has exactly the wanted instances, and all serve its latest version.
     pub fn is_complete(&self, workload: usize) -> bool {
-        let program = self.defined[workload].map(|it| it.0);
+        let program = self.defined[workload];
         let running = || self.tasks_of(workload).filter(|it| it.runs());
         running().count() == self.count(workload).unwrap_or(0)
             && running().all(|it| it.serves() && Some(it.launch.program) == program)
@@ -283,7 +286,7 @@ impl Truth {
         let running = Vec::from_iter(self.tasks_of(workload).filter(|it| it.runs()).map(describe));
         let (count, defined) = (
             self.count(workload),
-            self.defined[workload].map(|it| it.0.generation),
+            self.defined[workload].map(|it| it.generation),
         );
         format!("w{workload} should have {count:?} of #{defined:?}, and has {running:?}")
     }
@@ -403,9 +406,15 @@ impl Truth {
                 self.agents[*agent].drained = Some(now);
                 self.agents[*agent].usable_since = None;
             }
-            Fact::Defined(program) => self.defined[program.workload] = Some((*program, now)),
+            Fact::Defined(program) => {
+                let before = self.defined[program.workload].replace(*program);
+                self.replaced.extend(before.map(|it| (it, now)));
+            }
             Fact::Sent(launch) => self.add(launch),
-            Fact::KillSent(task) => self.change(|id, _| id == task, |it| it.killed = Some(now)),
+            Fact::KillSent(task) => {
+                self.change(|id, _| id == task, |it| it.killed = Some(now));
+                self.queue_calls_of(self.tasks[task].workload());
+            }
             Fact::Arrived(task) => self.change(|id, _| id == task, |it| it.has_arrived = true),
             Fact::NeverStarts(task) => self.change(|id, _| id == task, |it| it.end(now)),
             Fact::Serves(task) => self.change(|id, _| id == task, |it| it.serves_from = Some(now)),
@@ -447,11 +456,15 @@ impl Truth {
         }
     }
 
-    fn wish(&mut self, workload: usize, change: &Change) {
-        // The calls for the filler's many tasks hold up all others.
+    /// Notes that the calls for the filler's many tasks hold up all others.
+    fn queue_calls_of(&mut self, workload: usize) {
         if self.plan.workloads[workload].layout() == Some(Layout::Filler) {
             self.disturb(self.now);
         }
+    }
+
+    fn wish(&mut self, workload: usize, change: &Change) {
+        self.queue_calls_of(workload);
         let before = self.wishes[workload].last().and_then(|it| it.count);
         self.wishes[workload].push(Wish {
             asked: self.now,

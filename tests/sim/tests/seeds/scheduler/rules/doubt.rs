@@ -13,6 +13,11 @@ pub struct Doubt;
 /// Returns whether the scheduler may have seen more instances than are wanted.
 fn is_surplus(victim: &Task, count: usize, truth: &Truth) -> bool {
     let horizon = truth.horizon();
+    // The user has asked for fewer, and the launches of those that were kept may have been lost.
+    let mut wishes = truth.wishes_since(victim.workload(), horizon).iter();
+    if !truth.is_calm_since(horizon) && wishes.any(|it| it.count > Some(count as u32)) {
+        return true;
+    }
     let may_count = |it: &&Task| {
         // One that was stopped for another reason may have counted when the victim was chosen.
         let is_alike =
@@ -42,21 +47,27 @@ impl Rule for Doubt {
         };
         let victim = &truth.tasks[task];
         let (workload, program) = (victim.workload(), victim.launch.program);
-        let (count, (defined, since)) = (truth.least_count(workload)?, truth.defined[workload]?);
+        let (count, defined) = (truth.least_count(workload)?, truth.defined[workload]?);
         // Within a step, the kill can be seen before the version that is its reason.
         let last = truth.wishes[workload].last()?;
         let is_changing = matches!(last.change, Change::Define(..) | Change::Rollback)
             && last
                 .answered
                 .is_none_or(|it| it + truth.plan.cluster.tick >= truth.now);
+        // After a rollback, the stop may be older than the launch's arrival at the master.
+        let launched = victim.sent.min(truth.horizon());
+        let was_outdated = truth
+            .replaced
+            .get(&program)
+            .is_some_and(|it| *it >= launched);
         let has_reason = is_changing
             || victim.lost.is_some()
             || victim.ending.is_some()
             || program.flaw != Flaw::None
-            || truth.was_removed_since(workload, victim.sent.min(truth.horizon()))
+            || truth.was_removed_since(workload, launched)
             || truth.is_draining(victim.launch.agent)
             || (truth.service(workload).is_some()
-                && (program != defined || since > victim.sent || is_surplus(victim, count, truth)));
+                && (program != defined || was_outdated || is_surplus(victim, count, truth)));
         (!has_reason).then(|| {
             format!(
                 "{task} was stopped without a reason: {}",

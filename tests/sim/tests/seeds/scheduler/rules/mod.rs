@@ -121,11 +121,11 @@ impl Rules {
 
     pub fn look(&mut self, at: Duration, sight: &Sight<'_>) -> Broken {
         self.truth.now = self.truth.now.max(at);
+        sight.snapshot.into_iter().for_each(|it| self.truth.see(it));
         if at < self.next_look {
             return Broken::new();
         }
         self.next_look = at + LOOK_INTERVAL;
-        sight.snapshot.into_iter().for_each(|it| self.truth.see(it));
         let all = self.all.iter_mut();
         all.filter_map(|it| Some((it.name(), it.look(&self.truth)?)))
             .collect()

@@ -91,7 +91,7 @@ impl Spread {
         let running = truth.tasks_of(workload).filter(|it| it.runs());
         let now = Rest {
             at: truth.now,
-            program: truth.defined[workload].map(|it| it.0),
+            program: truth.defined[workload],
             wishes: wishes.len(),
             agents: running.map(|it| it.launch.agent).collect(),
         };
