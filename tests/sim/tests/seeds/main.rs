@@ -134,13 +134,13 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Runs the seeds that the environment names, and checks that the `expected` hardships occur.
-/// Prints how to repeat a seed that fails with the test `one`.
-fn run(simulate: fn(u64) -> Outcome, one: &str, expected: &[&[&str]]) {
+/// Runs `usual` seeds, or those that the environment names. From that number on, the `expected`
+/// hardships must occur. Prints how to repeat a seed that fails with the test `one`.
+fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]) {
     start_logging();
     let began = Instant::now();
     let first = variable("SIM_FIRST").unwrap_or(0);
-    let seeds = Vec::from_iter(first..first + variable("SIM_SEEDS").unwrap_or(SEEDS));
+    let seeds = Vec::from_iter(first..first + variable("SIM_SEEDS").unwrap_or(usual));
     let max_failures = variable("SIM_MAX_FAILURES").unwrap_or(MAX_FAILURES);
     let failures = Mutex::new(Vec::new());
     let hardships = Mutex::new(Hardships::new());
@@ -173,7 +173,7 @@ fn run(simulate: fn(u64) -> Outcome, one: &str, expected: &[&[&str]]) {
     );
     println!("{hardships:?}");
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-    if done >= SEEDS as usize {
+    if done as u64 >= usual {
         let mut missing = expected.concat();
         missing.retain(|kind| !hardships.contains_key(*kind));
         assert!(missing.is_empty(), "these never occurred: {missing:?}");
@@ -183,7 +183,7 @@ fn run(simulate: fn(u64) -> Outcome, one: &str, expected: &[&[&str]]) {
 #[test]
 fn seeds() {
     let simulate = |seed| cluster::run(&Plan::new(seed), Seams::default(), false);
-    run(simulate, "one", &[&HARDSHIPS, &TEAMWORK]);
+    run(simulate, "one", SEEDS, &[&HARDSHIPS, &TEAMWORK]);
 }
 
 #[test]

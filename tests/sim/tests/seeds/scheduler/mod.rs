@@ -26,6 +26,8 @@ use crate::cluster::Outcome;
 use crate::seams::Seams;
 use crate::{REPEATED, start_logging, variable};
 
+/// Default number of seeds, within which the rarest fault occurs.
+const SEEDS: u64 = 200;
 /// Faults that must occur in a full run.
 const FAULTS: [&str; 25] = [
     "AgentGivenUp",
@@ -83,7 +85,7 @@ fn simulate(seed: u64) -> Outcome {
 
 #[test]
 fn seeds() {
-    crate::run(simulate, "scheduler::one", &[&FAULTS, &WORK]);
+    crate::run(simulate, "scheduler::one", SEEDS, &[&FAULTS, &WORK]);
 }
 
 #[test]
