@@ -30,6 +30,7 @@ impl Scheduler {
                 None => self.remove_group(&name),
             }
         }
+        let names = Vec::from_iter(edits.workloads.keys().cloned());
         for (name, next) in edits.workloads {
             match next {
                 Some(revision) => self.define(name, Arc::new(revision), turn),
@@ -37,6 +38,9 @@ impl Scheduler {
             }
         }
         self.wake_dependents();
+        for name in names {
+            self.start_unless_waiting(&name, turn.now);
+        }
     }
 
     /// Removes a group and those below it.
