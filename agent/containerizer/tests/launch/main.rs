@@ -96,11 +96,22 @@ fn with_fetcher(script: &str) -> PathBuf {
     const ENTER_SANDBOX: &str = r#"cd "$(echo "$MESOS_FETCHER_INFO" |
             sed 's/.*"sandbox_directory":"\([^"]*\)".*/\1/')""#;
     let bin = TempDir::with_prefix(PROGRAMS_PREFIX).unwrap().keep();
-    let helper = bin.join("mesos-containerizer");
-    fs::copy(tests::process::program("mesos-containerizer"), &helper).unwrap();
-    let fetcher = bin.join("mesos-fetcher");
-    fs::write(&fetcher, format!("#!/bin/sh\n{ENTER_SANDBOX}\n{script}\n")).unwrap();
-    fs::set_permissions(&fetcher, fs::Permissions::from_mode(0o755)).unwrap();
+    let source = bin.join("script");
+    fs::write(&source, format!("#!/bin/sh\n{ENTER_SANDBOX}\n{script}\n")).unwrap();
+    let helper = tests::process::program("mesos-containerizer");
+    // If this process wrote a program, another test's fork could inherit the open file, and Linux
+    // would refuse to run it.
+    for (from, name) in [(helper, "mesos-containerizer"), (source, "mesos-fetcher")] {
+        let mut install = std::process::Command::new("install");
+        assert!(
+            install
+                .arg(from)
+                .arg(bin.join(name))
+                .status()
+                .unwrap()
+                .success()
+        );
+    }
     bin
 }
 
