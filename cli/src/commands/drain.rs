@@ -108,7 +108,11 @@ impl Drain {
         if self.no_wait {
             return Ok(());
         }
-        match self.wait(cluster, id).await? {
+        let progress = tokio::select! {
+            progress = self.wait(cluster, id) => progress?,
+            () = daemon::interrupted() => return Err("Stopped waiting. The drain goes on.".into()),
+        };
+        match progress {
             Progress::Drained => print_text(&format!(
                 "{host} is drained. It gets no tasks until `mesos reactivate {}`.\n",
                 self.agent.host

@@ -107,6 +107,12 @@ impl Volumes {
             Some(_) if self.json => Err(ONLY_LISTS_HAVE_JSON.into()),
             Some(Change::Create(create)) => create.run(cluster).await,
             Some(Change::Resize { name, size }) => {
+                if let Some(volume) = ServiceVolumes::read(cluster).await.get(&name.id) {
+                    let service = &volume.service;
+                    note(&format!(
+                        "This volume belongs to {service}: set its `size` there, and deploy it."
+                    ));
+                }
                 name.find(cluster).await?.resize(cluster, *size).await
             }
             Some(Change::Destroy { name, yes }) => {

@@ -64,7 +64,10 @@ impl Error {
             | Refusal::UnknownTask(_)
             | Refusal::UnknownVolume(_)
             | Refusal::UnknownSecret(_) => error(404),
-            Refusal::Exists(_) | Refusal::Stale(_) | Refusal::SecretInUse { .. } => error(409),
+            Refusal::Conflict(_)
+            | Refusal::Exists(_)
+            | Refusal::Stale(_)
+            | Refusal::SecretInUse { .. } => error(409),
             Refusal::Locked(ids) => Self {
                 deployments: ids.clone(),
                 ..error(409)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use runtime::http::Response;
 use scheduler_core::request::{Change, Expect, Request};
-use scheduler_core::spec::Spec;
+use scheduler_core::spec::{Kind, Service, Spec};
 use scheduler_core::state::{Outcome, Revision, State, Workload};
 use scheduler_core::{Name, Timestamp, Version};
 use scheduler_formats::status::{DeploymentStatus, Evacuation, Receipt, Status, VolumeStatus};
@@ -28,10 +28,8 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("DELETE", ["workloads", path @ ..]) => change(Change::Remove(existing(state, path)?)),
         ("POST", ["scale", path @ ..]) => {
             let missing = || Error::new(400, "the parameter 'instances' is required");
-            change(Change::Scale(
-                service(state, path)?,
-                call.parameter("instances")?.ok_or_else(missing)?,
-            ))
+            let count = call.parameter("instances")?.ok_or_else(missing)?;
+            change(Change::Scale(scalable(state, path, count)?, count))
         }
         ("POST", ["restart", path @ ..]) => change(Change::Restart(service(state, path)?)),
         ("POST", ["rollback", path @ ..]) => {
@@ -118,6 +116,19 @@ fn service(state: &State, path: &[&str]) -> Result<Name, Error> {
     }
 }
 
+/// Finds a service that may have `count` instances.
+fn scalable(state: &State, path: &[&str], count: u32) -> Result<Name, Error> {
+    let name = service(state, path)?;
+    let settings = find(state, path)?.spec().service();
+    // Marathon's apps, whose deployments have no time limit, may have these settings with any count.
+    let is_singleton = |it: &Service| it.is_singleton() && it.rollout.progress_timeout.is_some();
+    if count > 1 && settings.is_some_and(is_singleton) {
+        let message = format!("'{name}' is a singleton: deploy it without that key to run more");
+        return Err(Error::new(422, message));
+    }
+    Ok(name)
+}
+
 fn job(state: &State, path: &[&str]) -> Result<Name, Error> {
     match find(state, path)? {
         it if it.spec().job().is_some() => Ok(it.name.clone()),
@@ -136,7 +147,14 @@ fn previous_version(workload: &Workload, state: &State) -> Result<Version, Error
     let outcomes = own.filter_map(|it| Some((it.version, &it.end.as_ref()?.1)));
     let outcomes = BTreeMap::from_iter(outcomes);
     let differs = |spec: &Spec| match spec.job() {
-        Some(_) => spec != workload.spec(),
+        Some(job) => {
+            // A rollback neither pauses nor resumes.
+            let mut present = workload.spec().clone();
+            if let Kind::Job(present) = &mut present.kind {
+                present.disabled = job.disabled;
+            }
+            *spec != present
+        }
         None => !spec.has_same_instances(workload.spec()),
     };
     let rank = |it: &&Arc<Revision>| match outcomes.get(&it.version) {

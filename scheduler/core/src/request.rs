@@ -181,6 +181,9 @@ pub enum Refusal {
         /// One of the workloads that use it.
         user: Name,
     },
+    /// The request does not suit the present state. The text says why.
+    #[error("{0}")]
+    Conflict(String),
     /// A limit of the scheduler is reached. The text names it.
     #[error("{0}")]
     Limit(String),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use scheduler_core::spec::{Checker, Count, Kind, Spec};
+use scheduler_core::spec::{Checker, Count, Kind, Service, Spec};
 use serde_json::{Value, json};
 
 use crate::written;
@@ -43,6 +43,7 @@ fn settings(spec: &Spec) -> BTreeMap<String, String> {
     for part in [
         json!(spec.task),
         json!(spec.service()),
+        json!({"singleton": spec.service().map(Service::is_singleton)}),
         json!(spec.job()),
         json!(BTreeMap::from_iter(notes)),
     ] {

@@ -23,6 +23,9 @@ use crate::find::is_active;
 /// Interval of the requests. Each makes a scheduler avoid the agent for another minute.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Maximum number of services whose state is shown.
+const MAX_SHOWN: usize = 5;
+
 /// The arguments of the commands that empty an agent.
 #[derive(Debug, Args)]
 pub(crate) struct Evacuate {
@@ -66,7 +69,11 @@ impl Evacuate {
         let all = cluster.agents().await?.agents;
         let mut others = all.iter().filter(|it| it.active && !it.deactivated());
         let can_move = others.any(|it| !evacuated.agents.iter().any(|id| id == id_of(it)));
-        if let Some(left) = evacuated.wait(can_move, self.move_timeout).await? {
+        let left = tokio::select! {
+            left = evacuated.wait(can_move, self.move_timeout) => left?,
+            () = daemon::interrupted() => return Err(evacuated.cancel().await),
+        };
+        if let Some(left) = left {
             let warning = format!("These have not left in time, and are stopped: {left}.");
             match if self.yes {
                 Ok(None)
@@ -75,16 +82,13 @@ impl Evacuate {
             } {
                 Ok(None) => note(&warning),
                 Ok(Some(true)) => {}
-                _ => {
-                    evacuated.end().await;
-                    return Err("Cancelled. Instances that have moved stay where they are.".into());
-                }
+                _ => return Err(evacuated.cancel().await),
             }
         }
         Ok(evacuated)
     }
 
-    /// Finds the schedulers that answer, and their tasks on the agents. Changes nothing.
+    /// Finds the schedulers, and their tasks on the agents. Changes nothing.
     async fn survey<'a>(
         &self,
         cluster: &'a Cluster,
@@ -113,18 +117,13 @@ impl Evacuate {
                     add(&mut tasks, found);
                     schedulers.push(scheduler);
                 }
-                Err(error) => {
-                    let bound = tasks_of(scheduler.choice())
-                        .into_iter()
-                        .filter(|it| has_volume(it));
+                Err(_) => {
+                    let own = tasks_of(scheduler.choice());
+                    let bound = own.iter().filter(|it| has_volume(it));
                     tasks.bound.extend(bound.map(|it| it.name.clone()));
-                    let warning =
-                        format!("Services may be stopped before they are replaced. {error}");
-                    let answer = if self.yes { None } else { confirm(&warning)? };
-                    match answer {
-                        Some(false) => return Err("Nothing was stopped.".into()),
-                        Some(true) => {}
-                        None => note(&warning),
+                    // It may be failing over, and is waited for.
+                    if !own.is_empty() || (scheduler.is_named_by_url() && !present.is_empty()) {
+                        schedulers.push(scheduler);
                     }
                 }
             }
@@ -168,7 +167,7 @@ impl<'a> Evacuated<'a> {
                         refusing.insert(scheduler.choice());
                     }
                     // Another scheduler may be taking over.
-                    Err(error) => silent.push(error.to_string()),
+                    Err(error) => silent.push(format!("Waiting for a scheduler. {error}")),
                 }
             }
             if !can_move {
@@ -188,11 +187,19 @@ impl<'a> Evacuated<'a> {
             }
             if progress.elapsed() >= timeout {
                 let names = tasks.moving.into_iter().map(|(name, _)| name);
+                let silent =
+                    (!silent.is_empty()).then(|| "all tasks of a silent scheduler".to_owned());
                 let names = Vec::from_iter(names.chain(tasks.runs).chain(silent));
                 return Ok(Some(some_of(&names)));
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Ends the evacuation early, and returns the message for that.
+    async fn cancel(&self) -> Box<dyn Error> {
+        self.end().await;
+        "Cancelled. Instances that have moved stay where they are.".into()
     }
 
     /// Lets the schedulers use the agents again whenever the master offers them.
@@ -251,7 +258,7 @@ fn describe(tasks: &Evacuation, errors: &[String]) -> String {
             "Instances of services that wait for their replacement: {left}"
         ));
     }
-    for (name, summary) in &tasks.moving {
+    for (name, summary) in tasks.moving.iter().take(MAX_SHOWN) {
         // The countdown alone is no news.
         let state = summary.split(", next try").next().unwrap_or_default();
         lines.push(format!("  {name} {state}"));

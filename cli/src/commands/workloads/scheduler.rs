@@ -130,7 +130,7 @@ impl<'a> Scheduler<'a> {
         &self.choice
     }
 
-    fn is_named_by_url(&self) -> bool {
+    pub(super) fn is_named_by_url(&self) -> bool {
         self.choice.contains("://")
     }
 

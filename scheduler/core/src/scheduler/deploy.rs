@@ -290,8 +290,8 @@ impl Scheduler {
             }))
         };
         if old.is_some_and(|old| mounts(&old.spec().task) != mounts(task)) {
-            let message = "only the size of persistent volumes can be changed, and not on a mount \
-                           disk: deploy the service under another name";
+            let message = "persistent volumes can't be added, removed or changed, except that those on \
+                           root and path disks can grow: deploy the service under another name";
             problems.push(Problem::new("volumes", message));
         }
         problems

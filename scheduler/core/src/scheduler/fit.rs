@@ -10,7 +10,7 @@ use super::agents::Presence;
 use crate::placement::{Constraints, amounts, shortage};
 use crate::plan::Plan;
 use crate::spec::{Operator, Resources, Task};
-use crate::state::{Instance, Revision, Shortage, Stage, Workload};
+use crate::state::{Instance, Phase, Revision, Shortage, Stage, Workload};
 
 /// Time before a rollout from which a list of agents is recent enough to stop instances by it.
 const LIST_AGE: Duration = Duration::from_secs(10);
@@ -75,6 +75,11 @@ impl Scheduler {
         let spares = BTreeSet::from_iter(plan.spares.as_ref().unwrap_or(&workload.spares));
         plan.stop.retain(|id| {
             let old = workload.instances.get(id);
+            if let Some(old) = old.filter(|it| self.has_nowhere_to_go(workload, it, target)) {
+                first_reason
+                    .get_or_insert(format!("no other agent than {} has room", old.agent.host));
+                return false;
+            }
             let Some(old) = old.filter(|it| it.config != target.config && !spares.contains(&it.id))
             else {
                 return true;
@@ -99,6 +104,22 @@ impl Scheduler {
             self.agents.held.insert(workload.name.clone());
         }
         first_reason
+    }
+
+    /// Returns whether a singleton would stop for a drain before any other agent can take it.
+    fn has_nowhere_to_go(&self, workload: &Workload, old: &Instance, target: &Revision) -> bool {
+        let task = &target.spec.task;
+        let is_moving = old.volumes.is_empty()
+            && workload.needs_proof_of_end(old)
+            && old.phase == Phase::Running
+            && self.drains.contains(&old.agent.id)
+            && workload.tasks().count() <= workload.count() as usize;
+        is_moving && self.agents.is_listed != Some(false) && {
+            let constraints = Constraints::new(&task.constraints);
+            let mut others =
+                (self.agents.all_active()).filter(|it| !self.drains.contains(&it.agent.id));
+            !others.any(|it| constraints.allow(&it.agent) && it.has_room(task))
+        }
     }
 
     /// Returns whether the list has an agent that could run a task if it were idle.

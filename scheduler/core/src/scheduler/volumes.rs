@@ -11,7 +11,6 @@ use messages::v1::TaskState;
 use model::resources::Resource;
 
 use super::agents::Presence;
-use super::deploy::invalid;
 use super::ends::Ending;
 use super::{Effect, Scheduler, TaskRef, Turn};
 use crate::placement::{Room, disk_of, volume_of};
@@ -361,7 +360,8 @@ impl Scheduler {
         let stuck = waiting_instances(&workload, &launches).filter(is_stuck);
         let all = Vec::from_iter(stuck.chain(unreachable));
         if all.is_empty() {
-            return Err(invalid(name, "name", "has no instance whose agent is away"));
+            let message = format!("'{name}' has no instance whose agent is away");
+            return Err(Refusal::Conflict(message));
         }
         for instance in all {
             self.abandon(&workload, instance, turn);
@@ -400,8 +400,8 @@ impl Scheduler {
         let (workload, instance) = owner.ok_or_else(|| Refusal::UnknownVolume(id.to_owned()))?;
         if workload.uses_volumes_of(&instance) {
             let name = &workload.name;
-            let message = format!("the service uses this volume: `mesos scale {name} 0` stops it");
-            return Err(invalid(name, "volumes", message));
+            let message = format!("'{name}' uses this volume: `mesos scale {name} 0` stops it");
+            return Err(Refusal::Conflict(message));
         }
         self.stop(&workload, &instance, Goal::Wipe, Duration::ZERO, turn);
         Ok(())

@@ -308,3 +308,15 @@ fn an_agent_that_has_not_returned_is_no_proof_that_a_version_fits() {
     cluster.pass(30);
     assert_eq!(cluster.count("one"), 1);
 }
+
+#[test]
+fn a_singleton_leaves_a_drained_agent_only_when_another_has_room() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("lock", singleton("one")));
+    cluster.request(Request::Evacuate("a0".to_owned())).unwrap();
+    cluster.pass(20);
+    assert_eq!(cluster.agents(), ["a0"]);
+    cluster.add_agent();
+    cluster.pass(10);
+    assert_eq!(cluster.agents(), ["a1"]);
+}

@@ -79,6 +79,11 @@ fn mistakes_are_reported_with_their_line_and_change_nothing() {
         "big can't fit",
     );
     assert_has(&site.mesos(0, "why big", ""), "can't fit");
+    site.deploy(
+        0,
+        "service: lock\ncommand: x\nsingleton: true\ninstances: 0",
+    );
+    assert_has(&site.mesos(1, "scale lock 2", ""), "is a singleton");
 }
 
 #[test]

@@ -71,6 +71,28 @@ fn a_drain_waits_for_all_schedulers_and_runs_and_asks_before_it_stops_a_database
 }
 
 #[test]
+fn a_drain_waits_for_a_scheduler_that_is_down_and_can_be_cancelled() {
+    let mut site = Site::start(31_400);
+    deploy_web(site.address);
+    let agent = first_agent(&site);
+    site.cluster.add_agent(&["--hostname=localhost"]);
+    site.scheduler.terminate();
+    let start_drain = || {
+        let drain = Process::start(mesos_at(site.cluster.address).args(["drain", &agent]));
+        drain.wait_for_line("Waiting for a scheduler");
+        drain
+    };
+    let mut cancelled = start_drain();
+    assert!(!cancelled.terminate().success());
+    cancelled.wait_for_line("Cancelled");
+
+    let mut drain = start_drain();
+    let scheduler = start_scheduler(&site.cluster, "scheduler", &[]);
+    assert!(drain.wait().success());
+    assert_has_moved(subscribed(&scheduler));
+}
+
+#[test]
 fn a_machine_goes_down_after_its_instances_have_moved() {
     let mut site = Site::start(31_200);
     deploy_web(site.address);
