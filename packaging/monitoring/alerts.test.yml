@@ -230,3 +230,41 @@ tests:
             exp_annotations:
               summary: "Tasks of a find no agent."
               description: "`mesos status` lists the services and jobs that wait, and `mesos why` explains one."
+  # Dead daemons: only `up` is left. The cluster "ok" has lost one of two, and "plain" has no scheduler.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="mesos-master", cluster="x", instance="a"}', values: 1x10 0x50}
+      - {series: 'mesos_master_elected{cluster="x", instance="a"}', values: 1x10 stale}
+      - {series: 'up{job="mesos-scheduler", cluster="x", instance="b"}', values: 1x10 0x50}
+      - {series: 'mesos_scheduler_subscribed{cluster="x", instance="b"}', values: 1x10 stale}
+      - {series: 'up{job="mesos-master", cluster="ok", instance="c"}', values: 0x60}
+      - {series: 'mesos_master_elected{cluster="ok", instance="d"}', values: 1x60}
+      - {series: 'up{job="mesos-scheduler", cluster="ok", instance="e"}', values: 0x60}
+      - {series: 'mesos_scheduler_subscribed{cluster="ok", instance="f"}', values: 1x60}
+      - {series: 'mesos_master_elected{cluster="plain", instance="g"}', values: 1x60}
+    alert_rule_test:
+      - alertname: MesosNoLeader
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: "x"}
+            exp_annotations: &no_leader
+              summary: "The cluster doesn't have exactly one leading master."
+              description: "No task can be launched. Check ZooKeeper and the logs of the masters."
+      - alertname: MesosSchedulerNotSubscribed
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: "x"}
+            exp_annotations:
+              summary: "No scheduler is subscribed to the master."
+              description: "Services aren't restarted and jobs don't run. Check the logs of the schedulers."
+  # Service discovery has removed all targets.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="mesos-master", instance="a"}', values: 1x10 stale}
+      - {series: 'mesos_master_elected{instance="a"}', values: 1x10 stale}
+    alert_rule_test:
+      - alertname: MesosNoLeader
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: *no_leader

@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. With several clusters, give their targets a label `cluster`.
+# A dead daemon has no metrics, so the rules about leaders fall back on `up`.
 groups:
   - name: mesos
     rules:
@@ -10,7 +11,9 @@ groups:
           summary: "{{ $labels.instance }} doesn't respond."
           description: "Check its machine, and the log of its service."
       - alert: MesosNoLeader
-        expr: sum by (cluster) (mesos_master_elected) != 1
+        expr: >-
+          (sum by (cluster) (mesos_master_elected) or 0 * sum by (cluster) (up{job=~"mesos-master.*"})) != 1
+          or (absent(mesos_master_elected) unless on () up{job=~"mesos-master.*"})
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -112,7 +115,7 @@ groups:
           summary: "Tasks of {{ $labels.framework }} keep failing."
           description: "`mesos ps --state=failed` lists them, and `mesos why` explains one."
       - alert: MesosSchedulerNotSubscribed
-        expr: sum by (cluster) (mesos_scheduler_subscribed) == 0
+        expr: (sum by (cluster) (mesos_scheduler_subscribed) or 0 * sum by (cluster) (up{job=~"mesos-scheduler.*"})) == 0
         for: 5m
         labels: {severity: critical}
         annotations:

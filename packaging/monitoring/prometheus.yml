@@ -1,5 +1,5 @@
 # A configuration of Prometheus for a cluster on one machine. List all your daemons as targets:
-# each serves only its own metrics, also a master that doesn't lead.
+# each serves only its own metrics, also a master that doesn't lead. Remove the job of a daemon that you don't run.
 global:
   scrape_interval: 15s
 rule_files: [alerts.yml]

@@ -174,6 +174,72 @@ fn alert_rules_pass_their_tests_and_queries_are_valid() {
     promtool(&["check", "rules", "/dev/stdin"], &rules.to_string());
 }
 
+/// Runs `promtool`'s unit tests on a cluster whose daemons all stop responding after ten minutes.
+fn test_dead_cluster(expressions: &[Value]) {
+    let rules = repository().join("packaging/monitoring/alerts.yml");
+    let mut series = Vec::new();
+    for (job, metric) in [
+        ("master", "master_elected"),
+        ("agent", "agent_registered"),
+        ("scheduler", "scheduler_subscribed"),
+    ] {
+        let labels = format!(r#"{{job="mesos-{job}", instance="{job}"}}"#);
+        series.push(json!({"series": format!("up{labels}"), "values": "1x10 0x50"}));
+        series.push(json!({"series": format!("mesos_{metric}{labels}"), "values": "1x10 stale"}));
+    }
+    let test = json!({"interval": "1m", "input_series": series, "promql_expr_test": expressions});
+    let file = json!({"rule_files": [rules], "tests": [test]});
+    promtool(&["test", "rules", "/dev/stdin"], &file.to_string());
+}
+
+#[test]
+fn dead_daemons_raise_critical_alerts_and_show_on_the_dashboard() {
+    let expect = |query: &str, time: &str, value: Option<u32>| {
+        let samples = Vec::from_iter(value.map(|it| json!({"labels": "{}", "value": it})));
+        json!({"expr": query, "eval_time": time, "exp_samples": samples})
+    };
+    let mut expressions = vec![
+        expect("count(ALERTS)", "9m", None),
+        expect("count(ALERTS)", "50m", Some(5)),
+    ];
+    for (alert, count) in [
+        ("DaemonDown", 3),
+        ("NoLeader", 1),
+        ("SchedulerNotSubscribed", 1),
+    ] {
+        let query = format!(r#"count(ALERTS{{alertname="Mesos{alert}", alertstate="firing"}})"#);
+        expressions.push(expect(&query, "50m", Some(count)));
+    }
+    let dashboard = read("packaging/monitoring/dashboard.json");
+    let dashboard = dashboard
+        .replace("$__rate_interval", "1m")
+        .replace("$cluster", ".*");
+    let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
+    for panel in dashboard["panels"].as_array().unwrap() {
+        let title = panel["title"].as_str().unwrap();
+        for target in panel["targets"].as_array().into_iter().flatten() {
+            let query = target["expr"].as_str().unwrap();
+            // Other panels must have no value: a zero would look like good news.
+            let values = match title {
+                "Leading masters" => Some((1, 0)),
+                "Daemons down" => Some((0, 3)),
+                _ => None,
+            };
+            expressions.extend(values.map(|it| expect(query, "9m", Some(it.0))));
+            expressions.push(expect(query, "50m", values.map(|it| it.1)));
+        }
+        if panel["type"] == "stat" {
+            // Otherwise Grafana shows the last value before the failure.
+            assert_eq!(panel["targets"][0]["instant"], true, "{title}");
+            assert_eq!(
+                panel["fieldConfig"]["defaults"]["noValue"], "unknown",
+                "{title}"
+            );
+        }
+    }
+    test_dead_cluster(&expressions);
+}
+
 /// Appends the product's source code below a folder, without its tests.
 fn read_sources(folder: &Path, code: &mut String) {
     for entry in fs::read_dir(folder).unwrap() {
