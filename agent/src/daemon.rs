@@ -175,6 +175,7 @@ pub async fn start(
         tokens: options.executor_tokens.clone(),
         needs_tokens: options.authenticates_executors,
     };
+    crate::metrics::fetcher_cache::publish(&options.containers, &node);
     let core = core(options, ports.checkpoints.read()?, &node)?;
     let published: SharedSnapshot = Arc::new(ArcSwap::from_pointee(core.snapshot()));
     crate::metrics::publish(&published, &ports.containerizer, &node);

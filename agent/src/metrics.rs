@@ -1,6 +1,7 @@
 //! The agent's metrics, which are read from the latest snapshot and the containerizer on request.
 
 mod descriptions;
+pub(crate) mod fetcher_cache;
 
 use std::sync::Arc;
 

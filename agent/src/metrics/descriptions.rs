@@ -126,6 +126,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Runs of the fetcher for the URIs of a task.",
     ),
     Description::gauge(
+        "containerizer/fetcher/cache_size_total_bytes",
+        "agent_fetcher_cache_limit_bytes",
+        "Maximum size of the cached files of each user.",
+    ),
+    Description::gauge(
+        "containerizer/fetcher/cache_size_used_bytes",
+        "agent_fetcher_cache_used_bytes",
+        "Size of the cached files of the user who has the most.",
+    ),
+    Description::gauge(
         "containerizer/mesos/provisioner/docker_store/pulls_active",
         "agent_image_pulls_active",
         "Pulls of images that run or wait for their turn.",

@@ -154,6 +154,29 @@ fn daemons_serve_all_that_alerts_dashboard_and_docs_use() {
 }
 
 #[test]
+fn an_agent_reports_the_fullest_cache_of_the_fetcher() {
+    let mut cluster = Cluster::master(&[]);
+    let cache = cluster.folder.path().join("cache");
+    for (user, file, bytes) in [("0", "a", 300), ("0", "b", 400), ("1000", "a", 500)] {
+        fs::create_dir_all(cache.join(user)).unwrap();
+        fs::write(cache.join(user).join(file), vec![0; bytes]).unwrap();
+    }
+    let folder = format!("--fetcher_cache_dir={}", cache.display());
+    cluster.add_agent(&[&folder, "--fetcher_cache_size=1KB"]);
+    let agent = cluster.agents[0].1;
+    scrape(agent, &["mesos_agent_fetcher_cache_used_bytes 700\n"]);
+    let metrics = http::get(agent, "/metrics/snapshot").json();
+    assert_eq!(
+        metrics["containerizer/fetcher/cache_size_used_bytes"],
+        700.0
+    );
+    assert_eq!(
+        metrics["containerizer/fetcher/cache_size_total_bytes"],
+        1024.0
+    );
+}
+
+#[test]
 fn alert_rules_pass_their_tests_and_queries_are_valid() {
     let cases = read("packaging/monitoring/alerts.test.yml");
     for line in read("packaging/monitoring/alerts.yml").lines() {
