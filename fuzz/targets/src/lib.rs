@@ -10,6 +10,7 @@
 mod api;
 mod archive;
 mod boundary;
+mod definitions;
 mod encodings;
 mod files;
 mod flags;
@@ -76,6 +77,7 @@ targets! {
     archive: archive::run, archive::seeds;
     payload: payload::run, payload::seeds;
     image: image::run, image::seeds;
+    definitions: definitions::run, definitions::seeds;
 }
 
 fn owned(seeds: &[&[u8]]) -> Vec<Vec<u8>> {

@@ -11,6 +11,9 @@ use serde_json::Value;
 use crate::field::{Field, MAX_FINDINGS, Reader};
 use crate::written;
 
+/// Maximum number of services and jobs in a document. A scheduler holds no more.
+const MAX_DEFINITIONS: usize = 20_000;
+
 const NOT_PLAIN: &str = "must have no space and no '#': only the names of jobs may";
 
 /// The settings of a scheduler that complete definitions.
@@ -152,6 +155,15 @@ impl Definitions {
     pub(crate) fn add(&mut self, field: &Field<'_>, name: Option<Name>, mut spec: Spec) {
         written::note(&mut spec, field.take_echoes());
         let origins = field.take_origins();
+        if self.workloads.len() >= MAX_DEFINITIONS {
+            field.skip_all();
+            if !field.has_mistakes() {
+                field.refuse(format!(
+                    "exceeds the limit of {MAX_DEFINITIONS} services and jobs"
+                ));
+            }
+            return;
+        }
         let definition = name.map(|name| Definition {
             name,
             spec,
