@@ -18,6 +18,7 @@ use runtime::{Actor, Causes, Context, Declaration, Pid};
 use tracing::{error, info, warn};
 
 use crate::api::About;
+use crate::busy_streams::BusyStreams;
 use crate::calls::Calls;
 use crate::election::{Election, Leader};
 use crate::launch_trace;
@@ -40,6 +41,7 @@ pub(crate) struct Master {
     causes: Causes,
     pub(crate) calls: Calls,
     pub(crate) streams: Streams,
+    pub(crate) busy_streams: BusyStreams,
     /// The last event sent to operators in this batch. Kept so that it is encoded only once.
     pub(crate) operator_event: Option<SharedEvent<v1::master::Event>>,
     pub(crate) allocator: Pid,
@@ -86,6 +88,7 @@ impl Master {
             causes: Causes::default(),
             calls: Calls::default(),
             streams: Streams::default(),
+            busy_streams: BusyStreams::default(),
             operator_event: None,
             allocator: peers.allocator,
             registrar: peers.registrar,

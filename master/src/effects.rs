@@ -61,8 +61,12 @@ impl Master {
                     master.input(Input::Timer(timer), context);
                 });
             }
-            Effect::Reconcile { framework, rest } => {
-                self.input(Input::Reconcile { framework, rest }, context);
+            Effect::Reconcile {
+                framework,
+                stream,
+                rest,
+            } => {
+                self.continue_reconciliation(framework, stream, rest, context);
             }
             Effect::Operator { to, event } => self.tell_operator(to, event, context),
             Effect::OperatorSubscribed { to, principal } => {
@@ -98,8 +102,9 @@ impl Master {
         match &event.to {
             Connection::Http(stream) => {
                 context.count_sent(launch_trace::SCHEDULERS);
-                if !self.streams.send(*stream, &event.event) {
-                    self.input(Input::StreamClosed(*stream), context);
+                match self.streams.send(*stream, &event.event) {
+                    true => self.pause_if_busy(*stream, context),
+                    false => self.input(Input::StreamClosed(*stream), context),
                 }
             }
             Connection::Pid(pid) => {

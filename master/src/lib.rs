@@ -3,6 +3,7 @@
 mod actor;
 mod allocator;
 mod api;
+mod busy_streams;
 mod calls;
 mod capabilities;
 mod daemon;

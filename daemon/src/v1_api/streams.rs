@@ -87,6 +87,12 @@ impl<Id: Copy + Ord + Display> Streams<Id> {
         self.open.remove(&id);
     }
 
+    /// Returns the number of bytes that a stream's client has not read, or `None` if the stream is
+    /// not open.
+    pub fn queued(&self, id: Id) -> Option<usize> {
+        Some(self.open.get(&id)?.writer.queued())
+    }
+
     /// Delays all records until [`Self::begin`] sends the first one. Returns the stream's media
     /// type, or `None` if the stream is not open.
     pub fn hold(&mut self, id: Id) -> Option<Media> {

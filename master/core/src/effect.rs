@@ -84,12 +84,14 @@ pub enum Effect {
         /// Delay from now.
         after: Duration,
     },
-    /// The rest of a large RECONCILE. [`Input::Reconcile`](crate::Input::Reconcile) follows at
-    /// once. Responses are made in batches, each after the previous one was sent, because all
+    /// The rest of a large RECONCILE. [`Input::Reconcile`](crate::Input::Reconcile) follows as
+    /// soon as the stream isn't busy. Responses are made in batches, each after the previous one was sent, because all
     /// responses together need a hundred times the memory of the request.
     Reconcile {
         /// The framework.
         framework: FrameworkId,
+        /// Its event stream, unless it is a driver.
+        stream: Option<StreamId>,
         /// The remaining tasks or operations.
         rest: Unanswered,
     },

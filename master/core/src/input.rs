@@ -102,6 +102,10 @@ pub enum Input {
         /// The remaining tasks or operations.
         rest: Unanswered,
     },
+    /// A framework's stream in which many events wait. Its reconciliation pauses.
+    StreamBusy(StreamId),
+    /// A busy stream that was read or closed.
+    StreamReady(StreamId),
     /// A request of an operator that changes the cluster, or subscribes to its events.
     OperatorCall {
         /// The request.
@@ -251,4 +255,33 @@ pub enum Unanswered {
     Tasks(VecDeque<reconcile::Task>),
     /// These operations.
     Operations(VecDeque<reconcile_operations::Operation>),
+}
+
+impl Unanswered {
+    /// Returns its approximate memory in bytes.
+    pub fn bytes(&self) -> usize {
+        let text = |id: &String| id.len() + size_of::<String>();
+        let agent =
+            |id: &Option<messages::v1::AgentId>| id.as_ref().map_or(0, |it| text(&it.value));
+        size_of::<Self>()
+            + match self {
+                Self::AllTasks(_) => 0,
+                Self::Tasks(tasks) => {
+                    let ids = tasks
+                        .iter()
+                        .map(|it| text(&it.task_id.value) + agent(&it.agent_id));
+                    tasks.capacity() * size_of::<reconcile::Task>() + ids.sum::<usize>()
+                }
+                Self::Operations(operations) => {
+                    let ids = operations.iter().map(|it| {
+                        let provider = it.resource_provider_id.as_ref();
+                        text(&it.operation_id.value)
+                            + agent(&it.agent_id)
+                            + provider.map_or(0, |id| text(&id.value))
+                    });
+                    operations.capacity() * size_of::<reconcile_operations::Operation>()
+                        + ids.sum::<usize>()
+                }
+            }
+    }
 }

@@ -13,7 +13,7 @@ use runtime_core::{Env, Time};
 
 use crate::agents::Agents;
 use crate::config::Config;
-use crate::connection::Outcome;
+use crate::connection::{Outcome, StreamId};
 use crate::effect::Effect;
 use crate::frameworks::Frameworks;
 use crate::handle::WaitingChange;
@@ -56,6 +56,8 @@ pub struct Master {
     pub(crate) pings: Pings,
     pub(crate) removals: Removals,
     pub(crate) operators: Operators,
+    /// The streams between [`Input::StreamBusy`] and [`Input::StreamReady`].
+    pub(crate) busy_streams: BTreeSet<StreamId>,
     pub(crate) metrics: Arc<Metrics>,
     ids: Ids,
 }
@@ -92,6 +94,7 @@ impl Master {
             pings: Pings::default(),
             removals: Removals::default(),
             operators: Operators::default(),
+            busy_streams: BTreeSet::new(),
             metrics: Arc::default(),
             ids: Ids::default(),
             config,
@@ -190,6 +193,8 @@ impl Master {
                 principal,
                 call,
             } => self.operator_call(turn, token, principal, call),
+            Input::StreamBusy(stream) => _ = self.busy_streams.insert(stream),
+            Input::StreamReady(stream) => _ = self.busy_streams.remove(&stream),
             Input::OperatorClosed(stream) => self.operators.remove(stream),
         }
     }
@@ -248,6 +253,8 @@ impl Master {
             }
             Input::Written { .. }
             | Input::StreamClosed(_)
+            | Input::StreamBusy(_)
+            | Input::StreamReady(_)
             | Input::Offers(_)
             | Input::Timer(_)
             | Input::Reconcile { .. }

@@ -10,6 +10,7 @@ use messages::v1::{TaskState, TaskStatus};
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
 
+use crate::connection::Connection;
 use crate::effect::Effect;
 use crate::frameworks::Framework;
 use crate::input::Unanswered;
@@ -36,7 +37,7 @@ impl Master {
         self.answer_some(turn, id, asked);
     }
 
-    /// Answers the first part of a request. Schedules the rest as a new input, so that the updates
+    /// Answers the first part of a request, unless the stream is busy. Schedules the rest as a new input, so that the updates
     /// for all tasks are never in memory together.
     pub(crate) fn answer_some(
         &self,
@@ -47,7 +48,9 @@ impl Master {
         let Some(framework) = self.frameworks.get(id).filter(|it| it.is_connected()) else {
             return;
         };
+        let stream = framework.connection().and_then(Connection::stream);
         let is_done = match &mut asked {
+            _ if stream.is_some_and(|it| self.busy_streams.contains(&it)) => false,
             Unanswered::AllTasks(last) => {
                 self.answer_known(turn, framework, last);
                 last.is_none()
@@ -71,6 +74,7 @@ impl Master {
         if !is_done {
             turn.push(Effect::Reconcile {
                 framework: id.clone(),
+                stream,
                 rest: asked,
             });
         }

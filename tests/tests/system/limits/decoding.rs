@@ -117,19 +117,25 @@ fn a_large_text_with_an_error_at_its_end_is_refused() {
 }
 
 #[test]
-fn reconciliation_of_many_tasks_is_answered_in_parts() {
-    const COUNT: usize = 300_000;
+fn reconciliation_of_many_tasks_is_answered_as_fast_as_it_is_read() {
+    const COUNT: usize = 60_000;
     let cluster = Cluster::master(&[]);
-    let scheduler = Scheduler::subscribe(cluster.address, &framework_info("asks"));
+    let mut scheduler = Scheduler::subscribe(cluster.address, &framework_info("asks"));
     let peak = Peak::of(cluster.master.id());
-    let tasks = vec![serde_json::json!({"task_id": {"value": "t"}}); COUNT];
-    let answer = scheduler.call(serde_json::json!({
-        "type": "RECONCILE",
-        "reconcile": {"tasks": tasks},
-    }));
-    assert_eq!(answer.status, 202, "{}", answer.text());
-    // The client doesn't read the responses, so the stream is closed at its limit.
-    cluster.wait_for_metric("runtime/streams_ended_reader_slow", |ended| ended >= 1.0);
-    let grown = peak.grown("300,000 tasks to reconcile");
+    // Both the large call and the small ones ask for more than the stream's limit.
+    let task = serde_json::json!({"task_id": {"value": "t".repeat(200)}});
+    for count in [COUNT].into_iter().chain([1000; COUNT / 1000]) {
+        let answer = scheduler.call(serde_json::json!({
+            "type": "RECONCILE",
+            "reconcile": {"tasks": vec![&task; count]},
+        }));
+        assert_eq!(answer.status, 202, "{}", answer.text());
+    }
+    assert!(cluster.metric("runtime/stream_bytes_waiting") < 2e6);
+    for _ in 0..2 * COUNT {
+        scheduler.wait_for("UPDATE", |_| true);
+    }
+    assert_eq!(cluster.metric("runtime/streams_ended_reader_slow"), 0.0);
+    let grown = peak.grown("120,000 tasks to reconcile");
     assert!(grown < 200, "grew by {grown} MB");
 }

@@ -168,11 +168,42 @@ fn many_answers_are_sent_in_parts() {
             let part = statuses(&effects);
             assert!(part.len() <= MAX_RECONCILED_AT_ONCE);
             told.extend(part.iter().map(|status| status.task_id.value.clone()));
-            let Some(Effect::Reconcile { framework, rest }) = effects.pop() else {
+            let Some(Effect::Reconcile {
+                framework, rest, ..
+            }) = effects.pop()
+            else {
                 break;
             };
             effects = world.handle(Input::Reconcile { framework, rest });
         }
         assert_eq!(told, ids);
     }
+}
+
+#[test]
+fn a_busy_stream_gets_its_answers_later() {
+    let mut world = World::new();
+    let (framework, stream) = world.framework();
+    let (other, _) = world.framework();
+    world.handle(Input::StreamBusy(stream));
+    assert_eq!(ask(&mut world, &other, &[("t", None)]).len(), 1);
+    let task = reconcile::Task {
+        task_id: v1::TaskId { value: "t".into() },
+        agent_id: None,
+    };
+    let call = v1::scheduler::Call {
+        reconcile: Some(Reconcile { tasks: vec![task] }),
+        ..call(Type::Reconcile)
+    };
+    let mut effects = world.call(&framework, call);
+    assert!(statuses(&effects).is_empty());
+    let Some(Effect::Reconcile {
+        framework, rest, ..
+    }) = effects.pop()
+    else {
+        panic!("the question is lost");
+    };
+    world.handle(Input::StreamReady(stream));
+    let effects = world.handle(Input::Reconcile { framework, rest });
+    assert_eq!(statuses(&effects).len(), 1);
 }
