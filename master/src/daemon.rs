@@ -187,6 +187,9 @@ pub async fn start(
         acls: options.authorization.acls(),
         authenticate_agents: options.logins.agents,
         authenticate_frameworks: options.logins.frameworks,
+        // Agents and frameworks need connections, too.
+        max_operator_streams: (options.core.max_operator_streams)
+            .min(node.max_connections().div_ceil(2)),
         ..options.core
     };
     let core = Core::new(info.clone(), config, started);

@@ -82,9 +82,11 @@ impl Master {
             return;
         };
         let mut headers = vec![("Content-Type", call.media.name().to_owned())];
-        if call.audience == Audience::Scheduler {
-            headers.push(("Mesos-Stream-Id", stream.to_string()));
-        }
+        headers.push(match call.audience {
+            Audience::Scheduler => ("Mesos-Stream-Id", stream.to_string()),
+            // A stream that ends for the limit must free its connection, too.
+            Audience::Operator => ("Connection", "close".to_owned()),
+        });
         let audience = call.audience;
         let head = StreamHead {
             status: 200,

@@ -255,6 +255,12 @@ impl Node {
         &self.inner.limits
     }
 
+    /// Returns the number of connections that the node accepts. The limit on open files can make it
+    /// lower than that in [`Self::limits`].
+    pub fn max_connections(&self) -> usize {
+        self.inner.places.limit()
+    }
+
     /// Runs a task on the thread that started the node.
     pub(crate) fn run_at_home(&self, task: impl Future<Output = ()> + Send + 'static) {
         if self.world().has_threads() {

@@ -276,6 +276,10 @@ async fn write(
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut builder = HttpResponse::build(status);
     for (name, value) in response.headers {
+        // The server replaces this header with its own.
+        if name.eq_ignore_ascii_case("connection") && value == "close" {
+            builder.force_close();
+        }
         builder.append_header((name, value));
     }
     if matches!(response.body, Body::Stream(_)) {

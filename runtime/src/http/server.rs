@@ -6,7 +6,7 @@ use std::time::Duration;
 use runtime_core::libprocess::write_response;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
 use crate::http::app::{App, Scope};
 use crate::http::connection;
@@ -81,7 +81,12 @@ pub(super) async fn accept(node: Node, listener: Listener, scope: Scope) {
                 actix_rt::spawn(async move {
                     tokio::select! {
                         biased;
-                        _ = evicted => {}
+                        _ = evicted => warn!(
+                            client = peer.map(|it| it.ip().to_string()),
+                            limit = node.max_connections(),
+                            "closing a connection of the client with the most: all are in use. \
+                             Raise --max_connections and the limit on open files"
+                        ),
                         () = connection::serve(&node, socket, peer, &mut place, &app) => {}
                     }
                 });

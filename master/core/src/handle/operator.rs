@@ -82,6 +82,12 @@ impl Master {
         let stream = StreamId::new(turn.env.uuid());
         let limit = self.config.max_operator_streams;
         if let Some(oldest) = self.operators.add(stream, principal.clone(), limit) {
+            tracing::warn!(
+                limit,
+                "ending the oldest event stream of an operator: their limit is \
+                 --max_operator_event_stream_subscribers, and half of --max_connections or of \
+                 what the limit on open files allows"
+            );
             turn.push(Effect::CloseStream(oldest));
         }
         turn.push(Effect::OpenStream { token, stream });

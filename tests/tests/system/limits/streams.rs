@@ -62,3 +62,21 @@ fn a_hundred_stalled_event_streams_are_closed_and_others_continue() {
     cluster.master.wait_for_line("its reader is too slow");
     drop(stopped);
 }
+
+#[test]
+fn operators_leave_connections_for_the_frameworks_of_their_address() {
+    let cluster = Cluster::master(&["--max_connections=40"]);
+    let mut streams: Vec<_> = (0..60).map(|_| subscribe(&cluster, true)).collect();
+    // The oldest streams end together with their connections.
+    for stream in streams.drain(..40) {
+        stream.read_to_end();
+    }
+    cluster.master.wait_for_line("half of --max_connections");
+    let scheduler = Scheduler::subscribe(cluster.address, &framework_info("late"));
+    assert_eq!(scheduler.call(json!({"type": "REVIVE"})).status, 202);
+    assert_eq!(cluster.metric("runtime/connections_evicted"), 0.0);
+
+    let connect = |_| TcpStream::connect(cluster.address).unwrap();
+    let _silent: Vec<_> = (0..40).map(connect).collect();
+    cluster.master.wait_for_line("Raise --max_connections");
+}
