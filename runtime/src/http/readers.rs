@@ -1,6 +1,6 @@
 //! Keeps clients that read large responses from taking the threads that also receive messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::IpAddr;
 use std::pin::Pin;
@@ -29,14 +29,15 @@ impl Node {
     /// Responds with the result of work that grows with the cluster, such as a page of all tasks.
     ///
     /// The work runs on one of a few threads with a low priority, so it must not wait for anything.
-    /// It counts towards the client's limit of large responses. In a simulation, it runs at once.
+    /// Clients take turns, and it counts towards their limit of large responses. In a simulation, it runs at once.
     pub fn compute_response(
         &self,
         responder: Responder,
         compute: impl FnOnce() -> Response + Send + 'static,
     ) {
         let readers = &self.inner.readers;
-        let read = match readers.admit(responder.peer().map(|peer| peer.ip())) {
+        let client = responder.peer().map(|peer| peer.ip());
+        let read = match readers.admit(client) {
             Ok(read) => read,
             Err(refusal) => return responder.answer(refusal),
         };
@@ -45,10 +46,45 @@ impl Node {
             drop(read);
             responder.answer(response);
         };
-        match readers.computing.next(self) {
-            Some(thread) => _ = thread.spawn_fn(work),
-            None => work(),
+        let Some(thread) = readers.computing.next(self) else {
+            return work();
+        };
+        lock(&readers.waiting).push(client, Box::new(work));
+        let readers = Arc::clone(readers);
+        thread.spawn_fn(move || {
+            let next = lock(&readers.waiting).pop();
+            if let Some(work) = next {
+                work();
+            }
+        });
+    }
+}
+
+/// The computation of a response.
+type Work = Box<dyn FnOnce() + Send>;
+
+/// The work that waits for a thread. Clients take turns, so that none waits for all of another's.
+#[derive(Default)]
+struct FairQueue {
+    /// The clients in the order of their turns. None has an empty queue.
+    clients: VecDeque<(Option<IpAddr>, VecDeque<Work>)>,
+}
+
+impl FairQueue {
+    fn push(&mut self, client: Option<IpAddr>, work: Work) {
+        match self.clients.iter_mut().find(|it| it.0 == client) {
+            Some((_, queue)) => queue.push_back(work),
+            None => self.clients.push_back((client, VecDeque::from([work]))),
         }
+    }
+
+    fn pop(&mut self) -> Option<Work> {
+        let (client, mut queue) = self.clients.pop_front()?;
+        let work = queue.pop_front();
+        if !queue.is_empty() {
+            self.clients.push_back((client, queue));
+        }
+        work
     }
 }
 
@@ -58,6 +94,7 @@ pub(crate) struct Readers {
     writing: Pool,
     /// Computes one whole response after another.
     computing: Pool,
+    waiting: Mutex<FairQueue>,
     /// The number of responses that each client is reading.
     reads: Mutex<BTreeMap<Option<IpAddr>, usize>>,
     refused: Counter,
@@ -68,6 +105,7 @@ impl Readers {
         Arc::new(Self {
             writing: Pool::default(),
             computing: Pool::default(),
+            waiting: Mutex::default(),
             reads: Mutex::default(),
             refused: metrics.counter("runtime/requests_refused_too_many_reads"),
         })
@@ -178,6 +216,21 @@ impl Stream for InTurns {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn clients_take_turns() {
+        let mut queue = FairQueue::default();
+        let (done, order) = std::sync::mpsc::channel();
+        for (host, number) in [(1, 10), (1, 11), (1, 12), (2, 20), (2, 21), (3, 30)] {
+            let done = done.clone();
+            let work = Box::new(move || done.send(number).unwrap());
+            queue.push(Some(IpAddr::from([10, 0, 0, host])), work);
+        }
+        while let Some(work) = queue.pop() {
+            work();
+        }
+        assert_eq!(Vec::from_iter(order.try_iter()), [10, 20, 30, 11, 21, 12]);
+    }
 
     #[test]
     fn each_address_has_its_own_limit() {
