@@ -12,7 +12,7 @@ use crate::field::{Field, MAX_FINDINGS, Reader};
 use crate::written;
 
 /// Maximum number of services and jobs in a document. A scheduler holds no more.
-const MAX_DEFINITIONS: usize = 20_000;
+pub(crate) const MAX_DEFINITIONS: usize = 20_000;
 
 const NOT_PLAIN: &str = "must have no space and no '#': only the names of jobs may";
 

@@ -11,6 +11,7 @@ use scheduler_core::Name;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::definitions::MAX_DEFINITIONS;
 use crate::{Finding, Origins};
 
 /// Maximum number of mistakes, and of warnings, that are reported.
@@ -352,7 +353,15 @@ impl<'a> Field<'a> {
     }
 
     pub(crate) fn items(&self) -> impl Iterator<Item = Self> + use<'a> {
-        let items = self.expect("a list", Value::as_array).into_iter().flatten();
+        let mut items = self.expect("a list", Value::as_array);
+        let objects = |items: &[Value]| items.iter().filter(|it| it.is_object()).count();
+        if items
+            .take_if(|it| objects(it.as_slice()) > MAX_DEFINITIONS)
+            .is_some()
+        {
+            self.refuse(format!("must have at most {MAX_DEFINITIONS} objects"));
+        }
+        let items = items.into_iter().flatten();
         let list = self.clone();
         let child = move |(index, item)| list.child(format!("{}({index})", list.path), item);
         items.enumerate().map(child).map(Self::required)

@@ -39,5 +39,8 @@ fn a_document_has_at_most_as_many_definitions_as_a_scheduler() {
         |count| Value::from_iter((0..count).map(|n| json!({"id": format!("a{n}"), "cmd": "x"})));
     assert_eq!(crate::read(&apps(20_000)).unwrap().workloads.len(), 20_000);
     let mistakes = crate::read(&apps(20_001)).map(drop).unwrap_err();
+    assert!(mistakes[0].message.contains("at most 20000 objects"));
+    let groups = json!([{"id": "/", "apps": apps(20_000)}, {"id": "b", "cmd": "x"}]);
+    let mistakes = crate::read(&groups).map(drop).unwrap_err();
     assert!(mistakes[0].message.contains("20000 services and jobs"));
 }
