@@ -282,8 +282,13 @@ impl<'a> Planner<'a> {
 
     fn progress(&mut self) -> Progress {
         let is_good = |it: &Member<'_>| it.is_current && it.standing == Standing::Available;
+        // As in Marathon, scaling waits only for the instances that it adds.
+        let stable = self.workload.stable;
+        let stable = stable.and_then(|version| self.workload.revisions.get(&version));
+        let is_scaling = stable.is_some_and(|it| it.config == self.target.config);
+        let is_kept = |it: &Member<'_>| it.is_current && it.instance.version != self.target.version;
         if self.members.len() == self.wanted
-            && self.members.iter().all(is_good)
+            && (self.members.iter()).all(|it| is_good(it) || (is_scaling && is_kept(it)))
             && self.ending.iter().all(|it| it.phase == Phase::Unreachable)
         {
             return Progress::Done;

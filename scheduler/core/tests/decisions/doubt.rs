@@ -320,3 +320,17 @@ fn a_singleton_leaves_a_drained_agent_only_when_another_has_room() {
     cluster.pass(10);
     assert_eq!(cluster.agents(), ["a1"]);
 }
+
+#[test]
+fn scaling_stops_unhealthy_instances_first_and_does_not_wait_for_them() {
+    let mut cluster = Cluster::new(1);
+    let web = changed(checked("one", 3), |it| it.health_checks[0].max_failures = 0);
+    cluster.deploy(put("web", web));
+    let ids = Vec::from_iter(cluster.running.keys().cloned());
+    cluster.sick.extend(ids[..2].to_vec());
+    cluster.pass(3);
+    cluster.deploy(Change::Scale(name("web"), 2));
+    assert!(cluster.running.contains_key(&ids[2]));
+    cluster.deploy(Change::Scale(name("web"), 4));
+    assert_eq!(cluster.workload("web").counts().healthy, 3);
+}
