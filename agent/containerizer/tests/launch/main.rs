@@ -102,15 +102,11 @@ fn with_fetcher(script: &str) -> PathBuf {
     // If this process wrote a program, another test's fork could inherit the open file, and Linux
     // would refuse to run it.
     for (from, name) in [(helper, "mesos-containerizer"), (source, "mesos-fetcher")] {
-        let mut install = std::process::Command::new("install");
-        assert!(
-            install
-                .arg(from)
-                .arg(bin.join(name))
-                .status()
-                .unwrap()
-                .success()
-        );
+        let to = bin.join(name);
+        let mut copy = std::process::Command::new("/bin/sh");
+        copy.args(["-c", r#"cat "$0" > "$1""#]).arg(from).arg(&to);
+        assert!(copy.status().unwrap().success());
+        fs::set_permissions(&to, fs::Permissions::from_mode(0o755)).unwrap();
     }
     bin
 }
