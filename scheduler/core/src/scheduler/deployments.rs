@@ -226,6 +226,12 @@ impl Scheduler {
         let back = |action: &Action| {
             let (name, workload) = (action.name.clone(), self.state.workload(&action.name)?);
             match (workload.stage, workload.stable.filter(|_| may_revert)) {
+                // A later request may have set the count.
+                (Stage::Waiting { before, since }, _)
+                    if before.is_some() && since < workload.current.version =>
+                {
+                    Some(Change::Revert(name, before))
+                }
                 (Stage::Waiting { .. }, _) => Some(undo(action)),
                 (_, Some(stable)) if self.differs_from(workload, stable) => {
                     Some(Change::Revert(name, Some(stable)))

@@ -432,3 +432,23 @@ fn instances_that_fail_while_their_service_waits_are_delayed_and_fail_no_deploym
     assert!(cluster.workload("web").delay.is_some());
     assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
 }
+
+#[test]
+fn a_count_that_was_set_during_a_wait_outlasts_the_failure() {
+    with_and_without_failovers(1, |cluster| {
+        let web = |command| service(command, 1, |it| it.dependencies.push(name("db")));
+        cluster.deploy(put("web", web("one")));
+        let broken = service("crash", 1, |_| {});
+        cluster
+            .change(vec![put("db", broken), put("web", web("two"))])
+            .unwrap();
+        let scale = Request::Deploy {
+            changes: vec![Change::Scale(name("web"), 3)],
+            force: true,
+            dry_run: false,
+        };
+        cluster.request(scale).unwrap();
+        cluster.pass(30);
+        assert_eq!((cluster.count("one"), cluster.count("two")), (3, 0));
+    });
+}
