@@ -25,7 +25,7 @@ pub struct Operation {
     pub(crate) accounting: Accounting,
 }
 
-/// How an operation enters the master's total of its agent.
+/// The way in which an operation enters the master's total of its agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Accounting {
     /// The master has applied it, and assumes that it succeeds.

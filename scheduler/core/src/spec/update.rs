@@ -1,4 +1,4 @@
-//! What a new definition of a task takes over from the one before it.
+//! Settings that a new definition of a task takes over from the one before it.
 
 use std::ops::RangeInclusive;
 

@@ -66,7 +66,7 @@ pub enum Kind {
     CutFromMasters(String, Cut),
 }
 
-/// What happens to the segments between separated hosts.
+/// The fate of the segments between separated hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cut {
     Hold,

@@ -27,9 +27,9 @@ pub struct Guarantees {
 #[derive(Default)]
 struct Amounts {
     free: Quantities,
-    /// What roles hold that have no guarantee, not even through an ancestor.
+    /// Resources of roles that have no guarantee, not even through an ancestor.
     of_others: Quantities,
-    /// What the guarantees lack.
+    /// Resources that the guarantees lack.
     unmet: Quantities,
 }
 

@@ -63,7 +63,7 @@ pub enum Fact {
     Disturbed,
 }
 
-/// What a request asks of one workload.
+/// The change that a request asks of one workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     /// A definition, and the program of the same request that it waits for.

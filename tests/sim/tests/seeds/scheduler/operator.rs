@@ -47,7 +47,7 @@ pub struct Request {
     pub body: Value,
 }
 
-/// What became of a request.
+/// The outcome of a request.
 enum Reply {
     Answered(u16, Value),
     /// It had no effect.

@@ -1,4 +1,4 @@
-//! What the hosts of a cluster with schedulers share: the running schedulers, and the ailments of
+//! State that the hosts of a cluster with schedulers share: the running schedulers, and the ailments of
 //! machines and tasks.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! What really happens in a cluster with schedulers: what the operator has asked for, which tasks run
+//! The true state of a cluster with schedulers: what the operator has asked for, which tasks run
 //! and serve, and which volumes have data.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -44,7 +44,7 @@ pub enum Form {
     Pod,
 }
 
-/// How many instances a service has, and where.
+/// The number of a service's instances, and their placement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Layout {
     Anywhere,
@@ -84,7 +84,7 @@ pub enum Trigger {
     Daily,
 }
 
-/// What a task does. It is the task's command.
+/// The behavior of a task. It is the task's command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Program {
     pub workload: usize,

@@ -67,7 +67,7 @@ pub struct Expectation {
     pub despite: Option<Lasting>,
 }
 
-/// What a scheduler has told the operator.
+/// A scheduler's reports to the operator.
 pub struct Report {
     pub asked: Duration,
     /// The status of each workload that exists.
