@@ -1,12 +1,13 @@
 //! Registration with a master. The agent repeats its registration until the master responds. A new
 //! master is told about all frameworks, executors and tasks.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use messages::protocol::AgentToMaster;
 use messages::{internal, v1};
-use model::ids::{AgentId, FrameworkId, TaskId};
+use model::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use runtime_core::Pid;
 use uuid::Uuid;
 use v1::agent_info::{Capability, capability};
@@ -390,6 +391,20 @@ fn report_live(framework: &Framework, message: &mut internal::ReregisterSlaveMes
             message.executor_infos.push((*executor.info).clone());
         }
     }
+    // The master frees the resources of executors that are not listed. So those that are about to
+    // start count too. If one never starts, the master is told of its exit.
+    let is_listed = |id: &ExecutorId| {
+        let executor = framework.executors.get(id);
+        executor.is_some_and(|it| it.phase != ExecutorPhase::Terminated)
+    };
+    let launches = framework.pending.iter();
+    let starting: BTreeMap<ExecutorId, v1::ExecutorInfo> = launches
+        .filter(|launch| launch.launch_executor == Some(true) && !launch.generated)
+        .map(|launch| (*launch.executor_info).clone())
+        .map(|info| (ExecutorId::from(&info.executor_id), info))
+        .filter(|(id, _)| !is_listed(id))
+        .collect();
+    message.executor_infos.extend(starting.into_values());
 }
 
 /// Converts a completed framework and its tasks for a re-registration.
