@@ -293,10 +293,13 @@ fn max_age(delay: Duration, headroom: f64, usage: f64) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use messages::internal;
+    use messages::protocol::{AgentToMaster, MasterToAgent};
+
     use super::*;
     use crate::input::Input;
     use crate::limits::MAX_COMPLETED_TASKS_PER_EXECUTOR;
-    use crate::testing::{World, command_task, config};
+    use crate::testing::{self, World, command_task, config};
 
     const RUN_FOLDER: &str = "/w/slaves/m-S0/frameworks/m-0001/executors/t/runs";
 
@@ -477,6 +480,30 @@ mod tests {
         }
         assert_eq!(world.launches().len(), 1);
         assert!(world.framework().pending.is_empty());
+    }
+
+    #[test]
+    fn a_waiting_launch_reregisters_with_its_executor() {
+        let mut world = world_with_finished_task();
+        world.now += config().gc_delay;
+        world.timer(Timer::Gc);
+        world.message(MasterToAgent::RunTask(internal::RunTaskMessage {
+            framework: testing::framework_info(),
+            task: testing::executor_task("u", "t"),
+            launch_executor: Some(true),
+            ..Default::default()
+        }));
+        assert_eq!(world.framework().pending.len(), 1);
+        world.input(Input::MasterDetected(testing::master()));
+        world.take();
+        world.timer(Timer::Registration);
+        let sent = world.sent();
+        let [AgentToMaster::Reregister(message)] = &sent[..] else {
+            panic!("{sent:?}")
+        };
+        assert_eq!(message.tasks[0].task_id.value, "u");
+        assert_eq!(message.executor_infos.len(), 1);
+        assert_eq!(message.executor_infos[0].executor_id.value, "t");
     }
 
     #[test]
