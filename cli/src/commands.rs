@@ -62,8 +62,8 @@ struct Arguments {
 const AFTER_HELP: &str = "\
 These are separate programs. `mesos NAME --help` lists their flags:
   run          Runs commands until they end
-  services     Keeps services running
-  jobs         Runs jobs at intervals, or after others
+  services     Keeps services running. Frozen: use `mesos deploy` for new ones
+  jobs         Runs jobs at intervals, or after others. Frozen: use `mesos deploy` for new ones
   execute      Runs a task or a group of tasks, like Apache Mesos' mesos-execute
 
 Tasks and frameworks are given by name, or by the start or end of their ID.

@@ -1,45 +1,6 @@
-//! The frameworks that come with the cluster.
+//! `mesos-scheduler`, the daemon for services and jobs.
 //!
-//! [`server`] is `mesos-scheduler`, the daemon for services and jobs. The other modules are three
-//! programs that run in a terminal:
-//!
-//! - `mesos-run` runs commands until they end and reports the results.
-//! - `mesos-services` keeps services running.
-//! - `mesos-jobs` runs jobs at their times or after other jobs.
-//!
-//! Each has a [`Plan`], a pure state machine that decides what to run. The actor [`Framework`]
-//! launches and monitors the tasks for all of them. It stores each step before performing it, so a
-//! framework that was killed continues after a restart. The plans for services and jobs wrap the
-//! daemon's core, [`scheduler_core::Scheduler`], which makes their decisions (`workloads.rs`).
+//! It is an ordinary framework on the kit in `actors`. [`scheduler_core`] decides, and
+//! [`scheduler_api`] serves the HTTP routes and the pages.
 
-pub mod commands;
-mod ended;
-mod flags;
-mod framework;
-pub mod jobs;
-mod journal;
-mod plan;
-mod program;
-mod progress_bar;
 pub mod server;
-pub mod services;
-mod shell;
-mod tasks;
-mod workloads;
-
-pub use ended::Ended;
-pub use framework::{Framework, Settings};
-pub use journal::State;
-pub use plan::{Needs, Plan, Run, Tally};
-pub use program::main;
-pub use tasks::{Task, Tasks};
-
-/// Runs the code in the documentation as tests.
-#[cfg(doctest)]
-mod documentation {
-    #[doc = include_str!("../../docs/frameworks.md")]
-    struct Frameworks;
-
-    #[doc = include_str!("../../docs/actors.md")]
-    struct Actors;
-}

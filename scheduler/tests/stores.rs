@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use client::http_client::{Endpoint, fetch};
 use daemon::flags::Loaded;
-use frameworks::server::store::{
+use runtime::{Limits, World};
+use scheduler::server::store::{
     Pending, RedbStore, SealedStore, Store, StoreError, ZooKeeperStore,
 };
-use frameworks::server::{self, Options, Ports, Surroundings};
-use runtime::{Limits, World};
+use scheduler::server::{self, Options, Ports, Surroundings};
 use scheduler_core::records::{Records, Write};
 use zookeeper::ZooKeeper as _;
 use zookeeper::model::{Ensemble, Loss};

@@ -3,8 +3,8 @@
 use std::net::{IpAddr, TcpListener};
 use std::time::Duration;
 
-use frameworks::server::{self, Options, Ports, Running, Surroundings};
 use runtime::{Limits, World};
+use scheduler::server::{self, Options, Ports, Running, Surroundings};
 use tokio::time::{sleep, timeout};
 
 use super::flags::Local;

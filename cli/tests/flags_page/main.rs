@@ -14,7 +14,7 @@ fn flags(support: Support) -> impl Iterator<Item = (&'static str, &'static Flag)
     let daemons = [
         ("master", master::PROGRAM),
         ("agent", agent::PROGRAM),
-        ("scheduler", frameworks::server::PROGRAM),
+        ("scheduler", scheduler::server::PROGRAM),
     ];
     let all = daemons.into_iter().flat_map(|(daemon, program)| {
         let flags = program.flags.iter().copied().flatten();

@@ -29,7 +29,7 @@ const PROGRAMS: &[Program] = &[
     ("mesos-local", cli::local::main),
     ("mesos-master", master::main),
     ("mesos-run", frameworks::main::<Commands>),
-    ("mesos-scheduler", frameworks::server::main),
+    ("mesos-scheduler", scheduler::server::main),
     ("mesos-services", frameworks::main::<Services>),
     ("mesos-slave", agent::main),
 ];

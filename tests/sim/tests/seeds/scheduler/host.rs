@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use frameworks::server::store::{Store, ZooKeeperStore};
-use frameworks::server::{self, Options, Ports, Surroundings};
+use scheduler::server::store::{Store, ZooKeeperStore};
+use scheduler::server::{self, Options, Ports, Surroundings};
 
 use super::site::Site;
 use super::store::Disk;

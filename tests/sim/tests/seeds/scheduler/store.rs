@@ -4,9 +4,9 @@ use std::future::ready;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use frameworks::server::store::{Pending, Store, StoreError};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
+use scheduler::server::store::{Pending, Store, StoreError};
 use scheduler_core::records::{Records, Write};
 use tokio::time::sleep;
 

@@ -233,7 +233,8 @@ const FLAGS: &[Flag] = &[
         "The services, as JSON or the path of a file that holds it:\n\
          {\"web\": {\"command\": \"python3 -m http.server\", \"instances\": 2,\n\
          \x20         \"resources\": \"cpus:0.5;mem:64\"}}\n\
-         Started again with others, those that are left out are ended.",
+         Started again with others, those that are left out are ended.\n\
+         This program is frozen. For new services, use `mesos deploy`.",
     )
     .required(),
     Flag::bool(

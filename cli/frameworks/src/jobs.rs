@@ -164,7 +164,8 @@ const FLAGS: &[Flag] = &[Flag::json(
     "The jobs, as JSON or the path of a file that holds it:\n\
          {\"fetch\": {\"command\": \"…\", \"every\": \"10mins\", \"retries\": 2},\n\
          \x20\"count\": {\"command\": \"…\", \"after\": [\"fetch\"],\n\
-         \x20           \"resources\": \"cpus:0.5;mem:64\"}}",
+         \x20           \"resources\": \"cpus:0.5;mem:64\"}}\n\
+         This program is frozen. For new jobs, use `mesos deploy`.",
 )
 .required()];
 

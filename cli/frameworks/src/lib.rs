@@ -1,0 +1,46 @@
+//! The frameworks that run in a terminal:
+//!
+//! - `mesos-run` runs commands until they end and reports the results.
+//! - `mesos-services` keeps services running.
+//! - `mesos-jobs` runs jobs at their times or after other jobs.
+//!
+//! The last two are frozen: they work as released, and new features go to `mesos-scheduler`.
+//!
+//! Each has a [`Plan`], a pure state machine that decides what to run. The actor [`Framework`]
+//! launches and monitors the tasks for all of them. It stores each step before performing it, so a
+//! framework that was killed continues after a restart. The plans for services and jobs wrap the
+//! scheduler's core, [`scheduler_core::Scheduler`], which makes their decisions (`workloads.rs`).
+
+pub mod commands;
+mod ended;
+mod flags;
+mod former_paths;
+mod framework;
+pub mod jobs;
+mod journal;
+mod plan;
+mod program;
+mod progress_bar;
+pub mod services;
+mod shell;
+mod tasks;
+mod workloads;
+
+pub use ended::Ended;
+#[doc(hidden)]
+pub use former_paths::*;
+pub use framework::{Framework, Settings};
+pub use journal::State;
+pub use plan::{Needs, Plan, Run, Tally};
+pub use program::main;
+pub use tasks::{Task, Tasks};
+
+/// Runs the code in the documentation as tests.
+#[cfg(doctest)]
+mod documentation {
+    #[doc = include_str!("../../../docs/frameworks.md")]
+    struct Frameworks;
+
+    #[doc = include_str!("../../../docs/actors.md")]
+    struct Actors;
+}
