@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use agent_core::state::{Executor, ExecutorPhase};
 use containerizer::{Containerizer, Usages};
-use daemon::usage::{
-    HISTORY_LENGTH, History, HistoryReport, HistoryRequest, TaskReport, UsageReport, UsageRequest,
-};
 use messages::v1;
 use model::ids::{ContainerId, FrameworkId, TaskId};
+use model::usage::{
+    HISTORY_LENGTH, History, HistoryReport, HistoryRequest, TaskReport, UsageReport, UsageRequest,
+};
 use runtime::metrics::Description;
 use runtime::{Actor, Context, Declaration, Pid};
 use tokio::task::spawn_blocking;

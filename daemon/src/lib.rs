@@ -1,4 +1,4 @@
-//! Code that the daemons share: startup and shutdown, flags, logs, files, credentials and access rules.
+//! Code that the daemons share: startup and shutdown, flags, logs, credentials and access rules.
 
 mod address;
 mod authentication;
@@ -7,14 +7,13 @@ mod build;
 mod common_flags;
 pub mod cram_md5;
 mod credentials;
-mod files;
+mod former_paths;
 mod launch;
 pub mod metrics;
 mod modules;
 mod reload;
 pub mod store;
 pub mod unimplemented;
-pub mod usage;
 pub mod v1_api;
 
 pub use address::{Address, AddressError};
@@ -28,7 +27,8 @@ pub use credentials::{Credentials, CredentialsError, CredentialsFile, read_secre
 pub use daemon_flags as flags;
 pub use daemon_flags::text_file;
 pub use daemon_logging as logging;
-pub use files::{FileRoots, Files, FilesError};
+#[doc(hidden)]
+pub use former_paths::*;
 pub use launch::{
     ExitReason, interrupted, load_flags, log_ignored, main, notify_ready, reload_flags,
 };

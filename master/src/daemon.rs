@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use daemon::flags::{Program, ZkUrl};
-use daemon::{Authorization, Build, FileRoots, Files, VERSION, publish_flags};
+use daemon::{Authorization, Build, VERSION, publish_flags};
+use files::{FileRoots, Files};
 use master_core::{Master as Core, Snapshot};
 use messages::v1;
 use runtime::http::Access;

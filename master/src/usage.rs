@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use daemon::usage::{
+use model::ids::{AgentId, FrameworkId, TaskId};
+use model::usage::{
     History, HistoryReport, HistoryRequest, SAMPLER, Sample, TaskReport, UsageReport, UsageRequest,
 };
-use model::ids::{AgentId, FrameworkId, TaskId};
 use rand::Rng as _;
 use runtime::metrics::{Counter, Description};
 use runtime::{Actor, Context, Declaration, Handle, Node, Pid, Placement, World};

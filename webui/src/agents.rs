@@ -1,6 +1,6 @@
 //! The table of agents.
 
-use daemon::usage::{Amounts, Sample};
+use model::usage::{Amounts, Sample};
 
 use crate::format::{bytes, cpus};
 use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};

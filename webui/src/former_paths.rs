@@ -2,8 +2,8 @@
 
 #![allow(missing_docs, reason = "the fields are those of today's pages")]
 
-use daemon::usage::{Amounts, Sample};
 use messages::v1::{TaskState, TaskStatus};
+use model::usage::{Amounts, Sample};
 
 use crate::format::{ago, amounts};
 use crate::*;

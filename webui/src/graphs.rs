@@ -1,6 +1,6 @@
 //! Graphs of the last minutes of a task or a machine.
 
-use daemon::usage::{Amounts, History, Sample};
+use model::usage::{Amounts, History, Sample};
 
 use crate::format::{ago, bytes, cpus, percent};
 use crate::tasks::float;

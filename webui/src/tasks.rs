@@ -1,8 +1,8 @@
 //! The table of tasks.
 
-use daemon::usage::{Amounts, Sample};
 use messages::v1::{TaskState, TaskStatus};
 use model::task_reason;
+use model::usage::{Amounts, Sample};
 
 use crate::format::{bytes, cpus, percent};
 use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};

@@ -17,8 +17,9 @@ mod tail;
 
 use std::collections::BTreeMap;
 
-use daemon::usage::SAMPLER;
-use daemon::{Authorization, Build, FileRoots};
+use daemon::{Authorization, Build};
+use files::FileRoots;
+use model::usage::SAMPLER;
 use runtime::{Context, Placement, World};
 
 use crate::actor::{Agent, SharedSnapshot};

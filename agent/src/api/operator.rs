@@ -6,8 +6,9 @@ use std::sync::Arc;
 use agent_core::Viewer;
 use agent_core::views::{self, JsonAnswer};
 use daemon::logging;
+use daemon::refusal;
 use daemon::v1_api::{self, CallError, Media, accepted, body_media};
-use daemon::{FileRoots, refusal};
+use files::FileRoots;
 use messages::json::JsonError;
 use messages::v1::ContainerId as ContainerIdProto;
 use messages::v1::agent::{Call, Response as Message, call, response};
@@ -307,7 +308,7 @@ fn of_files(files: &FileRoots, principal: Option<&str>, call: &Call) -> Result<M
             .as_ref()
             .ok_or_else(|| missing("list_files"))?
             .path;
-        let file_infos = v1_api::list_files(files, principal, path)?;
+        let file_infos = files::v1_api::list_files(files, principal, path)?;
         return Ok(Message {
             list_files: Some(response::ListFiles { file_infos }),
             ..message(response::Type::ListFiles)
@@ -317,7 +318,8 @@ fn of_files(files: &FileRoots, principal: Option<&str>, call: &Call) -> Result<M
         .read_file
         .as_ref()
         .ok_or_else(|| missing("read_file"))?;
-    let (size, data) = v1_api::read_file(files, principal, &read.path, read.offset, read.length)?;
+    let (size, data) =
+        files::v1_api::read_file(files, principal, &read.path, read.offset, read.length)?;
     Ok(Message {
         read_file: Some(response::ReadFile {
             size,

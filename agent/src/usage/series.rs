@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use daemon::usage::{HISTORY_LENGTH, Sample};
 use messages::v1::ResourceStatistics;
 use model::ids::ContainerId;
+use model::usage::{HISTORY_LENGTH, Sample};
 
 /// Maximum number of samples in a series. It only matters if the clock stands still or goes back.
 const MAX_SAMPLES: usize = 200;

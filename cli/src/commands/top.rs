@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
-use daemon::usage::{Amounts, ClusterUsage};
 use futures_util::future::join_all;
+use model::usage::{Amounts, ClusterUsage};
 use runtime_core::percent::encode;
 
 use crate::commands::operator::{find_agent, id_of};

@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use client::cluster::{Cluster, ClusterError};
-use daemon::usage::{Amounts, ClusterUsage, History, Sample};
+use model::usage::{Amounts, ClusterUsage, History, Sample};
 use runtime_core::percent::encode;
 use webui::format::{amount, megabytes, percent};
 

@@ -8,5 +8,5 @@ mod streams;
 
 pub use calls::Calls;
 pub use media::{CallError, Media, accepted, body_media, decode, read_body};
-pub use reads::{flags, list_files, metrics, read_file, set_logging_level, version};
+pub use reads::{flags, metrics, set_logging_level, version};
 pub use streams::{SharedEvent, Streams};

@@ -8,7 +8,7 @@ use messages::v1;
 use runtime::http::Response;
 use runtime::metrics::Metrics;
 
-use crate::{Build, FileRoots, FilesError};
+use crate::Build;
 
 /// Answers GET_FLAGS.
 pub fn flags(shown: &BTreeMap<String, String>) -> Vec<v1::Flag> {
@@ -56,30 +56,4 @@ pub fn set_logging_level(level: u32, duration: &v1::DurationInfo) -> Response {
         Ok(()) => Response::empty(200),
         Err(error) => Response::text(400, error.to_string()),
     }
-}
-
-/// Answers LIST_FILES. Blocks on disk I/O.
-pub fn list_files(
-    roots: &FileRoots,
-    principal: Option<&str>,
-    path: &str,
-) -> Result<Vec<v1::FileInfo>, Response> {
-    roots.list(principal, path).map_err(|error| refusal(&error))
-}
-
-/// Answers READ_FILE with the size of the file and a part of its content. Blocks on disk I/O.
-pub fn read_file(
-    roots: &FileRoots,
-    principal: Option<&str>,
-    path: &str,
-    offset: u64,
-    length: Option<u64>,
-) -> Result<(u64, Vec<u8>), Response> {
-    roots
-        .read(principal, path, offset, length)
-        .map_err(|error| refusal(&error))
-}
-
-fn refusal(error: &FilesError) -> Response {
-    Response::text(error.status(), error.to_string())
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use daemon::FileRoots;
+use files::FileRoots;
 use tempfile::TempDir;
 
 const SECRET: &[u8] = b"a secret beside the sandbox";

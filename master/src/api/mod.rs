@@ -17,8 +17,9 @@ mod writes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use daemon::Build;
 use daemon::v1_api;
-use daemon::{Build, FileRoots};
+use files::FileRoots;
 use master_core::{Snapshot, views};
 use runtime::Context;
 use runtime::http::Request;

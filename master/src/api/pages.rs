@@ -9,7 +9,7 @@ mod roles;
 use std::sync::Arc;
 use std::time::Duration;
 
-use daemon::usage::History;
+use model::usage::History;
 use runtime::http::{Access, Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Node};
 use runtime_core::percent;

@@ -4,13 +4,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use daemon::refusal;
-use daemon::usage::{Amounts, Sample, TaskReport};
 use master_core::agents::Agent;
 use master_core::frameworks::Framework;
 use master_core::{Snapshot, Task};
 use messages::v1::{TaskState, TaskStatus};
 use model::acls::{Action, Unauthorized};
 use model::ids::{AgentId, FrameworkId, TaskId};
+use model::usage::{Amounts, Sample, TaskReport};
 use runtime::http::{Request, Response};
 use webui::{ListedAgent, ListedTask};
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::refusal;
-use daemon::usage::{AgentUsage, ClusterUsage, Sample, TaskUsage};
 use model::acls::Action;
 use model::ids::AgentId;
+use model::usage::{AgentUsage, ClusterUsage, Sample, TaskUsage};
 use runtime::http::{Help, Published as Endpoint, Request, Response};
 use runtime::{Context, Pid};
 use webui::{ListedAgent as _, ListedTask as _};

@@ -19,6 +19,7 @@ pub mod secrets;
 pub mod task_reason;
 pub mod task_state;
 pub mod text;
+pub mod usage;
 pub mod uuid;
 pub mod validation;
 

@@ -174,7 +174,7 @@ impl Reads {
     }
 
     fn list_files(&self, path: &str, principal: Option<&str>, media: Media) -> Response {
-        match v1_api::list_files(&self.about.files, principal, path) {
+        match files::v1_api::list_files(&self.about.files, principal, path) {
             Ok(file_infos) => {
                 let list_files = Some(ListFiles { file_infos });
                 media.answer(&Message {
@@ -188,7 +188,7 @@ impl Reads {
 
     fn read_file(&self, read: &call::ReadFile, principal: Option<&str>, media: Media) -> Response {
         let files = &self.about.files;
-        match v1_api::read_file(files, principal, &read.path, read.offset, read.length) {
+        match files::v1_api::read_file(files, principal, &read.path, read.offset, read.length) {
             Ok((size, data)) => {
                 let read_file = Some(ReadFile {
                     size,
@@ -205,7 +205,8 @@ impl Reads {
 
     fn read_log(&self, read: &call::ReadLog, principal: Option<&str>, media: Media) -> Response {
         let files = &self.about.files;
-        match v1_api::read_file(files, principal, "/master/log", read.offset(), read.length) {
+        match files::v1_api::read_file(files, principal, "/master/log", read.offset(), read.length)
+        {
             Ok((size, data)) => {
                 let data = data.into();
                 media.answer(&Message {

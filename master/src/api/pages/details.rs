@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use daemon::usage::History;
 use master_core::Snapshot;
 use master_core::agents::Agent;
 use master_core::frameworks::Framework;
@@ -10,6 +9,7 @@ use messages::v1::TaskState;
 use model::acls::Action;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
+use model::usage::History;
 use model::{sandbox, task_reason};
 use webui::format::ago;
 use webui::is_scheduler;

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use model::Resources;
-use model::ids::{FrameworkId, TaskId};
 use serde::{Deserialize, Serialize};
+
+use crate::{FrameworkId, Resources, TaskId};
 
 /// Name of the agent's actor that answers requests for usage.
 pub const SAMPLER: &str = "usage-sampler";
@@ -171,7 +171,7 @@ pub struct HistoryReport {
     pub history: History,
 }
 
-runtime::message!(
+runtime_core::message!(
     UsageRequest = "mesos.usage.v1.UsageRequest",
     UsageReport = "mesos.usage.v1.UsageReport",
     HistoryRequest = "mesos.usage.v1.HistoryRequest",

@@ -1,5 +1,7 @@
 //! The `/files/*` endpoints: browsing, reading and downloading attached files and directories.
 
+pub mod v1_api;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -8,6 +10,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
+use daemon::Authorization;
 use messages::v1;
 use model::acls::{Action, Unauthorized};
 use runtime::http::{Body, Help, Published, Request, Response};
@@ -16,8 +19,6 @@ use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, Stat, fstat, openat, statat};
 use rustix::io::Errno;
 use serde_json::{Value, json};
 use thiserror::Error;
-
-use super::Authorization;
 
 /// Maximum number of bytes that one read returns: sixteen pages.
 const MAX_READ: u64 = 16 * 4096;
