@@ -169,13 +169,13 @@ impl Workloads {
             }
         }
         for known in self.scheduler.tasks() {
-            if tasks.get(&known.task_id).is_none() {
+            if tasks.get(known.task_id.as_str()).is_none() {
                 self.scheduler.forget(&known.task_id);
             }
         }
         for effect in self.feed(Input::Tick) {
             if let Effect::Reconcile(asked) = effect {
-                let ids = asked.into_iter().map(|it| it.task_id);
+                let ids = asked.into_iter().map(|it| it.task_id.to_string());
                 self.questions.extend(ids);
             }
         }
@@ -191,7 +191,7 @@ impl Workloads {
         match end {
             Ended::Finished => self.update(&id, TaskState::TaskFinished, Some("finished")),
             Ended::Failed { state, message } => self.update(&id, *state, Some(message)),
-            Ended::Lost { .. } => self.scheduler.forget(&id),
+            Ended::Lost { .. } => self.scheduler.forget(&id.as_str().into()),
         }
     }
 
@@ -259,10 +259,10 @@ impl Workloads {
         let inherited = versions.find(|(last, _)| task.number <= *last);
         let version = restored.map(|it| it.version).or(inherited.map(|it| it.1));
         let instance = Instance {
-            id: id.to_owned(),
-            task_id: id.to_owned(),
+            id: id.into(),
+            task_id: id.into(),
             agent: Arc::new(Agent {
-                id: task.agent.clone(),
+                id: task.agent.as_str().into(),
                 host: task.host.clone(),
                 ..Agent::default()
             }),

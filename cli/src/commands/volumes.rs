@@ -300,9 +300,9 @@ async fn destroy_by_scheduler(
     let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
     let title = format!("'{paths}' of {service} on {host}");
     if !is_confirmed {
-        confirm(&title, &volume.id)?;
+        confirm(&title, volume.id.as_str())?;
     }
-    all.destroy(&volume.id).await?;
+    all.destroy(volume.id.as_str()).await?;
     print_text(&format!("The scheduler destroys {title}.\n"))
 }
 
@@ -394,10 +394,13 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
     }
     // The master doesn't list the volumes of agents that are away.
     let listed = HashSet::<String>::from_iter(rows.iter().map(|[id, ..]| id.clone()));
-    for volume in of_services.iter().filter(|it| !listed.contains(&it.id)) {
+    for volume in of_services
+        .iter()
+        .filter(|it| !listed.contains(it.id.as_str()))
+    {
         let size = volume.megabytes.map(|size| megabytes(size as f64));
         rows.push([
-            volume.id.clone(),
+            volume.id.to_string(),
             format!("{} (missing)", volume.host),
             "-".to_owned(),
             size.unwrap_or_default(),

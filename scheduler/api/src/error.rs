@@ -1,6 +1,7 @@
 //! Errors, in the forms of Marathon and Chronos.
 
 use runtime::http::Response;
+use scheduler_core::DeploymentId;
 use scheduler_core::request::Refusal;
 use scheduler_formats::{Finding, Origins};
 use serde_json::{Value, json};
@@ -18,7 +19,7 @@ pub(crate) struct Error {
     /// The wrong fields.
     details: Vec<Finding>,
     /// The deployments that are in the way.
-    deployments: Vec<String>,
+    deployments: Vec<DeploymentId>,
 }
 
 impl Error {

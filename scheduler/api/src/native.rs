@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use model::AgentId;
 use runtime::http::Response;
 use scheduler_core::request::{Change, Expect, Request};
 use scheduler_core::spec::{Kind, Service, Spec};
@@ -53,19 +54,17 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("POST", ["abandon", path @ ..]) => {
             Ok(Reply::empty_after(Request::Abandon(service(state, path)?)))
         }
-        ("GET", ["evacuate", agent]) => ok(&Evacuation::new(state, agent, now)),
-        ("POST", ["evacuate", agent]) => Ok(evacuate(agent.to_string(), now)),
-        ("DELETE", ["evacuate", agent]) => Ok(Reply::empty_after(Request::EndEvacuation(
-            agent.to_string(),
-        ))),
+        ("GET", ["evacuate", agent]) => ok(&Evacuation::new(state, &(*agent).into(), now)),
+        ("POST", ["evacuate", agent]) => Ok(evacuate((*agent).into(), now)),
+        ("DELETE", ["evacuate", agent]) => {
+            Ok(Reply::empty_after(Request::EndEvacuation((*agent).into())))
+        }
         ("GET", ["volumes"]) => ok(&Vec::from_iter(
             state.workloads.values().flat_map(|it| VolumeStatus::of(it)),
         )),
-        ("DELETE", ["volumes", id]) => {
-            Ok(Reply::empty_after(Request::DestroyVolume(id.to_string())))
-        }
+        ("DELETE", ["volumes", id]) => Ok(Reply::empty_after(Request::DestroyVolume((*id).into()))),
         ("GET", ["deployments", id]) => {
-            let deployment = state.deployment(&id.to_string());
+            let deployment = state.deployment(&(*id).into());
             let unknown = || Error::new(404, format!("deployment '{id}' is not known"));
             ok(&DeploymentStatus::new(
                 deployment.ok_or_else(unknown)?,
@@ -189,7 +188,7 @@ fn receipt(request: Request, changes: Vec<String>) -> Reply {
     })
 }
 
-fn evacuate(agent: String, now: Timestamp) -> Reply {
+fn evacuate(agent: AgentId, now: Timestamp) -> Reply {
     Reply::after(Request::Evacuate(agent.clone()), move |_, state| {
         Response::json(&Evacuation::new(state, &agent, now))
     })

@@ -1,6 +1,7 @@
 //! The pages. They share the master's style and its script that keeps a page up to date.
 
 use askama::Template;
+use model::{AgentId, FrameworkId};
 use runtime::http::Response;
 use scheduler_core::state::Outcome;
 use scheduler_formats::status::{DeploymentStatus, Evacuation, Status};
@@ -124,11 +125,14 @@ pub(crate) fn evacuation(call: &Call<'_>, path: &[&str]) -> Handled {
     let ("GET", [agent]) = (call.method(), path) else {
         return call.unknown();
     };
-    let it = Evacuation::new(call.state, agent, call.now);
+    let id = AgentId::from(*agent);
+    let it = Evacuation::new(call.state, &id, call.now);
     let mut tasks = call.state.workloads.values().flat_map(|it| it.tasks());
-    let task = tasks.find(|it| it.agent.id == *agent);
+    let task = tasks.find(|it| it.agent.id == id);
     let earlier = call.request.query("visited").filter(|it| !it.is_empty());
-    let visited = earlier.into_iter().chain(it.framework_id.as_deref());
+    let visited = earlier
+        .into_iter()
+        .chain(it.framework_id.as_ref().map(FrameworkId::as_str));
     page(&EvacuationPage {
         frame: Frame::new(call),
         agent: agent.to_string(),

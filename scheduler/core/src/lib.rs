@@ -10,6 +10,7 @@
 
 pub mod backend;
 pub mod event;
+mod ids;
 mod name;
 mod placement;
 pub mod plan;
@@ -20,6 +21,7 @@ pub mod spec;
 pub mod state;
 mod time;
 
+pub use ids::{DeploymentId, InstanceId, VolumeId};
 pub use name::{BadName, Name};
 pub use scheduler::{
     CheckId, CheckRef, Config, Effect, Input, MAX_PAST_DEPLOYMENTS, MAX_REVISIONS, ProbeRequest,

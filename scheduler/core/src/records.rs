@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use model::FrameworkId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -25,7 +26,7 @@ use crate::state::{
     Delay, Deployment, DeploymentId, Failure, Instance, Revision, Runs, Secret, Stage, State,
     Workload,
 };
-use crate::{Name, Timestamp, Version};
+use crate::{InstanceId, Name, Timestamp, Version};
 
 /// Version of the records. Increase it with each change that an older scheduler would misread.
 /// Format 2 has added pods, logins for registries and the choice of either containerizer. Format 3
@@ -70,7 +71,7 @@ pub enum RecordError {
 #[derive(PartialEq, Serialize, Deserialize)]
 struct Header {
     format: u32,
-    framework_id: Option<String>,
+    framework_id: Option<FrameworkId>,
     #[serde(default)]
     version: Version,
 }
@@ -84,7 +85,7 @@ struct WorkloadRecord {
     #[serde(default)]
     stage: Option<Stage>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    spares: Vec<String>,
+    spares: Vec<InstanceId>,
     stable: Option<Version>,
     rollout_failures: u32,
     delay: Option<Delay>,
@@ -300,14 +301,14 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
                 let deployment: Arc<Deployment> = parse(key, value)?;
                 match deployment.end {
                     Some(_) => past.push(deployment),
-                    None => drop(state.deployments.insert(id.to_owned(), deployment)),
+                    None => drop(state.deployments.insert(id.into(), deployment)),
                 }
             }
             ("group", rest) => drop(state.groups.insert(name(rest)?, parse(key, value)?)),
             ("volume", id) => drop(
                 state
                     .discarded_volumes
-                    .insert(id.to_owned(), parse(key, value)?),
+                    .insert(id.into(), parse(key, value)?),
             ),
             ("secret", rest) => {
                 let (time, bytes) = value

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use model::AgentId;
 use thiserror::Error;
 
 use crate::spec::{Problem, Spec};
 use crate::state::{Deployment, DeploymentId, SecretValue};
-use crate::{Name, Version};
+use crate::{Name, Version, VolumeId};
 
 /// A request of a user. It takes effect as a whole or not at all.
 #[derive(Debug, Clone, PartialEq)]
@@ -39,15 +40,15 @@ pub enum Request {
     /// Moves the services' instances away from the agent with this ID, each after its replacement is
     /// available. Holds for a minute, so a client repeats it until the agent is empty. Instances with
     /// persistent volumes and those of per-agent services stay.
-    Evacuate(String),
+    Evacuate(AgentId),
     /// Ends the evacuation of the agent with this ID at once.
-    EndEvacuation(String),
+    EndEvacuation(AgentId),
     /// Gives up the instances of a service that wait for their agents, so that others start. Their
     /// volumes stay listed.
     Abandon(Name),
     /// Destroys the persistent volume with this ID, and the others of its instance. The instance must
     /// not run.
-    DestroyVolume(String),
+    DestroyVolume(VolumeId),
     /// Ends the backoff of a service.
     ResetDelay(Name),
     /// Makes a run of a job due now.
@@ -160,7 +161,7 @@ pub enum Refusal {
     UnknownTask(String),
     /// No instance has a volume with this ID.
     #[error("volume '{0}' does not exist")]
-    UnknownVolume(String),
+    UnknownVolume(VolumeId),
     /// No secret has this name.
     #[error("secret '{0}' does not exist")]
     UnknownSecret(Name),

@@ -5,12 +5,13 @@ mod volumes;
 
 use std::time::Duration;
 
-use scheduler_core::Timestamp;
+use model::TaskId;
 use scheduler_core::spec::{Command, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
     ContainerTask, Deployment, Failure, FinishedRun, Instance, Obstacle, Outcome, Phase, RunResult,
     Shortage, State, Waiting, Workload,
 };
+use scheduler_core::{DeploymentId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 pub use evacuation::Evacuation;
@@ -41,7 +42,7 @@ pub struct Status {
     /// The command that ends its wait, if only a human can decide that, with the condition for it.
     pub advice: Option<String>,
     /// The ID of its deployment in progress.
-    pub deployment: Option<String>,
+    pub deployment: Option<DeploymentId>,
     /// Whether it has persistent volumes.
     pub has_volumes: bool,
     /// Its current version.
@@ -68,7 +69,7 @@ pub struct Status {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailureStatus {
     /// Its ID.
-    pub task_id: String,
+    pub task_id: TaskId,
     /// The version that it ran.
     pub version: String,
     /// Time of its end.
@@ -81,7 +82,7 @@ pub struct FailureStatus {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct InstanceStatus {
     /// ID of its task.
-    pub task_id: String,
+    pub task_id: TaskId,
     /// `host:port` for each port, or only the host.
     pub addresses: Vec<String>,
     /// One word, such as `healthy`.
@@ -106,7 +107,7 @@ pub struct RunStatus {
     /// Number of attempts.
     pub attempts: u32,
     /// The task of its last attempt.
-    pub task_id: Option<String>,
+    pub task_id: Option<TaskId>,
     /// Whether it has succeeded.
     pub has_succeeded: bool,
     /// The outcome.
@@ -117,7 +118,7 @@ pub struct RunStatus {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct DeploymentStatus {
     /// Its ID.
-    pub id: String,
+    pub id: DeploymentId,
     /// Its version, which is the time of its start.
     pub version: String,
     /// The names of its services.
@@ -135,7 +136,7 @@ pub struct DeploymentStatus {
 #[serde(default)]
 pub struct Receipt {
     /// The ID of the deployment that it has started.
-    pub deployment: Option<String>,
+    pub deployment: Option<DeploymentId>,
     /// The number of the run that it has made due.
     pub run: Option<u64>,
     /// Its changes, as lines of text.

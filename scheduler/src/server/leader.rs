@@ -72,7 +72,9 @@ impl Leader {
         context: &Context<'_, impl Actor>,
     ) -> Self {
         Self {
-            driver: SchedulerDriver::new(options.driver(state.framework_id.clone(), url)),
+            driver: SchedulerDriver::new(
+                options.driver(state.framework_id.as_ref().map(ToString::to_string), url),
+            ),
             core: Scheduler::new(options.core.clone(), state, context.wall_time().into()),
             store,
             shared,
@@ -369,7 +371,7 @@ impl SchedulerActor for Leader {
         if let Some(timer) = self.master_timer.take() {
             context.cancel(timer);
         }
-        self.feed(Input::Subscribed(id.value.clone()), context);
+        self.feed(Input::Subscribed(id.into()), context);
     }
 
     fn tasks(&self) -> Vec<(TaskId, Option<AgentId>)> {
@@ -414,10 +416,8 @@ fn filters() -> Option<Filters> {
 
 fn ids(task: TaskRef) -> (TaskId, Option<AgentId>) {
     (
-        TaskId {
-            value: task.task_id,
-        },
-        task.agent_id.map(|value| AgentId { value }),
+        task.task_id.to_proto(),
+        task.agent_id.map(|id| id.to_proto()),
     )
 }
 
@@ -433,17 +433,17 @@ fn log(event: &Event) {
         } => {
             let (task, host) = (&instance.task_id, &instance.agent.host);
             let reason = Some(message).filter(|it| !it.is_empty());
-            info!(task, host, reason, "{}", state.as_str_name());
+            info!(%task, host, reason, "{}", state.as_str_name());
         }
         Event::KilledUnhealthy(_, instance) => {
-            warn!(task = instance.task_id, "killing an unhealthy task")
+            warn!(task = %instance.task_id, "killing an unhealthy task")
         }
         Event::DeploymentEnded(deployment) => match &deployment.end {
             Some((_, Outcome::Failed { reason, .. })) => {
-                warn!(id = deployment.id, reason, "a deployment has failed")
+                warn!(id = %deployment.id, reason, "a deployment has failed")
             }
             end => {
-                info!(id = deployment.id, outcome = ?end.as_ref().map(|it| &it.1), "a deployment has ended")
+                info!(id = %deployment.id, outcome = ?end.as_ref().map(|it| &it.1), "a deployment has ended")
             }
         },
         Event::RunEnded(name, run) => {

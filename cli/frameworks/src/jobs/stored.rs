@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use messages::v1::TaskState;
 use scheduler_core::Timestamp;
 use scheduler_core::state::{Failure, Run, State, Workload};
 use serde::{Deserialize, Serialize};
@@ -114,7 +115,7 @@ impl Stored {
                 None => runs.last_success = Some(runs.scheduled),
                 Some((state, message)) => {
                     workload.last_failure = Some(Failure {
-                        state: state.to_owned(),
+                        state: TaskState::from_str_name(state),
                         message: message.to_owned(),
                         ..Failure::default()
                     });
@@ -141,7 +142,10 @@ impl Progress {
         };
         let failure = workload.last_failure.as_ref();
         let failure = failure.filter(|it| Some(it.time) > runs.last_success);
-        let failure = failure.map(|it| format!("{}: {}", it.state, it.message));
+        let failure = failure.map(|it| {
+            let state = it.state.unwrap_or(TaskState::TaskFailed);
+            format!("{}: {}", state.as_str_name(), it.message)
+        });
         let not_before = run.map_or(runs.scheduled, |it| it.not_before.max(it.due));
         Self {
             met: runs.scheduled.since(Timestamp(0)),

@@ -43,7 +43,7 @@ impl Workloads {
                     version: instance.version,
                     is_stopping: instance.goal != Goal::Run,
                 };
-                (instance.id.clone(), task)
+                (instance.id.to_string(), task)
             }));
         }
         let used: BTreeSet<_> = tasks.values().map(|it| it.version).collect();

@@ -5,6 +5,7 @@ use std::error::Error;
 
 use client::cluster::Cluster;
 use messages::v1::{Task, TaskState};
+use model::TaskId;
 use scheduler_formats::status::{FailureStatus, Status};
 
 use super::scheduler::Scheduler;
@@ -48,10 +49,12 @@ pub(crate) async fn tasks(
     }
     let all = cluster.tasks().await?;
     let all = all.tasks.into_iter().chain(all.completed_tasks);
-    let mut tasks: Vec<_> = all.filter(|it| ids.contains(&it.task_id.value)).collect();
+    let mut tasks: Vec<_> = all
+        .filter(|it| ids.contains(&TaskId::from(&it.task_id)))
+        .collect();
     if tasks.is_empty() && !ids.is_empty() {
         tasks = ended_tasks(cluster).await?.tasks;
-        tasks.retain(|it| ids.contains(&it.task_id.value));
+        tasks.retain(|it| ids.contains(&TaskId::from(&it.task_id)));
     }
     tasks.sort_by(|a, b| a.task_id.value.cmp(&b.task_id.value));
     match tasks.is_empty() {
@@ -100,7 +103,7 @@ async fn explain_staging(cluster: &Cluster, status: &Status) -> Option<String> {
     let mut staging = tasks
         .iter()
         .filter(|it| it.state() == TaskState::TaskStaging);
-    let task = staging.find(|it| ids.contains(&it.task_id.value))?;
+    let task = staging.find(|it| ids.contains(&TaskId::from(&it.task_id)))?;
     explain_task(cluster, task).await.ok()
 }
 
@@ -108,7 +111,7 @@ async fn explain_staging(cluster: &Cluster, status: &Status) -> Option<String> {
 pub(super) async fn explain_failure(cluster: &Cluster, failure: &FailureStatus) -> String {
     let explanation = async {
         let tasks = cluster.tasks().await.ok()?;
-        let task = find::task(&tasks, &failure.task_id).ok()?;
+        let task = find::task(&tasks, failure.task_id.as_str()).ok()?;
         let has_failed = task.state() == TaskState::TaskFailed;
         explain_task(cluster, Some(task).filter(|_| has_failed)?)
             .await

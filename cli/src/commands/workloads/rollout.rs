@@ -5,6 +5,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use clap::Args;
+use scheduler_core::DeploymentId;
 use scheduler_core::state::Outcome;
 use scheduler_formats::status::DeploymentStatus;
 use tokio::time::{sleep, timeout};
@@ -30,7 +31,7 @@ impl Watch {
     pub(super) async fn follow(
         &self,
         scheduler: &Scheduler<'_>,
-        id: Option<String>,
+        id: Option<DeploymentId>,
     ) -> Result<(), Box<dyn Error>> {
         let Some(id) = id.filter(|_| !self.no_wait) else {
             return Ok(());
@@ -43,7 +44,7 @@ impl Watch {
     }
 }
 
-async fn conclude(scheduler: &Scheduler<'_>, id: &str) -> Result<(), Box<dyn Error>> {
+async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Box<dyn Error>> {
     let (reason, reverted_by) = match wait(scheduler, id).await? {
         Outcome::Succeeded => return Ok(()),
         Outcome::Cancelled => {
@@ -67,7 +68,7 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &str) -> Result<(), Box<dyn Err
 }
 
 /// Prints each new state of a deployment's services, and explains the first task that fails.
-async fn wait(scheduler: &Scheduler<'_>, id: &str) -> Result<Outcome, Box<dyn Error>> {
+async fn wait(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<Outcome, Box<dyn Error>> {
     let (mut summaries, mut is_explained) = (HashMap::new(), false);
     loop {
         let deployment: DeploymentStatus = scheduler.get(&format!("deployments/{id}")).await?;

@@ -129,7 +129,7 @@ fn instance_row(it: &InstanceStatus) -> [String; 5] {
         &it.addresses.join(" "),
         &it.age,
         &it.version,
-        &it.task_id,
+        &it.task_id.to_string(),
     ]
     .map(String::clone)
 }

@@ -10,6 +10,7 @@ use client::agent_client::AgentClient;
 use client::cluster::Cluster;
 use http::Method;
 use messages::v1::agent::{Call, call};
+use scheduler_core::VolumeId;
 use scheduler_formats::status::VolumeStatus;
 
 use super::scheduler::Scheduler;
@@ -23,7 +24,7 @@ const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct ServiceVolumes<'a> {
     schedulers: Vec<Scheduler<'a>>,
     /// Each volume with the index of its scheduler, by the volume's ID.
-    volumes: BTreeMap<String, (VolumeStatus, usize)>,
+    volumes: BTreeMap<VolumeId, (VolumeStatus, usize)>,
 }
 
 impl<'a> ServiceVolumes<'a> {
@@ -67,7 +68,12 @@ pub(super) async fn resolve_folders(cluster: &Cluster, volumes: &mut [VolumeStat
         return;
     }
     let mut agents = cluster.agents().await.unwrap_or_default().agents;
-    agents.retain(|agent| agent.active && volumes.iter().any(|it| it.agent_id == id_of(agent)));
+    agents.retain(|agent| {
+        agent.active
+            && volumes
+                .iter()
+                .any(|it| it.agent_id.as_str() == id_of(agent))
+    });
     let login = &login_for_agents(cluster, &master_flags(cluster).await);
     let call = &Call {
         r#type: Some(call::Type::GetFlags.into()),
@@ -81,8 +87,10 @@ pub(super) async fn resolve_folders(cluster: &Cluster, volumes: &mut [VolumeStat
     });
     let work_dirs = HashMap::<_, _>::from_iter(answers.await.into_iter().flatten());
     for volume in volumes {
-        if let Some((folder, work_dir)) =
-            volume.folder.as_mut().zip(work_dirs.get(&*volume.agent_id))
+        if let Some((folder, work_dir)) = volume
+            .folder
+            .as_mut()
+            .zip(work_dirs.get(volume.agent_id.as_str()))
         {
             *folder = Path::new(work_dir).join(&*folder).display().to_string();
         }

@@ -20,7 +20,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("DELETE", [id]) => {
             let revert = !call.flag("force", false)?;
             let request = Request::CancelDeployment {
-                id: id.to_string(),
+                id: (*id).into(),
                 revert,
             };
             Ok(match revert {

@@ -74,7 +74,7 @@ impl AppView {
 }
 
 fn deployment_id(accepted: &Accepted) -> &str {
-    accepted.deployment.as_ref().map_or("", |it| &it.id)
+    accepted.deployment.as_ref().map_or("", |it| it.id.as_str())
 }
 
 /// Submits a request, and answers with its deployment. A dry run is answered with the steps.

@@ -43,7 +43,7 @@ pub(crate) fn serve(call: &Call<'_>, segments: &[&str]) -> Handled {
         ("DELETE", _, "instances", instance) => {
             let (pod, instance) = (pod()?, find_instance(pod()?, instance)?);
             let body = pod_instance(pod, instance, call.now);
-            tasks::kill(call, vec![instance.id.clone()], body)
+            tasks::kill(call, vec![instance.id.to_string()], body)
         }
         _ => call.unknown(),
     }

@@ -51,7 +51,8 @@ fn kill_listed(call: &Call<'_>) -> Handled {
         .state
         .services()
         .flat_map(|app| app.instances.values().map(move |it| (app, it)));
-    let listed = all.filter(|(_, it)| ids.contains(&it.task_id) || ids.contains(&it.id));
+    let listed =
+        all.filter(|(_, it)| ids.contains(it.task_id.as_str()) || ids.contains(it.id.as_str()));
     let tasks: Value = listed.map(|(app, it)| marathon::task(app, it)).collect();
     kill(call, ids.into_iter().collect(), json!({"tasks": tasks}))
 }
@@ -64,7 +65,7 @@ pub(super) fn kill_of_app(call: &Call<'_>, app: &Workload, id: Option<&str>) -> 
         .filter(|it| !matches!(*it, "" | "*"));
     let is_wanted = |it: &&Instance| {
         host.is_none_or(|host| it.agent.host == host)
-            && id.is_none_or(|id| it.task_id == id || it.id == id)
+            && id.is_none_or(|id| it.task_id.as_str() == id || it.id.as_str() == id)
     };
     let instances: Vec<_> = app
         .instances
@@ -82,7 +83,7 @@ pub(super) fn kill_of_app(call: &Call<'_>, app: &Workload, id: Option<&str>) -> 
     };
     kill(
         call,
-        instances.iter().map(|it| it.id.clone()).collect(),
+        instances.iter().map(|it| it.id.to_string()).collect(),
         body,
     )
 }

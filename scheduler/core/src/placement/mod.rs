@@ -20,6 +20,7 @@ pub(crate) use volumes::{disk_of, volume_of};
 use std::collections::BTreeMap;
 
 use messages::v1;
+use model::AgentId;
 use model::attributes::v0_value;
 use model::resources::V0Value;
 
@@ -28,7 +29,7 @@ use crate::state::Agent;
 impl Agent {
     /// Returns the properties of an agent as Mesos describes it.
     pub(crate) fn new(
-        id: &str,
+        id: AgentId,
         host: &str,
         attributes: &[v1::Attribute],
         domain: Option<&v1::DomainInfo>,
@@ -43,7 +44,7 @@ impl Agent {
             attributes.insert("@zone".to_owned(), domain.zone.name.clone());
         }
         Self {
-            id: id.to_owned(),
+            id,
             host: host.to_owned(),
             attributes,
             port: None,

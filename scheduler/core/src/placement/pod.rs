@@ -3,6 +3,7 @@
 use messages::v1::offer::operation::LaunchGroup;
 use messages::v1::volume::{Source, source};
 use messages::v1::{self, ContainerInfo, ExecutorInfo, TaskInfo, executor_info};
+use model::{FrameworkId, TaskId};
 
 use super::container::{mesos, mount, volume};
 use super::task_info::{TaskParts, Variables, inner_port, label_variables, labels, variable_name};
@@ -12,7 +13,7 @@ use crate::spec::{Mount, PodContainer, Task, Volume, VolumeSource};
 /// network, and each container is nested in it.
 pub(crate) fn task_group(
     parts: &TaskParts<'_>,
-    framework_id: Option<String>,
+    framework_id: Option<&FrameworkId>,
     of_executor: Vec<v1::Resource>,
     of_containers: Vec<Vec<v1::Resource>>,
 ) -> LaunchGroup {
@@ -22,7 +23,7 @@ pub(crate) fn task_group(
         executor_id: v1::ExecutorId {
             value: format!("{}.{}", instance.id, instance.launches),
         },
-        framework_id: framework_id.map(|value| v1::FrameworkId { value }),
+        framework_id: framework_id.map(FrameworkId::to_proto),
         resources: of_executor,
         container: Some(mesos(parts, pod)),
         labels: labels(&pod.labels),
@@ -43,7 +44,7 @@ pub(crate) fn task_group(
     }
 }
 
-fn container_task(parts: &TaskParts<'_>, container: &PodContainer, id: &str) -> TaskInfo {
+fn container_task(parts: &TaskParts<'_>, container: &PodContainer, id: &TaskId) -> TaskInfo {
     let (pod, task) = (parts.task(), with_defaults(parts.task(), container));
     let service = parts.revision.spec.service();
     let check = container

@@ -11,6 +11,7 @@ use runtime_core::Env;
 
 use super::disks::{find_disk, has_disks};
 use super::volumes::{disk_of, volume_of};
+use crate::VolumeId;
 use crate::spec::{self, HostPort, Port, Task};
 use crate::state::{Agent, Disk, Shortage};
 
@@ -23,9 +24,9 @@ pub(crate) struct Room {
     /// The resources that any task may use.
     pub(super) free: Resources,
     /// The persistent volumes, by their IDs.
-    pub(super) volumes: BTreeMap<String, Resource>,
+    pub(super) volumes: BTreeMap<VolumeId, Resource>,
     /// The other resources that are reserved for a volume's instance, by the volume's ID.
-    pub(super) reserved: BTreeMap<String, Resources>,
+    pub(super) reserved: BTreeMap<VolumeId, Resources>,
     pub(super) operations: Vec<Operation>,
     tasks: Vec<TaskInfo>,
 }
@@ -39,9 +40,9 @@ pub(crate) struct Allotment {
     /// The agent's port for each of the task's.
     pub(crate) ports: Vec<Option<u16>>,
     /// The ID of each persistent volume, by its path.
-    pub(crate) volumes: BTreeMap<String, String>,
+    pub(crate) volumes: BTreeMap<String, VolumeId>,
     /// The disk of each volume that the task uses, by the volume's ID.
-    pub(crate) disks: BTreeMap<String, Disk>,
+    pub(crate) disks: BTreeMap<VolumeId, Disk>,
     /// The resources that stay reserved with the volumes after the task.
     pub(crate) reserved: Option<spec::Resources>,
 }
@@ -53,7 +54,7 @@ struct Draft {
     /// The rest of the resources that are reserved for its instance.
     own: Resources,
     /// The ID of the volume for which further resources are reserved, if it has one.
-    volume: Option<String>,
+    volume: Option<VolumeId>,
     /// The free resources that it takes.
     taken: Resources,
     operations: Vec<Operation>,
@@ -76,7 +77,7 @@ impl Room {
             tasks: Vec::new(),
         };
         for resource in offered.iter().filter(|it| !it.is_revocable()).cloned() {
-            match volume_of(&resource).map(str::to_owned) {
+            match volume_of(&resource).map(VolumeId::from) {
                 Some(id) if resource.is_persistent_volume() => {
                     room.volumes.insert(id, resource);
                 }
@@ -92,7 +93,7 @@ impl Room {
     pub(crate) fn take(
         &mut self,
         task: &Task,
-        volumes: &BTreeMap<String, String>,
+        volumes: &BTreeMap<String, VolumeId>,
         env: &mut Env<'_>,
     ) -> Result<Allotment, Shortage> {
         let mut allotment = Allotment {
@@ -101,7 +102,7 @@ impl Room {
         };
         for (volume, _) in task.persistent_volumes() {
             let id = allotment.volumes.entry(volume.path.clone());
-            id.or_insert_with(|| env.uuid().to_string());
+            id.or_insert_with(|| env.uuid().to_string().into());
         }
         let mut draft = Draft {
             usable: self.free.filter(|resource| is_accepted(task, resource)),

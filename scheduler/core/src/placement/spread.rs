@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
 
 use messages::v1::Offer;
+use model::AgentId;
 
 use super::Constraints;
 use crate::spec::Count;
@@ -22,8 +23,8 @@ pub(crate) struct Placing<'a> {
     pub(crate) constraints: Constraints<'a>,
     is_per_agent: bool,
     /// The workload's instances on each agent.
-    loads: BTreeMap<String, Load>,
-    reputation: &'a dyn Fn(&str) -> Reputation,
+    loads: BTreeMap<AgentId, Load>,
+    reputation: &'a dyn Fn(&AgentId) -> Reputation,
     /// Number of times that an offer was of use.
     pub(crate) used: u64,
     /// The reason why each offer that was tried has no place for one more.
@@ -79,11 +80,11 @@ impl Candidates {
 impl Agent {
     /// Returns the agent that makes an offer.
     pub(crate) fn of(offer: &Offer) -> Arc<Self> {
-        let (id, domain) = (&offer.agent_id.value, offer.domain.as_ref());
+        let (id, domain) = (&offer.agent_id, offer.domain.as_ref());
         let port = offer.url.as_ref().map(|url| url.address.port);
         Arc::new(Self {
             port: port.and_then(|port| u16::try_from(port).ok()),
-            ..Self::new(id, &offer.hostname, &offer.attributes, domain)
+            ..Self::new(id.into(), &offer.hostname, &offer.attributes, domain)
         })
     }
 }
@@ -94,8 +95,8 @@ impl<'a> Placing<'a> {
     pub(crate) fn new(
         workload: &Workload,
         revision: &'a Revision,
-        is_draining: impl Fn(&str) -> bool,
-        reputation: &'a dyn Fn(&str) -> Reputation,
+        is_draining: impl Fn(&AgentId) -> bool,
+        reputation: &'a dyn Fn(&AgentId) -> Reputation,
     ) -> Self {
         let service = revision.spec.service();
         let is_per_agent = service.is_some_and(|it| it.count == Count::PerAgent);

@@ -7,6 +7,7 @@ use imbl::OrdMap;
 use messages::v1::environment::{Variable, variable};
 use messages::v1::health_check::{self, HttpCheckInfo, TcpCheckInfo};
 use messages::v1::{self, CommandInfo, DiscoveryInfo, TaskInfo, command_info, discovery_info};
+use model::TaskId;
 
 use super::arguments::{split, with_text, with_words};
 use super::container::container_info;
@@ -85,19 +86,15 @@ impl TaskParts<'_> {
 
     /// Returns the parts of a `TaskInfo` that a pod's container has as any other task does.
     /// `variables` are the scheduler's, which those of `task` override.
-    pub(super) fn basic_info(&self, task: &Task, id: &str, variables: Variables) -> TaskInfo {
+    pub(super) fn basic_info(&self, task: &Task, id: &TaskId, variables: Variables) -> TaskInfo {
         let limit = |(name, limit): (&String, &Option<f64>)| {
             let value = limit.unwrap_or(f64::INFINITY);
             (name.clone(), v1::value::Scalar { value })
         };
         let environment = self.environment(task, id, variables);
         TaskInfo {
-            task_id: v1::TaskId {
-                value: id.to_owned(),
-            },
-            agent_id: v1::AgentId {
-                value: self.instance.agent.id.clone(),
-            },
+            task_id: id.to_proto(),
+            agent_id: self.instance.agent.id.to_proto(),
             command: Some(self.command(task, environment)),
             kill_policy: task.kill_grace.map(|grace| v1::KillPolicy {
                 grace_period: Some(duration(grace)),
@@ -145,9 +142,9 @@ impl TaskParts<'_> {
         }
     }
 
-    fn environment(&self, task: &Task, id: &str, mut texts: Variables) -> v1::Environment {
+    fn environment(&self, task: &Task, id: &TaskId, mut texts: Variables) -> v1::Environment {
         texts.insert("HOST".to_owned(), self.instance.agent.host.clone());
-        texts.insert("MESOS_TASK_ID".to_owned(), id.to_owned());
+        texts.insert("MESOS_TASK_ID".to_owned(), id.to_string());
         let mut all: BTreeMap<_, _> = texts
             .into_iter()
             .map(|(name, text)| (name, EnvValue::Text(text)))
@@ -218,7 +215,7 @@ impl TaskParts<'_> {
 
     fn job_variables(&self, run: &Run, set: &mut impl FnMut(&str, String)) {
         let (resources, notes) = (self.task().resources, &self.revision.spec.notes);
-        set("mesos_task_id", self.instance.task_id.clone());
+        set("mesos_task_id", self.instance.task_id.to_string());
         set("CHRONOS_JOB_NAME", self.name.to_string());
         set(
             "CHRONOS_JOB_OWNER",

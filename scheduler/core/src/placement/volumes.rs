@@ -13,6 +13,7 @@ use model::Resources;
 use model::resources::{Reservation, ReservationKind, Resource, Scalar};
 
 use super::room::{Room, of, scalars, take_up_to};
+use crate::VolumeId;
 use crate::spec::{self, Task, Volume};
 use crate::state::{Disk, Shortage};
 
@@ -49,12 +50,12 @@ impl Room {
     }
 
     /// Returns whether the volume with this ID is offered.
-    pub(crate) fn has_volume(&self, id: &str) -> bool {
+    pub(crate) fn has_volume(&self, id: &VolumeId) -> bool {
         self.volumes.contains_key(id)
     }
 
     /// Returns the offered resources that are reserved with these volumes.
-    pub(super) fn reserved_with(&self, volumes: &BTreeMap<String, String>) -> Resources {
+    pub(super) fn reserved_with(&self, volumes: &BTreeMap<String, VolumeId>) -> Resources {
         let parts = volumes.values().filter_map(|id| self.reserved.get(id));
         parts.flatten().cloned().collect()
     }
@@ -64,12 +65,12 @@ impl Room {
     pub(super) fn reserve(
         &self,
         resources: &Resources,
-        id: &str,
+        id: &VolumeId,
         operations: &mut Vec<Operation>,
     ) -> Resources {
         let label = Label {
             key: VOLUME_LABEL.to_owned(),
-            value: Some(id.to_owned()),
+            value: Some(id.to_string()),
         };
         let reservation = Reservation {
             kind: ReservationKind::Dynamic,
@@ -90,14 +91,14 @@ impl Room {
         &self,
         disk: Resource,
         volume: &Volume,
-        id: &str,
+        id: &VolumeId,
         operations: &mut Vec<Operation>,
     ) -> Option<v1::Resource> {
         let reserved = self.reserve(&Resources::from_iter([disk]), id, operations);
         let mut created = reserved.to_proto().pop()?;
         created.disk = Some(Box::new(DiskInfo {
             persistence: Some(disk_info::Persistence {
-                id: id.to_owned(),
+                id: id.to_string(),
                 principal: self.principal.clone(),
             }),
             volume: Some(super::container::mount(volume)),
@@ -118,7 +119,7 @@ impl Room {
     pub(crate) fn grow(
         &mut self,
         task: &Task,
-        volumes: &BTreeMap<String, String>,
+        volumes: &BTreeMap<String, VolumeId>,
     ) -> Result<bool, Shortage> {
         let mut has_grown = false;
         for (wanted, megabytes) in task.persistent_volumes() {
@@ -149,7 +150,7 @@ impl Room {
     }
 
     /// Takes disk space with the same reservation as a volume, and reserves it first if need be.
-    fn take_addition(&mut self, id: &str, addition: &Resource) -> Result<(), Shortage> {
+    fn take_addition(&mut self, id: &VolumeId, addition: &Resource) -> Result<(), Shortage> {
         let addition = Resources::from_iter([addition.clone()]);
         if (self.reserved.get(id)).is_some_and(|it| it.contains(&addition)) {
             return Ok(());
@@ -168,7 +169,7 @@ impl Room {
     }
 
     /// Returns a part of the resources that are reserved with these volumes.
-    pub(crate) fn release(&mut self, volumes: &BTreeMap<String, String>, part: spec::Resources) {
+    pub(crate) fn release(&mut self, volumes: &BTreeMap<String, VolumeId>, part: spec::Resources) {
         let (mut reserved, mut released) = (self.reserved_with(volumes), Resources::new());
         for (name, amount, _) in scalars(part) {
             released += take_up_to(&mut reserved, name, Scalar::round(amount), |_| false);
@@ -177,7 +178,7 @@ impl Room {
     }
 
     /// Destroys a volume, and returns all that was reserved for it.
-    pub(crate) fn destroy(&mut self, id: &str) {
+    pub(crate) fn destroy(&mut self, id: &VolumeId) {
         let mut reserved = self.reserved.remove(id).unwrap_or_default();
         if let Some(volume) = self.volumes.remove(id) {
             let destroy = Some(operation::Destroy {

@@ -15,9 +15,11 @@ pub use backoff::delay_after_end;
 
 use std::time::Duration;
 
-use crate::Timestamp;
+use model::AgentId;
+
 use crate::spec::Kind;
 use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
+use crate::{InstanceId, Timestamp};
 
 /// The facts outside of a workload that its plan depends on.
 #[derive(Clone, Copy)]
@@ -30,7 +32,7 @@ pub struct Situation<'a> {
     /// The number of agents for a service with one instance on each. `None` until they are known.
     pub agents: Option<u32>,
     /// Returns whether the agent with this ID should be emptied.
-    pub is_draining: &'a dyn Fn(&str) -> bool,
+    pub is_draining: &'a dyn Fn(&AgentId) -> bool,
     /// Whether the master has reported all tasks of the workload since the scheduler's last outage.
     pub is_confirmed: bool,
     /// The end of that outage. `None` while there is no master.
@@ -47,13 +49,13 @@ pub struct Plan {
     /// The tasks to launch, once the workload's delay has passed.
     pub launch: Vec<Launch>,
     /// The instances to stop.
-    pub stop: Vec<String>,
+    pub stop: Vec<InstanceId>,
     /// The instances to stop for their health checks, with the reasons.
-    pub fail: Vec<(String, String)>,
+    pub fail: Vec<(InstanceId, String)>,
     /// The instances on unreachable agents to give up.
-    pub give_up: Vec<String>,
+    pub give_up: Vec<InstanceId>,
     /// The workload's new [`Workload::spares`], if they change.
-    pub spares: Option<Vec<String>>,
+    pub spares: Option<Vec<InstanceId>>,
     /// The reason why something that is needed can't be done yet.
     pub obstacle: Option<Obstacle>,
     /// The workload's progress toward its target.
@@ -68,7 +70,7 @@ pub enum Launch {
     /// A new instance of a service.
     New,
     /// The next task of the instance with this ID, on its persistent volumes.
-    Again(String),
+    Again(InstanceId),
     /// An attempt of the job's run with this number.
     Run(u64),
 }

@@ -14,7 +14,7 @@ pub(super) fn sort(members: &mut Vec<Member<'_>>, constraints: &[Constraint], or
         members.reverse();
     }
     members.sort_by_key(|it| std::cmp::Reverse(worth(it)));
-    interleave(members, |it| Some(&it.instance.agent.id));
+    interleave(members, |it| Some(it.instance.agent.id.as_str()));
     let groups = constraints.iter().rev();
     for group in groups.filter(|it| matches!(it.operator, Operator::GroupBy(_))) {
         interleave(members, |it| it.instance.agent.field(&group.field));

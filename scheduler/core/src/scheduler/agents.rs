@@ -7,7 +7,7 @@ use std::time::Duration;
 use imbl::OrdMap;
 use messages::v1::master::response::get_agents;
 use model::resources::Resource;
-use model::{Resources, Role};
+use model::{AgentId, Resources, Role};
 
 use super::drains::DrainCause;
 use super::{Effect, Scheduler, Timer, Turn};
@@ -29,7 +29,7 @@ const MAX_LIST_FAILURES: u32 = 3;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Agents {
     /// The agents by their IDs. Without the list, only those that have made an offer.
-    pub(super) known: OrdMap<String, KnownAgent>,
+    pub(super) known: OrdMap<AgentId, KnownAgent>,
     /// Whether the master tells its agents. `None` before the first answer.
     pub(super) is_listed: Option<bool>,
     is_listing: bool,
@@ -78,7 +78,7 @@ pub(super) struct AgentResources {
 impl KnownAgent {
     fn new(listed: &get_agents::Agent, role: &Role) -> Option<Self> {
         let info = &listed.agent_info;
-        let (id, domain) = (&info.id.as_ref()?.value, info.domain.as_ref());
+        let (id, domain) = (info.id.as_ref()?.into(), info.domain.as_ref());
         let presence = match (listed.deactivated(), listed.active) {
             (true, _) => Presence::Deactivated,
             (false, true) => Presence::Active,
@@ -121,7 +121,7 @@ impl KnownAgent {
 
 impl Agents {
     /// Returns an agent if the list says that it makes offers.
-    pub(super) fn active(&self, id: &str) -> Option<&KnownAgent> {
+    pub(super) fn active(&self, id: &AgentId) -> Option<&KnownAgent> {
         let known = self.known.get(id).filter(|_| self.is_listed == Some(true));
         known.filter(|it| it.takes_tasks())
     }
@@ -180,7 +180,7 @@ impl Scheduler {
         // The master now keeps tasks away from these, and only until they are reactivated.
         let drained = listed.iter().flatten().filter(|it| it.drain_info.is_some());
         for id in drained.filter_map(|it| it.agent_info.id.as_ref()) {
-            self.end_drain(&id.value, DrainCause::Request);
+            self.end_drain(&id.into(), DrainCause::Request);
         }
         let agents = &mut self.agents;
         let was_requested = std::mem::take(&mut agents.is_listing);
@@ -235,7 +235,7 @@ impl Scheduler {
     }
 
     /// Records that the master has lost an agent. Without the list, nothing else would tell.
-    pub(super) fn agent_lost(&mut self, id: &str) {
+    pub(super) fn agent_lost(&mut self, id: &AgentId) {
         if self.agents.is_listed == Some(false) && self.agents.known.remove(id).is_some() {
             self.unplanned.extend(self.agents.per_agent.iter().cloned());
         }

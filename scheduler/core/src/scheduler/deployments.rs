@@ -81,7 +81,7 @@ impl Scheduler {
             steps.push(step);
         }
         Ok(edits.needs_deployment.then(|| Deployment {
-            id: turn.env.uuid().to_string(),
+            id: turn.env.uuid().to_string().into(),
             version: edits.version,
             steps,
             step: 0,
@@ -195,7 +195,7 @@ impl Scheduler {
         rest.step = done.filter(|it| !it.is_empty()).count();
         rest.steps.retain(|it| !it.is_empty());
         if let Some(last) = rest.steps.len().checked_sub(1) {
-            rest.id = turn.env.uuid().to_string();
+            rest.id = turn.env.uuid().to_string().into();
             rest.step = rest.step.min(last);
             self.start_deployment(rest, turn);
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use messages::v1::{InverseOffer, Unavailability};
+use model::AgentId;
 
 use super::{Effect, Scheduler, Timer, Turn};
 use crate::Timestamp;
@@ -24,10 +25,10 @@ pub(super) enum DrainCause {
 
 /// The end of the lease for each cause, by the agent's ID.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Drains(BTreeMap<String, BTreeMap<DrainCause, Timestamp>>);
+pub(super) struct Drains(BTreeMap<AgentId, BTreeMap<DrainCause, Timestamp>>);
 
 impl Drains {
-    pub(super) fn contains(&self, agent: &str) -> bool {
+    pub(super) fn contains(&self, agent: &AgentId) -> bool {
         self.0.contains_key(agent)
     }
 
@@ -41,7 +42,7 @@ impl Drains {
 }
 
 impl Scheduler {
-    pub(super) fn evacuate(&mut self, agent: &str, now: Timestamp) {
+    pub(super) fn evacuate(&mut self, agent: &AgentId, now: Timestamp) {
         // Only agents that exist are remembered, which bounds their number.
         let mut workloads = self.state.workloads.values();
         if self.drains.contains(agent)
@@ -59,7 +60,7 @@ impl Scheduler {
             .map(|it| it.agent.id.clone())
             .collect();
         for offer in offers {
-            let agent = offer.agent_id.unwrap_or_default().value;
+            let agent = AgentId::from(offer.agent_id.unwrap_or_default());
             self.maintenance_announced(&agent, Some(&offer.unavailability), turn.now);
             turn.effects
                 .push(Effect::AnswerInverse(offer.id, !bound.contains(&agent)));
@@ -69,7 +70,7 @@ impl Scheduler {
     /// Starts, prolongs or ends the drain for an agent's maintenance, by what an offer says of it.
     pub(super) fn maintenance_announced(
         &mut self,
-        agent: &str,
+        agent: &AgentId,
         maintenance: Option<&Unavailability>,
         now: Timestamp,
     ) {
@@ -80,11 +81,11 @@ impl Scheduler {
     }
 
     /// Starts or prolongs the drain of an agent.
-    fn drain(&mut self, agent: &str, cause: DrainCause, now: Timestamp) {
+    fn drain(&mut self, agent: &AgentId, cause: DrainCause, now: Timestamp) {
         let (is_new, until) = (!self.drains.contains(agent), now + DRAIN_LEASE);
-        let leases = self.drains.0.entry(agent.to_owned()).or_default();
+        let leases = self.drains.0.entry(agent.clone()).or_default();
         if leases.insert(cause, until).is_none() {
-            let timer = Timer::Drain(agent.to_owned(), cause);
+            let timer = Timer::Drain(agent.clone(), cause);
             self.timers.insert((until, timer));
         }
         if is_new {
@@ -93,7 +94,7 @@ impl Scheduler {
     }
 
     /// Ends a drain whose lease was not prolonged.
-    pub(super) fn review_drain(&mut self, agent: String, cause: DrainCause, now: Timestamp) {
+    pub(super) fn review_drain(&mut self, agent: AgentId, cause: DrainCause, now: Timestamp) {
         let leases = self.drains.0.get(&agent);
         match leases.and_then(|it| it.get(&cause)) {
             Some(until) if *until > now => {
@@ -103,7 +104,7 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn end_drain(&mut self, agent: &str, cause: DrainCause) {
+    pub(super) fn end_drain(&mut self, agent: &AgentId, cause: DrainCause) {
         let Some(leases) = self.drains.0.get_mut(agent) else {
             return;
         };
@@ -115,15 +116,15 @@ impl Scheduler {
         }
     }
 
-    fn plan_users_of(&mut self, agent: &str) {
+    fn plan_users_of(&mut self, agent: &AgentId) {
         let users = self.state.workloads.values().filter(|it| uses(it, agent));
         let names = users.map(|it| &it.name).chain(&self.agents.per_agent);
         self.unplanned.extend(names.cloned());
     }
 }
 
-fn uses(workload: &Workload, agent: &str) -> bool {
-    workload.tasks().any(|task| task.agent.id == agent)
+fn uses(workload: &Workload, agent: &AgentId) -> bool {
+    workload.tasks().any(|task| task.agent.id == *agent)
 }
 
 /// Returns whether a maintenance is about to begin or in progress.

@@ -146,7 +146,7 @@ impl Scheduler {
                 task_id: instance.task_id.clone(),
                 agent_id: instance.agent.id.clone(),
                 host: instance.agent.host.clone(),
-                state: state.name().to_owned(),
+                state: Some(state),
                 message: message.clone(),
                 time: turn.now,
                 version: instance.version,

@@ -4,6 +4,7 @@
 //! [`Scheduler::assign`] choose the agents, and reports each launch by [`Scheduler::adopt`].
 
 use messages::v1::Offer;
+use model::{AgentId, TaskId};
 
 use super::Scheduler;
 use crate::placement::{Candidates, Placing, Reputation};
@@ -33,7 +34,7 @@ impl Scheduler {
             else {
                 return false;
             };
-            let reputation = |_: &str| Reputation::default();
+            let reputation = |_: &AgentId| Reputation::default();
             let mut placing = Placing::new(workload, &demand.revision, |_| false, &reputation);
             // Nobody reads which resource is lacking.
             let launch = |index| take(name, index).then_some(()).ok_or(Shortage::Cpus);
@@ -69,7 +70,7 @@ impl Scheduler {
     }
 
     /// Drops a task as if it had never been launched. That is no failure, and its run stays due.
-    pub fn forget(&mut self, task_id: &str) {
+    pub fn forget(&mut self, task_id: &TaskId) {
         if let Some(entry) = self.tasks.remove(task_id)
             && let Some(workload) = self.edit(&entry.workload)
         {

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use imbl::OrdMap;
+use model::AgentId;
 
 use crate::placement::Reputation;
 use crate::{Name, Timestamp, Version};
@@ -15,9 +16,9 @@ const FAILURE_MEMORY: Duration = Duration::from_secs(600);
 #[derive(Debug, Clone, Default)]
 pub(super) struct Failures {
     /// The failures of each workload's latest failing configuration, by workload and agent.
-    of_workloads: OrdMap<(Name, String), Streak>,
+    of_workloads: OrdMap<(Name, AgentId), Streak>,
     /// Time of the latest task of any workload that could not start, by agent.
-    of_launches: OrdMap<String, Timestamp>,
+    of_launches: OrdMap<AgentId, Timestamp>,
 }
 
 /// Consecutive failures of a workload on an agent.
@@ -35,11 +36,11 @@ impl Failures {
     pub(super) fn add(
         &mut self,
         (name, config): (&Name, Version),
-        agent: &str,
+        agent: &AgentId,
         has_started: bool,
         now: Timestamp,
     ) -> bool {
-        let key = (name.clone(), agent.to_owned());
+        let key = (name.clone(), agent.clone());
         let before = self.of_workloads.get(&key).filter(|it| it.config == config);
         let (is_repeated, blamed) = (before.is_some(), before.map_or(0, |it| it.blamed));
         let streak = Streak {
@@ -49,25 +50,29 @@ impl Failures {
         };
         self.of_workloads.insert(key, streak);
         if !has_started {
-            self.of_launches.insert(agent.to_owned(), now);
+            self.of_launches.insert(agent.clone(), now);
         }
         is_repeated
     }
 
     /// Records that a task has started on an agent.
-    pub(super) fn started(&mut self, agent: &str) {
+    pub(super) fn started(&mut self, agent: &AgentId) {
         self.of_launches.remove(agent);
     }
 
     /// Records that a workload's task has worked on an agent.
-    pub(super) fn clear(&mut self, name: &Name, agent: &str) {
-        self.of_workloads.remove(&(name.clone(), agent.to_owned()));
+    pub(super) fn clear(&mut self, name: &Name, agent: &AgentId) {
+        self.of_workloads.remove(&(name.clone(), agent.clone()));
     }
 
-    pub(super) fn reputation(&self, (name, config): (&Name, Version), agent: &str) -> Reputation {
+    pub(super) fn reputation(
+        &self,
+        (name, config): (&Name, Version),
+        agent: &AgentId,
+    ) -> Reputation {
         let streak = match self.of_workloads.is_empty() {
             true => None,
-            false => self.of_workloads.get(&(name.clone(), agent.to_owned())),
+            false => self.of_workloads.get(&(name.clone(), agent.clone())),
         };
         Reputation {
             failures: streak

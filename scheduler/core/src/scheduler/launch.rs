@@ -26,20 +26,20 @@ impl Scheduler {
         let launches = before.launches + 1;
         let container = |it: &PodContainer| ContainerTask {
             name: it.name.clone(),
-            task_id: format!("{}.{}.{launches}", before.id, it.name),
+            task_id: format!("{}.{}.{launches}", before.id, it.name).into(),
             since: turn.now,
             ..ContainerTask::default()
         };
         let containers = Vec::from_iter(revision.spec.task.containers().iter().map(container));
         let task_id = match (&run, containers.first()) {
-            (Some(run), _) => attempt_id(name, run),
+            (Some(run), _) => attempt_id(name, run).into(),
             (None, Some(first)) => first.task_id.clone(),
-            (None, None) => format!("{}._app.{launches}", before.id),
+            (None, None) => format!("{}._app.{launches}", before.id).into(),
         };
         let service = revision.spec.service();
         let instance = Instance {
             id: if run.is_some() {
-                task_id.clone()
+                task_id.as_str().into()
             } else {
                 before.id.clone()
             },
@@ -75,7 +75,7 @@ impl Scheduler {
             secrets: &self.state.secrets,
         };
         if revision.spec.is_pod() {
-            let framework_id = self.state.framework_id.clone();
+            let framework_id = self.state.framework_id.as_ref();
             let (own, containers) = (allotment.resources, allotment.containers);
             room.launch_group(task_group(&parts, framework_id, own, containers));
         } else {

@@ -33,7 +33,7 @@ use std::time::Duration;
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::{InverseOffer, Offer, OfferId, TaskStatus};
-use model::Role;
+use model::{AgentId, FrameworkId, Role, TaskId};
 use runtime_core::Env;
 
 pub use apply::MAX_REVISIONS;
@@ -45,7 +45,7 @@ use crate::plan::Launch;
 use crate::records::{self, Write};
 use crate::request::{Answer, Request};
 use crate::state::{Instance, Revision, State, Workload};
-use crate::{Name, Timestamp};
+use crate::{InstanceId, Name, Timestamp};
 
 /// The settings of the decision core.
 #[derive(Debug, Clone)]
@@ -66,7 +66,7 @@ pub enum Input {
     /// A user's request, with a number for its answer.
     Request(u64, Request),
     /// A master has accepted the framework under this ID.
-    Subscribed(String),
+    Subscribed(FrameworkId),
     /// The connection to the master is lost.
     Disconnected,
     /// The master has removed the framework, and ended all its tasks.
@@ -122,9 +122,9 @@ pub enum Effect {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskRef {
     /// The task's ID.
-    pub task_id: String,
+    pub task_id: TaskId,
     /// The agent's ID, if it is known.
-    pub agent_id: Option<String>,
+    pub agent_id: Option<AgentId>,
 }
 
 /// The decision core. All fields but `state` are rebuilt after a failover.
@@ -142,9 +142,9 @@ pub struct Scheduler {
     /// The launches that wait only for offers.
     demands: BTreeMap<Name, Demand>,
     /// The tasks that have not ended, by their IDs.
-    tasks: BTreeMap<String, TaskEntry>,
+    tasks: BTreeMap<TaskId, TaskEntry>,
     /// The IDs of those that the master has not reported since the latest outage.
-    unconfirmed: BTreeSet<String>,
+    unconfirmed: BTreeSet<TaskId>,
     /// The jobs that have, or once had, a job as their parent.
     children: BTreeMap<Name, BTreeSet<Name>>,
     /// The service that has each service port.
@@ -176,7 +176,7 @@ struct Demand {
 #[derive(Debug, Clone)]
 struct TaskEntry {
     workload: Name,
-    instance: String,
+    instance: InstanceId,
     /// Time of the latest launch, kill or question about it. Any of these may be lost.
     last_call: Timestamp,
     /// The UUID of its latest update with the result of a health check. Updates are repeated.
@@ -188,7 +188,7 @@ enum Timer {
     Plan(Name),
     Probe(CheckId),
     /// Ends the drain of the agent with this ID.
-    Drain(String, drains::DrainCause),
+    Drain(AgentId, drains::DrainCause),
     /// Has declined offers made again.
     Revive,
     /// Asks for the status of all tasks, in case an update was lost.
@@ -324,7 +324,7 @@ impl Scheduler {
         }
     }
 
-    fn subscribed(&mut self, id: String, now: Timestamp) {
+    fn subscribed(&mut self, id: FrameworkId, now: Timestamp) {
         self.state.framework_id = Some(id);
         self.is_subscribed = true;
         self.offers.revive();
@@ -357,7 +357,7 @@ impl Scheduler {
     }
 
     /// Returns the workload and instance of a task that has not ended.
-    fn find_task(&self, task_id: &str) -> Option<(Arc<Workload>, Arc<Instance>)> {
+    fn find_task(&self, task_id: &TaskId) -> Option<(Arc<Workload>, Arc<Instance>)> {
         let entry = self.tasks.get(task_id)?;
         let workload = self.state.workloads.get(&entry.workload)?;
         let instance = workload.instances.get(&entry.instance)?;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1::Offer;
+use model::AgentId;
 
 use super::agents::KnownAgent;
 use super::{Demand, Effect, Scheduler, Timer, Turn};
@@ -13,7 +14,7 @@ use crate::placement::{Candidates, Placing, Rank, Room};
 use crate::plan::Launch;
 use crate::spec::Task;
 use crate::state::{Instance, Revision, Shortage, Workload};
-use crate::{Name, Timestamp};
+use crate::{InstanceId, Name, Timestamp};
 
 /// Time for which a launch waits for a better agent than the offered ones.
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(6);
@@ -46,7 +47,7 @@ struct Market {
     rooms: Vec<Room>,
     candidates: Candidates,
     /// The room of each agent, by its ID.
-    agents: BTreeMap<String, usize>,
+    agents: BTreeMap<AgentId, usize>,
 }
 
 impl Demand {
@@ -161,8 +162,8 @@ impl Scheduler {
         let (name, revision) = (&workload.name, Arc::clone(&demand.revision));
         let (task, is_patient) = (&revision.spec.task, demand.is_patient(turn.now));
         let failures = self.failures.clone();
-        let reputation = |agent: &str| failures.reputation((name, revision.config), agent);
-        let is_draining = |agent: &str| self.drains.contains(agent);
+        let reputation = |agent: &AgentId| failures.reputation((name, revision.config), agent);
+        let is_draining = |agent: &AgentId| self.drains.contains(agent);
         let mut placing = Placing::new(workload, &revision, is_draining, &reputation);
         let (mut left, mut free) = (Vec::new(), Vec::new());
         for launch in demand.launches.drain(..).rev() {
@@ -261,7 +262,7 @@ impl Scheduler {
         };
         match launches.pop() {
             Some(Launch::Run(number)) => instance.run = Some(number),
-            _ => instance.id = format!("{}.instance-{}", id_prefix(name), turn.env.uuid()),
+            _ => instance.id = format!("{}.instance-{}", id_prefix(name), turn.env.uuid()).into(),
         }
         self.launch(name, revision, &instance, allotment, room, turn);
         Ok(())
@@ -273,7 +274,7 @@ impl Scheduler {
         workload: &Workload,
         revision: &Revision,
         placing: &mut Placing<'_>,
-        id: &str,
+        id: &InstanceId,
         market: &mut Market,
         turn: &mut Turn<'_, '_>,
     ) -> bool {

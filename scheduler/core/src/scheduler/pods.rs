@@ -21,8 +21,8 @@ impl Scheduler {
         let mut instance = old.clone();
         let mut containers = instance.containers.iter_mut().enumerate();
         // Updates are repeated, also the last one.
-        let Some((index, container)) =
-            containers.find(|(_, it)| it.task_id == status.task_id.value && it.end.is_none())
+        let Some((index, container)) = containers
+            .find(|(_, it)| it.task_id.as_str() == status.task_id.value && it.end.is_none())
         else {
             return;
         };
@@ -36,7 +36,7 @@ impl Scheduler {
             (container.phase, container.since) = (phase, turn.now);
         }
         if has_ended(status) {
-            container.end = Some(status.state().as_str_name().to_owned());
+            container.end = Some(status.state());
             container.message = message_of(status);
         }
         if instance.goal == Goal::Run && was_unhealthy(status) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use messages::v1::TaskStatus;
 use messages::v1::task_status::Reason;
+use model::TaskId;
 
 use super::updates::message_of;
 use super::{Effect, Scheduler, Timer, Turn};
@@ -21,7 +22,7 @@ const STARTUP_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CheckId {
     /// The task's ID.
-    pub task_id: String,
+    pub task_id: TaskId,
     /// The check in the task's definition.
     pub check: CheckRef,
 }
@@ -140,7 +141,7 @@ impl Scheduler {
         status: &TaskStatus,
         turn: &mut Turn<'_, '_>,
     ) {
-        let task_id = &status.task_id.value;
+        let task_id = &TaskId::from(&status.task_id);
         let Some(((index, is_healthy), entry)) =
             check.zip(status.healthy).zip(self.tasks.get_mut(task_id))
         else {
@@ -160,7 +161,7 @@ impl Scheduler {
     /// Records the result of a health check. The plan decides what follows from it.
     fn record_health(
         &mut self,
-        task_id: &str,
+        task_id: &TaskId,
         index: usize,
         failure: Option<String>,
         is_new: bool,

@@ -12,7 +12,7 @@ use crate::plan::{Plan, Progress, Situation, plan};
 use crate::state::{
     ContainerTask, Goal, Instance, Obstacle, Phase, Revision, Stage, Waiting, Workload,
 };
-use crate::{Name, Timestamp};
+use crate::{InstanceId, Name, Timestamp};
 
 /// Interval at which a kill is repeated, or the master is asked about a task whose state is in doubt.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(10);
@@ -102,7 +102,7 @@ impl Scheduler {
 
     /// Stops and gives up the tasks that a plan names.
     fn end_tasks(&mut self, workload: &Workload, plan: &Plan, turn: &mut Turn<'_, '_>) {
-        let instance = |id: &String| workload.instances.get(id);
+        let instance = |id: &InstanceId| workload.instances.get(id);
         for instance in plan.stop.iter().filter_map(instance) {
             let delay = handover(workload, instance);
             self.stop(workload, instance, Goal::Stop, delay, turn);

@@ -119,10 +119,10 @@ impl Scheduler {
             let instance = workload
                 .instances
                 .get(own)
-                .filter(|it| own == id || it.task_id == id)?;
+                .filter(|it| own == id || it.task_id.as_str() == id)?;
             Some((Arc::clone(workload), Arc::clone(instance)))
         };
-        self.find_task(id)
+        self.find_task(&id.into())
             .or_else(|| self.state.workloads.values().find_map(within))
     }
 

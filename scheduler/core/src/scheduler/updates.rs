@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use messages::v1::{TaskState, TaskStatus};
 use model::task_state::TaskStateExt as _;
+use model::{AgentId, TaskId};
 
 use super::ends::Ending;
 use super::{Effect, Scheduler, TaskRef, Timer, Turn};
@@ -19,12 +20,12 @@ const MAX_MESSAGE_BYTES: usize = 1000;
 
 impl Scheduler {
     pub(super) fn update(&mut self, mut status: Box<TaskStatus>, turn: &mut Turn<'_, '_>) {
-        let task = self.find_task(&status.task_id.value);
+        let task_id = TaskId::from(&status.task_id);
+        let agent_id = status.agent_id.as_ref().map(AgentId::from);
+        let task = self.find_task(&task_id);
         if let Some((workload, instance)) = &task {
             // Only the master's own updates, which have no UUID, are certain to be the latest.
-            if (status.uuid.is_none() || has_ended(&status))
-                && self.unconfirmed.remove(&status.task_id.value)
-            {
+            if (status.uuid.is_none() || has_ended(&status)) && self.unconfirmed.remove(&task_id) {
                 self.unplanned.insert(workload.name.clone());
             }
             // The master has forgotten the agent, which may still run the task.
@@ -54,19 +55,19 @@ impl Scheduler {
                 && !matches!(state, TaskState::TaskKilling | TaskState::TaskUnreachable) =>
             {
                 turn.effects.push(Effect::Kill(TaskRef {
-                    task_id: status.task_id.value.clone(),
-                    agent_id: status.agent_id.as_ref().map(|id| id.value.clone()),
+                    task_id,
+                    agent_id: agent_id.clone(),
                 }));
             }
             None => {}
         }
         if let (TaskState::TaskUnreachable | TaskState::TaskGoneByOperator, Some(agent)) =
-            (state, &status.agent_id)
+            (state, &agent_id)
         {
-            self.agent_lost(&agent.value);
+            self.agent_lost(agent);
         }
-        if let (TaskState::TaskGoneByOperator, Some(agent)) = (state, &status.agent_id) {
-            self.agent_gone(&agent.value, turn.now);
+        if let (TaskState::TaskGoneByOperator, Some(agent)) = (state, &agent_id) {
+            self.agent_gone(agent, turn.now);
         }
         if status.uuid.is_some() {
             turn.effects.push(Effect::Acknowledge(status));

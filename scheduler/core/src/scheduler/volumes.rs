@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1::TaskState;
+use model::AgentId;
 use model::resources::Resource;
 
 use super::agents::Presence;
@@ -18,7 +19,7 @@ use crate::plan::{Launch, Plan};
 use crate::request::Refusal;
 use crate::spec::{Resources, Service};
 use crate::state::{Agent, DiscardedVolume, Goal, Instance, Obstacle, Phase, Workload};
-use crate::{Name, Timestamp};
+use crate::{Name, Timestamp, VolumeId};
 
 /// Time for which a destroyed volume must stay away. The master shows the result of an operation
 /// before the agent has heard of it, and corrects that when the agent returns or is unreachable.
@@ -39,9 +40,9 @@ pub(super) struct Volumes {
     /// The services for which more is reserved than their tasks use.
     oversized: BTreeSet<Name>,
     /// The discarded volumes that are yet to be offered.
-    sought: BTreeSet<String>,
+    sought: BTreeSet<VolumeId>,
     /// The agents that the master has called gone since the latest list.
-    gone: BTreeSet<String>,
+    gone: BTreeSet<AgentId>,
 }
 
 impl Volumes {
@@ -114,18 +115,22 @@ impl Scheduler {
     pub(super) fn lacks_volumes(&self, instance: &Instance) -> bool {
         let agent = self.agents.active(&instance.agent.id);
         let resources = agent.and_then(|it| it.resources.as_ref());
-        let lacks = |id: &String| {
-            resources.is_some_and(|it| !it.total.iter().any(|it| it.persistence_id() == Some(id)))
+        let lacks = |id: &VolumeId| {
+            resources.is_some_and(|it| {
+                !it.total
+                    .iter()
+                    .any(|it| it.persistence_id() == Some(id.as_str()))
+            })
         };
         self.agents.listed > instance.staged && instance.volumes.values().any(lacks)
     }
 
     /// Records that the master has called an agent gone. The next list tells whether its volumes have
     /// a new one.
-    pub(super) fn agent_gone(&mut self, agent: &str, now: Timestamp) {
+    pub(super) fn agent_gone(&mut self, agent: &AgentId, now: Timestamp) {
         let mut waiting = self.unused_volumes();
-        waiting.retain(|(_, it)| it.agent.id == agent && !it.is_abandoned);
-        if !waiting.is_empty() && self.volumes.gone.insert(agent.to_owned()) {
+        waiting.retain(|(_, it)| it.agent.id == *agent && !it.is_abandoned);
+        if !waiting.is_empty() && self.volumes.gone.insert(agent.clone()) {
             self.agents.next_list = now;
         }
     }
@@ -177,7 +182,7 @@ impl Scheduler {
             }
         }
         for room in rooms.iter_mut() {
-            for id in BTreeSet::from_iter(room.bound().filter_map(volume_of).map(str::to_owned)) {
+            for id in BTreeSet::from_iter(room.bound().filter_map(volume_of).map(VolumeId::from)) {
                 if let Some(volume) = self.state.discarded_volumes.get_mut(&id) {
                     room.destroy(&id);
                     (volume.since, volume.is_requested) = (turn.now, true);
@@ -227,7 +232,7 @@ impl Scheduler {
                 let agent = self.agents.known.get(&instance.agent.id);
                 let disk = |resource: &Resource| {
                     let mut ids = instance.volumes.values();
-                    let id = ids.find(|id| resource.persistence_id() == Some(id))?;
+                    let id = ids.find(|id| resource.persistence_id() == Some(id.as_str()))?;
                     Some((id.clone(), disk_of(&resource.to_proto())?))
                 };
                 let total = agent.into_iter().flat_map(|it| it.total());
@@ -248,11 +253,11 @@ impl Scheduler {
             Some(waiting_instances(workload, &demand.launches))
         });
         let agents = BTreeSet::from_iter(waiting.flatten().map(|it| &it.agent.id));
-        let is_missing = |id: &&String| {
+        let is_missing = |id: &&AgentId| {
             self.agents.is_listed != Some(true) || !self.agents.known.contains_key(*id)
         };
-        let question = |id: &String| TaskRef {
-            task_id: format!("agent.{id}"),
+        let question = |id: &AgentId| TaskRef {
+            task_id: format!("agent.{id}").into(),
             agent_id: Some(id.clone()),
         };
         let questions = Vec::from_iter(agents.into_iter().filter(is_missing).map(question));
@@ -273,7 +278,7 @@ impl Scheduler {
                 continue;
             }
             self.volumes.sought.remove(&id);
-            let is_present = match volume.agent.is_empty() {
+            let is_present = match volume.agent.as_str().is_empty() {
                 true => agents.iter().any(|it| it.host == volume.host),
                 false => ids.contains(&volume.agent),
             };
@@ -288,7 +293,7 @@ impl Scheduler {
         }
     }
 
-    fn seek_volume(&mut self, id: String) {
+    fn seek_volume(&mut self, id: VolumeId) {
         if self.volumes.sought.insert(id) {
             self.offers.revive();
         }
@@ -389,7 +394,7 @@ impl Scheduler {
     /// Has the volumes of the instance with this volume destroyed, unless it runs.
     pub(super) fn destroy_volume(
         &mut self,
-        id: &str,
+        id: &VolumeId,
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Refusal> {
         let owner = self.state.workloads.values().find_map(|workload| {
@@ -397,7 +402,7 @@ impl Scheduler {
             let instance = holders.find(|it| it.volumes.values().any(|own| own == id))?;
             Some((Arc::clone(workload), instance.clone()))
         });
-        let (workload, instance) = owner.ok_or_else(|| Refusal::UnknownVolume(id.to_owned()))?;
+        let (workload, instance) = owner.ok_or_else(|| Refusal::UnknownVolume(id.clone()))?;
         if workload.uses_volumes_of(&instance) {
             let name = &workload.name;
             let message = format!("'{name}' uses this volume: `mesos scale {name} 0` stops it");

@@ -2,10 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Name, Timestamp, Version};
-
-/// The ID of a deployment, a UUID.
-pub type DeploymentId = String;
+use crate::{DeploymentId, Name, Timestamp, Version};
 
 /// A change of services. It locks them until it ends.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

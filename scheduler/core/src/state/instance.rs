@@ -4,20 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use messages::v1::TaskState;
+use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use crate::spec::Resources;
-use crate::{Timestamp, Version};
+use crate::{InstanceId, Timestamp, Version, VolumeId};
 
 /// A task of a workload. An instance with persistent volumes outlives its tasks; any other has
 /// exactly one.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Instance {
-    /// Its ID: `shop_web.instance-UUID`, or the task's ID for a job.
-    pub id: String,
+    /// Its ID.
+    pub id: InstanceId,
     /// The ID of its latest task: `shop_web.instance-UUID._app.1`, or `ct:DUE:ATTEMPT:NAME:N`.
-    pub task_id: String,
+    pub task_id: TaskId,
     /// Number of tasks that it has had.
     pub launches: u32,
     /// The version that its task runs.
@@ -31,10 +32,10 @@ pub struct Instance {
     /// The IP addresses of its container.
     pub addresses: Vec<String>,
     /// The persistence ID of each persistent volume, by its path.
-    pub volumes: BTreeMap<String, String>,
+    pub volumes: BTreeMap<String, VolumeId>,
     /// The disk of each persistent volume, by its ID. Earlier releases did not store them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub disks: BTreeMap<String, Disk>,
+    pub disks: BTreeMap<VolumeId, Disk>,
     /// The resources that are reserved for it beside its volumes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reserved: Option<Resources>,
@@ -87,13 +88,13 @@ pub struct ContainerTask {
     /// The container's name.
     pub name: String,
     /// The task's ID: `shop_web.instance-UUID.NAME.1`.
-    pub task_id: String,
+    pub task_id: TaskId,
     /// Its state as Mesos has reported it. [`Phase::Idle`] once it has ended.
     pub phase: Phase,
     /// Time when it entered that state.
     pub since: Timestamp,
-    /// Its last state, such as `TASK_FAILED`, once it has ended.
-    pub end: Option<String>,
+    /// Its last state, once it has ended.
+    pub end: Option<TaskState>,
     /// The reason of its end.
     pub message: String,
 }
@@ -101,8 +102,7 @@ pub struct ContainerTask {
 impl ContainerTask {
     /// Returns its state in Mesos' terms.
     pub fn task_state(&self) -> TaskState {
-        let end = self.end.as_deref().and_then(TaskState::from_str_name);
-        end.unwrap_or(self.phase.task_state())
+        self.end.unwrap_or(self.phase.task_state())
     }
 
     /// Returns whether it has ended in a way that ends its whole instance.
@@ -116,7 +116,7 @@ impl ContainerTask {
 #[serde(default)]
 pub struct Agent {
     /// Its ID.
-    pub id: String,
+    pub id: AgentId,
     /// Its host name.
     pub host: String,
     /// Its attributes as text, with `@region` and `@zone` if it has a domain.
@@ -178,7 +178,7 @@ pub struct Health {
 
 impl Instance {
     /// Iterates over the IDs of its latest tasks: one, or one for each container of a pod.
-    pub fn task_ids(&self) -> impl Iterator<Item = &String> {
+    pub fn task_ids(&self) -> impl Iterator<Item = &TaskId> {
         let single = self.containers.is_empty().then_some(&self.task_id);
         let containers = self.containers.iter().map(|it| &it.task_id);
         single.into_iter().chain(containers)

@@ -9,22 +9,24 @@ use std::fmt;
 use std::sync::Arc;
 
 use imbl::{OrdMap, Vector};
+use model::{AgentId, FrameworkId};
 use serde::{Deserialize, Serialize};
 
-pub use deployment::{Action, ActionKind, Deployment, DeploymentId, Outcome};
+pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use workload::{
     Counts, Delay, Failure, Obstacle, Revision, Shortage, Stage, Waiting, Workload,
 };
 
-use crate::{Name, Timestamp, Version};
+pub use crate::DeploymentId;
+use crate::{Name, Timestamp, Version, VolumeId};
 
 /// Everything that the scheduler knows.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct State {
     /// The framework's ID, once a master has accepted it.
-    pub framework_id: Option<String>,
+    pub framework_id: Option<FrameworkId>,
     /// The version of the latest change.
     pub version: Version,
     /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].
@@ -38,7 +40,7 @@ pub struct State {
     /// The secrets. Only this crate can read their values.
     pub secrets: OrdMap<Name, Secret>,
     /// The persistent volumes that are yet to be destroyed, by their IDs.
-    pub discarded_volumes: OrdMap<String, DiscardedVolume>,
+    pub discarded_volumes: OrdMap<VolumeId, DiscardedVolume>,
 }
 
 /// A persistent volume whose instance was wiped. No other volume is ever destroyed.
@@ -48,7 +50,7 @@ pub struct DiscardedVolume {
     pub host: String,
     /// The ID of the agent that had it last. Empty if an earlier release has discarded it.
     #[serde(default)]
-    pub agent: String,
+    pub agent: AgentId,
     /// Time when it was discarded, or was last seen on its agent.
     pub since: Timestamp,
     /// Whether the master was asked to destroy it.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use model::TaskId;
 use serde::{Deserialize, Serialize};
 
 use crate::{Name, Timestamp};
@@ -68,7 +69,7 @@ pub struct FinishedRun {
     /// Number of attempts.
     pub attempts: u32,
     /// The task of its last attempt.
-    pub task_id: Option<String>,
+    pub task_id: Option<TaskId>,
     /// The host of its last attempt.
     pub host: Option<String>,
     /// The outcome.

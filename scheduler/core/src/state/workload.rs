@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use messages::v1::TaskState;
+use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use super::{DeploymentId, Instance, Phase, Runs};
 use crate::spec::{Count, Service, Spec};
-use crate::{Name, Timestamp, Version};
+use crate::{InstanceId, Name, Timestamp, Version};
 
 /// A service or a job.
 #[derive(Debug, Clone, PartialEq)]
@@ -20,10 +22,10 @@ pub struct Workload {
     /// The latest versions, including the current one and all that have instances.
     pub revisions: OrdMap<Version, Arc<Revision>>,
     /// Its instances by their IDs. Those of a job are the attempts in progress.
-    pub instances: OrdMap<String, Arc<Instance>>,
+    pub instances: OrdMap<InstanceId, Arc<Instance>>,
     /// The instances that keep their volumes and don't run, because fewer are wanted. The last one
     /// starts first.
-    pub spares: Vec<String>,
+    pub spares: Vec<InstanceId>,
     /// Whether it was removed. It stays until its tasks have ended and its volumes are destroyed.
     pub is_removed: bool,
     /// The deployment that locks it.
@@ -108,19 +110,39 @@ pub struct Delay {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
     /// The Mesos task.
-    pub task_id: String,
+    pub task_id: TaskId,
     /// ID of its agent.
-    pub agent_id: String,
+    pub agent_id: AgentId,
     /// Host name of its agent.
     pub host: String,
-    /// Its last state, such as `TASK_FAILED`.
-    pub state: String,
+    /// Its last state. The first state file of `mesos services` did not have it.
+    #[serde(with = "state_name")]
+    pub state: Option<TaskState>,
     /// The reason.
     pub message: String,
     /// Time of the end.
     pub time: Timestamp,
     /// The version that it ran.
     pub version: Version,
+}
+
+/// Stores a state by its name, and an unknown one as an empty text.
+mod state_name {
+    use messages::v1::TaskState;
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(
+        state: &Option<TaskState>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(state.map_or("", |state| state.as_str_name()))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<TaskState>, D::Error> {
+        String::deserialize(deserializer).map(|name| TaskState::from_str_name(&name))
+    }
 }
 
 /// Launches that have not happened yet.

@@ -139,7 +139,7 @@ impl Cluster {
             is_silent: false,
             loses_calls: false,
             executors: BTreeMap::new(),
-            inputs: VecDeque::from([Input::Subscribed("F".to_owned())]),
+            inputs: VecDeque::from([Input::Subscribed("F".into())]),
             zones: BTreeMap::new(),
             away: BTreeSet::new(),
             unreachable: BTreeSet::new(),
@@ -321,7 +321,7 @@ impl Cluster {
             .for_each(|it| it.apply_to(&mut self.records));
         if self.fails_over {
             self.scheduler = scheduler(&self.records, self.now);
-            self.inputs.push_back(Input::Subscribed("F".to_owned()));
+            self.inputs.push_back(Input::Subscribed("F".into()));
         }
         effects.into_iter().for_each(|it| self.carry_out(it));
         if self.fails_over {
@@ -333,7 +333,7 @@ impl Cluster {
     pub(crate) fn restart_after(&mut self, outage: Duration) {
         self.now = self.now + outage;
         self.scheduler = scheduler(&self.records, self.now);
-        self.inputs = VecDeque::from([Input::Subscribed("F".to_owned())]);
+        self.inputs = VecDeque::from([Input::Subscribed("F".into())]);
         self.answer_for_all();
     }
 
@@ -346,7 +346,7 @@ impl Cluster {
         let is_answer = |it: &TaskStatus| it.reason() == Reason::Reconciliation;
         (self.inputs).retain(|it| !matches!(it, Input::Update(it) if is_answer(it)));
         for task in self.scheduler.tasks() {
-            self.answer_for(&task.task_id, &task.agent_id.unwrap());
+            self.answer_for(task.task_id.as_str(), task.agent_id.unwrap().as_str());
         }
     }
 
@@ -434,12 +434,16 @@ impl Cluster {
             }
             Effect::Reconcile(tasks) => {
                 for task in tasks {
-                    self.answer_for(&task.task_id, &task.agent_id.unwrap());
+                    self.answer_for(task.task_id.as_str(), task.agent_id.unwrap().as_str());
                 }
             }
-            Effect::Kill(task) if !task.agent_id.as_ref().is_none_or(|it| self.is_present(it)) => {}
+            Effect::Kill(task)
+                if !task
+                    .agent_id
+                    .as_ref()
+                    .is_none_or(|it| self.is_present(it.as_str())) => {}
             Effect::Suppress => self.wants_offers = false,
-            Effect::Kill(task) => self.end(&task.task_id, TaskState::TaskKilled),
+            Effect::Kill(task) => self.end(task.task_id.as_str(), TaskState::TaskKilled),
             Effect::ListAgents => {
                 let agent = |id: &String| get_agents::Agent {
                     agent_info: AgentInfo {
@@ -469,9 +473,9 @@ impl Cluster {
             Effect::Probe(check, _) => {
                 let is_well = self
                     .running
-                    .get(&check.task_id)
+                    .get(check.task_id.as_str())
                     .is_some_and(|it| command(it) != "sick")
-                    && !self.sick.contains(&check.task_id);
+                    && !self.sick.contains(check.task_id.as_str());
                 self.inputs.push_back(Input::Probed(
                     check,
                     Ok(Some(if is_well { 200 } else { 500 })),

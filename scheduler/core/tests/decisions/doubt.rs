@@ -229,7 +229,7 @@ fn only_its_agent_can_prove_that_a_launch_was_no_attempt() {
 
         lose_launch(cluster);
         let lost = cluster.scheduler.tasks().remove(0);
-        cluster.report(&lost.task_id, TaskState::TaskUnknown);
+        cluster.report(lost.task_id.as_str(), TaskState::TaskUnknown);
         cluster.pass(30);
         assert_eq!(
             (results(cluster), cluster.launched.len()),
@@ -293,7 +293,7 @@ fn time_without_a_master_fails_no_rollout() {
     cluster.feed(Input::Disconnected);
     cluster.pass(700);
     cluster.add_agent();
-    cluster.feed(Input::Subscribed("F".to_owned()));
+    cluster.feed(Input::Subscribed("F".into()));
     assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
 }
 
@@ -313,7 +313,7 @@ fn an_agent_that_has_not_returned_is_no_proof_that_a_version_fits() {
 fn a_singleton_leaves_a_drained_agent_only_when_another_has_room() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(put("lock", singleton("one")));
-    cluster.request(Request::Evacuate("a0".to_owned())).unwrap();
+    cluster.request(Request::Evacuate("a0".into())).unwrap();
     cluster.pass(20);
     assert_eq!(cluster.agents(), ["a0"]);
     cluster.add_agent();

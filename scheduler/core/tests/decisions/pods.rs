@@ -72,10 +72,10 @@ fn a_finished_container_leaves_the_others_running_and_a_failed_one_does_not() {
         assert!(!cluster.running.contains_key(&main));
         assert_eq!((cluster.launched.len(), cluster.running.len()), (6, 2));
         let failure = cluster.workload("web").last_failure.clone().unwrap();
-        assert_eq!(failure.task_id, side);
+        assert_eq!(failure.task_id.as_str(), side);
         assert_eq!(
-            (&*failure.state, &*failure.message),
-            ("TASK_FAILED", "c2: ")
+            (failure.state, &*failure.message),
+            (Some(TaskState::TaskFailed), "c2: ")
         );
     });
 }

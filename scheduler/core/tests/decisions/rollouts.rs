@@ -283,7 +283,7 @@ fn a_drained_agents_instances_are_replaced_before_they_are_stopped() {
         "web",
         service("one", 4, |it| it.rollout.min_healthy = 0.0),
     ));
-    cluster.request(Request::Evacuate("a0".to_owned())).unwrap();
+    cluster.request(Request::Evacuate("a0".into())).unwrap();
     for _ in 0..40 {
         cluster.step();
         assert!(cluster.running.len() >= 4);
@@ -369,10 +369,10 @@ fn nothing_starts_that_waited_for_a_failed_or_replaced_change() {
 fn the_end_of_an_evacuation_frees_the_agent_at_once() {
     let mut cluster = Cluster::new(2);
     cluster.deploy(put("web", service("one", 2, |_| {})));
-    cluster.request(Request::Evacuate("a0".to_owned())).unwrap();
+    cluster.request(Request::Evacuate("a0".into())).unwrap();
     cluster.pass(5);
     cluster
-        .request(Request::EndEvacuation("a0".to_owned()))
+        .request(Request::EndEvacuation("a0".into()))
         .unwrap();
     cluster.deploy(Change::Scale(name("web"), 3));
     assert_eq!(cluster.agents(), ["a0", "a1", "a1"]);

@@ -67,7 +67,9 @@ fn a_drained_instance_is_replaced_in_its_zone() {
     let mut cluster = zoned("xyyx");
     cluster.deploy(put("web", spread(2, None)));
     let agent = cluster.agents()[0].to_owned();
-    cluster.request(Request::Evacuate(agent.clone())).unwrap();
+    cluster
+        .request(Request::Evacuate(agent.as_str().into()))
+        .unwrap();
     cluster.pass(10);
     assert!(cluster.tasks_on(&agent).is_empty());
     assert_eq!(zones(&cluster), "xy");

@@ -116,7 +116,7 @@ fn a_retired_service_leaves_its_volumes_until_they_are_destroyed() {
     with_and_without_failovers(1, |cluster| {
         cluster.deploy(put("db", database("one", 1)));
         let volumes = cluster.volumes();
-        let destroy = Request::DestroyVolume(volumes[0].clone());
+        let destroy = Request::DestroyVolume(volumes[0].as_str().into());
         assert!(cluster.request(destroy.clone()).is_err(), "it is in use");
         cluster.deploy(Change::Retire(name("db")));
         cluster.pass(10);

@@ -173,7 +173,7 @@ pub fn pod_status(workload: &Workload, now: Timestamp) -> Value {
     let changes = workload.tasks().map(changed).chain(ended.map(|it| it.time));
     let history = ended.map(|it| {
         // A container's task ID ends with its name and the number of the launch.
-        let instance = it.task_id.rsplitn(3, '.').last();
+        let instance = it.task_id.as_str().rsplitn(3, '.').last();
         json!({"instanceID": instance, "terminatedAt": it.time.to_string(), "message": it.message})
     });
     let instances = workload

@@ -1,5 +1,6 @@
 //! The progress of moving instances off an agent.
 
+use model::{AgentId, FrameworkId};
 use scheduler_core::Timestamp;
 use scheduler_core::spec::Count;
 use scheduler_core::state::{Phase, State};
@@ -12,7 +13,7 @@ use super::Status;
 #[serde(default)]
 pub struct Evacuation {
     /// The scheduler's framework ID.
-    pub framework_id: Option<String>,
+    pub framework_id: Option<FrameworkId>,
     /// Number of tasks of services that are yet to be replaced or to end.
     pub left: usize,
     /// The name and summary of each of those services.
@@ -25,13 +26,13 @@ pub struct Evacuation {
 
 impl Evacuation {
     /// Describes the tasks on the agent with this ID. Those of per-agent services just end with it.
-    pub fn new(state: &State, agent: &str, now: Timestamp) -> Self {
+    pub fn new(state: &State, agent: &AgentId, now: Timestamp) -> Self {
         let mut evacuation = Self {
             framework_id: state.framework_id.clone(),
             ..Self::default()
         };
         for (name, workload) in &state.workloads {
-            let tasks = workload.tasks().filter(|it| it.agent.id == agent);
+            let tasks = workload.tasks().filter(|it| it.agent.id == *agent);
             let tasks = Vec::from_iter(tasks.filter(|it| it.phase != Phase::Unreachable));
             match workload.spec().service() {
                 _ if tasks.is_empty() => {}

@@ -1,17 +1,19 @@
 //! The summary of a persistent volume.
 
+use model::AgentId;
 use scheduler_core::state::{Instance, Workload};
+use scheduler_core::{InstanceId, VolumeId};
 use serde::{Deserialize, Serialize};
 
 /// A persistent volume of a service, or one that a removed service has left.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct VolumeStatus {
     /// Its ID.
-    pub id: String,
+    pub id: VolumeId,
     /// The service that it belongs to.
     pub service: String,
     /// The ID of its instance. The volumes of an instance are destroyed together.
-    pub instance: String,
+    pub instance: InstanceId,
     /// Its path in the task's sandbox.
     pub path: String,
     /// Its size.
@@ -19,7 +21,7 @@ pub struct VolumeStatus {
     /// The host name of its agent.
     pub host: String,
     /// The ID of its agent.
-    pub agent_id: String,
+    pub agent_id: AgentId,
     /// Its folder on the agent. A relative one is in the agent's `--work_dir`. `None` for a
     /// volume of an earlier release until the master has listed it.
     pub folder: Option<String>,
