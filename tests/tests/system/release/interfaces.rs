@@ -1,22 +1,20 @@
-//! The flags, routes, metrics and Rust paths of the release.
+//! The flags, routes and metrics of the releases.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-use tests::cluster::{Cluster, endpoints};
+use tests::cluster::{Cluster, address, endpoints};
 use tests::http;
 use tests::process::{EVENT_TIMEOUT, Process, program};
 use tests::scheduler::{Scheduler, framework_info};
 
-use super::{fixture, fixture_text};
+use super::lines_of_releases;
 
 /// Asserts that each line of a fixture passes a check.
 fn assert_all(name: &str, mut is_present: impl FnMut(&str) -> bool) {
-    let text = fixture_text(name);
-    let missing: Vec<_> = text.lines().filter(|line| !is_present(line)).collect();
+    let mut missing = lines_of_releases(name);
+    missing.retain(|line| !is_present(line));
     assert!(missing.is_empty(), "missing from {name}: {missing:#?}");
 }
 
@@ -52,7 +50,7 @@ fn accepts(command: &str, flag: &str) -> bool {
 }
 
 #[test]
-fn its_flags_are_still_there() {
+fn their_flags_are_still_there() {
     let mut known = BTreeMap::new();
     assert_all("flags.txt", |line| {
         let (command, flag) = line.split_once(" --").unwrap();
@@ -62,7 +60,7 @@ fn its_flags_are_still_there() {
 }
 
 #[test]
-fn its_routes_and_metrics_are_still_there() {
+fn their_routes_and_metrics_are_still_there() {
     let cluster = Cluster::start();
     // Some metrics exist only for a framework and its role.
     let mut scheduler = Scheduler::subscribe(cluster.address, &framework_info("name"));
@@ -72,7 +70,19 @@ fn its_routes_and_metrics_are_still_there() {
     while cluster.get("/metrics/snapshot")["allocator/mesos/roles/*/shares/dominant"].is_null() {
         assert!(Instant::now() < deadline, "the role has no metrics");
     }
-    for (daemon, address) in [("master", cluster.address), ("agent", cluster.agents[0].1)] {
+    let mut command = Command::new(program("mesos-scheduler"));
+    command
+        .args(["--ip=127.0.0.1", "--port=0"])
+        .arg(format!("--master={}", cluster.address));
+    let work_dir = cluster.folder.path().join("scheduler");
+    let process = Process::start(command.arg(format!("--work_dir={}", work_dir.display())));
+    process.wait_for_line("subscribed");
+    let daemons = [
+        ("master", cluster.address),
+        ("agent", cluster.agents[0].1),
+        ("scheduler", address(&process)),
+    ];
+    for (daemon, address) in daemons {
         let routes = endpoints(address, &[]);
         assert_all(&format!("{daemon}-routes.txt"), |route| {
             routes.iter().any(|it| it == route)
@@ -87,65 +97,4 @@ fn its_routes_and_metrics_are_still_there() {
     assert_all("framework-metrics.txt", |name| {
         metrics[format!("{prefix}/{name}")].is_number()
     });
-}
-
-/// Returns the crate `actors` that cargo has compiled last.
-fn compiled_kit(dependencies: &Path) -> PathBuf {
-    let files = fs::read_dir(dependencies).unwrap().map(Result::unwrap);
-    let kits = files.filter(|file| {
-        let name = file.file_name().into_string().unwrap();
-        name.starts_with("libactors-") && name.ends_with(".rlib")
-    });
-    let modified = |path: &Path| fs::metadata(path).unwrap().modified().unwrap();
-    // A later one may belong to the simulator, whose build runs beside this test.
-    let linked = modified(&std::env::current_exe().unwrap());
-    let kits = kits.filter(|file| modified(&file.path()) <= linked);
-    let newest = kits.max_by_key(|file| modified(&file.path()));
-    newest.expect("the crate actors is not built").path()
-}
-
-/// Compiles a fixture in `folder`, with `actors` as its only dependency. Cargo would build all
-/// dependencies again, so this calls the compiler itself.
-fn compile(name: &str, folder: &Path, flags: &[&str]) {
-    let source = folder.join(name);
-    fs::copy(fixture(name), &source).unwrap();
-    let test = std::env::current_exe().unwrap();
-    let dependencies = test.parent().unwrap();
-    let output = Command::new(Path::new(env!("CARGO")).with_file_name("rustc"))
-        .arg("--edition=2024")
-        .arg(format!(
-            "--extern=actors={}",
-            compiled_kit(dependencies).display()
-        ))
-        .arg(format!("-Ldependency={}", dependencies.display()))
-        .arg(format!("--out-dir={}", folder.display()))
-        .args(flags)
-        .arg(source)
-        .output()
-        .unwrap();
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
-}
-
-#[test]
-fn its_public_paths_still_compile() {
-    let folder = tempfile::tempdir().unwrap();
-    compile(
-        "paths.rs",
-        folder.path(),
-        &["--crate-type=lib", "--emit=metadata"],
-    );
-}
-
-#[test]
-fn its_example_framework_still_compiles_and_runs() {
-    let cluster = Cluster::start();
-    compile("example.rs", cluster.folder.path(), &["-Cstrip=symbols"]);
-    let mut example = Command::new(cluster.folder.path().join("example"));
-    let mut example = Process::start(example.args([&cluster.address.to_string(), "2", "true"]));
-    assert!(example.wait().success());
-    example.wait_for_lines(2, &["TASK_FINISHED"]);
 }

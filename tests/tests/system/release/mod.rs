@@ -2,6 +2,7 @@
 
 mod data;
 mod interfaces;
+mod libraries;
 mod scheduler_state;
 
 use std::fs::{self, File};
@@ -19,6 +20,15 @@ fn fixture(name: &str) -> PathBuf {
 
 fn fixture_text(name: &str) -> String {
     fs::read_to_string(fixture(name)).unwrap()
+}
+
+/// Returns the lines of a list. Each release has only those that it added.
+fn lines_of_releases(name: &str) -> Vec<String> {
+    let files = ["d97c432", "e09da0ff"].map(|release| fixture(&format!("../{release}/{name}")));
+    let texts = files.iter().filter_map(|it| fs::read_to_string(it).ok());
+    let lines = Vec::from_iter(String::from_iter(texts).lines().map(str::to_owned));
+    assert!(!lines.is_empty(), "no release has {name}");
+    lines
 }
 
 fn fixture_json(name: &str) -> Value {
