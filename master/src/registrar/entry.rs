@@ -4,7 +4,7 @@ use master_core::registry::{Operation, Registry};
 use messages::registry as proto;
 use serde::{Deserialize, Serialize};
 
-use super::log::LogError;
+use super::LogError;
 
 /// An entry, encoded as MessagePack with named fields.
 #[derive(Debug, Serialize, Deserialize)]

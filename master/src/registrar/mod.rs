@@ -1,16 +1,14 @@
 //! The registrar. It stores the registry as a log of operations and occasional snapshots, so that
 //! the cost of a write depends on the change and not on the size of the registry.
 
+mod apache;
 mod entry;
 mod export;
-mod log;
-mod memory_log;
+mod former_paths;
 pub mod messages;
-mod redb_log;
 #[cfg(test)]
 mod tests;
 mod writes;
-mod zookeeper;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,14 +21,24 @@ use runtime::units::DurationText;
 use runtime::{Actor, Context, Declaration, Pid};
 use tracing::{error, info};
 
+pub use daemon_log::{Log, LogError, MemoryLog, Pending, Position};
 pub use export::Export;
-pub use log::{Log, LogError, Pending, Position};
-pub use memory_log::MemoryLog;
-pub use redb_log::RedbLog;
-pub use zookeeper::{LeasedLog, RegistryCopier, RegistryCopy, ZooKeeperLog, restore};
+#[doc(hidden)]
+pub use former_paths::restore;
 
 use messages::{Applied, Apply, Failed, Recover, Recovered};
 use writes::Writes;
+
+/// The registry of a single master, in `<work_dir>/replicated_log/registry.redb`.
+pub type RedbLog = daemon_log::RedbLog<Export>;
+/// The registry of several masters, in ZooKeeper.
+pub type ZooKeeperLog = daemon_log::ZooKeeperLog<Export>;
+/// The registry of a master with `--zk` and `--registry=in_memory`.
+pub type LeasedLog = daemon_log::LeasedLog<Export>;
+/// A master's copy of the registry in ZooKeeper.
+pub type RegistryCopy = daemon_log::LocalCopy<Export>;
+/// The actor that keeps that copy up to date.
+pub type RegistryCopier = daemon_log::Copier<Export>;
 
 /// Time limits for reading and writing the registry.
 #[derive(Debug, Clone, Copy)]

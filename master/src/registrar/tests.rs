@@ -152,7 +152,7 @@ impl Setup {
 }
 
 /// Runs a test on virtual time.
-pub(super) fn simulate(test: impl Future<Output = ()> + 'static) {
+fn simulate(test: impl Future<Output = ()> + 'static) {
     let mut simulation = turmoil::Builder::new()
         .simulation_duration(2 * NO_LIMIT)
         .build();

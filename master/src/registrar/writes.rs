@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use daemon_log::Compaction;
 use master_core::registry::Operation;
 use runtime::{Context, Instant, Timer};
 use tokio::sync::oneshot;
@@ -15,14 +16,6 @@ use super::entry::Entry;
 use super::messages::{Applied, Apply};
 use super::{LogError, Position, Registrar, Stage};
 
-/// Maximum size of the operations since the last snapshot, as a multiple of its size. Beyond it a
-/// new snapshot is written, so that the log stays proportional to the registry.
-const MAX_OPERATIONS_PER_SNAPSHOT: usize = 2;
-/// Size in bytes that the operations must exceed in any case before a new snapshot is written.
-const MIN_OPERATIONS_SIZE: usize = 1 << 20;
-/// Maximum number of entries since the last snapshot. Beyond it a new one is written, so that a new
-/// leader soon has read the log.
-const MAX_ENTRIES: usize = 1000;
 /// Number of renewals during a lease.
 const RENEWALS_PER_LEASE: u32 = 4;
 
@@ -32,13 +25,7 @@ pub(super) struct Writes {
     current: Option<Write>,
     /// Ends the registrar's work at the end of the lease.
     lease_end: Option<Timer>,
-    /// Size in bytes of the operations since the last snapshot.
-    since_snapshot: usize,
-    /// Number of entries since the last snapshot.
-    entries: usize,
-    /// Size in bytes of the last snapshot. `None` until this leader has written one.
-    snapshot_size: Option<usize>,
-    is_compacting: bool,
+    compaction: Compaction,
 }
 
 struct Write {
@@ -103,8 +90,7 @@ impl Registrar {
             Ok(entry) => entry,
             Err(error) => return self.fail(&error.to_string(), context),
         };
-        self.writes.since_snapshot += entry.len();
-        self.writes.entries += 1;
+        self.writes.compaction.appended(entry.len());
         let position = self.log.append(entry);
         self.start(async { position.await.map(Some) }, purpose, context);
     }
@@ -200,21 +186,12 @@ impl Registrar {
     /// Starts a snapshot if the operations since the last one are many or large. `last` is the
     /// position of the last entry, and no write is under way.
     fn compact_if_due(&mut self, last: Position, context: &mut Context<'_, Self>) {
-        let writes = &mut self.writes;
-        let is_due = writes.snapshot_size.is_none_or(|size| {
-            writes.entries > MAX_ENTRIES
-                || writes.since_snapshot
-                    > MIN_OPERATIONS_SIZE.max(MAX_OPERATIONS_PER_SNAPSHOT * size)
-        });
         let Stage::Ready(registry) = &self.stage else {
             return;
         };
-        if !is_due || writes.is_compacting {
+        if !self.writes.compaction.begin_if_due() {
             return;
         }
-        writes.is_compacting = true;
-        writes.since_snapshot = 0;
-        writes.entries = 0;
         let registry = registry.clone();
         let (sender, snapshot) = oneshot::channel();
         context.node().run_blocking(move || {
@@ -230,8 +207,7 @@ impl Registrar {
         };
         context.run(compaction, |registrar, size, context| match size {
             Ok(size) => {
-                registrar.writes.is_compacting = false;
-                registrar.writes.snapshot_size = Some(size);
+                registrar.writes.compaction.finished(size);
                 registrar.show_size();
             }
             Err(error) => registrar.fail(&error, context),
@@ -240,9 +216,7 @@ impl Registrar {
 
     fn show_size(&self) {
         if let Some(figures) = &self.figures {
-            let snapshot = self.writes.snapshot_size.unwrap_or_default();
-            let size = snapshot + self.writes.since_snapshot;
-            figures.size.set(size as f64);
+            figures.size.set(self.writes.compaction.log_bytes() as f64);
         }
     }
 }

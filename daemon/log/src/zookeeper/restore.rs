@@ -1,4 +1,4 @@
-//! Writes an exported registry to ZooKeeper.
+//! Writes exported contents to ZooKeeper.
 
 use daemon::flags::ZkUrl;
 use zookeeper::{Version, ZooKeeper};
@@ -6,60 +6,73 @@ use zookeeper::{Version, ZooKeeper};
 use super::entries::compress;
 use super::head::{Head, LOST, RESTORING};
 use super::nodes::Nodes;
-use crate::registrar::entry::Entry;
-use crate::registrar::{Export, LogError};
+use crate::{Contents, LogError, Stamp, Subject};
 
-/// Writes a registry to the cluster at `url`. Replaces an existing one only with `force`, and only
-/// while no master is elected.
+/// Writes contents for the daemons with `--zk=url`. Replaces existing ones only with `force`, and only
+/// while no daemon is elected.
 ///
 /// # Errors
 ///
-/// If the registry must not be replaced, or if a request fails. After an interruption, no master
-/// leads until a registry is restored.
-pub async fn restore(
+/// If the log must not be replaced, or if a request fails. After an interruption, no daemon leads until
+/// a log is restored.
+pub async fn to_zookeeper<C: Contents>(
     zookeeper: &dyn ZooKeeper,
     url: &ZkUrl,
-    export: Export,
+    contents: C,
     force: bool,
 ) -> Result<(), LogError> {
-    let nodes = Nodes::connect(zookeeper, url).await?;
-    let mut epoch = export.epoch;
+    let Subject { name, daemon, .. } = C::SUBJECT;
+    let nodes = Nodes::connect(zookeeper, url, C::SUBJECT).await?;
+    let mut stamp = contents.stamp();
     let previous = match nodes.read_head_data().await? {
         None => None,
         Some((data, version)) if data == LOST => Some(version),
-        Some(_) if !force => {
+        Some(_) if !force && !is_blank::<C>(&nodes).await => {
             return Err(LogError::Refused(format!(
-                "There is a registry at {url}. To replace it, stop all masters and add --force"
+                "There is a {name} at {url}. To replace it, stop all {daemon}s and add --force"
             )));
         }
-        Some(_) if nodes.has_master().await? => {
+        Some(_) if nodes.has_candidate().await? => {
             return Err(LogError::Refused(format!(
-                "A master uses the registry at {url}. Stop all masters first"
+                "A {daemon} uses the {name} at {url}. Stop all {daemon}s first"
             )));
         }
         Some((data, version)) => {
             // Earlier leaders may still create parts, so the new ones need other names.
-            let last = Head::parse(&data).map_or(0, |head| head.epoch);
-            epoch = epoch.max(last).max(nodes.last_epoch().await?);
+            stamp.epoch = stamp.epoch.max(nodes.last_epoch().await?);
+            if let Ok(head) = Head::parse(&data, C::SUBJECT) {
+                stamp.epoch = stamp.epoch.max(head.epoch);
+                // The daemons' copies name this cluster.
+                if stamp.cluster.is_empty() {
+                    stamp.cluster = head.cluster;
+                }
+            }
             Some(version)
         }
     };
-    write(&nodes, export, epoch.saturating_add(1), previous).await
+    write(&nodes, contents, stamp, previous).await
 }
 
-/// Writes a registry in place of the head with the version `previous`, if there is one.
-pub(super) async fn write(
+async fn is_blank<C: Contents>(nodes: &Nodes) -> bool {
+    let Ok(Some((head, entries))) = nodes.read_log_if(|_| true).await else {
+        return false;
+    };
+    C::replay(head.stamp(0), &entries).is_ok_and(|contents| contents.is_blank())
+}
+
+/// Writes a log with the epoch after that of `stamp`, in place of the head with the version `previous`.
+pub(super) async fn write<C: Contents>(
     nodes: &Nodes,
-    export: Export,
-    epoch: u64,
+    contents: C,
+    stamp: Stamp,
     previous: Option<Version>,
 ) -> Result<(), LogError> {
+    let epoch = stamp.epoch.saturating_add(1);
+    let snapshot = compress(&contents.into_snapshot()?).await?;
     // Parts are children of the head, so that must exist before them.
     let version = nodes.write_head(RESTORING, previous).await?;
-    let snapshot = Entry::Snapshot(Box::new(export.registry)).encode()?;
-    let snapshot = compress(&snapshot).await?;
     let parts = nodes.create_parts(format!("{epoch}-0"), 0, &snapshot);
-    let head = Head::restored(export.cluster, epoch, parts.await?);
+    let head = Head::restored(stamp.cluster, epoch, parts.await?, C::SUBJECT);
     nodes.write_head(&head.to_json()?, Some(version)).await?;
     nodes.delete_older(epoch, 0).await
 }
@@ -69,29 +82,16 @@ mod tests {
     use super::super::fake::{FakeZooKeeper, Fault};
     use super::super::tests::{elect, leader, log, url};
     use super::*;
-    use crate::registrar::Log as _;
-    use crate::registrar::entry::replay;
-
-    fn export() -> Export {
-        let master = messages::registry::Master {
-            info: leader("old"),
-        };
-        let registry = messages::registry::Registry {
-            master: Some(master),
-            ..Default::default()
-        };
-        Export::new("old".to_owned(), 5, 0, registry)
-    }
+    use crate::Log as _;
+    use crate::example::Notes;
 
     async fn restore(server: &FakeZooKeeper, force: bool) -> Result<(), LogError> {
-        super::restore(server, &url(), export(), force).await
+        to_zookeeper(server, &url(), Notes::new("old", 5), force).await
     }
 
     /// Asserts that a new leader gets the restored registry.
     async fn assert_restored(server: &FakeZooKeeper) {
-        let (_, entries) = elect(server, "new").await;
-        let registry = replay(&entries).unwrap();
-        assert_eq!(registry.master(), Some(&leader("old")));
+        assert_eq!(elect(server, "new").await.1, [b"old"]);
         let head = server.data("/registry");
         assert!(head.contains(r#""cluster":"old""#), "{head}");
     }

@@ -1,6 +1,6 @@
-//! The registry in ZooKeeper, for several masters.
+//! A log in ZooKeeper, for several daemons.
 //!
-//! The head node `/registry` names the leader, its epoch, and the parts that belong to the registry.
+//! The head node names the leader, its epoch, and the parts that belong to the log.
 //! Parts are children of the head and are written once.
 //!
 //! - A new leader writes the head with the next epoch, and only then reads the parts. The previous
@@ -11,7 +11,6 @@
 //! - If the connection is lost before the response to a write, the write is repeated. It then fails if
 //!   it had been carried out, but the node has the expected data.
 
-mod apache;
 mod copier;
 mod copy;
 mod entries;
@@ -34,31 +33,38 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 use zookeeper::{Version, ZkError, ZooKeeper};
 
-pub use copier::RegistryCopier;
-pub(super) use copy::COPY_NAME;
-pub use copy::RegistryCopy;
+pub use copier::Copier;
+pub use copy::LocalCopy;
+pub(crate) use head::Head;
 pub use leased::LeasedLog;
-pub use restore::restore;
+pub(crate) use nodes::Nodes;
+pub use restore::to_zookeeper;
 
-use super::log::{Log, LogError, Pending, Position};
+use crate::{Contents, Log, LogError, Pending, Position, Subject};
 use entries::compress;
-use head::{Head, LOST, Parts};
-use nodes::{Nodes, RETRY_DELAY};
+use head::{LOST, Parts, RESTORING};
+use nodes::RETRY_DELAY;
 
-/// Maximum number of ranges of parts when a master takes over. There are more if leaders end one
+/// Maximum number of ranges of parts when a daemon takes over. There are more if leaders end one
 /// after another before they have written a snapshot. Then the new leader joins the parts.
 const MAX_RANGES: usize = 10;
 
 /// A log in ZooKeeper. Clones share the leadership.
-#[derive(Debug, Clone)]
-pub struct ZooKeeperLog(Arc<Shared>);
+#[derive(Debug)]
+pub struct ZooKeeperLog<C>(Arc<Shared<C>>);
+
+impl<C> Clone for ZooKeeperLog<C> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
 
 #[derive(Debug)]
-struct Shared {
+struct Shared<C> {
     zookeeper: Arc<dyn ZooKeeper>,
     url: ZkUrl,
-    copy: RegistryCopy,
-    /// `None` if this master doesn't lead. Each write takes it out and only puts it back if it
+    copy: LocalCopy<C>,
+    /// `None` if this daemon doesn't lead. Each write takes it out and only puts it back if it
     /// succeeds, so that none follows a write whose result is unclear.
     leadership: Mutex<Option<Leadership>>,
 }
@@ -73,9 +79,10 @@ struct Leadership {
     next: u64,
 }
 
-impl ZooKeeperLog {
-    /// Creates the log of the cluster at `url`. `copy` tells whether the cluster ever had a registry.
-    pub fn new(zookeeper: Arc<dyn ZooKeeper>, url: ZkUrl, copy: RegistryCopy) -> Self {
+impl<C: Contents> ZooKeeperLog<C> {
+    /// Creates the log of the daemons with `--zk=url`. `zookeeper` is at [`Subject::url`]. `copy` tells
+    /// whether they ever had a log.
+    pub fn new(zookeeper: Arc<dyn ZooKeeper>, url: ZkUrl, copy: LocalCopy<C>) -> Self {
         Self(Arc::new(Shared {
             zookeeper,
             url,
@@ -83,34 +90,46 @@ impl ZooKeeperLog {
             leadership: Mutex::new(None),
         }))
     }
-}
 
-/// Reads the registry at `url` without taking it over. Returns `None` if there is none, or if its head
-/// is still `known`.
-pub(super) async fn read_registry(
-    zookeeper: &dyn ZooKeeper,
-    url: &ZkUrl,
-    known: Option<&Head>,
-) -> Result<Option<(Head, Vec<Vec<u8>>)>, LogError> {
-    let nodes = Nodes::connect(zookeeper, url).await?;
-    nodes.read_registry(known).await
+    /// Returns the entries if a release without this log has written them. Such a release refuses the
+    /// log after a takeover, so a daemon should first check that it can use them.
+    ///
+    /// # Errors
+    ///
+    /// If they can't be read.
+    pub async fn former_entries(&self) -> Result<Option<Vec<Vec<u8>>>, LogError> {
+        let nodes = connect(&*self.0.zookeeper, &self.0.url, C::SUBJECT).await?;
+        let head = nodes.read_head_data().await?;
+        if head
+            .and_then(|(data, _)| (C::SUBJECT.former_head)(&data))
+            .is_none()
+        {
+            return Ok(None);
+        }
+        let found = nodes.read_log_if(Head::is_former).await?;
+        Ok(found.map(|(_, entries)| entries))
+    }
 }
 
 /// Opens a session as soon as a server responds.
-async fn connect(zookeeper: &dyn ZooKeeper, url: &ZkUrl) -> Result<Nodes, LogError> {
+async fn connect(
+    zookeeper: &dyn ZooKeeper,
+    url: &ZkUrl,
+    subject: &'static Subject,
+) -> Result<Nodes, LogError> {
     loop {
-        match Nodes::connect(zookeeper, url).await {
+        match Nodes::connect(zookeeper, url, subject).await {
             Err(LogError::ZooKeeper {
                 error: error @ (ZkError::Unreachable(_) | ZkError::Disconnected),
                 ..
-            }) => warn!(%error, "the registry can't be read yet"),
+            }) => warn!(%error, "the {} can't be read yet", subject.name),
             result => return result,
         }
         sleep(RETRY_DELAY).await;
     }
 }
 
-/// Returns two thirds of the session timeout that ZooKeeper has granted, since another master may lead
+/// Returns two thirds of the session timeout that ZooKeeper has granted, since another daemon may lead
 /// after it.
 fn lease(zookeeper: &dyn ZooKeeper) -> Duration {
     zookeeper.session_timeout() * 2 / 3
@@ -120,12 +139,12 @@ fn advice(url: &ZkUrl) -> String {
     format!("Check that most servers of {url} run, and that this machine can reach them.")
 }
 
-impl Shared {
+impl<C: Contents> Shared<C> {
     async fn take_over(&self, leader: &MasterInfo) -> Result<Vec<Vec<u8>>, LogError> {
         let mut leadership = self.leadership.lock().await;
         *leadership = None;
-        let nodes = connect(&*self.zookeeper, &self.url).await?;
-        self.adopt_apache_registry(&nodes).await?;
+        let nodes = connect(&*self.zookeeper, &self.url, C::SUBJECT).await?;
+        self.inherit(&nodes).await?;
         let mut new = loop {
             match self.replace_leader(&nodes, leader).await? {
                 Some(new) => break new,
@@ -135,7 +154,7 @@ impl Shared {
         let entries = match nodes.read_entries(&new.head).await {
             Ok(entries) => entries,
             Err(error) => {
-                // A part may be missing because another master leads. Then this write says so.
+                // A part may be missing because another daemon leads. Then this write says so.
                 new.write_head(new.head.clone()).await?;
                 return Err(error);
             }
@@ -154,6 +173,30 @@ impl Shared {
         Ok(entries)
     }
 
+    /// Writes the contents that were copied from a predecessor to ZooKeeper, if that has no log.
+    async fn inherit(&self, nodes: &Nodes) -> Result<(), LogError> {
+        let previous = match nodes.read_head_data().await? {
+            None => None,
+            // Another daemon may have been interrupted here.
+            Some((data, version)) if data == RESTORING => Some(version),
+            Some(_) => return Ok(()),
+        };
+        let Some(contents) = self.copy.inherited()? else {
+            return Ok(());
+        };
+        let mut stamp = contents.stamp();
+        let system = C::SUBJECT.predecessor.as_ref().map_or("", |it| it.name);
+        info!(
+            copied = stamp.saved,
+            "there is no {} in ZooKeeper yet: restoring the one that was copied from {system}",
+            C::SUBJECT.name
+        );
+        if previous.is_some() {
+            stamp.epoch = nodes.last_epoch().await?;
+        }
+        restore::write(nodes, contents, stamp, previous).await
+    }
+
     /// Writes the head of the next epoch. Returns `None` if it must be tried again.
     async fn replace_leader(
         &self,
@@ -165,11 +208,11 @@ impl Shared {
         let (head, version) = match previous {
             Some((head, version)) => {
                 self.copy.check_cluster(&head.cluster, &self.url)?;
-                (head.next(leader), Some(version))
+                (head.next(leader, C::SUBJECT), Some(version))
             }
             None => {
-                nodes.check_no_apache_registry().await?;
-                (Head::new(leader), None)
+                nodes.check_no_predecessor().await?;
+                (Head::new(leader, C::SUBJECT), None)
             }
         };
         let version = nodes.take_head(&head, version).await?;
@@ -181,8 +224,8 @@ impl Shared {
         }))
     }
 
-    /// Fails if ZooKeeper has no registry, but this master has a copy. Then no other master may begin
-    /// with an empty registry either.
+    /// Fails if ZooKeeper has no log, but this daemon has a copy. Then no other daemon may begin
+    /// with an empty log either.
     async fn check_lost(&self, nodes: &Nodes) -> Result<(), LogError> {
         let found = nodes.read_head_data().await?;
         if found.as_ref().is_some_and(|(data, _)| data != LOST) {
@@ -228,6 +271,7 @@ impl Shared {
             prefix: epoch.to_string(),
             first: from,
             end: leader.next,
+            is_plain: false,
         };
         head.parts = vec![snapshot, operations];
         leader.write_head(head).await?;
@@ -235,7 +279,7 @@ impl Shared {
         drop(leadership);
 
         if let Err(error) = nodes.delete_older(epoch, from).await {
-            info!(%error, "old parts of the registry remain until the next snapshot");
+            info!(%error, "old parts of the log remain until the next snapshot");
         }
         Ok(())
     }
@@ -259,10 +303,10 @@ impl Leadership {
 }
 
 fn not_leading() -> LogError {
-    LogError::Storage("it was given up after a failed write; restart this master".to_owned())
+    LogError::Storage("it was given up after a failed write; restart this process".to_owned())
 }
 
-impl Log for ZooKeeperLog {
+impl<C: Contents> Log for ZooKeeperLog<C> {
     fn take_over(&self, leader: &MasterInfo) -> Pending<Vec<Vec<u8>>> {
         let (shared, leader) = (Arc::clone(&self.0), leader.clone());
         Box::pin(async move { shared.take_over(&leader).await })

@@ -8,20 +8,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::http_client::Endpoint;
 use client::http_client::fetch::fetch;
+use daemon_log::LogError;
 use http::{Request, StatusCode};
 use messages::json;
 use messages::registry::Registry;
 use runtime::Node;
-use tracing::info;
 use zookeeper::ZooKeeper;
 use zookeeper::election::apache_leader;
 
-use super::Shared;
-use super::head::RESTORING;
-use super::nodes::Nodes;
-use super::restore;
 use crate::capabilities::capabilities;
-use crate::registrar::LogError;
 
 /// Endpoint of Apache Mesos that returns its registry.
 const REGISTRY_PATH: &str = "/registrar(1)/registry";
@@ -86,84 +81,9 @@ fn check_features(registry: &Registry) -> Result<(), LogError> {
     )))
 }
 
-impl Shared {
-    /// Writes the registry that was copied from Apache Mesos to ZooKeeper, if that has none.
-    pub(super) async fn adopt_apache_registry(&self, nodes: &Nodes) -> Result<(), LogError> {
-        let previous = match nodes.read_head_data().await? {
-            None => None,
-            // Another master may have been interrupted here.
-            Some((data, version)) if data == RESTORING => Some(version),
-            Some(_) => return Ok(()),
-        };
-        let Some(export) = self.copy.apache_registry()? else {
-            return Ok(());
-        };
-        let agents = export
-            .registry
-            .slaves
-            .as_ref()
-            .map_or(0, |it| it.slaves.len());
-        info!(
-            agents,
-            copied = export.saved,
-            "there is no registry in ZooKeeper yet: restoring the one that was copied from Apache Mesos"
-        );
-        let epoch = match previous {
-            Some(_) => nodes.last_epoch().await? + 1,
-            None => 1,
-        };
-        restore::write(nodes, export, epoch, previous).await
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use daemon::store::MemoryStore;
-    use zookeeper::election::LOG_REPLICAS;
-
-    use super::super::fake::{FakeZooKeeper, Fault};
-    use super::super::tests::{elect, leader, log, url};
-    use super::super::{RegistryCopy, ZooKeeperLog};
     use super::*;
-    use crate::registrar::entry::replay;
-    use crate::registrar::{Export, Log as _};
-
-    /// Creates the log of a master that has copied the registry of a master of Apache Mesos.
-    fn log_with_copy(server: &FakeZooKeeper) -> ZooKeeperLog {
-        let master = messages::registry::Master {
-            info: leader("apache"),
-        };
-        let registry = Registry {
-            master: Some(master),
-            ..Default::default()
-        };
-        let copy = RegistryCopy::new(MemoryStore::default(), "");
-        copy.save(&Export::from_apache(0, registry)).unwrap();
-        ZooKeeperLog::new(Arc::new(server.clone()), url(), copy)
-    }
-
-    /// Makes a master the leader that has a copy, and asserts that it gets the copied registry.
-    async fn assert_adopted(server: &FakeZooKeeper) {
-        let entries = log_with_copy(server).take_over(&leader("one")).await;
-        let registry = replay(&entries.unwrap()).unwrap();
-        assert_eq!(registry.master(), Some(&leader("apache")));
-    }
-
-    #[tokio::test]
-    async fn the_first_leader_writes_its_copy_even_if_another_was_interrupted() {
-        let server = FakeZooKeeper::default();
-        assert_adopted(&server).await;
-        for request in 0..server.requests() {
-            let server = FakeZooKeeper::with_fault(request, Fault::CrashAfter);
-            tokio::select! {
-                () = assert_adopted(&server) => panic!("{request}: no crash"),
-                () = server.crashed() => {}
-            }
-            assert_adopted(&server).await;
-        }
-    }
 
     #[test]
     fn a_registry_with_missing_features_is_not_copied() {
@@ -177,23 +97,5 @@ mod tests {
         assert!(error.to_string().contains("FUTURE"), "{error}");
         check_features(&with("QUOTA_V2")).unwrap();
         check_features(&with("AGENT_DRAINING")).unwrap();
-    }
-
-    #[tokio::test]
-    async fn a_copy_never_replaces_a_registry() {
-        let server = FakeZooKeeper::default();
-        elect(&server, "ours").await;
-        let entries = log_with_copy(&server).take_over(&leader("one")).await;
-        assert!(entries.unwrap().is_empty());
-    }
-
-    #[tokio::test]
-    async fn a_master_without_a_copy_does_not_begin_anew() {
-        let server = FakeZooKeeper::default();
-        server.create_node(LOG_REPLICAS);
-        let refused = log(&server).take_over(&leader("one")).await;
-        let error = refused.unwrap_err().to_string();
-        assert!(error.contains("/mesos/log_replicas"), "{error}");
-        assert_adopted(&server).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Requests for the nodes of a registry in ZooKeeper. They are repeated after a lost connection, for
+//! Requests for the nodes of a log in ZooKeeper. They are repeated after a lost connection, for
 //! as long as the caller waits.
 
 use std::sync::Arc;
@@ -6,65 +6,74 @@ use std::time::Duration;
 
 use daemon::flags::ZkUrl;
 use tokio::time::sleep;
-use zookeeper::election::LOG_REPLICAS;
 use zookeeper::{NodeKind, Pending, Session, Version, ZkError, ZooKeeper};
 
 use super::entries::decompress;
 use super::head::{Head, Parts, order};
-use crate::registrar::LogError;
+use crate::{LogError, Predecessor, Subject};
 
-/// The head node, whose children are the parts.
-const HEAD: &str = "/registry";
 /// Maximum size of a part. By default ZooKeeper refuses nodes of more than a megabyte.
 const MAX_PART_BYTES: usize = 512 << 10;
 /// Delay before a request is repeated.
 pub(super) const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The nodes of a registry, accessed through one session.
+/// The nodes of a log, accessed through one session.
 #[derive(Debug, Clone)]
-pub(super) struct Nodes {
+pub(crate) struct Nodes {
     session: Arc<dyn Session>,
     /// The path of the ensemble's URL, for messages.
     root: String,
+    subject: &'static Subject,
 }
 
 impl Nodes {
     /// Opens a session.
-    pub(super) async fn connect(zookeeper: &dyn ZooKeeper, url: &ZkUrl) -> Result<Self, LogError> {
-        let root = url.path.trim_end_matches('/').to_owned();
+    pub(crate) async fn connect(
+        zookeeper: &dyn ZooKeeper,
+        url: &ZkUrl,
+        subject: &'static Subject,
+    ) -> Result<Self, LogError> {
+        let root = subject.url(url).path.trim_end_matches('/').to_owned();
         match zookeeper.connect().await {
-            Ok(session) => Ok(Self { session, root }),
+            Ok(session) => Ok(Self {
+                session,
+                root,
+                subject,
+            }),
             Err(error) => Err(LogError::ZooKeeper {
-                path: root + HEAD,
+                path: root + subject.head,
                 error,
             }),
         }
     }
 
-    /// Returns the head with its version, or `None` if there is no registry.
+    /// Returns the head with its version, or `None` if there is no log.
     pub(super) async fn read_head(&self) -> Result<Option<(Head, Version)>, LogError> {
         let Some((data, version)) = self.read_head_data().await? else {
             return Ok(None);
         };
-        let head = Head::parse(&data).map_err(|error| self.unusable(HEAD, &error))?;
+        let head = Head::parse(&data, self.subject)
+            .map_err(|error| self.unusable(self.subject.head, &error))?;
         Ok(Some((head, version)))
     }
 
     pub(super) async fn read_head_data(&self) -> Result<Option<(Vec<u8>, Version)>, LogError> {
-        match repeat(|| self.session.read(HEAD)).await {
+        match repeat(|| self.session.read(self.subject.head)).await {
             Ok(found) => Ok(Some(found)),
             Err(ZkError::NoNode) => Ok(None),
-            Err(error) => Err(self.failed(HEAD, error)),
+            Err(error) => Err(self.failed(self.subject.head, error)),
         }
     }
 
     /// Starts to replace the head, or to create it if there is no previous one.
     fn start_write(&self, data: &[u8], previous: Option<Version>) -> Pending<Version> {
         let Some(version) = previous else {
-            let created = self.session.create(HEAD, data, NodeKind::Persistent);
+            let created = self
+                .session
+                .create(self.subject.head, data, NodeKind::Persistent);
             return Box::pin(async { created.await.map(|_| Version(0)) });
         };
-        self.session.write(HEAD, data, version)
+        self.session.write(self.subject.head, data, version)
     }
 
     /// Replaces the head of the previous leader. Returns `None` if that has changed meanwhile, or if
@@ -82,7 +91,7 @@ impl Nodes {
                 | ZkError::WrongVersion
                 | ZkError::Disconnected,
             ) => Ok(None),
-            Err(error) => Err(self.failed(HEAD, error)),
+            Err(error) => Err(self.failed(self.subject.head, error)),
         }
     }
 
@@ -103,10 +112,11 @@ impl Nodes {
             if found == data {
                 return Ok(version);
             }
-            let head = Head::parse(&found).map_err(|error| self.unusable(HEAD, &error))?;
+            let head = Head::parse(&found, self.subject)
+                .map_err(|error| self.unusable(self.subject.head, &error))?;
             return Err(LogError::Deposed(head.leader));
         }
-        Err(self.failed(HEAD, error))
+        Err(self.failed(self.subject.head, error))
     }
 
     /// Waits for a response from the ensemble's majority, without changing a node. Any server answers
@@ -127,9 +137,14 @@ impl Nodes {
     ) -> Result<Parts, LogError> {
         let pieces = compressed.chunks(MAX_PART_BYTES);
         let end = first + pieces.len() as u64;
-        let parts = Parts { prefix, first, end };
+        let parts = Parts {
+            prefix,
+            first,
+            end,
+            is_plain: false,
+        };
         for (name, piece) in parts.names().zip(pieces) {
-            let path = path(&name);
+            let path = self.path(&name);
             let create = || self.session.create(&path, piece, NodeKind::Persistent);
             match repeat(create).await {
                 Ok(_) => {}
@@ -149,34 +164,38 @@ impl Nodes {
         }
     }
 
-    /// Reads the entries of the registry.
+    /// Reads the entries of the log.
     pub(super) async fn read_entries(&self, head: &Head) -> Result<Vec<Vec<u8>>, LogError> {
-        let mut stream = Vec::new();
-        let mut ends = Vec::new();
-        for name in head.parts.iter().flat_map(Parts::names) {
-            stream.extend(self.read(&path(&name)).await?);
-            ends.push((stream.len(), name));
+        let mut entries = Vec::new();
+        let (mut stream, mut ends) = (Vec::new(), Vec::new());
+        for parts in &head.parts {
+            for name in parts.names() {
+                stream.extend(self.read(&self.path(&name)).await?);
+                ends.push((stream.len(), name));
+            }
+            if parts.is_plain {
+                entries.push(std::mem::take(&mut stream));
+                ends.clear();
+            }
         }
-        decompress(&stream).map_err(|damage| {
+        entries.extend(decompress(&stream).map_err(|damage| {
             let part = ends.iter().find(|(end, _)| *end > damage.offset);
-            let part = part.map_or(HEAD.to_owned(), |(_, name)| path(name));
+            let part = part.map_or(self.subject.head.to_owned(), |(_, name)| self.path(name));
             self.damaged(&part, &damage)
-        })
+        })?);
+        Ok(entries)
     }
 
-    /// Reads the registry without taking it over. Returns `None` if there is none, or if its head is
-    /// still `known`.
-    pub(super) async fn read_registry(
+    /// Reads the log without taking it over. Returns `None` if there is none, or if its head is not
+    /// wanted.
+    pub(crate) async fn read_log_if(
         &self,
-        known: Option<&Head>,
+        is_wanted: impl Fn(&Head) -> bool,
     ) -> Result<Option<(Head, Vec<Vec<u8>>)>, LogError> {
         loop {
-            let Some((head, _)) = self.read_head().await? else {
+            let Some((head, _)) = self.read_head().await?.filter(|(it, _)| is_wanted(it)) else {
                 return Ok(None);
             };
-            if known == Some(&head) {
-                return Ok(None);
-            }
             let entries = self.read_entries(&head).await;
             // The leader may have deleted old parts meanwhile.
             let is_current = |(now, _)| now == head;
@@ -200,15 +219,16 @@ impl Nodes {
 
     fn damaged(&self, path: &str, reason: &impl ToString) -> LogError {
         let reason = reason.to_string();
-        let advice = "Replace the registry by a copy with 'mesos registry restore --force'";
+        let Subject { name, command, .. } = self.subject;
+        let advice = format!("Replace the {name} by a copy with '{command} restore --force'");
         self.unusable(path, &format!("{reason}. {advice}"))
     }
 
     /// Deletes parts of earlier epochs, and those of this one that are older than `from`.
     pub(super) async fn delete_older(&self, epoch: u64, from: u64) -> Result<(), LogError> {
-        for name in self.children(HEAD).await? {
+        for name in self.children(self.subject.head).await? {
             if order(&name).is_some_and(|order| order < (epoch, from)) {
-                let path = path(&name);
+                let path = self.path(&name);
                 match repeat(|| self.session.delete(&path)).await {
                     Ok(()) | Err(ZkError::NoNode) => {}
                     Err(error) => return Err(self.failed(&path, error)),
@@ -220,30 +240,39 @@ impl Nodes {
 
     /// Returns the epoch of the latest part.
     pub(super) async fn last_epoch(&self) -> Result<u64, LogError> {
-        let names = self.children(HEAD).await?;
+        let names = self.children(self.subject.head).await?;
         let epochs = names.iter().filter_map(|name| Some(order(name)?.0));
         Ok(epochs.max().unwrap_or_default())
     }
 
-    /// Fails if masters of Apache Mesos have led the cluster.
-    pub(super) async fn check_no_apache_registry(&self) -> Result<(), LogError> {
-        let node = format!("{}{LOG_REPLICAS}", self.root);
-        match repeat(|| self.session.read(LOG_REPLICAS)).await {
+    /// Fails if the daemons' predecessors have led the cluster.
+    pub(super) async fn check_no_predecessor(&self) -> Result<(), LogError> {
+        let Some(Predecessor { name: system, node }) = self.subject.predecessor else {
+            return Ok(());
+        };
+        let (Subject { name, daemon, .. }, root) = (self.subject, &self.root);
+        match repeat(|| self.session.read(node)).await {
             Ok(_) => Err(LogError::Refused(format!(
-                "Masters of Apache Mesos have led this cluster, and this master has no copy of their \
-                 registry. Start them again until it has copied it. To begin with an empty registry, \
-                 delete the node {node} in ZooKeeper"
+                "The {daemon}s of {system} have led this cluster, and this {daemon} has no copy of their {name}. \
+                 Start them again until it has copied it. To begin with an empty {name}, delete the \
+                 node {root}{node} in ZooKeeper"
             ))),
             Err(ZkError::NoNode) => Ok(()),
-            Err(error) => Err(self.failed(LOG_REPLICAS, error)),
+            Err(error) => Err(self.failed(node, error)),
         }
     }
 
-    /// Returns whether a master is elected, or is about to be.
-    pub(super) async fn has_master(&self) -> Result<bool, LogError> {
+    /// Returns whether a daemon is elected, or is about to be.
+    pub(super) async fn has_candidate(&self) -> Result<bool, LogError> {
         let names = self.children("").await?;
-        let is_master = |name: &String| name.starts_with("json.info_") || name.starts_with("info_");
-        Ok(names.iter().any(is_master))
+        let is_candidate =
+            |name: &String| name.starts_with("json.info_") || name.starts_with("info_");
+        Ok(names.iter().any(is_candidate))
+    }
+
+    /// Returns the path of a part.
+    fn path(&self, name: &str) -> String {
+        format!("{}/{name}", self.subject.head)
     }
 
     async fn children(&self, path: &str) -> Result<Vec<String>, LogError> {
@@ -252,11 +281,6 @@ impl Nodes {
             .map(|(names, _)| names)
             .map_err(|error| self.failed(path, error))
     }
-}
-
-/// Returns the path of a part.
-fn path(name: &str) -> String {
-    format!("{HEAD}/{name}")
 }
 
 /// Repeats a request while the connection is lost.

@@ -4,17 +4,18 @@ use daemon::store::MemoryStore;
 
 use super::fake::{FakeZooKeeper, Fault};
 use super::*;
+use crate::example::Notes;
 
 const HEAD: &str = "/registry";
 
 /// Creates the log of a master that has never known a registry.
-pub(super) fn log(server: &FakeZooKeeper) -> ZooKeeperLog {
+pub(super) fn log(server: &FakeZooKeeper) -> ZooKeeperLog<Notes> {
     log_with(server, MemoryStore::default())
 }
 
 /// Creates the log of a master with a copy of the registry.
-fn log_with(server: &FakeZooKeeper, copy: MemoryStore) -> ZooKeeperLog {
-    let copy = RegistryCopy::new(copy, "/work/registry_copy");
+fn log_with(server: &FakeZooKeeper, copy: MemoryStore) -> ZooKeeperLog<Notes> {
+    let copy = LocalCopy::new(copy, "/work/registry_copy");
     ZooKeeperLog::new(Arc::new(server.clone()), url(), copy)
 }
 
@@ -32,13 +33,16 @@ pub(super) fn leader(name: &str) -> MasterInfo {
 }
 
 /// Makes a new master the leader, and returns its log and the entries.
-pub(super) async fn elect(server: &FakeZooKeeper, name: &str) -> (ZooKeeperLog, Vec<Vec<u8>>) {
+pub(super) async fn elect(
+    server: &FakeZooKeeper,
+    name: &str,
+) -> (ZooKeeperLog<Notes>, Vec<Vec<u8>>) {
     let log = log(server);
     let entries = log.take_over(&leader(name)).await.unwrap();
     (log, entries)
 }
 
-async fn append(log: &ZooKeeperLog, entry: &str) -> Result<Position, LogError> {
+async fn append(log: &ZooKeeperLog<Notes>, entry: &str) -> Result<Position, LogError> {
     log.append(entry.into()).await
 }
 
@@ -202,7 +206,7 @@ async fn the_head_stays_small_if_no_leader_writes_a_snapshot() {
         let entry = number.to_string();
         append(&log, &entry).await.unwrap();
         expected.push(entry.into_bytes());
-        let head = Head::parse(server.data(HEAD).as_bytes()).unwrap();
+        let head = Head::parse(server.data(HEAD).as_bytes(), Notes::SUBJECT).unwrap();
         assert!(head.parts.len() <= MAX_RANGES + 1);
     }
 }
@@ -240,8 +244,8 @@ async fn missing_parts_are_named() {
 #[tokio::test]
 async fn a_master_with_a_copy_refuses_other_registries() {
     let copy = MemoryStore::default();
-    let export = crate::registrar::Export::new("one".to_owned(), 1, 0, Default::default());
-    RegistryCopy::new(copy.clone(), "").save(&export).unwrap();
+    let export = Notes::new("one", 1);
+    LocalCopy::new(copy.clone(), "").save(&export).unwrap();
 
     let server = FakeZooKeeper::default();
     let lost = log_with(&server, copy.clone()).take_over(&leader("two"));
@@ -265,4 +269,51 @@ async fn a_master_with_a_copy_refuses_other_registries() {
         .take_over(&leader("two"))
         .await
         .unwrap();
+}
+
+/// Creates the log of a master that has copied the registry of a master of Apache Mesos.
+fn log_with_copy(server: &FakeZooKeeper) -> ZooKeeperLog<Notes> {
+    let copy = MemoryStore::default();
+    LocalCopy::new(copy.clone(), "")
+        .save(&Notes::new("apache", 0))
+        .unwrap();
+    log_with(server, copy)
+}
+
+/// Makes a master the leader that has a copy, and asserts that it gets the copied registry.
+async fn assert_adopted(server: &FakeZooKeeper) {
+    let entries = log_with_copy(server).take_over(&leader("one")).await;
+    assert_eq!(entries.unwrap(), [b"apache"]);
+}
+
+#[tokio::test]
+async fn the_first_leader_writes_its_copy_even_if_another_was_interrupted() {
+    let server = FakeZooKeeper::default();
+    assert_adopted(&server).await;
+    for request in 0..server.requests() {
+        let server = FakeZooKeeper::with_fault(request, Fault::CrashAfter);
+        tokio::select! {
+            () = assert_adopted(&server) => panic!("{request}: no crash"),
+            () = server.crashed() => {}
+        }
+        assert_adopted(&server).await;
+    }
+}
+
+#[tokio::test]
+async fn a_copy_never_replaces_a_registry() {
+    let server = FakeZooKeeper::default();
+    elect(&server, "ours").await;
+    let entries = log_with_copy(&server).take_over(&leader("one")).await;
+    assert!(entries.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn a_master_without_a_copy_does_not_begin_anew() {
+    let server = FakeZooKeeper::default();
+    server.create_node(zookeeper::election::LOG_REPLICAS);
+    let refused = log(&server).take_over(&leader("one")).await;
+    let error = refused.unwrap_err().to_string();
+    assert!(error.contains("/mesos/log_replicas"), "{error}");
+    assert_adopted(&server).await;
 }

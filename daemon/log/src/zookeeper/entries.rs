@@ -1,4 +1,4 @@
-//! The registry's entries as one stream, which is cut into the parts in ZooKeeper.
+//! The log's entries as one stream, which is cut into the parts in ZooKeeper.
 //!
 //! Each entry is a member of a gzip file. Its header marks where an entry begins, and its checksum
 //! detects damage.
@@ -11,12 +11,11 @@ use flate2::write::GzEncoder;
 use thiserror::Error;
 use tokio::task::yield_now;
 
-use crate::registrar::LogError;
+use crate::LogError;
+use crate::log::MAX_LOG_BYTES;
 
 /// Number of bytes to compress before other tasks run.
 const CHUNK_BYTES: usize = 256 << 10;
-/// Maximum size of all decompressed entries.
-const MAX_BYTES: u64 = 1 << 30;
 
 /// An entry that can't be decompressed.
 #[derive(Debug, Error)]
@@ -42,7 +41,7 @@ pub(super) async fn compress(entry: &[u8]) -> Result<Vec<u8>, LogError> {
 pub(super) fn decompress(stream: &[u8]) -> Result<Vec<Vec<u8>>, Damage> {
     let mut entries = Vec::new();
     let mut rest = stream;
-    let mut limit = MAX_BYTES;
+    let mut limit = MAX_LOG_BYTES;
     while !rest.is_empty() {
         let (entry, after) = next(rest, limit).map_err(|reason| Damage {
             offset: stream.len() - rest.len(),
@@ -60,7 +59,7 @@ fn next(stream: &[u8], limit: u64) -> io::Result<(Vec<u8>, &[u8])> {
     let mut entry = Vec::new();
     limited.read_to_end(&mut entry)?;
     if limited.limit() == 0 {
-        return Err(io::Error::other("the registry is too large"));
+        return Err(io::Error::other("the log is too large"));
     }
     Ok((entry, limited.into_inner().into_inner()))
 }

@@ -8,7 +8,7 @@ use messages::v1::MasterInfo;
 
 use super::log::{Log, Pending, Position};
 
-/// A log that is lost when the process ends. Clones share it, so that a simulated master finds its
+/// A log that is lost when the process ends. Clones share it, so that a simulated daemon finds its
 /// entries after a restart.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryLog {

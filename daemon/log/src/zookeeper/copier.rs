@@ -1,0 +1,191 @@
+//! The actor that copies a log's contents to a daemon's disk.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use daemon::flags::ZkUrl;
+use runtime::{Actor, Context, Declaration, Node};
+use tracing::{info, warn};
+use zookeeper::ZooKeeper;
+
+use super::{Head, LocalCopy, Nodes};
+use crate::{Contents, LogError};
+
+/// Time between looks at the log. It is copied if it has changed.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
+/// Time between copies from a predecessor, which may stop for good at any time.
+const PREDECESSOR_REFRESH_INTERVAL: Duration = Duration::from_secs(3);
+/// Minimum pause after a copy, as a multiple of its duration. Large logs are copied less often.
+const PAUSE_FACTOR: u32 = 10;
+
+/// Keeps a [`LocalCopy`] up to date, on every daemon. Needs a thread of its own, since it blocks on
+/// disk I/O.
+pub struct Copier<C> {
+    zookeeper: Arc<dyn ZooKeeper>,
+    url: ZkUrl,
+    copy: LocalCopy<C>,
+    /// The source of the latest copy.
+    copied: Option<Source>,
+}
+
+/// The place of the contents.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Source {
+    /// ZooKeeper, with the log's head.
+    ZooKeeper(Head),
+    /// The predecessor at this address, while there is no log in ZooKeeper.
+    Predecessor(String),
+}
+
+/// Reads the contents. Returns `None` if there are none, or if those in ZooKeeper have not changed.
+async fn read<C: Contents>(
+    node: &Node,
+    zookeeper: &dyn ZooKeeper,
+    url: &ZkUrl,
+    copied: Option<&Source>,
+    now: u64,
+) -> Result<Option<(Source, C)>, LogError> {
+    let known = match copied {
+        Some(Source::ZooKeeper(head)) => Some(head),
+        _ => None,
+    };
+    let nodes = Nodes::connect(zookeeper, url, C::SUBJECT).await?;
+    if let Some((head, entries)) = nodes.read_log_if(|head| Some(head) != known).await? {
+        let contents = C::replay(head.stamp(now), &entries)?;
+        return Ok((!contents.is_blank()).then_some((Source::ZooKeeper(head), contents)));
+    }
+    if known.is_some() {
+        return Ok(None);
+    }
+    drop(nodes);
+    let found = C::fetch_inherited(node, zookeeper, now).await?;
+    Ok(found.map(|(leader, contents)| (Source::Predecessor(leader), contents)))
+}
+
+impl<C: Contents> Copier<C> {
+    /// Creates an actor that copies the log of the daemons with `--zk=url`.
+    pub const fn new(zookeeper: Arc<dyn ZooKeeper>, url: ZkUrl, copy: LocalCopy<C>) -> Self {
+        Self {
+            zookeeper,
+            url,
+            copy,
+            copied: None,
+        }
+    }
+
+    fn refresh(&mut self, context: &mut Context<'_, Self>) {
+        let (zookeeper, url) = (Arc::clone(&self.zookeeper), self.url.clone());
+        let (node, copied) = (context.node().clone(), self.copied.clone());
+        let (started, now) = (context.now(), context.wall_time().as_secs());
+        let read = async move { read::<C>(&node, &*zookeeper, &url, copied.as_ref(), now).await };
+        let read = tokio::time::timeout(REFRESH_INTERVAL, read);
+        context.run(read, move |copier, found, context| {
+            let mut interval = REFRESH_INTERVAL;
+            let saved = match found {
+                Ok(Ok(Some((source, contents)))) => {
+                    let saved = copier.save(source, &contents);
+                    interval = interval.max((context.now() - started) * PAUSE_FACTOR);
+                    saved
+                }
+                Ok(Ok(None)) => Ok(()),
+                Ok(Err(error)) => Err(error),
+                Err(_) => Err(LogError::Storage("ZooKeeper doesn't respond".to_owned())),
+            };
+            if let Err(error) = saved {
+                warn!(%error, "the {} can't be copied to this machine", C::SUBJECT.name);
+            }
+            if let Some(Source::Predecessor(_)) = copier.copied {
+                interval = PREDECESSOR_REFRESH_INTERVAL;
+            }
+            context.after(interval, Self::refresh);
+        });
+    }
+
+    fn save(&mut self, source: Source, contents: &C) -> Result<(), LogError> {
+        let name = C::SUBJECT.name;
+        match (&source, &C::SUBJECT.predecessor) {
+            (Source::ZooKeeper(head), _) => self.copy.check_cluster(&head.cluster, &self.url)?,
+            (Source::Predecessor(leader), predecessor) => {
+                self.copy.check_may_begin(&self.url)?;
+                if self.copied.as_ref() != Some(&source) {
+                    let system = predecessor.as_ref().map_or("", |it| it.name);
+                    info!(leader, "copying the {name} of {system} to this machine");
+                }
+            }
+        }
+        self.copy.save(contents)?;
+        if self.copied.replace(source).is_none() {
+            info!("the {name} is copied to this machine");
+        }
+        Ok(())
+    }
+}
+
+impl<C: Contents> Actor for Copier<C> {
+    const KIND: &'static str = C::SUBJECT.copier;
+
+    fn declare(_: &mut Declaration<Self>) {}
+
+    fn initialize(&mut self, context: &mut Context<'_, Self>) {
+        self.refresh(context);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use daemon::store::{MemoryStore, Store, StoreError};
+    use runtime::{Placement, World};
+    use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+    use super::super::fake::FakeZooKeeper;
+    use super::super::tests::{elect, url};
+    use super::*;
+    use crate::Log as _;
+    use crate::example::Notes;
+    use crate::export::parse;
+
+    /// A store that reports what it saves.
+    #[derive(Debug)]
+    struct ReportingStore(MemoryStore, UnboundedSender<Notes>);
+
+    impl Store for ReportingStore {
+        fn load(&self) -> Result<Option<Vec<u8>>, StoreError> {
+            self.0.load()
+        }
+
+        fn save(&mut self, text: &[u8]) -> Result<(), StoreError> {
+            let _ = self.1.send(parse(text, Notes::SUBJECT).unwrap());
+            self.0.save(text)
+        }
+    }
+
+    #[test]
+    fn the_copy_follows_the_registry_of_its_cluster() {
+        let mut simulation = turmoil::Builder::new()
+            .simulation_duration(10 * REFRESH_INTERVAL)
+            .build();
+        simulation.client("master", async {
+            let server = FakeZooKeeper::default();
+            let (log, _) = elect(&server, "one").await;
+            let (sender, mut saved) = unbounded_channel();
+            let copy = LocalCopy::<Notes>::new(ReportingStore(MemoryStore::default(), sender), "");
+            let copier = Copier::new(Arc::new(server.clone()), url(), copy);
+            let node = Node::offline(World::simulated(1, Duration::ZERO));
+            node.spawn("copier", copier, Placement::Here).unwrap();
+            assert!(saved.recv().await.unwrap().text.is_empty());
+
+            log.append("a".into()).await.unwrap();
+            let export = saved.recv().await.unwrap();
+            assert_eq!((export.cluster.as_str(), export.epoch), ("one", 1));
+            assert_eq!(export.text, "a");
+
+            // The copy is needed to restore this registry, so it is not replaced by another one.
+            server.delete_all("/registry");
+            elect(&server, "other").await;
+            let next = tokio::time::timeout(3 * REFRESH_INTERVAL, saved.recv());
+            assert!(next.await.is_err());
+            Ok(())
+        });
+        simulation.run().unwrap();
+    }
+}
