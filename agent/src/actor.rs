@@ -25,6 +25,7 @@ use crate::effects::Streams;
 use crate::launch_trace::LaunchTrace;
 use crate::leader;
 use crate::login::Login;
+use crate::nested::DecisionSender;
 use crate::ports::Ports;
 
 /// Delay before a failed write of the agent's state is repeated.
@@ -40,7 +41,7 @@ pub(crate) type SharedSnapshot = Arc<ArcSwap<Snapshot>>;
 pub(crate) struct Agent {
     pub(crate) core: Core,
     pub(crate) work_dir: PathBuf,
-    published: SharedSnapshot,
+    pub(crate) published: SharedSnapshot,
     effects: Vec<Effect>,
     /// The traces to which the effects belong.
     causes: Causes,
@@ -56,6 +57,7 @@ pub(crate) struct Agent {
     pub(crate) ports: Ports,
     pub(crate) files: FileRoots,
     pub(crate) calls: Calls<Waiting>,
+    pub(crate) container_calls: Calls<DecisionSender>,
     pub(crate) streams: Streams,
     pub(crate) timers: BTreeMap<agent_core::Timer, runtime::Timer>,
     pub(crate) login: Login,
@@ -100,6 +102,7 @@ impl Agent {
             ports,
             files,
             calls: Calls::default(),
+            container_calls: Calls::default(),
             streams: Streams::default(),
             timers: BTreeMap::new(),
             login,

@@ -137,7 +137,10 @@ impl Agent {
                     agent.report_limitation(id, context);
                 }
                 for id in &running {
-                    agent.watch_container(id, context);
+                    match id.parent() {
+                        None => agent.watch_container(id, context),
+                        Some(_) => agent.watch_nested(id, context),
+                    }
                 }
                 let statuses = running.into_iter().map(|id| {
                     let status = agent.ports.containerizer.status(&id).unwrap_or_default();

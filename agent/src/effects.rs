@@ -56,6 +56,12 @@ impl Agent {
                 self.update_container(container_id, sequence, &resources, &limits, context);
             }
             Effect::DestroyContainer(id) => self.destroy_container(&id, context),
+            Effect::AnswerContainerCall { call_id, decision } => {
+                if let Some(decided) = self.container_calls.take(call_id.0) {
+                    // The receiver waits for as long as the node runs.
+                    let _ = decided.send(decision);
+                }
+            }
             Effect::AttachFile {
                 path,
                 virtual_path,

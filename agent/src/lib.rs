@@ -20,6 +20,7 @@ mod leader;
 mod login;
 mod machine;
 mod metrics;
+mod nested;
 mod options;
 mod ports;
 mod program;

@@ -33,8 +33,8 @@ pub type Answer<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// Methods must be called within a tokio runtime. They start their work at once, and finish it even if
 /// the returned future is dropped.
 pub trait Containerizer: Send + Sync + fmt::Debug {
-    /// Finds the containers that an earlier agent has left. Those in `known` go on, all others are
-    /// destroyed. Returns the ones that still run. Must be called before all other methods.
+    /// Finds the containers that an earlier agent has left. Those in `known` go on with their nested ones, and
+    /// all others are destroyed. Returns the ones that still run. Must be called before all other methods.
     ///
     /// # Errors
     ///

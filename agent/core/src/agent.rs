@@ -104,6 +104,7 @@ impl Agent {
             drain: None,
             resource_version: env.uuid(),
             frameworks: imbl::OrdMap::new(),
+            nested: imbl::OrdMap::new(),
             completed_frameworks: imbl::Vector::new(),
             sandbox_max_age: config.gc_delay,
             counters: Counters::default(),
@@ -136,7 +137,8 @@ impl Agent {
     }
 
     /// Handles one input, and appends the resulting effects to `effects`. They may only be carried
-    /// out once the [changes](Self::take_changes) are written.
+    /// out once the [changes](Self::take_changes) are written, except for those of the inputs about
+    /// nested containers, which depend on no write.
     pub fn handle(&mut self, input: Input, env: &mut Env<'_>, effects: &mut Vec<Effect>) {
         let turn = &mut Turn { env, effects };
         match input {
@@ -185,6 +187,13 @@ impl Agent {
             } => {
                 self.container_exited(turn, &container_id, Some(&termination));
             }
+            // These return early, so that no effect that needs a write joins theirs.
+            Input::ContainerCall { call_id, call } => {
+                return self.container_call(turn, call_id, *call);
+            }
+            Input::NestedLaunched(id) => return self.nested_launched(turn, id),
+            Input::SessionClosed(id) => return self.kill_nested(turn, id),
+            Input::NestedEnded(id) => return self.nested_ended(turn, &id),
             Input::Timer(timer) => self.timer(turn, timer),
             Input::FormerAgents(found) => self.former_agents(turn, found),
             Input::Sandboxes(found) => self.sandboxes_found(turn, found),

@@ -10,9 +10,10 @@ use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
 use model::resources::Resources;
 use runtime_core::Pid;
 
+use crate::nested::{ContainerAction, ContainerRefusal};
 use crate::timer::Timer;
 
-/// The id of an executor's HTTP call, and of the event stream if the call opens one.
+/// The id of an HTTP call, and of the event stream if the call opens one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
@@ -90,6 +91,13 @@ pub enum Effect {
     /// Kill all processes in a container. If the container is still being launched, the launch
     /// fails.
     DestroyContainer(ContainerId),
+    /// Carry out an [`Input::ContainerCall`](crate::Input::ContainerCall) and respond to it, or refuse it.
+    AnswerContainerCall {
+        /// The call.
+        call_id: CallId,
+        /// The work to do, or the reason for the refusal.
+        decision: Result<ContainerAction, ContainerRefusal>,
+    },
     /// Make a path readable at `/files/` under a virtual path.
     AttachFile {
         /// The path on disk.

@@ -10,6 +10,7 @@ use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
 use runtime_core::Pid;
 
 use crate::effect::CallId;
+use crate::nested::ContainerCall;
 use crate::timer::Timer;
 
 /// An event for the agent. The shell converts messages, calls, timers and the results of effects to
@@ -51,7 +52,7 @@ pub enum Input {
     /// An executor has closed its event stream.
     StreamClosed(CallId),
     /// Result of [`Effect::RecoverContainers`](crate::Effect::RecoverContainers): the containers that still
-    /// run. [`Input::ContainerExited`] follows for each when it ends.
+    /// run. [`Input::ContainerExited`] follows for each when it ends, or [`Input::NestedEnded`] if it is nested.
     ContainersRecovered(BTreeMap<ContainerId, v1::ContainerStatus>),
     /// A container has reached a limit. If that ends the container, the termination has a state.
     ContainerLimited {
@@ -95,6 +96,21 @@ pub enum Input {
         /// Details about the end.
         termination: Box<Termination>,
     },
+    /// A call that launches or kills a container. Its only effect is
+    /// [`Effect::AnswerContainerCall`](crate::Effect::AnswerContainerCall).
+    ContainerCall {
+        /// Id of the call, repeated in the effect.
+        call_id: CallId,
+        /// The call.
+        call: Box<ContainerCall>,
+    },
+    /// A nested container runs.
+    NestedLaunched(ContainerId),
+    /// The client of a session has left before the end of its output.
+    SessionClosed(ContainerId),
+    /// A nested container has ended, or could not be launched. Occurs exactly once for each admitted launch. The
+    /// output of a session has been passed on by then.
+    NestedEnded(ContainerId),
     /// A timer that was set by [`Effect::SetTimer`](crate::Effect::SetTimer) has fired.
     Timer(Timer),
     /// Result of [`Effect::CheckDisk`](crate::Effect::CheckDisk): the used fraction of the disk

@@ -78,6 +78,15 @@ pub const MAX_TASKS_PER_SHARED_EXECUTOR: usize = 128;
 /// Time for which a shared command executor without tasks waits for further ones.
 pub const SHARED_EXECUTOR_IDLE_TIME: Duration = Duration::from_secs(1);
 
+/// Maximum number of sessions that clients of `/api/v1` have at the same time.
+pub const MAX_SESSIONS: usize = 64;
+
+/// Maximum number of checks with a command that default executors run at the same time. They repeat further ones.
+pub const MAX_CHECK_SESSIONS: usize = 512;
+
+/// Maximum number of nested containers in that of one executor, without sessions.
+pub const MAX_NESTED_PER_EXECUTOR: usize = 10_000;
+
 /// Maximum time until the end of a process is noticed. Part of a command executor's shutdown grace
 /// period.
 pub const MAX_REAP_INTERVAL: Duration = Duration::from_secs(1);

@@ -29,6 +29,8 @@ pub struct Counters {
     pub invalid_framework_messages: u64,
     /// Containers that could not be launched.
     pub container_launch_errors: u64,
+    /// Nested containers and sessions that were refused for their limit.
+    pub nested_containers_refused: u64,
     /// Operations that were carried out.
     pub operations_finished: u64,
     /// Operations that failed, were invalid or were dropped.

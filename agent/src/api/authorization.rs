@@ -1,13 +1,12 @@
 //! Decides which calls of `/api/v1` a principal may make.
 
 use agent_core::Snapshot;
+use agent_core::rights::Owner;
 use messages::v1::agent::Call;
 use messages::v1::agent::call::{Type, read_log::Source};
 use messages::v1::{CommandInfo, ContainerId as ContainerIdProto};
 use model::acls::{Acls, Action, Unauthorized};
 use model::ids::ContainerId;
-
-use super::rights::Owner;
 
 /// Decides about a call. Reads of files and of the state are decided where they happen.
 pub(super) fn authorize(

@@ -11,7 +11,6 @@ mod operator;
 mod own_containers;
 mod page;
 mod reads;
-mod rights;
 mod sessions;
 mod tail;
 
@@ -62,7 +61,7 @@ pub(crate) fn publish(
     {
         page::publish(published, about, sampler, context);
     }
-    let nested = nested::Nested::new(published, containerizer);
+    let nested = nested::Nested::new(context.handle(), containerizer);
     let tokens = ports.checkpoints.container_tokens().cloned();
     own_containers::publish(published, tokens, nested.clone(), context);
     operator::publish(published, about, files, &gauge, nested, context);

@@ -1,45 +1,47 @@
 //! Calls that run containers within those of executors: `LAUNCH_CONTAINER` and its companions. Executors of
 //! task groups use them.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use agent_core::Snapshot;
-use agent_core::state::ExecutorPhase;
-use agent_core::support::{Nesting, Warnings, remove_ignored};
+use agent_core::nested::{
+    ContainerAction, ContainerCall, ContainerRefusal, NestedKind, NestedLaunch,
+};
+use agent_core::{Input, Snapshot};
 use containerizer::{ContainerConfig, ContainerResources, Containerizer, LaunchError, Termination};
 use daemon::v1_api::Media;
 use messages::v1::agent::{Call, Response as Message, call, response};
-use messages::v1::executor_info;
 use messages::v1::{
     CommandInfo, ContainerId as ContainerIdProto, ContainerInfo, TaskResourceLimitation, TaskState,
 };
 use model::ids::ContainerId;
 use model::resources::Resources;
 use model::validation::container::shares_cgroups;
+use runtime::Handle;
 use runtime::http::{Responder, Response};
 use rustix::process::Signal;
+use tokio::sync::oneshot;
 
 use super::authorization::container;
-use super::rights::Owner;
-use crate::actor::SharedSnapshot;
+use crate::actor::Agent;
 use crate::containers;
 
 const MEGABYTE: f64 = (1_u64 << 20) as f64;
 
-/// Runs containers within those of executors.
-#[derive(Debug, Clone)]
+/// The name of this API's clients in traces.
+const CLIENTS: &str = "clients";
+
+/// Runs containers within those of executors, as far as the agent's core admits them.
+#[derive(Clone)]
 pub(super) struct Nested {
-    published: SharedSnapshot,
+    agent: Handle<Agent>,
     pub(super) containerizer: Arc<dyn Containerizer>,
-    warnings: Arc<Mutex<Warnings>>,
 }
 
 impl Nested {
-    pub(super) fn new(published: &SharedSnapshot, containerizer: &Arc<dyn Containerizer>) -> Self {
+    pub(super) fn new(agent: Handle<Agent>, containerizer: &Arc<dyn Containerizer>) -> Self {
         Self {
-            published: Arc::clone(published),
+            agent,
             containerizer: Arc::clone(containerizer),
-            warnings: Arc::default(),
         }
     }
 
@@ -109,51 +111,71 @@ impl Nested {
         None
     }
 
-    /// Describes a container that is nested in that of an executor. It runs as the user of the task or executor
-    /// that it is in, unless the command names another.
-    pub(super) fn config(
+    /// Asks the core about a call.
+    async fn decide(
         &self,
-        id: &ContainerIdProto,
-        command: Option<CommandInfo>,
-        mut container_info: Option<ContainerInfo>,
-        nesting: Nesting,
-    ) -> Result<ContainerConfig, Response> {
-        let container_id = ContainerId::from(id);
-        let Some(parent) = container_id.parent() else {
-            let text =
-                "Containers without a parent are not supported: a task or executor needs one";
-            return Err(Response::text(501, text));
-        };
-        let snapshot = self.published.load();
-        let owner = Owner::of(&snapshot, &container_id);
-        let owner = owner.filter(|it| it.executor.phase != ExecutorPhase::Terminated);
-        let owner = owner.ok_or_else(|| not_found(&parent))?;
-        let checked = container_info
-            .iter()
-            .try_for_each(|it| owner.check_volumes(it));
-        checked.map_err(|text| Response::text(400, text))?;
-        if let Some(info) = &mut container_info {
-            let ignored = remove_ignored(&snapshot.config, info, nesting);
-            // The core has warned of the tasks of a group.
-            let runs_groups = owner.executor.info.r#type() == executor_info::Type::Default;
-            if !runs_groups || nesting == Nesting::Session {
-                let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
-                warnings.log(&owner.executor.framework_id, ignored);
-            }
+        name: &'static str,
+        call: ContainerCall,
+    ) -> Result<ContainerAction, Response> {
+        let (call, (decided, decision)) = (Box::new(call), oneshot::channel());
+        self.agent.call_from(CLIENTS, name, move |agent, context| {
+            agent.container_call(call, decided, context);
+        });
+        match decision.await {
+            Ok(decision) => decision.map_err(|refusal| refused(&refusal)),
+            Err(_) => Err(Response::text(503, "The agent is shutting down")),
         }
-        let command = command.unwrap_or_default();
-        let user = command.user.as_deref();
-        let user = user.unwrap_or_else(|| owner.user_of(&container_id));
-        Ok(ContainerConfig {
-            user: snapshot.config.switch_user.then(|| user.to_owned()),
+    }
+
+    /// Tells the core what has become of a container.
+    pub(super) fn report(&self, input: Input) {
+        self.agent
+            .call_from(CLIENTS, "nested container", move |agent, context| {
+                agent.nested_input(input, context);
+            });
+    }
+
+    /// Asks the core about a launch, and returns the container to launch. The caller must report its end.
+    pub(super) async fn admit(
+        &self,
+        container_id: ContainerId,
+        kind: NestedKind,
+        command: Option<CommandInfo>,
+        container_info: Option<ContainerInfo>,
+    ) -> Result<ContainerConfig, Response> {
+        let call = ContainerCall::Launch {
             container_id,
-            command,
+            kind,
+            command: command.unwrap_or_default(),
             container_info,
-            directory: Default::default(),
-            latest_link: None,
-            environment: Vec::new(),
-            resources: ContainerResources::default(),
+        };
+        match self.decide("LAUNCH_CONTAINER", call).await? {
+            ContainerAction::Launch(launch) => Ok(config(*launch)),
+            ContainerAction::Destroy(_) | ContainerAction::Signal(..) => Err(Response::empty(500)),
+        }
+    }
+
+    /// Reports the result of an admitted launch. A failure becomes the response.
+    pub(super) fn launched<T>(
+        &self,
+        id: &ContainerId,
+        result: Result<T, LaunchError>,
+    ) -> Result<T, Response> {
+        self.report(match result {
+            Ok(_) => Input::NestedLaunched(id.clone()),
+            Err(_) => Input::NestedEnded(id.clone()),
+        });
+        result.map_err(|error| match error {
+            LaunchError::Exists(id) => refused(&ContainerRefusal::Exists(id)),
+            LaunchError::NoParent(id) => not_found(&id),
+            error => Response::text(400, error.to_string()),
         })
+    }
+
+    /// Waits for the end of a launched container, and reports it.
+    pub(super) async fn watch(&self, id: ContainerId) {
+        self.containerizer.wait(&id).await;
+        self.report(Input::NestedEnded(id));
     }
 
     fn launch(
@@ -164,19 +186,21 @@ impl Nested {
         resources: ContainerResources,
         responder: Responder,
     ) {
-        let config = match self.config(id, command, info, Nesting::Nested) {
-            Ok(config) => ContainerConfig {
-                resources,
-                ..config
-            },
-            Err(refusal) => return responder.answer(refusal),
-        };
-        let launching = self.containerizer.launch(config);
-        tokio::spawn(async {
-            responder.answer(match launching.await {
-                Ok(_) => Response::empty(200),
-                Err(error) => refusal(&error),
-            });
+        let (nested, id) = (self.clone(), ContainerId::from(id));
+        tokio::spawn(async move {
+            let launching = async {
+                let admitting = nested.admit(id.clone(), NestedKind::Detached, command, info);
+                let config = ContainerConfig {
+                    resources,
+                    ..admitting.await?
+                };
+                nested.launched(&id, nested.containerizer.launch(config).await)
+            };
+            match launching.await {
+                Ok(_) => responder.answer(Response::empty(200)),
+                Err(refusal) => return responder.answer(refusal),
+            }
+            nested.watch(id).await;
         });
     }
 
@@ -192,15 +216,32 @@ impl Nested {
     }
 
     fn kill(&self, id: &ContainerIdProto, signal: Option<i32>, responder: Responder) {
-        let id = ContainerId::from(id);
-        let signal = signal.unwrap_or(Signal::KILL.as_raw());
-        if signal == Signal::KILL.as_raw() && self.containerizer.runs(&id) {
-            // It goes on if nobody waits for it.
-            drop(self.containerizer.destroy(&id));
-        } else if !self.containerizer.signal(&id, signal) {
-            return responder.answer(not_found(&id));
-        }
-        responder.answer(Response::empty(200));
+        let (nested, id) = (self.clone(), ContainerId::from(id));
+        let call = ContainerCall::Kill {
+            container_id: id.clone(),
+            signal,
+        };
+        tokio::spawn(async move {
+            let containerizer = &nested.containerizer;
+            let is_found = match nested.decide("KILL_CONTAINER", call).await {
+                Ok(ContainerAction::Destroy(id)) if containerizer.runs(&id) => {
+                    // It goes on if nobody waits for it.
+                    drop(containerizer.destroy(&id));
+                    true
+                }
+                // It is being launched, or the core has yet to learn of its end.
+                Ok(ContainerAction::Destroy(id)) => {
+                    containerizer.signal(&id, Signal::KILL.as_raw())
+                }
+                Ok(ContainerAction::Signal(id, signal)) => containerizer.signal(&id, signal),
+                Ok(ContainerAction::Launch(_)) => return responder.answer(Response::empty(500)),
+                Err(refusal) => return responder.answer(refusal),
+            };
+            responder.answer(match is_found {
+                true => Response::empty(200),
+                false => not_found(&id),
+            });
+        });
     }
 
     fn limit_memory(&self, id: &ContainerIdProto, megabytes: f64, responder: Responder) {
@@ -238,7 +279,7 @@ impl Nested {
 /// end of a task.
 pub(super) fn check_recovered(snapshot: &Snapshot, call: &Call) -> Result<(), Response> {
     match snapshot.state.recovery_time.is_none() && container(call).is_some() {
-        true => Err(Response::text(503, "Agent has not finished recovery")),
+        true => Err(refused(&ContainerRefusal::Recovering)),
         false => Ok(()),
     }
 }
@@ -256,18 +297,34 @@ fn resources(launch: &call::LaunchContainer) -> Result<ContainerResources, Respo
     Ok(containers::resources(&requests, &limits.collect()))
 }
 
-/// Returns the response to a launch that has failed.
-pub(super) fn refusal(error: &LaunchError) -> Response {
-    match error {
-        LaunchError::Exists(_) => Response::empty(202),
-        LaunchError::NoParent(id) => not_found(id),
-        error => Response::text(400, error.to_string()),
+fn config(launch: NestedLaunch) -> ContainerConfig {
+    ContainerConfig {
+        user: launch.user,
+        container_id: launch.container_id,
+        command: launch.command,
+        container_info: launch.container_info,
+        directory: Default::default(),
+        latest_link: None,
+        environment: Vec::new(),
+        resources: ContainerResources::default(),
     }
 }
 
-/// Returns the response for an unknown container. The default executor tells it from a missing endpoint by its text.
+/// Returns the response to a call that is not carried out.
+fn refused(refusal: &ContainerRefusal) -> Response {
+    let status = match refusal {
+        ContainerRefusal::Exists(_) => return Response::empty(202),
+        ContainerRefusal::Volume(_) => 400,
+        ContainerRefusal::NotFound(_) => 404,
+        ContainerRefusal::Standalone => 501,
+        ContainerRefusal::Recovering | ContainerRefusal::Limit(_) => 503,
+    };
+    Response::text(status, refusal.to_string())
+}
+
+/// Returns the response for an unknown container.
 pub(super) fn not_found(id: &ContainerId) -> Response {
-    Response::text(404, format!("Container {id} cannot be found"))
+    refused(&ContainerRefusal::NotFound(id.clone()))
 }
 
 /// Describes the end of a container in the form of the call that waited for it.

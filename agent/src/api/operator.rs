@@ -1,9 +1,10 @@
-//! `/api/v1`: calls from operators. All except `SET_LOGGING_LEVEL` only read, so none is passed to
-//! the agent's actor.
+//! `/api/v1`: calls from operators. Only those that launch or kill a container are passed to the
+//! agent's actor.
 
 use std::sync::Arc;
 
 use agent_core::Viewer;
+use agent_core::nested::NestedKind;
 use agent_core::views::{self, JsonAnswer};
 use daemon::logging;
 use daemon::refusal;
@@ -55,7 +56,7 @@ pub(crate) fn publish(
         about: about.clone(),
         files: files.clone(),
         gauge: gauge.clone(),
-        sessions: Sessions::new(&nested),
+        sessions: Sessions::new(&nested, NestedKind::Session),
         nested,
         node: context.node().clone(),
     });

@@ -6,6 +6,8 @@
 use std::sync::Arc;
 
 use agent_core::Snapshot;
+use agent_core::nested::NestedKind;
+use agent_core::rights::{OTHER_USER, Owner};
 use messages::v1::ContainerId as ContainerIdProto;
 use messages::v1::agent::{Call, call::Type};
 use model::ids::ContainerId;
@@ -15,13 +17,9 @@ use runtime::http::{Access, Help, Published as Endpoint, Response};
 use super::authorization::{container, launched_command};
 use super::nested::{Nested, check_recovered};
 use super::operator::read;
-use super::rights::{OTHER_USER, Owner};
 use super::sessions::Sessions;
 use crate::actor::{Agent, SharedSnapshot};
 use crate::executor_tokens::{Claims, ExecutorTokens};
-
-/// Maximum number of checks with a command at the same time. Executors repeat further ones.
-const MAX_CHECKS: usize = 512;
 
 pub(super) fn publish(
     published: &SharedSnapshot,
@@ -31,7 +29,7 @@ pub(super) fn publish(
 ) {
     let (published, sessions) = (
         Arc::clone(published),
-        Sessions::with_limit(&nested, MAX_CHECKS),
+        Sessions::new(&nested, NestedKind::Check),
     );
     let help = Help::new(
         "Calls of the default executor.",

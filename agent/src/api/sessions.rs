@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use agent_core::support::Nesting;
+use agent_core::Input;
+use agent_core::limits::MAX_SESSIONS;
+use agent_core::nested::NestedKind;
 use containerizer::{Session, SessionInput, SessionOutput, WindowSize};
 use daemon::v1_api::Media;
 use messages::v1::agent::{Call, ProcessIo, call, process_io};
@@ -16,12 +18,10 @@ use runtime::recordio::Decoder;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::nested::{Nested, not_found, refusal};
+use super::nested::{Nested, not_found};
 use super::tail::Tail;
 
 const RECORDIO: &str = "application/recordio";
-/// Maximum number of sessions at the same time.
-const MAX_SESSIONS: usize = 64;
 /// Maximum number of requests with input at the same time.
 const MAX_UPLOADS: usize = 4 * MAX_SESSIONS;
 /// Maximum size of a record of input.
@@ -38,32 +38,23 @@ const DEFAULT_SIZE: WindowSize = WindowSize {
     columns: 80,
 };
 
-/// The sessions of this agent.
-#[derive(Debug, Clone)]
+/// The sessions of one endpoint.
+#[derive(Clone)]
 pub(super) struct Sessions {
     nested: Nested,
     /// Senders of input, by container.
     inputs: Arc<Mutex<BTreeMap<ContainerId, mpsc::Sender<SessionInput>>>>,
-    /// Maximum number of sessions.
-    limit: usize,
-    /// Permits for sessions.
-    places: Arc<Semaphore>,
+    kind: NestedKind,
     /// Permits for requests with input.
     uploads: Arc<Semaphore>,
 }
 
 impl Sessions {
-    pub(super) fn new(nested: &Nested) -> Self {
-        Self::with_limit(nested, MAX_SESSIONS)
-    }
-
-    /// Creates the sessions of an endpoint that can have `limit` at the same time.
-    pub(super) fn with_limit(nested: &Nested, limit: usize) -> Self {
+    pub(super) fn new(nested: &Nested, kind: NestedKind) -> Self {
         Self {
-            limit,
+            kind,
             nested: nested.clone(),
             inputs: Arc::default(),
-            places: Arc::new(Semaphore::new(limit)),
             uploads: Arc::new(Semaphore::new(MAX_UPLOADS)),
         }
     }
@@ -77,31 +68,21 @@ impl Sessions {
         let Some(call) = call.launch_nested_container_session else {
             return responder.answer(Response::empty(400));
         };
-        let Ok(place) = Arc::clone(&self.places).try_acquire_owned() else {
-            let text = format!(
-                "This agent has {} sessions already. Try again later.",
-                self.limit
-            );
-            return responder.answer(Response::text(503, text));
-        };
         let terminal = call.container.as_ref().and_then(terminal);
-        let config = self.nested.config(
-            &call.container_id,
-            call.command,
-            call.container,
-            Nesting::Session,
-        );
-        let config = match config {
-            Ok(config) => config,
-            Err(refusal) => return responder.answer(refusal),
-        };
         let (head, media) = head(request);
-        let (sessions, id) = (self.clone(), config.container_id.clone());
-        let opening = self.nested.containerizer.open_session(config, terminal);
+        let (sessions, id) = (self.clone(), ContainerId::from(&call.container_id));
         tokio::spawn(async move {
+            let nested = &sessions.nested;
+            let opening = async {
+                let admitting =
+                    nested.admit(id.clone(), sessions.kind, call.command, call.container);
+                let config = admitting.await?;
+                let opened = nested.containerizer.open_session(config, terminal).await;
+                nested.launched(&id, opened)
+            };
             let Session { input, mut output } = match opening.await {
                 Ok(session) => session,
-                Err(error) => return responder.answer(refusal(&error)),
+                Err(refusal) => return responder.answer(refusal),
             };
             sessions.inputs().insert(id.clone(), input);
             let (closed, left) = oneshot::channel();
@@ -113,12 +94,13 @@ impl Sessions {
             };
             tokio::select! {
                 () = copying => {}
-                _ = left => drop(sessions.nested.containerizer.destroy(&id)),
+                _ = left => nested.report(Input::SessionClosed(id.clone())),
             }
+            // A command in Docker has ended only when its output is no longer waited for.
+            drop(output);
             sessions.inputs().remove(&id);
-            drop(place);
-            // The client waits for the exit status next, so the container must have ended.
-            let _ = sessions.nested.containerizer.wait(&id).await;
+            // The client waits for the exit status next, so the stream must not end before the container.
+            nested.watch(id).await;
         });
     }
 

@@ -70,6 +70,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Status updates and messages of frameworks that were dropped as invalid.",
     ),
     Description::gauge(
+        "slave/nested_containers_{kind:detached|session|check}",
+        "agent_nested_containers",
+        "Containers within those of executors.",
+    ),
+    Description::counter(
+        "slave/nested_containers_refused",
+        "agent_nested_containers_refused_total",
+        "Nested containers and sessions that were refused for their limit.",
+    ),
+    Description::gauge(
         "slave/operations",
         "agent_operations_outstanding",
         "Operations that are unfinished or unacknowledged.",

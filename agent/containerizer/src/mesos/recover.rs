@@ -48,8 +48,6 @@ impl Shared {
             .filter_map(|id| self.table().living(id))
             .collect();
         self.provisioner.recover(&adopted);
-        // The agent doesn't know nested ones.
-        running.retain(|id| id.parent().is_none());
         Ok(running)
     }
 

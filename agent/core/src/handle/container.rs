@@ -105,6 +105,7 @@ impl Agent {
         };
         let status = termination.and_then(|termination| termination.status);
         tracing::info!(executor = %executor_id, framework = %framework_id, ?status, "Executor ended");
+        self.kill_nested_in(turn, container_id);
         self.take_early_updates(turn, &framework_id, &executor_id);
         self.disconnect_executor(turn, &framework_id, &executor_id);
         let Some(framework) = self.framework(&framework_id) else {

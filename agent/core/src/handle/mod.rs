@@ -14,6 +14,7 @@ mod framework;
 mod kill_task;
 mod launch;
 mod liveness;
+mod nested;
 pub(crate) mod operation_queue;
 pub(crate) mod operations;
 mod oversubscription;

@@ -22,6 +22,7 @@ use crate::compatibility::{self, Identity, IncompatibleError};
 use crate::config::Config;
 use crate::effect::Effect;
 use crate::input::Termination;
+use crate::nested::NestedKind;
 use crate::state::{
     Drain, Driver, Executor, ExecutorConnection, ExecutorPhase, Framework, FrameworkPhase,
     PendingTermination,
@@ -215,6 +216,10 @@ impl Agent {
         self.recovery = Recovery::AwaitingExecutors;
         if let Some(id) = &self.state.id {
             turn.push(Effect::FindSandboxes(id.clone()));
+        }
+        // Sessions have ended with the former agent.
+        for id in running.keys().filter(|id| id.parent().is_some()) {
+            self.add_nested(id.clone(), NestedKind::Detached);
         }
         for (container_id, (framework_id, executor_id)) in self.containers.clone() {
             match running.get(&container_id) {

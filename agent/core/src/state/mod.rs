@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use imbl::{OrdMap, Vector};
 use messages::v1;
-use model::ids::{AgentId, ExecutorId, FrameworkId};
+use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
 use model::resources::Resources;
 use runtime_core::Time;
 
@@ -24,6 +24,7 @@ pub use framework::{Framework, FrameworkPhase, PendingLaunch};
 
 use crate::input::Master;
 use crate::metrics::Counters;
+use crate::nested::{NestedContainer, NestedKind};
 
 /// The agent's registration phase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +74,8 @@ pub struct State {
     pub resource_version: uuid::Uuid,
     /// Frameworks with executors or pending launches.
     pub frameworks: OrdMap<FrameworkId, Arc<Framework>>,
+    /// Containers within those of executors.
+    pub nested: OrdMap<ContainerId, NestedContainer>,
     /// Completed frameworks, oldest first.
     pub completed_frameworks: Vector<Arc<Framework>>,
     /// Maximum age of sandboxes. Older ones are removed.
@@ -96,6 +99,21 @@ impl State {
         self.frameworks
             .values()
             .flat_map(|framework| framework.executors.values().map(|executor| &**executor))
+    }
+
+    /// Returns the containers that are nested in one, at any depth.
+    pub(crate) fn nested_in(
+        &self,
+        parent: &ContainerId,
+    ) -> impl Iterator<Item = (&ContainerId, &NestedContainer)> {
+        let prefix = format!("{parent}.");
+        let later = self.nested.range(ContainerId::from(prefix.as_str())..);
+        later.take_while(move |(id, _)| id.as_str().starts_with(&prefix))
+    }
+
+    /// Returns the number of nested containers of a kind.
+    pub(crate) fn count_nested(&self, kind: NestedKind) -> usize {
+        self.nested.values().filter(|it| it.kind == kind).count()
     }
 
     /// Returns the resources of all executors, tasks and pending launches.

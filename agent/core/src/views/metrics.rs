@@ -7,6 +7,7 @@ use model::resources::Resources;
 use runtime_core::Time;
 
 use crate::agent::Snapshot;
+use crate::nested::NestedKind;
 use crate::state::{ExecutorPhase, Phase, State};
 
 /// Scalar resources that have metrics.
@@ -42,6 +43,14 @@ pub fn metrics(snapshot: &Snapshot, now: Time) -> BTreeMap<String, f64> {
         count(state.total.needing_checkpoint().len()),
     );
     set("slave/draining", f64::from(u8::from(state.drain.is_some())));
+
+    for (name, kind) in [
+        ("slave/nested_containers_detached", NestedKind::Detached),
+        ("slave/nested_containers_session", NestedKind::Session),
+        ("slave/nested_containers_check", NestedKind::Check),
+    ] {
+        set(name, count(state.count_nested(kind)));
+    }
 
     let executors = |phase| state.executors().filter(|one| one.phase == phase).count();
     set(
@@ -99,6 +108,10 @@ pub fn metrics(snapshot: &Snapshot, now: Time) -> BTreeMap<String, f64> {
         (
             "slave/container_launch_errors",
             counters.container_launch_errors,
+        ),
+        (
+            "slave/nested_containers_refused",
+            counters.nested_containers_refused,
         ),
         ("slave/operations_finished", counters.operations_finished),
         ("slave/operations_failed", counters.operations_failed),

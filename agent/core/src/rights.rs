@@ -6,37 +6,48 @@
 
 use std::path::Path;
 
-use agent_core::Snapshot;
-use agent_core::state::Executor;
 use messages::v1::volume::{Mode, source::Type};
 use messages::v1::{ContainerInfo, Task, Volume};
 use model::ids::ContainerId;
 
+use crate::agent::Snapshot;
+use crate::config::Config;
+use crate::state::{Executor, Framework};
+
 const ROOT: &str = "root";
 
 /// The refusal of a user that the framework has not named.
-pub(super) const OTHER_USER: &str =
+pub const OTHER_USER: &str =
     "Executors may run commands only as their own user, or as that of one of their tasks.";
 
 /// The executor whose container is or contains another one.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Owner<'a> {
-    pub(super) executor: &'a Executor,
+pub struct Owner<'a> {
+    pub(crate) executor: &'a Executor,
     user: &'a str,
-    snapshot: &'a Snapshot,
+    config: &'a Config,
 }
 
 impl<'a> Owner<'a> {
-    pub(super) fn of(snapshot: &'a Snapshot, container: &ContainerId) -> Option<Self> {
+    pub(crate) fn new(
+        config: &'a Config,
+        framework: &'a Framework,
+        executor: &'a Executor,
+    ) -> Self {
+        Self {
+            executor,
+            user: executor.user_or(&framework.info.user),
+            config,
+        }
+    }
+
+    /// Finds the owner of a container.
+    pub fn of(snapshot: &'a Snapshot, container: &ContainerId) -> Option<Self> {
         let root = container.root();
         snapshot.state.frameworks.values().find_map(|framework| {
             let mut executors = framework.executors.values();
             let executor = executors.find(|executor| executor.container_id == root)?;
-            Some(Self {
-                executor,
-                user: executor.user_or(&framework.info.user),
-                snapshot,
-            })
+            Some(Self::new(&snapshot.config, framework, executor))
         })
     }
 
@@ -45,7 +56,7 @@ impl<'a> Owner<'a> {
     }
 
     /// Returns the user of the task whose container is or contains this one, or else that of the executor.
-    pub(super) fn user_of(self, container: &ContainerId) -> &'a str {
+    pub fn user_of(self, container: &ContainerId) -> &'a str {
         let task = self.tasks().find(|task| contains(task, container));
         let user = task.and_then(|task| task.user.as_deref());
         // The executor has told the task's container, and may have lied.
@@ -53,8 +64,12 @@ impl<'a> Owner<'a> {
         user.unwrap_or(self.user)
     }
 
-    /// Checks that the executor may run a command as a user. The error is a message for it.
-    pub(super) fn check_user(self, user: &str) -> Result<(), String> {
+    /// Checks that the executor may run a command as a user.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message for the executor.
+    pub fn check_user(self, user: &str) -> Result<(), String> {
         let own = self.user;
         if user == own {
             return Ok(());
@@ -62,7 +77,7 @@ impl<'a> Owner<'a> {
         if !self.tasks().any(|task| task.user.as_deref() == Some(user)) {
             return Err(OTHER_USER.to_owned());
         }
-        if user == ROOT && self.snapshot.config.switch_user {
+        if user == ROOT && self.config.switch_user {
             return Err(format!(
                 "A task can be root only if its executor is, and that runs as '{own}'; make root the user \
                  of the framework, or of all tasks in the group."
@@ -73,8 +88,8 @@ impl<'a> Owner<'a> {
 
     /// Checks that the framework has named each volume that comes from outside of the sandbox. The error is a message
     /// for the client.
-    pub(super) fn check_volumes(self, requested: &ContainerInfo) -> Result<(), String> {
-        let default = self.snapshot.config.default_container_info.as_ref();
+    pub(crate) fn check_volumes(self, requested: &ContainerInfo) -> Result<(), String> {
+        let default = self.config.default_container_info.as_ref();
         let own = self.executor.info.container.as_ref().or(default);
         let is_named = |volume: &Volume| {
             let containers = self.tasks().filter_map(|task| task.container.as_ref());
