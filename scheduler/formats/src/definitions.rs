@@ -120,7 +120,8 @@ impl Settings {
                 if spec.job().is_none() && !name.is_plain() {
                     problems.push(problem("name", NOT_PLAIN));
                 }
-                mistakes.extend(problems.iter().map(|it| origins.locate(it)));
+                let problems = problems.iter().take(MAX_FINDINGS - mistakes.len());
+                mistakes.extend(problems.map(|it| origins.locate(it)));
             }
         }
         match mistakes.is_empty() {
@@ -162,8 +163,9 @@ impl Definitions {
                     "exceeds the limit of {MAX_DEFINITIONS} services and jobs"
                 ));
             }
-            return;
+            return field.end_definition();
         }
+        field.end_definition();
         let definition = name.map(|name| Definition {
             name,
             spec,

@@ -11,6 +11,7 @@ use scheduler_core::Name;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::budget::{Budget, ITEM_BYTES, TEXT_BYTES, json_bytes};
 use crate::definitions::MAX_DEFINITIONS;
 use crate::{Finding, Origins};
 
@@ -25,8 +26,11 @@ const MIN_SIMILARITY: f64 = 0.8;
 pub(crate) struct Reader {
     mistakes: RefCell<Vec<Finding>>,
     warnings: RefCell<Vec<Finding>>,
-    /// The keys of each visited object, by its path.
+    /// The keys of each visited object in the present definition and around it, by its path.
     objects: RefCell<BTreeMap<String, Keys>>,
+    /// The unknown keys that are mistakes, and those that are warnings, each with the path of its object.
+    unknown: RefCell<[Vec<(String, Finding)>; 2]>,
+    budget: Budget,
     origins: RefCell<Origins>,
     /// The fields of the present workload as they were written, by their paths.
     echoes: RefCell<BTreeMap<String, Value>>,
@@ -39,6 +43,24 @@ struct Keys {
     unread: BTreeSet<String>,
     known: BTreeSet<&'static str>,
     is_strict: bool,
+}
+
+impl Keys {
+    /// Returns the message for an unknown key.
+    fn advice(&self, key: &str) -> String {
+        let key = key.to_lowercase();
+        let similarity = |known: &&str| strsim::jaro_winkler(known, &key);
+        let known = self.known.iter().copied();
+        let best = known.max_by(|a, b| similarity(a).total_cmp(&similarity(b)));
+        let advice = match best.filter(|it| similarity(it) >= MIN_SIMILARITY) {
+            Some(best) => format!("did you mean '{best}'?"),
+            None if self.is_strict => {
+                format!("use {}", Vec::from_iter(self.known.clone()).join(", "))
+            }
+            None => "it has no effect".to_owned(),
+        };
+        format!("is not known here: {advice}")
+    }
 }
 
 fn record(findings: &RefCell<Vec<Finding>>, path: &str, message: String) {
@@ -65,29 +87,33 @@ impl Reader {
         }
     }
 
+    /// Notes the unread keys of the objects at and below a path, and forgets these objects.
+    fn find_unknown_keys(&self, within: &str) {
+        let (mut objects, mut unknown) = (self.objects.borrow_mut(), self.unknown.borrow_mut());
+        let later = objects.range(within.to_owned()..).map(|it| it.0);
+        let paths = Vec::from_iter(later.take_while(|it| it.starts_with(within)).cloned());
+        let [mistakes, warnings] = &mut *unknown;
+        for (object, keys) in paths.iter().filter_map(|it| objects.remove_entry(it)) {
+            let found = if keys.is_strict {
+                &mut *mistakes
+            } else {
+                &mut *warnings
+            };
+            for key in keys.unread.iter().take(MAX_FINDINGS - found.len()) {
+                let (path, message) = (format!("{object}/{key}"), keys.advice(key));
+                found.push((object.clone(), Finding { path, message }));
+            }
+        }
+    }
+
     /// Returns the mistakes and the warnings.
     pub(crate) fn finish(self) -> (Vec<Finding>, Vec<Finding>) {
-        for (path, keys) in self.objects.take() {
-            for key in keys.unread.iter().take(MAX_FINDINGS) {
-                let similarity = |known: &&str| strsim::jaro_winkler(known, &key.to_lowercase());
-                let known = keys.known.iter().copied();
-                let best = known.max_by(|a, b| similarity(a).total_cmp(&similarity(b)));
-                let advice = match best.filter(|it| similarity(it) >= MIN_SIMILARITY) {
-                    Some(best) => format!("did you mean '{best}'?"),
-                    None if keys.is_strict => {
-                        format!("use {}", Vec::from_iter(keys.known.clone()).join(", "))
-                    }
-                    None => "it has no effect".to_owned(),
-                };
-                let findings = match keys.is_strict {
-                    true => &self.mistakes,
-                    false => &self.warnings,
-                };
-                record(
-                    findings,
-                    &format!("{path}/{key}"),
-                    format!("is not known here: {advice}"),
-                );
+        self.find_unknown_keys("");
+        let lists = [&self.mistakes, &self.warnings];
+        for (findings, mut unknown) in lists.into_iter().zip(self.unknown.take()) {
+            unknown.sort_by(|a, b| a.0.cmp(&b.0));
+            for (_, Finding { path, message }) in unknown {
+                record(findings, &path, message);
             }
         }
         (self.mistakes.take(), self.warnings.take())
@@ -165,6 +191,27 @@ impl<'a> Field<'a> {
         self
     }
 
+    /// Counts memory that reading this field takes. Returns `false`, and refuses the first such field, if that is
+    /// too much.
+    pub(crate) fn spend(&self, bytes: usize) -> bool {
+        let budget = &self.reader.budget;
+        if budget.exceeded().is_some() {
+            return false;
+        }
+        budget.spend(bytes);
+        if let Some(limit) = budget.exceeded() {
+            record(&self.reader.mistakes, &self.path, limit.to_string());
+            return false;
+        }
+        true
+    }
+
+    /// Ends the reading of the workload or group in this field, and frees the notes about its keys.
+    pub(crate) fn end_definition(&self) {
+        self.reader.find_unknown_keys(&self.path);
+        self.reader.budget.end_definition();
+    }
+
     /// Returns the sources of the workload that was read from this field.
     pub(crate) fn take_origins(&self) -> Origins {
         self.clone().gives("").reader.origins.take()
@@ -172,7 +219,8 @@ impl<'a> Field<'a> {
 
     /// Has the API return this value for the field. Nothing returns the short form.
     pub(crate) fn echo(&self, value: Option<impl Serialize>) {
-        if let Some(value) = value.filter(|_| !self.reader.is_strict.get()) {
+        let value = value.filter(|_| !self.reader.is_strict.get());
+        if let Some(value) = value.filter(|it| self.spend(json_bytes(it))) {
             let mut echoes = self.reader.echoes.borrow_mut();
             echoes.insert(self.path.clone(), json!(value));
         }
@@ -202,7 +250,10 @@ impl<'a> Field<'a> {
     }
 
     pub(crate) fn refuse(&self, message: impl Into<String>) {
-        record(&self.reader.mistakes, &self.path, message.into());
+        // Fields beyond a limit read as missing, which could cause misleading mistakes.
+        if self.reader.budget.exceeded().is_none() {
+            record(&self.reader.mistakes, &self.path, message.into());
+        }
     }
 
     /// Warns that the field has no effect, unless it is blank anyway.
@@ -280,7 +331,7 @@ impl<'a> Field<'a> {
         parse: impl FnOnce(&str) -> Option<T>,
     ) -> Option<T> {
         self.expect(wanted, |value| match value {
-            Value::String(text) => parse(text),
+            Value::String(text) if self.spend(text.len()) => parse(text),
             Value::Number(_) | Value::Bool(_) => parse(&value.to_string()),
             _ => None,
         })
@@ -353,6 +404,16 @@ impl<'a> Field<'a> {
     }
 
     pub(crate) fn items(&self) -> impl Iterator<Item = Self> + use<'a> {
+        self.items_of(ITEM_BYTES)
+    }
+
+    /// Returns the items of a list of workloads or groups. Each counts its own memory.
+    pub(crate) fn definitions(&self) -> impl Iterator<Item = Self> + use<'a> {
+        self.items_of(0)
+    }
+
+    /// Returns the items of a list, each of which takes `item_bytes` once it is read.
+    fn items_of(&self, item_bytes: usize) -> impl Iterator<Item = Self> + use<'a> {
         let mut items = self.expect("a list", Value::as_array);
         let objects = |items: &[Value]| items.iter().filter(|it| it.is_object()).count();
         if items
@@ -361,6 +422,7 @@ impl<'a> Field<'a> {
         {
             self.refuse(format!("must have at most {MAX_DEFINITIONS} objects"));
         }
+        let items = items.filter(|it| self.spend(it.len() * item_bytes));
         let items = items.into_iter().flatten();
         let list = self.clone();
         let child = move |(index, item)| list.child(format!("{}({index})", list.path), item);
@@ -378,13 +440,16 @@ impl<'a> Field<'a> {
     /// Returns the entries of an object whose keys the user chooses.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (String, Self)> {
         let object = self.expect("an object of keys and values", Value::as_object);
+        let object =
+            object.filter(|it| self.spend(it.keys().map(|key| TEXT_BYTES + key.len()).sum()));
         let child = |key, value| self.child(format!("{}/{key}", self.path), value);
         let entries = object.into_iter().flatten();
         entries.map(move |(key, value)| (key.clone(), child(key, value)))
     }
 
     pub(crate) fn texts(&self) -> Vec<String> {
-        self.items().filter_map(|item| item.text()).collect()
+        let items = self.items_of(TEXT_BYTES);
+        items.filter_map(|item| item.text()).collect()
     }
 
     pub(crate) fn text_map(&self) -> BTreeMap<String, String> {

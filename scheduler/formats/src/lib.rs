@@ -6,6 +6,7 @@
 //! - [`marathon`] and [`chronos`] read and write the JSON of these two schedulers.
 //! - [`status`] has the summaries that `mesos status` and the pages show.
 
+mod budget;
 pub mod chronos;
 mod constraints;
 mod definitions;
@@ -46,7 +47,7 @@ impl Settings {
     pub fn read(&self, value: &Value) -> Result<Definitions, Vec<Finding>> {
         self.collect(value, |root, found| {
             match value.is_array() {
-                true => root.items().for_each(|item| read_one(&item, found)),
+                true => root.definitions().for_each(|item| read_one(&item, found)),
                 false => read_one(root, found),
             }
             if found.workloads.is_empty() && found.groups.is_empty() && !root.has_mistakes() {

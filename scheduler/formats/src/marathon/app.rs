@@ -10,7 +10,9 @@ use scheduler_core::spec::{
 };
 use serde_json::json;
 
-use super::{NO_PODS, checks, container, dependencies, network, resolve, without_nulls};
+use super::{
+    NO_PODS, checks, container, dependencies, network, resolve, within_limit, without_nulls,
+};
 use crate::field::{Field, number};
 use crate::{Definitions, constraints};
 
@@ -39,7 +41,9 @@ pub(crate) fn add_app(app: &Field<'_>, base: &str, found: &mut Definitions) {
         return app.refuse(NO_PODS);
     }
     let id = app.get("id").required().gives("name");
-    let path = id.text().map(|id| resolve(base, &id));
+    let path = id
+        .text()
+        .and_then(|it| within_limit(&id, resolve(base, &it)));
     let name = path.as_ref().and_then(|path| id.name_of(path));
     let task = task(app);
     let service = service(app, &path.unwrap_or_default(), &task);

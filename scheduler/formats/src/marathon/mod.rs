@@ -23,11 +23,15 @@ pub use write_state::{
     Embed, app_with_state, deployment, ip_addresses, queue_item, steps, steps_in, task, task_stats,
 };
 
+use crate::budget::ITEM_BYTES;
 use crate::field::Field;
 use crate::{Definitions, Finding, GroupKeys, Settings};
 
 /// The answer to a pod where an app is expected.
 pub const NO_PODS: &str = "is a pod: send it to /v2/pods";
+
+/// Length from which an ID is refused without being quoted, and without reading what is in its group.
+const MAX_ID_BYTES: usize = 1024;
 
 /// Reads an app.
 ///
@@ -112,9 +116,22 @@ pub fn resolve(base: &str, id: &str) -> String {
     parts.join("/")
 }
 
+/// Refuses a resolved ID that is far too long. Each relative ID in its definition would repeat it.
+fn within_limit(id: &Field<'_>, path: String) -> Option<String> {
+    if path.len() > MAX_ID_BYTES {
+        id.refuse("is too long for a name");
+        return None;
+    }
+    Some(path)
+}
+
 pub(crate) fn add_group(group: &Field<'_>, base: &str, found: &mut Definitions) {
     let id = group.get("id");
-    let path = resolve(base, &id.text().unwrap_or_default());
+    let path = within_limit(&id, resolve(base, &id.text().unwrap_or_default()));
+    let Some(path) = path.filter(|_| group.spend(2 * ITEM_BYTES)) else {
+        group.skip_all();
+        return group.end_definition();
+    };
     let dependencies = dependencies(group, &path);
     if path.is_empty() {
         group
@@ -133,16 +150,17 @@ pub(crate) fn add_group(group: &Field<'_>, base: &str, found: &mut Definitions) 
     found.group_keys.insert(path.clone(), keys);
     group.skip(&["version", "versionInfo"]);
     group.get("enforceRole").ignore(app::ONE_ROLE);
-    for app in group.get("apps").items() {
+    for app in group.get("apps").definitions() {
         add_app(&app, &path, found);
     }
-    for pod in group.get("pods").items() {
+    for pod in group.get("pods").definitions() {
         add_pod(&pod, &path, found);
     }
-    for inner in group.get("groups").items() {
+    for inner in group.get("groups").definitions() {
         inner.get("id").required();
         add_group(&inner, &path, found);
     }
+    group.end_definition();
 }
 
 /// Reads dependencies. Relative ones are within `group`: an app's group, or a group itself.
