@@ -85,5 +85,21 @@ pub const MAX_COMPLETED_BYTES: usize = 32 << 20;
 /// Number of removed frameworks above `--registry_max_agent_count` at which the registry is cleaned early.
 pub const MAX_EXCESS_FRAMEWORKS: usize = 10_000;
 
+/// Lowest limit on the memory, in bytes, that agents' reports may fill, however low `--max_framework_memory` is.
+pub const MIN_REPORTED_BYTES: usize = 256 << 20;
+
+/// Lowest limit on the frameworks that agents' reports may add, however low `--max_frameworks` is.
+pub const MIN_REPORTED_FRAMEWORKS: usize = 2000;
+
+/// Size, in bytes, up to which an agent's description and each of its lists count towards no limit but
+/// `--max_agents`.
+pub const FREE_REPORT_BYTES: usize = 16 << 10;
+
+/// Size, in bytes, up to which a task's statuses, or its resources, count as part of its record.
+pub const FREE_TASK_BYTES: usize = 4 << 10;
+
+/// Maximum number of addresses for which the master remembers how much their agents have reported.
+pub const MAX_REPORTING_CLIENTS: usize = 100_000;
+
 /// Approximate memory, in bytes, of a task or an executor without its description.
 pub(crate) const RECORD_BYTES: usize = 1 << 10;

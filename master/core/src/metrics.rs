@@ -107,6 +107,8 @@ counters! {
     recovery_slave_removals = "recovery_slave_removals",
     /// Registrations of unknown agents that were refused because of `--max_agents`.
     registrations_over_limit = "registrations_over_limit",
+    /// Messages of agents that were ignored or shortened for lack of memory.
+    reports_over_limit = "reports_over_limit",
     /// Agents that registered.
     slave_registrations = "slave_registrations",
     /// Agents that were removed for any reason.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use messages::binary::{encoded_size, size_in_memory};
 use messages::internal::{ReregisterSlaveMessage, archive};
 use messages::v1;
 use model::Resources;
@@ -12,6 +13,8 @@ use uuid::Uuid;
 
 use crate::agents::{AgentCapabilities, Arrival};
 use crate::executor::Executor;
+use crate::frameworks::description_bytes;
+use crate::limits::{FREE_TASK_BYTES, RECORD_BYTES};
 use crate::task::Task;
 
 /// An agent's reregistration, with its tasks and executors.
@@ -22,6 +25,22 @@ pub(crate) struct Report {
     pub(crate) tasks: Vec<Task>,
     pub(crate) frameworks: Vec<v1::FrameworkInfo>,
     pub(crate) completed: Vec<archive::Framework>,
+    /// Approximate memory of the agent's description, with the resources of tasks that have unusually many.
+    pub(crate) description_bytes: usize,
+}
+
+/// Returns the approximate memory of an agent's description.
+pub(crate) fn arrival_bytes(
+    info: &v1::AgentInfo,
+    checkpointed: &[v1::Resource],
+    version: Option<&str>,
+) -> usize {
+    size_in_memory(info) + resource_bytes(checkpointed) + version.map_or(0, str::len)
+}
+
+/// Returns the approximate memory of resources.
+pub(crate) fn resource_bytes(resources: &[v1::Resource]) -> usize {
+    resources.iter().map(encoded_size).sum()
 }
 
 /// Reads the agent's description from a registration or reregistration.
@@ -51,6 +70,11 @@ pub(crate) fn read_arrival(
 
 impl Report {
     pub(crate) fn read(message: ReregisterSlaveMessage) -> Result<Self, ReportError> {
+        let large =
+            |task: &v1::Task| resource_bytes(&task.resources).saturating_sub(FREE_TASK_BYTES);
+        let (checkpointed, version) = (&message.checkpointed_resources, message.version.as_deref());
+        let description_bytes = arrival_bytes(&message.slave, checkpointed, version)
+            + message.tasks.iter().map(large).sum::<usize>();
         let arrival = read_arrival(
             message.slave,
             &message.checkpointed_resources,
@@ -84,7 +108,29 @@ impl Report {
             frameworks: message.frameworks,
             completed: message.completed_frameworks,
             arrival,
+            description_bytes,
         })
+    }
+
+    /// Returns the approximate memory of its tasks and executors.
+    pub(crate) fn work_bytes(&self) -> usize {
+        let executors = self.executors.iter().map(|it| it.1.bytes());
+        self.tasks.iter().map(Task::bytes).chain(executors).sum()
+    }
+
+    /// Returns the approximate memory of its completed tasks.
+    pub(crate) fn history_bytes(&self) -> usize {
+        let bytes = |it: &archive::Framework| encoded_size(it) + it.tasks.len() * RECORD_BYTES;
+        self.completed.iter().map(bytes).sum()
+    }
+
+    /// Returns the approximate memory of the whole report.
+    pub(crate) fn bytes(&self) -> usize {
+        let frameworks = self.frameworks.iter().map(|it| description_bytes(it, None));
+        self.description_bytes
+            + self.work_bytes()
+            + self.history_bytes()
+            + frameworks.sum::<usize>()
     }
 }
 

@@ -6,7 +6,7 @@ mod statuses;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use messages::binary::size_in_memory;
+use messages::binary::{encoded_size, size_in_memory};
 use messages::v1;
 use model::Resources;
 use model::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
@@ -15,7 +15,7 @@ use model::task_state::TaskStateExt as _;
 use uuid::Uuid;
 
 use self::statuses::Statuses;
-use crate::limits::RECORD_BYTES;
+use crate::limits::{FREE_TASK_BYTES, RECORD_BYTES};
 
 /// Maximum length of the command line that is kept for a task.
 const MAX_COMMAND_BYTES: usize = 1024;
@@ -187,10 +187,33 @@ impl Task {
         share(&mut self.details, &mut latest.details);
     }
 
-    /// Returns the approximate memory of the record, which stays the same when statuses are added.
+    /// Returns the approximate memory of the record. Statuses of a usual size don't change it.
     pub(crate) fn bytes(&self) -> usize {
         let texts = self.id.as_str().len() + self.name.len() + self.command().map_or(0, str::len);
-        RECORD_BYTES + texts + self.detail_bytes as usize
+        let executor = self.executor.as_ref().map_or(0, |it| it.as_str().len());
+        let rest = self.statuses.as_bytes().len() + executor;
+        RECORD_BYTES + texts + self.detail_bytes as usize + rest.saturating_sub(FREE_TASK_BYTES)
+    }
+
+    /// Returns by how much a further status would at most increase [`Self::bytes`].
+    pub(crate) fn growth(&self, status: &v1::TaskStatus) -> usize {
+        let bytes = encoded_size(status) - status.data().len();
+        bytes.min((self.statuses.as_bytes().len() + bytes).saturating_sub(FREE_TASK_BYTES))
+    }
+
+    /// Reduces the statuses to the essentials of the last one, to save memory.
+    pub(crate) fn shorten_statuses(&mut self) {
+        let last = self.statuses.last().map(|it| v1::TaskStatus {
+            task_id: self.id.to_proto(),
+            agent_id: Some(self.agent.to_proto()),
+            state: it.state,
+            source: it.source,
+            reason: it.reason,
+            timestamp: it.timestamp,
+            healthy: it.healthy,
+            ..Default::default()
+        });
+        self.statuses = Statuses::new(last.as_slice());
     }
 
     /// Returns the task's ID, which is unique among the framework's live tasks.

@@ -71,6 +71,11 @@ pub(super) const PROCESS: &[Description] = &[
         "Logins of agents and drivers that were wrong, or dropped in a flood.",
     ),
     Description::counter(
+        "master/reports_over_limit",
+        "master_reports_over_limit_total",
+        "Messages of agents that were ignored or shortened for lack of memory.",
+    ),
+    Description::counter(
         "master/registrations_over_limit",
         "master_registrations_over_limit_total",
         "Registrations of unknown agents that were refused because of --max_agents.",

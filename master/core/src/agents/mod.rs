@@ -23,6 +23,7 @@ pub use agent::{Agent, AgentConnection};
 pub(crate) use awaited_tasks::AwaitedTasks;
 pub use capabilities::AgentCapabilities;
 pub use maintenance::Deactivation;
+pub(crate) use origins::Held;
 use origins::Origins;
 
 use crate::amounts::amounts;

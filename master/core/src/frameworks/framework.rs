@@ -408,6 +408,11 @@ impl Framework {
         self.tasks.get_mut(id).map(Arc::make_mut)
     }
 
+    /// Counts the new memory of a task whose statuses have changed.
+    pub(crate) const fn resize_task(&mut self, before: usize, after: usize) {
+        self.memory.current = self.memory.current - before + after;
+    }
+
     pub(crate) fn remove_task(&mut self, id: &TaskId) -> Option<Arc<Task>> {
         let task = self.tasks.remove(id)?;
         self.memory.current -= task.bytes();

@@ -20,7 +20,7 @@ pub(crate) use framework::TASK_LOOKUPS;
 pub(crate) use framework::description_bytes;
 pub use framework::{Framework, FrameworkState};
 pub use metrics::FrameworkMetrics;
-pub(crate) use shares::{Client, Shares};
+pub(crate) use shares::{Client, Share, Shares};
 
 use crate::bounded::Bounded;
 use crate::connection::{Connection, StreamId};

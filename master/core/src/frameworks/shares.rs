@@ -18,6 +18,13 @@ pub(crate) struct Share {
 }
 
 impl Share {
+    pub(crate) const fn of_bytes(bytes: usize) -> Self {
+        Self {
+            frameworks: 0,
+            bytes,
+        }
+    }
+
     fn add(&mut self, bytes: usize) {
         self.frameworks += 1;
         self.bytes += bytes;

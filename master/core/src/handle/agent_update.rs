@@ -13,10 +13,12 @@ use model::Resources;
 use model::ids::AgentId;
 use uuid::Uuid;
 
-use crate::agents::Arrival;
+use super::report_room::operation_bytes;
+use crate::agents::{Arrival, Held};
 use crate::allocator::messages::UpdateAgent;
 use crate::master::Master;
 use crate::operations::{Accounting, Operation, uuid_proto};
+use crate::report::resource_bytes;
 use crate::turn::Turn;
 
 impl Master {
@@ -38,13 +40,24 @@ impl Master {
                 "the resources of this agent's resource providers are not offered"
             );
         }
-        if message.update_oversubscribed_resources.unwrap_or(true) {
+        let revocable_bytes = resource_bytes(&message.oversubscribed_resources);
+        if message.update_oversubscribed_resources.unwrap_or(true)
+            && self.try_hold(&id, Held::Revocable, revocable_bytes)
+        {
             match Resources::from_proto(&message.oversubscribed_resources) {
                 Ok(resources) => self.set_revocable(turn, &id, resources.revocable()),
                 Err(error) => tracing::warn!(agent = %id, %error, "ignoring revocable resources"),
             }
         }
         let operations = message.operations.unwrap_or_default().operations;
+        let is_new = |it: &&v1::Operation| {
+            Uuid::from_slice(&it.uuid.value)
+                .is_ok_and(|uuid| self.operations.get(&id, uuid).is_none())
+        };
+        let added = operations.iter().filter(is_new).map(operation_bytes).sum();
+        if !self.admit_operations(&id, added) && added > 0 {
+            return;
+        }
         self.compare_operations(turn, &id, operations);
         if let Some(agent) = self.agents.get_mut(&id) {
             agent.has_listed_operations = true;

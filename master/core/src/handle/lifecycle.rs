@@ -108,6 +108,18 @@ impl Master {
         status: &v1::TaskStatus,
         latest: Option<v1::TaskState>,
     ) {
+        self.record_task_status(turn, (framework_id, task_id), status, latest, true);
+    }
+
+    /// Does the same as [`Self::update_task`]. Without `has_room`, only the essentials of the status are kept.
+    pub(crate) fn record_task_status(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        (framework_id, task_id): (&FrameworkId, &TaskId),
+        status: &v1::TaskStatus,
+        latest: Option<v1::TaskState>,
+        has_room: bool,
+    ) {
         let Some(framework) = self.frameworks.get_mut(framework_id) else {
             return;
         };
@@ -117,11 +129,17 @@ impl Master {
         let before = task.state();
         let was_live = task.is_live();
         let told = v1::TaskState::try_from(status.state).unwrap_or(v1::TaskState::TaskUnknown);
+        let bytes_before = task.bytes();
         let is_new = task.push_status(status, latest.unwrap_or(told));
+        if !has_room {
+            task.shorten_statuses();
+        }
+        let bytes_after = task.bytes();
         let after = task.state();
         let ended = was_live && !task.is_live();
         let agent_id = task.agent().clone();
         let resources = task.resources_shared();
+        framework.resize_task(bytes_before, bytes_after);
         if before != after {
             let counts = framework.counts_mut();
             counts.remove(before);
@@ -141,6 +159,9 @@ impl Master {
             let reason = status.reason.filter(|_| told.is_terminal());
             let why = reason.map(|_| (status.source(), status.reason()));
             self.metrics_mut().task_ended(after, why);
+        }
+        if bytes_before != bytes_after {
+            self.frameworks.recount(framework_id);
         }
         let checked = matches!(
             status.reason,

@@ -29,6 +29,7 @@ mod recovery;
 mod register;
 mod registry_gc;
 mod removal;
+mod report_room;
 mod reregister;
 mod roles;
 mod room;

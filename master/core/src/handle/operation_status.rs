@@ -52,7 +52,9 @@ impl Master {
         // An agent that never received the operation doesn't know its ID.
         status.operation_id.clone_from(&operation.info.id);
         let latest = update.latest_status.unwrap_or_else(|| status.clone());
-        self.record_status(turn, &operation, &status, latest);
+        let kept = self.fit_operation_status(&agent, status.clone());
+        let latest = self.fit_operation_status(&agent, latest);
+        self.record_status(turn, &operation, &kept, latest);
         match self.acknowledger(turn, &operation) {
             Some(framework) => {
                 // An update without a UUID is not repeated.

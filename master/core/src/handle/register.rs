@@ -12,14 +12,17 @@ use model::ids::AgentId;
 use runtime_core::Pid;
 
 use super::reregister::shut_down;
-use crate::agents::{Agent, Arrival};
+use super::room::sender;
+use crate::agents::{Agent, Arrival, Held};
 use crate::allocator::messages::AddAgent;
 use crate::effect::Effect;
+use crate::frameworks::Share;
 use crate::input::Timer;
+use crate::limits::FREE_REPORT_BYTES;
 use crate::master::Master;
 use crate::operators;
 use crate::registry::Operation;
-use crate::report::read_arrival;
+use crate::report::{arrival_bytes, read_arrival};
 use crate::turn::Turn;
 use crate::writes::{Removal, Stage};
 
@@ -34,6 +37,8 @@ impl Master {
         if self.writes.is_registering(from) {
             return;
         }
+        let (checkpointed, version) = (&message.checkpointed_resources, message.version.as_deref());
+        let bytes = arrival_bytes(&message.slave, checkpointed, version);
         let read = read_arrival(
             message.slave,
             &message.checkpointed_resources,
@@ -65,8 +70,13 @@ impl Master {
         } else if let Err(error) = self.check_room_for_agent(turn, from) {
             return shut_down(turn, from, &error.to_string());
         }
+        let added = Share::of_bytes(bytes.saturating_sub(FREE_REPORT_BYTES));
+        if !self.admit_growth(sender(turn, from), added) {
+            return;
+        }
         let id = self.next_agent_id();
         self.count_agent(turn, from, &id);
+        self.agents.origins.hold(&id, Held::Description, bytes);
         arrival.info.id = Some(id.to_proto());
         let operation = Operation::AdmitAgent {
             info: Box::new(arrival.full_info()),

@@ -98,6 +98,7 @@ impl Master {
             self.metrics_mut().recovery_slave_removals += 1;
             self.tell_agent_lost(turn, agent);
         } else {
+            self.hold_unreachable_tasks(agent);
             self.lose_agent(turn, agent, Loss::Unreachable(since), why);
         }
     }

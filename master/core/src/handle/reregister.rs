@@ -19,7 +19,8 @@ use model::task_state::TaskStateExt as _;
 use runtime_core::Pid;
 
 use super::conversion::send_checkpointed;
-use crate::agents::AwaitedTasks;
+use super::room::sender;
+use crate::agents::{AwaitedTasks, Held};
 use crate::allocator::messages::{ActivateAgent, RemoveAgent, UpdateAgent};
 use crate::effect::Effect;
 use crate::executor::Executor;
@@ -40,7 +41,7 @@ impl Master {
         message: ReregisterSlaveMessage,
     ) {
         self.metrics_mut().messages_reregister_slave += 1;
-        let report = match Report::read(message) {
+        let mut report = match Report::read(message) {
             Ok(report) => report,
             Err(error) => {
                 tracing::warn!(%from, %error, "ignoring an agent's re-registration");
@@ -50,8 +51,14 @@ impl Master {
         let Some(id) = report.arrival.info.id.as_ref().map(AgentId::from) else {
             return;
         };
+        if !self.admit_report(sender(turn, from), &id, &mut report) {
+            return;
+        }
         if let Some(transition) = self.writes.transition(&id) {
-            if !self.writes.renew(&id, from, report) {
+            let bytes = report.bytes();
+            if self.writes.renew(&id, from, report) {
+                self.agents.origins.hold(&id, Held::Tasks, bytes);
+            } else {
                 tracing::info!(agent = %id, ?transition, "ignoring a reregistration while the agent's state is changing");
             }
             return;
@@ -109,6 +116,7 @@ impl Master {
                 info: report.arrival.full_info().into(),
             },
         };
+        self.agents.origins.hold(&id, Held::Tasks, report.bytes());
         let stage = Stage::Readmit {
             from: from.clone(),
             agent: id,
@@ -126,6 +134,10 @@ impl Master {
         report: Report,
     ) {
         tracing::info!(agent = %id, %from, "an agent returned");
+        self.agents.origins.hold(id, Held::Tasks, 0);
+        self.agents
+            .origins
+            .hold(id, Held::Description, report.description_bytes);
         if self.agents.get(id).is_some() {
             self.take_back(turn, from, id, report);
         } else {
@@ -145,6 +157,7 @@ impl Master {
             mut tasks,
             frameworks,
             completed,
+            ..
         } = report;
         tasks.retain(|task| {
             !self.frameworks.is_removed(task.framework()) && !self.is_acknowledged(task)

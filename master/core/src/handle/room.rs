@@ -1,7 +1,7 @@
 //! Limits that keep one client from taking all agents, all frameworks or all memory of the master.
 //!
-//! They only refuse what is new. Known agents can always return, and the tasks and frameworks that they
-//! report are always taken.
+//! They only refuse what is new, so known agents can return. The tasks and frameworks that they report
+//! have a higher limit (`report_room.rs`).
 
 use model::ids::{AgentId, FrameworkId};
 use runtime_core::Pid;
@@ -39,12 +39,12 @@ pub(crate) enum NoRoom {
 
 /// Returns whether a client may get more of something. The last quarter is kept for clients that have less
 /// than a tenth, so that a greedy one is refused while there is still room for the others.
-const fn may_grow(own: usize, total: usize, limit: usize) -> bool {
+pub(super) const fn may_grow(own: usize, total: usize, limit: usize) -> bool {
     total < limit - limit / 4 || (total < limit && own < limit.div_ceil(10))
 }
 
 /// Returns the client that sends an agent's message. The address in `from` is only claimed.
-fn sender(turn: &Turn<'_, '_>, from: &Pid) -> Client {
+pub(super) fn sender(turn: &Turn<'_, '_>, from: &Pid) -> Client {
     turn.client.or(Some(from.address.ip()))
 }
 

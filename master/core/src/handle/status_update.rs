@@ -69,7 +69,9 @@ impl Master {
             // Needed even if the framework is disconnected: when it returns, the agent continues
             // with this update.
             task.set_unacknowledged(told, uuid);
-            self.update_task(turn, &framework_id, &task_id, &status, latest);
+            let growth = task.growth(&status);
+            let has_room = growth == 0 || self.admit_bytes(agent_id, growth);
+            self.record_task_status(turn, (&framework_id, &task_id), &status, latest, has_room);
         }
         if is_awaited {
             self.update_executor_from_status(turn, agent_id, (&framework_id, &task_id), &status);
