@@ -6,8 +6,10 @@
 
 mod attachments;
 mod config;
+mod conntrack;
 mod files;
 mod namespace;
+mod netlink;
 mod plugin;
 mod port_mapper;
 mod result;
@@ -127,9 +129,7 @@ impl Cni {
         new.container.store_state(NAME, &statuses)?;
         let addresses = results.iter().flat_map(|it| &it.addresses);
         let address = addresses.copied().min_by_key(IpAddr::is_ipv6);
-        let dns = joined
-            .iter()
-            .filter_map(|(it, result)| self.0.dns(it, result));
+        let dns = joined.iter().map(|(it, result)| self.0.dns(it, result));
         let folder = self.0.folder(id);
         files::write(&folder, hostname, address, &dns.collect::<Vec<_>>())?;
         // The agent's address doesn't exist in the container.
@@ -311,11 +311,14 @@ impl Shared {
         requests.iter().map(find).collect()
     }
 
-    /// Returns the name servers of a network: its own, or else those of `--default_container_dns`.
-    fn dns<'a>(&'a self, request: &NetworkInfo, result: &'a Addressing) -> Option<&'a NetworkDns> {
-        let own = Some(&result.dns).filter(|it| !it.nameservers.is_empty());
-        let defaults = &self.options.dns;
-        own.or(defaults.get(&request.name)).or(defaults.get(&None))
+    /// Returns the resolver's settings for a network. Unless its plugins name servers, `--default_container_dns`
+    /// supplies the parts that they leave out.
+    fn dns(&self, request: &NetworkInfo, result: &Addressing) -> NetworkDns {
+        let (own, defaults) = (result.dns.clone(), &self.options.dns);
+        match defaults.get(&request.name).or(defaults.get(&None)) {
+            Some(default) if own.nameservers.is_empty() => own.completed_by(default),
+            _ => own,
+        }
     }
 
     /// Undoes all that a container's folder tells, and removes it.
@@ -361,7 +364,8 @@ async fn wait(leaving: impl IntoIterator<Item = Left>) -> Result<(), IsolatorErr
 
 /// Returns a requested network with the addresses that the container has got in it.
 fn status(request: &NetworkInfo, result: &Addressing) -> Result<NetworkInfo, IsolatorError> {
-    let is_missing = |text: &&str| !text.parse().is_ok_and(|it| result.addresses.contains(&it));
+    let is_assigned = |it: config::Address| result.addresses.contains(&it.ip);
+    let is_missing = |text: &&str| !text.parse().is_ok_and(is_assigned);
     if let Some(missing) = config::requested_addresses(request).find(is_missing) {
         return Err(not_joined(
             request.name(),

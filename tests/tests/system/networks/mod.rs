@@ -1,6 +1,7 @@
 //! Tasks in named networks, with Debian's CNI plugins.
 
 mod faults;
+mod plugins;
 mod pods;
 
 use std::fs;

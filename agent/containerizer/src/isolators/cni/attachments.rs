@@ -110,7 +110,9 @@ impl Attachments {
         networks: Vec<Network>,
     ) -> Result<Vec<Addressing>, IsolatorError> {
         let mut all = Vec::new();
-        for (interface, Network { name, stages }) in networks.into_iter().enumerate() {
+        for (interface, mut network) in networks.into_iter().enumerate() {
+            self.agree_on_version(plugins, &mut network).await;
+            let Network { name, stages, .. } = network;
             let refuse = |reason: String| not_joined(&name, &reason);
             let mut addressing = Addressing::default();
             self.results.push(None);
@@ -137,6 +139,26 @@ impl Attachments {
         }
         self.store()?;
         Ok(all)
+    }
+
+    /// Selects the latest version that all plugins of a network support, if its configuration offers several.
+    async fn agree_on_version(&self, plugins: &Plugins, network: &mut Network) {
+        let mut versions = network.versions.clone();
+        if versions.len() < 2 {
+            return;
+        }
+        for name in network.plugin_names() {
+            if let Some(known) = plugins
+                .versions(name, &self.plugin_dirs, &self.folder)
+                .await
+            {
+                versions.retain(|version| known.iter().any(|it| it == version));
+            }
+        }
+        // If there is none, the plugin's own error explains it.
+        if let Some(version) = versions.first() {
+            network.set_version(version);
+        }
     }
 
     /// Stores a step and takes it. Returns the result of its plugin.

@@ -7,8 +7,10 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::str::FromStr;
 
 use messages::v1::NetworkInfo;
+use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
 use super::plugin;
@@ -16,8 +18,17 @@ use super::port_mapper::{self, Mapping, PortMapper};
 
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
+pub(super) const LATEST_VERSION: &str = "1.1.0";
 /// The versions of the specification among which `cniVersions` selects, the latest first.
-const VERSIONS: [&str; 6] = ["1.0.0", "0.4.0", "0.3.1", "0.3.0", "0.2.0", "0.1.0"];
+const VERSIONS: [&str; 7] = [
+    LATEST_VERSION,
+    "1.0.0",
+    "0.4.0",
+    "0.3.1",
+    "0.3.0",
+    "0.2.0",
+    "0.1.0",
+];
 
 /// The key in `args` under which plugins get the container's `NetworkInfo`.
 const MESOS_ARGS: &str = "org.apache.mesos";
@@ -29,6 +40,22 @@ pub(super) type Object = Map<String, Value>;
 pub(super) struct Network {
     pub(super) name: String,
     pub(super) stages: Vec<Stage>,
+    /// The known versions that the configuration offers, the latest first. The stages have that one.
+    pub(super) versions: Vec<&'static str>,
+}
+
+impl Network {
+    pub(super) fn plugin_names(&self) -> Vec<&str> {
+        self.stages.iter().flat_map(Stage::plugin_names).collect()
+    }
+
+    pub(super) fn set_version(&mut self, version: &str) {
+        for stage in &mut self.stages {
+            if let Stage::Plugin(input) = stage {
+                input.insert("cniVersion".to_owned(), json!(version));
+            }
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -36,6 +63,53 @@ pub(super) enum Stage {
     /// The input of a plugin, without `prevResult`.
     Plugin(Object),
     PortMapper(PortMapper),
+}
+
+impl Stage {
+    /// Returns the name of the plugin, and that of the one which assigns its addresses.
+    fn plugin_names(&self) -> Vec<&str> {
+        let Self::Plugin(input) = self else {
+            return Vec::new();
+        };
+        let ipam = input.get("ipam").and_then(Value::as_object);
+        let names = [input].into_iter().chain(ipam).map(plugin::name);
+        names.filter(|name| !name.is_empty()).collect()
+    }
+}
+
+/// A requested address. Plugins such as `static` need the length of its prefix, as in `10.0.0.7/24`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Address {
+    pub(super) ip: IpAddr,
+    prefix: Option<u8>,
+}
+
+impl FromStr for Address {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let parse = || {
+            let (ip, prefix) = match text.split_once('/') {
+                Some((ip, prefix)) => (ip, Some(prefix.parse().ok()?)),
+                None => (text, None),
+            };
+            let ip: IpAddr = ip.parse().ok()?;
+            let bits = if ip.is_ipv4() { 32 } else { 128 };
+            (prefix <= Some(bits)).then_some(Self { ip, prefix })
+        };
+        parse().ok_or_else(|| {
+            format!("'{text}' in network_infos.ip_addresses is not an IP address, such as 10.0.0.7 or 10.0.0.7/24")
+        })
+    }
+}
+
+impl Serialize for Address {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.prefix {
+            Some(prefix) => serializer.collect_str(&format_args!("{}/{prefix}", self.ip)),
+            None => serializer.collect_str(&self.ip),
+        }
+    }
 }
 
 /// The files of `--network_cni_config_dir`.
@@ -76,7 +150,11 @@ pub(super) fn find(
              portMappings; add the plugin portmap"
         );
     }
-    Ok(Network { name, stages })
+    Ok(Network {
+        name,
+        stages,
+        versions: known_versions(config),
+    })
 }
 
 /// Logs the networks in a folder, and all that is wrong with them.
@@ -104,14 +182,9 @@ impl Configs {
     /// Reads all files, whatever their extension, as Apache Mesos does. The first by name defines a network.
     fn read(folder: &Path) -> Self {
         let mut all = Self::default();
-        let mut paths = Vec::new();
-        match fs::read_dir(folder) {
-            Ok(entries) => paths.extend(entries.flatten().map(|entry| entry.path())),
-            Err(error) => all.ignore(folder, &error.to_string()),
-        }
-        paths.sort();
-        for path in paths.into_iter().filter(|path| path.is_file()) {
-            match read_file(&path) {
+        let paths = files_in(folder).inspect_err(|error| all.ignore(folder, &error.to_string()));
+        for path in paths.unwrap_or_default() {
+            match read_network(folder, &path) {
                 Err(error) => all.ignore(&path, &error.to_string()),
                 Ok((name, _)) if all.networks.contains_key(&name) => {
                     all.ignore(&path, &format!("an earlier file has the name '{name}'"));
@@ -128,19 +201,50 @@ impl Configs {
     }
 }
 
-/// Returns the name and the configuration of the network in a file.
-fn read_file(path: &Path) -> io::Result<(String, Object)> {
+/// Returns the name and the configuration of the network in a file of `folder`. A list of plugins continues with the
+/// files `NAME/*.conf` there.
+fn read_network(folder: &Path, path: &Path) -> io::Result<(String, Object)> {
+    let mut config = read_file(path)?;
+    let name = config.get("name").and_then(Value::as_str);
+    let name = name
+        .ok_or_else(|| io::Error::other("it has no 'name'"))?
+        .to_owned();
+    let is_list = config.contains_key("plugins") || !config.contains_key("type");
+    if !is_list || config.get("loadOnlyInlinedPlugins") == Some(&Value::Bool(true)) {
+        return Ok((name, config));
+    }
+    let files = files_in(&folder.join(&name)).unwrap_or_default();
+    for path in files
+        .iter()
+        .filter(|it| it.extension().is_some_and(|it| it == "conf"))
+    {
+        let in_file = |error| io::Error::other(format!("in '{}': {error}", path.display()));
+        let plugin = read_file(path).map_err(in_file)?;
+        if let Value::Array(plugins) = config.entry("plugins").or_insert_with(|| json!([])) {
+            plugins.push(plugin.into());
+        }
+    }
+    Ok((name, config))
+}
+
+/// Returns the files in a folder, in the order of their names.
+fn files_in(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
+    let mut files: Vec<_> = paths.filter(|path| path.is_file()).collect();
+    files.sort();
+    Ok(files)
+}
+
+fn read_file(path: &Path) -> io::Result<Object> {
     let mut text = String::new();
     let mut file = File::open(path)?.take(MAX_FILE_BYTES + 1);
     if file.read_to_string(&mut text)? as u64 > MAX_FILE_BYTES {
         return Err(io::Error::other("it is larger than 1 MB"));
     }
-    let config = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}'));
-    let config = config.map_err(|error| io::Error::other(format!("it is not JSON: {error}")))?;
-    let name = config.get("name").and_then(Value::as_str);
-    match (name.map(str::to_owned), config) {
-        (Some(name), Value::Object(config)) => Ok((name, config)),
-        _ => Err(io::Error::other("it has no 'name'")),
+    let config = serde_json::from_str(text.trim_start_matches('\u{feff}'));
+    match config.map_err(|error| io::Error::other(format!("it is not JSON: {error}")))? {
+        Value::Object(config) => Ok(config),
+        _ => Err(io::Error::other("it is no JSON object")),
     }
 }
 
@@ -149,22 +253,17 @@ fn read_file(path: &Path) -> io::Result<(String, Object)> {
 struct Asked {
     info: NetworkInfo,
     mappings: Vec<Mapping>,
-    addresses: Vec<IpAddr>,
+    addresses: Vec<Address>,
 }
 
 impl Asked {
     fn of(request: &NetworkInfo) -> Result<Self, String> {
-        let parse = |text: &str| {
-            let address = text.parse::<IpAddr>();
-            address
-                .map_err(|_| format!("'{text}' in network_infos.ip_addresses is not an IP address"))
-        };
         let mappings = request.port_mappings.iter().map(Mapping::of);
         Ok(Self {
             info: request.clone(),
             mappings: mappings.collect::<Result<_, _>>()?,
             addresses: requested_addresses(request)
-                .map(parse)
+                .map(str::parse)
                 .collect::<Result<_, _>>()?,
         })
     }
@@ -241,25 +340,27 @@ fn stages(config: &Object, asked: &Asked) -> Result<Vec<Stage>, String> {
 
 /// Selects the version of the specification. Without one, plugins assume the first.
 fn version(config: &Object) -> Option<Value> {
-    let own = config.get("cniVersion");
+    let known = known_versions(config).first().map(|it| json!(it));
+    known.or_else(|| given_versions(config).last().cloned())
+}
+
+fn known_versions(config: &Object) -> Vec<&'static str> {
+    let is_given = |version: &&str| given_versions(config).any(|it| it == version);
+    VERSIONS.into_iter().filter(is_given).collect()
+}
+
+fn given_versions(config: &Object) -> impl Iterator<Item = &Value> {
     let others = config.get("cniVersions").and_then(Value::as_array);
-    let given: Vec<_> = others.into_iter().flatten().chain(own).collect();
-    let known = VERSIONS.iter().find(|it| given.contains(&&json!(it)));
-    known.map(|it| json!(it)).or(given.last().copied().cloned())
+    others.into_iter().flatten().chain(config.get("cniVersion"))
 }
 
 /// Checks that all plugins are installed, also those that assign addresses.
 fn check_plugins(stages: &[Stage], plugin_dirs: &[PathBuf]) -> Result<(), String> {
     for stage in stages {
-        let Stage::Plugin(input) = stage else {
-            continue;
-        };
-        if plugin::name(input).is_empty() {
+        if matches!(stage, Stage::Plugin(input) if plugin::name(input).is_empty()) {
             return Err("a plugin has no 'type'".to_owned());
         }
-        let ipam = input.get("ipam").and_then(Value::as_object);
-        let names = [input].into_iter().chain(ipam).map(plugin::name);
-        for name in names.filter(|name| !name.is_empty()) {
+        for name in stage.plugin_names() {
             plugin::find(name, plugin_dirs).map_err(|error| error.to_string())?;
         }
     }

@@ -33,6 +33,23 @@ pub struct NetworkDns {
     pub options: Vec<String>,
 }
 
+impl NetworkDns {
+    /// Takes the parts that these settings lack from `other`.
+    pub(super) fn completed_by(self, other: &Self) -> Self {
+        let either = |own: Vec<String>, other: &[String]| match own.is_empty() {
+            true => other.to_vec(),
+            false => own,
+        };
+        let domain = self.domain.filter(|it| !it.is_empty());
+        Self {
+            nameservers: either(self.nameservers, &other.nameservers),
+            domain: domain.or_else(|| other.domain.clone()),
+            search: either(self.search, &other.search),
+            options: either(self.options, &other.options),
+        }
+    }
+}
+
 pub(super) fn check_hostname(name: &str) -> Result<(), IsolatorError> {
     let is_allowed = |it: char| it.is_ascii_graphic() && it != '#';
     match name.len() <= MAX_HOSTNAME_BYTES && name.chars().all(is_allowed) {
@@ -48,7 +65,7 @@ pub(super) fn write(
     folder: &Path,
     hostname: &str,
     address: Option<IpAddr>,
-    dns: &[&NetworkDns],
+    dns: &[NetworkDns],
 ) -> Result<(), IsolatorError> {
     let own = address.map_or("127.0.1.1".to_owned(), |it| it.to_string());
     let hosts = format!("127.0.0.1 localhost\n::1 localhost\n{own} {hostname}\n");
@@ -95,10 +112,10 @@ fn reachable([own, upstream]: [String; 2]) -> String {
 }
 
 /// Merges the settings of networks into lines of `resolv.conf`. The last domain counts.
-fn resolver_lines(dns: &[&NetworkDns]) -> String {
+fn resolver_lines(dns: &[NetworkDns]) -> String {
     let merged = |field: fn(&NetworkDns) -> &[String]| {
         let mut words = Vec::new();
-        for word in dns.iter().flat_map(|it| field(it)) {
+        for word in dns.iter().flat_map(field) {
             if !word.is_empty() && !words.contains(&word.as_str()) {
                 words.push(word.as_str());
             }
@@ -130,8 +147,19 @@ mod tests {
         let two = json!({"nameservers": ["10.0.0.1", "10.1.0.1"], "domain": "b", "search": ["b"], "options": ["ndots:2"]});
         let [one, two]: [NetworkDns; 2] = [one, two].map(|it| from_value(it).unwrap());
         assert_eq!(
-            resolver_lines(&[&one, &two]),
+            resolver_lines(&[one, two]),
             "domain b\nsearch a b\noptions ndots:2\nnameserver 10.0.0.1\nnameserver 10.1.0.1\n"
+        );
+    }
+
+    #[test]
+    fn a_network_without_name_servers_keeps_its_other_settings() {
+        let own = json!({"search": ["own"], "options": ["ndots:5"]});
+        let default = json!({"nameservers": ["10.0.0.1"], "domain": "site", "search": ["site"]});
+        let [own, default]: [NetworkDns; 2] = [own, default].map(|it| from_value(it).unwrap());
+        assert_eq!(
+            resolver_lines(&[own.completed_by(&default)]),
+            "domain site\nsearch own\noptions ndots:5\nnameserver 10.0.0.1\n"
         );
     }
 

@@ -2,17 +2,18 @@
 //! process and after its last.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::thread;
 
 use messages::v1::ResourceStatistics;
 use nix::sched::{CloneFlags, unshare};
-use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
+use nix::sys::socket::SockProtocol;
 use nix::sys::statfs::{NSFS_MAGIC, statfs};
 use rustix::mount::{UnmountFlags, mount_bind, unmount};
 
 use super::failed;
+use super::netlink::Netlink;
 use crate::isolator::IsolatorError;
 
 /// Returns the file at which the namespace is mounted in a container's folder.
@@ -43,37 +44,11 @@ pub(super) fn create(folder: &Path) -> Result<(), IsolatorError> {
 
 /// Does the same as `ip link set lo up`, see rtnetlink(7).
 fn start_loopback() -> io::Result<()> {
-    const HEADER_BYTES: usize = 16;
     const LOOPBACK_INDEX: u32 = 1;
-    let flags = (libc::NLM_F_REQUEST | libc::NLM_F_ACK) as u16;
     let up = libc::IFF_UP.to_ne_bytes();
-    let request: [&[u8]; 8] = [
-        // `nlmsghdr`: length, type, flags, and no sequence number or sender.
-        &32_u32.to_ne_bytes(),
-        &libc::RTM_NEWLINK.to_ne_bytes(),
-        &flags.to_ne_bytes(),
-        &[0; 8],
-        // `ifinfomsg`: no family or type, the interface, its flags, and those to change.
-        &[0; 4],
-        &LOOPBACK_INDEX.to_ne_bytes(),
-        &up,
-        &up,
-    ];
-    let (family, protocol) = (AddressFamily::Netlink, SockProtocol::NetlinkRoute);
-    let mut kernel = File::from(socket(
-        family,
-        SockType::Raw,
-        SockFlag::SOCK_CLOEXEC,
-        protocol,
-    )?);
-    kernel.write_all(&request.concat())?;
-    let mut response = [0; HEADER_BYTES + 4];
-    kernel.read_exact(&mut response)?;
-    let [.., a, b, c, d] = response;
-    match i32::from_ne_bytes([a, b, c, d]) {
-        0 => Ok(()),
-        error => Err(io::Error::from_raw_os_error(-error)),
-    }
+    // `ifinfomsg`: no family or type, the interface, its flags, and those to change.
+    let request = [[0; 4], LOOPBACK_INDEX.to_ne_bytes(), up, up].concat();
+    Netlink::open(SockProtocol::NetlinkRoute)?.change(libc::RTM_NEWLINK, &request)
 }
 
 /// Removes the mount, if there is one. Its copies in other mount namespaces go when the file is removed.

@@ -11,13 +11,14 @@ use std::time::Duration;
 
 use runtime_core::units::DurationText;
 use rustix::process::{Pid, Signal, kill_process_group};
-use serde_json::Value;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::unix::pipe;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::config::Object;
+use super::config::{LATEST_VERSION, Object};
 use super::namespace;
 use crate::command::DEFAULT_PATH;
 use crate::process::{Process, ProcessId};
@@ -88,6 +89,17 @@ pub(super) fn name(config: &Object) -> &str {
     name.unwrap_or_default()
 }
 
+/// Returns `CNI_ARGS` for a plugin's input. Some plugins, such as Calico's, read the requested address only there. It
+/// has room for one.
+fn generic_arguments(input: &Object) -> String {
+    let of_capability = input.get("runtimeConfig").and_then(|it| it.get("ips"));
+    let addresses = of_capability.or_else(|| input.get("args")?.pointer("/cni/ips"));
+    match addresses.and_then(Value::as_array).map(Vec::as_slice) {
+        Some([Value::String(address)]) => format!("IgnoreUnknown=1;IP={address}"),
+        _ => "IgnoreUnknown=1".to_owned(),
+    }
+}
+
 /// Finds a program in folders.
 pub(super) fn find(name: &str, dirs: &[PathBuf]) -> Result<PathBuf, PluginError> {
     let is_program = |path: &PathBuf| {
@@ -142,6 +154,25 @@ impl Plugins {
         })
     }
 
+    /// Runs `VERSION`, and returns the versions of the specification that a plugin supports. Returns `None` if it
+    /// doesn't tell.
+    pub(super) async fn versions(
+        &self,
+        name: &str,
+        plugin_dirs: &[PathBuf],
+        folder: &Path,
+    ) -> Option<Vec<String>> {
+        let mut command = Command::new(find(name, plugin_dirs).ok()?);
+        command
+            .env_clear()
+            .env("PATH", search_path())
+            .env("CNI_COMMAND", "VERSION");
+        let input = json!({"cniVersion": LATEST_VERSION}).to_string();
+        let output = self.run(name, command, &input, folder).await.ok()?;
+        let result: Value = serde_json::from_str(&output).ok()?;
+        Vec::deserialize(result.get("supportedVersions")?).ok()
+    }
+
     /// Runs `DEL`.
     pub(super) async fn delete(
         &self,
@@ -168,6 +199,7 @@ impl Plugins {
             .env("CNI_COMMAND", operation)
             .env("CNI_CONTAINERID", call.container)
             .env("CNI_IFNAME", format!("eth{}", call.interface))
+            .env("CNI_ARGS", generic_arguments(config))
             .env("CNI_PATH", joined(call.plugin_dirs));
         // It is gone after a reboot.
         if namespace::exists(call.folder) {
@@ -289,6 +321,17 @@ fn error_message(stdout: &str, stderr: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_single_requested_address_is_in_the_generic_arguments() {
+        let of = |input: Value| generic_arguments(input.as_object().unwrap());
+        let one = json!({"ips": ["10.0.0.7"]});
+        for input in [json!({"runtimeConfig": one}), json!({"args": {"cni": one}})] {
+            assert_eq!(of(input), "IgnoreUnknown=1;IP=10.0.0.7");
+        }
+        let two = json!({"runtimeConfig": {"ips": ["10.0.0.7", "fd00::7"]}});
+        assert_eq!(of(two), "IgnoreUnknown=1");
+    }
 
     #[test]
     fn an_error_is_the_plugins_message_or_its_output() {

@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio::sync::Mutex;
 
 use super::config::Object;
+use super::conntrack;
 use super::plugin::{self, PluginError, Plugins};
 
 pub(super) const NAME: &str = "mesos-cni-port-mapper";
@@ -72,6 +73,9 @@ pub(super) struct PortMapper {
 pub(super) struct Rules {
     chain: String,
     rules: Vec<Vec<String>>,
+    /// The ports of the host that they map for UDP. Missing in the files of older agents.
+    #[serde(default)]
+    udp_ports: Vec<u16>,
 }
 
 impl PortMapper {
@@ -114,8 +118,12 @@ impl PortMapper {
             )));
             rules.extend(excluded.map(|it| rule(format!("-i {it} -j RETURN"))));
         }
-        let chain = self.chain;
-        Ok(Rules { chain, rules })
+        let udp = self.mappings.iter().filter(|it| it.protocol == "udp");
+        Ok(Rules {
+            udp_ports: udp.map(|it| it.host_port).collect(),
+            chain: self.chain,
+            rules,
+        })
     }
 }
 
@@ -140,6 +148,7 @@ impl Rules {
         for rule in self.arguments() {
             iptables.run("-I", &rule).await?;
         }
+        self.forget_flows();
         Ok(())
     }
 
@@ -151,7 +160,18 @@ impl Rules {
                 iptables.run("-D", &rule).await?;
             }
         }
+        self.forget_flows();
         Ok(())
+    }
+
+    /// Makes clients that already send UDP follow the changed rules. Blocks.
+    fn forget_flows(&self) {
+        let ports = &self.udp_ports;
+        if !ports.is_empty()
+            && let Err(error) = conntrack::forget_udp(ports)
+        {
+            tracing::warn!(?ports, %error, "clients that already send UDP may miss the task; load nf_conntrack_netlink");
+        }
     }
 
     fn arguments(&self) -> Vec<Vec<&str>> {

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::NetworkDns;
+use super::config::Object;
 
 /// The addresses and name servers that a container has got in one network.
 #[derive(Debug, Default)]
@@ -20,7 +21,7 @@ struct Printed {
     ips: Option<Vec<Address>>,
     ip4: Option<Address>,
     ip6: Option<Address>,
-    dns: Option<NetworkDns>,
+    dns: Option<Object>,
 }
 
 #[derive(Deserialize)]
@@ -48,7 +49,11 @@ impl Addressing {
                 addresses.push(parsed);
             }
         }
-        let dns = printed.dns.unwrap_or_default();
+        let mut dns = printed.dns.unwrap_or_default();
+        // Go prints an empty list as `null`.
+        dns.retain(|_, part| !part.is_null());
+        let dns = NetworkDns::deserialize(Value::Object(dns));
+        let dns = dns.map_err(|error| format!("'dns' in a plugin's result is invalid: {error}"))?;
         Ok(Self { addresses, dns })
     }
 }
@@ -61,7 +66,7 @@ mod tests {
 
     #[test]
     fn old_and_new_results_give_the_same() {
-        let dns = json!({"nameservers": ["10.0.0.1"]});
+        let dns = json!({"nameservers": ["10.0.0.1"], "search": null});
         let [four, six] = ["10.0.0.2/24", "fd00::2/64"];
         for result in [
             json!({"ip4": {"ip": four, "gateway": "10.0.0.1"}, "ip6": {"ip": six}, "dns": dns}),

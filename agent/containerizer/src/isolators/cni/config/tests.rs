@@ -38,7 +38,7 @@ fn a_single_plugin_gets_its_configuration_and_the_network_info() {
 
 #[test]
 fn the_plugins_of_a_list_get_its_name_and_version_and_what_they_are_capable_of() {
-    let config = json!({"name": "net", "cniVersion": "0.3.1", "cniVersions": ["0.4.0", "1.1.0"], "plugins": [
+    let config = json!({"name": "net", "cniVersion": "0.3.1", "cniVersions": ["1.1.0", "0.4.0", "9.0.0"], "plugins": [
         {"type": "calico", "ipam": {"type": "calico-ipam"}, "capabilities": {"portMappings": false}},
         {"type": "portmap", "snat": true, "capabilities": {"portMappings": true, "ips": true}},
     ]});
@@ -48,7 +48,7 @@ fn the_plugins_of_a_list_get_its_name_and_version_and_what_they_are_capable_of()
     });
     let given = inputs(&config, request);
     for input in &given {
-        assert!(input["name"] == "net" && input["cniVersion"] == "0.4.0");
+        assert!(input["name"] == "net" && input["cniVersion"] == "1.1.0");
         assert_eq!(input.get("capabilities"), None);
     }
     assert_eq!(given[0].get("runtimeConfig"), None);
@@ -56,6 +56,34 @@ fn the_plugins_of_a_list_get_its_name_and_version_and_what_they_are_capable_of()
     let mapping = json!({"hostPort": 31000, "containerPort": 80, "protocol": "udp"});
     let expected = json!({"portMappings": [mapping], "ips": ["10.0.0.7"]});
     assert_eq!(given[1]["runtimeConfig"], expected);
+}
+
+#[test]
+fn a_list_continues_in_the_folder_with_its_name() {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |name: &str, config: Value| {
+        let path = folder.path().join(name);
+        fs::write(&path, config.to_string()).unwrap();
+        path
+    };
+    fs::create_dir(folder.path().join("net")).unwrap();
+    for name in ["b.conf", "a.conf", "c.txt"] {
+        write(&format!("net/{name}"), json!({"type": name}));
+    }
+    let [own, a, b] = ["own", "a.conf", "b.conf"].map(|name| json!({"type": name}));
+    for (mut config, expected) in [
+        (json!({}), json!([a, b])),
+        (json!({"plugins": [own]}), json!([own, a, b])),
+        (
+            json!({"plugins": [own], "loadOnlyInlinedPlugins": true}),
+            json!([own]),
+        ),
+        (own.clone(), Value::Null),
+    ] {
+        config["name"] = json!("net");
+        let (_, config) = read_network(folder.path(), &write("file", config)).unwrap();
+        assert_eq!(Value::Object(config)["plugins"], expected);
+    }
 }
 
 #[test]
@@ -114,6 +142,10 @@ fn errors_name_the_cause() {
     for (request, words) in [
         (
             json!({"ip_addresses": [{"ip_address": "web"}]}),
+            "not an IP address",
+        ),
+        (
+            json!({"ip_addresses": [{"ip_address": "10.0.0.7/33"}]}),
             "not an IP address",
         ),
         (
