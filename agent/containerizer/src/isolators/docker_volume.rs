@@ -112,7 +112,8 @@ impl DockerVolumes {
         let options = options
             .map(|it| (it.key.clone(), it.value.clone()))
             .collect();
-        plugin.create(&volume.name, options).await.map_err(failed)?;
+        let created = plugin.create_if_missing(&volume.name, options).await;
+        created.map_err(failed)?;
         note(container, &volume, None)?;
         usage.containers.insert(container.id.clone());
         // The task keeps the lock if the launch is cancelled, so the unmount can't overtake the mount.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::limits::{launch_and_exit, runtime};
 use super::*;
 
-/// The plugin `folders`. It refuses to mount `busy`, and mounts `slow` when the pipe of that name is opened.
+/// The plugin `folders`. It refuses to create a volume twice or to mount `busy`, and mounts `slow` when the pipe of that name is opened.
 struct Plugin {
     folder: TempDir,
     calls: Arc<Mutex<Vec<String>>>,
@@ -57,6 +57,9 @@ fn answer(mut stream: &UnixStream, root: &Path, log: &Mutex<Vec<String>>) -> io:
     let folder = root.join("volumes").join(name);
     let response = match (method, name) {
         ("Activate", _) => json!({"Implements": ["VolumeDriver"]}),
+        ("Get", _) if folder.exists() => json!({"Volume": {"Name": name}}),
+        ("Get", _) => json!({"Err": "no such volume"}),
+        ("Create", _) if folder.exists() => json!({"Err": "the volume exists"}),
         ("Create", _) => {
             fs::create_dir_all(&folder)?;
             fs::write(folder.join("options"), request["Opts"].to_string())?;
@@ -71,7 +74,7 @@ fn answer(mut stream: &UnixStream, root: &Path, log: &Mutex<Vec<String>>) -> io:
         ("Mount", _) => json!({"Mountpoint": folder}),
         _ => json!({}),
     };
-    if method != "Activate" {
+    if !matches!(method, "Activate" | "Get") {
         log.lock().unwrap().push(format!("{method} {name}"));
     }
     write!(stream, "HTTP/1.0 200 OK\r\n\r\n{response}")
@@ -123,6 +126,9 @@ fn a_volume_is_mounted_from_its_first_container_to_its_last_across_restarts() {
         containerizer.destroy(&"known".into()).await.unwrap();
     });
     assert_eq!(plugin.take_calls(), ["Unmount data"]);
+    let later = config(&fixture, "later", "cat data/file", "RO");
+    assert_eq!(runtime().block_on(fixture.run(later)).1, "kept\n");
+    assert_eq!(plugin.take_calls(), ["Mount data", "Unmount data"]);
     assert_eq!(fs::read_dir(fixture.path("run")).unwrap().count(), 0);
 }
 

@@ -92,14 +92,27 @@ impl Plugin {
         }
     }
 
-    /// Creates a volume. Plugins accept this for one that exists.
-    pub(super) async fn create(
+    /// Creates a volume unless the plugin has it. Some plugins refuse to create one twice, so Docker asks first, too.
+    pub(super) async fn create_if_missing(
         &self,
         name: &str,
         options: BTreeMap<String, String>,
     ) -> Result<(), PluginError> {
+        if self.has(name).await {
+            return Ok(());
+        }
         let request = json!({"Name": name, "Opts": options});
-        self.call("VolumeDriver.Create", request).await.map(drop)
+        match self.call("VolumeDriver.Create", request).await {
+            // Another machine may have created it meanwhile.
+            Err(PluginError::Refused(_)) if self.has(name).await => Ok(()),
+            created => created.map(drop),
+        }
+    }
+
+    /// Returns whether the plugin knows a volume. The protocol can't tell a missing volume from other errors.
+    async fn has(&self, name: &str) -> bool {
+        let answer = self.call("VolumeDriver.Get", json!({"Name": name})).await;
+        answer.is_ok_and(|it| field(&it, "Volume").is_some_and(Value::is_object))
     }
 
     /// Returns the folder in which the plugin has mounted a volume.
