@@ -48,6 +48,9 @@ pub(crate) struct Cgroups {
     /// `--cgroups_root` in every hierarchy that has it, for cleanup. An earlier agent may have used other
     /// controllers.
     all_folders: BTreeSet<PathBuf>,
+    /// The agent's own cgroups in version 1, by the tops of their hierarchies. Containers stay in those for which
+    /// they get none.
+    inherited: BTreeMap<PathBuf, PathBuf>,
 }
 
 impl Cgroups {
@@ -315,6 +318,7 @@ impl Cgroups {
                 .map(|one| (one, folder.path().to_owned()))
                 .into(),
             all_folders: BTreeSet::new(),
+            inherited: BTreeMap::new(),
         };
         (folder, cgroups)
     }

@@ -104,6 +104,14 @@ impl Container {
         sandbox::open_folder(&self.root_sandbox, &self.directory)
     }
 
+    /// Returns the container whose limits hold for this one: itself, or the nearest one above it that has limits.
+    pub(crate) fn limited(&self) -> &Self {
+        match &self.parent {
+            Some(parent) if !self.record.get().has_own_limits => parent.limited(),
+            _ => self,
+        }
+    }
+
     /// Returns the process of the command, which is in all namespaces of the container. Blocks.
     pub(crate) fn inner_process(&self) -> Option<ProcessId> {
         let inner = process_table::inner_process(self.process.get()?.id()).ok()?;

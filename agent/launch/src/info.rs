@@ -33,6 +33,9 @@ pub struct LaunchInfo {
     pub joined_start: Option<u64>,
     /// Namespaces that the container doesn't share with the agent.
     pub namespaces: Namespaces,
+    /// Whether the command sees its own cgroup as the topmost one. Missing if an older agent starts this helper.
+    #[serde(default)]
+    pub cgroup_namespace: bool,
     /// The command's standard input.
     pub input: Input,
     /// Folders and files to show in the container, in the order in which they are mounted.

@@ -47,6 +47,10 @@ pub(crate) fn separate(
         let step = format!("enter a cgroup through '{}'", file.display());
         system.enter_cgroup(file).map_err(failed(step))?;
     }
+    if info.cgroup_namespace {
+        let created = system.unshare(CloneFlags::CLONE_NEWCGROUP);
+        created.map_err(failed("create a cgroup namespace"))?;
+    }
     system.setsid().map_err(failed("create a session"))?;
     // The container that is joined may not see this file.
     let network = info.network_namespace.as_ref();

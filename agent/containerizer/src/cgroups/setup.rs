@@ -9,7 +9,7 @@ use procfs::process::{MountInfo, MountInfos};
 use procfs::{FromRead as _, ProcError};
 
 use super::controller::InV2;
-use super::{Cgroups, Controller, Version, create, processes_in, wait_until};
+use super::{Cgroups, Controller, Version, create, processes_in, view, wait_until};
 use crate::isolator::{IsolatorError, write};
 
 /// The cgroup to which the agent moves if its own is to contain those of containers.
@@ -141,6 +141,7 @@ impl Cgroups {
             root: root.clone(),
             folders,
             all_folders,
+            inherited: view::inherited(&mounts, &read(Path::new("/proc/self/cgroup"))),
         })
     }
 }

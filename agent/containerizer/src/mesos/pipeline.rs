@@ -343,6 +343,11 @@ impl Pipeline {
         })?;
         isolators::set_rlimits(process.pid(), shared.open_files, self.rlimits.as_ref())?;
         self.info.cgroups = shared.processes.create(&container.id)?;
+        self.info.cgroup_namespace = container.record.get().images.inside.is_some()
+            && shared
+                .processes
+                .cgroups()
+                .is_some_and(|it| it.view_needs_namespace());
         self.helper.insert(helper).separate(&self.info).await
     }
 

@@ -15,7 +15,7 @@ mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
 mkdir /dev/shm
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
-/tests limits:: cgroups:: its_own_memory_limit images::a_container_sees --skip hybrid --test-threads 1
+/tests limits:: cgroups:: its_own_memory_limit images::a_container_sees runtimes:: --skip hybrid --test-threads 1
 poweroff -f
 "#;
 
@@ -43,10 +43,11 @@ fn run(command: &str, folder: &Path) {
     assert!(status.unwrap().success(), "{command}");
 }
 
-/// Creates the files of the virtual machine: this program, the helper programs, their libraries and busybox.
-fn create_root(root: &Path) {
-    for folder in ["bin", "proc", "sys", "dev", "tmp"] {
-        fs::create_dir(root.join(folder)).unwrap();
+/// Creates the files of the virtual machine: this program, the helper programs, the runtimes, their libraries and
+/// busybox.
+fn create_root(root: &Path, runtimes: &[PathBuf]) {
+    for folder in ["bin", "proc", "sys", "dev", "tmp", "usr/bin"] {
+        fs::create_dir_all(root.join(folder)).unwrap();
     }
     copy(Path::new("/bin/busybox"), root);
     symlink("busybox", root.join("bin/sh")).unwrap();
@@ -67,9 +68,14 @@ fn create_root(root: &Path) {
         &format!("strip .{0} && ln -s {0} tests", test.display()),
         root,
     );
+    for file in runtimes {
+        copy(file, root);
+    }
+    runtimes::link_programs(root, runtimes);
     let libraries = Command::new("ldd")
         .args([&test, &helper])
         .args(programs)
+        .args(runtimes)
         .output()
         .unwrap();
     for word in String::from_utf8(libraries.stdout)
@@ -89,18 +95,19 @@ fn limits_hold_in_both_versions() {
     let Some(kernel) = kernel() else {
         return skip::because("no kernel for a virtual machine, which ./test downloads");
     };
+    let Some(runtimes) = runtimes::files() else {
+        return;
+    };
     let folder = tempfile::tempdir().unwrap();
     let root = folder.path().join("root");
     fs::create_dir(&root).unwrap();
-    create_root(&root);
-    run(
-        "find . | cpio --quiet -o -H newc | gzip -1 > ../initramfs",
-        &root,
-    );
+    create_root(&root, &runtimes);
+    // Not compressed, since the emulated processor would have to unpack it.
+    run("find . | cpio --quiet -o -H newc > ../initramfs", &root);
     // Some machines have a /dev/kvm that hangs, so the processor is emulated.
     let output = Command::new("timeout")
         .args(["400", "qemu-system-x86_64", "-machine", "q35,accel=tcg"])
-        .args(["-m", "1024", "-nographic", "-no-reboot"])
+        .args(["-m", "2048", "-nographic", "-no-reboot"])
         .args(["-append", "console=ttyS0 quiet panic=-1 cgroup_no_v1=all"])
         .arg("-initrd")
         .arg(folder.path().join("initramfs"))

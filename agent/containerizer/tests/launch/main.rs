@@ -21,6 +21,7 @@ mod linux_info;
 mod nested;
 mod persistent_volumes;
 mod recovery;
+mod runtimes;
 mod starting;
 mod users;
 mod volumes;

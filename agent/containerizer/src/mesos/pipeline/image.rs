@@ -247,7 +247,8 @@ impl Pipeline {
             mounts.push(same_path(SHARED_MEMORY));
         }
         if let Some(cgroups) = self.shared.processes.cgroups() {
-            let view = cgroups.view(&self.container.id).into_iter();
+            let view = cgroups.view(&self.container.id, &self.container.limited().id);
+            let view = view.into_iter();
             mounts.extend(view.map(|(path, own)| Volume::of_host(own, path).read_only()));
         }
         mounts
