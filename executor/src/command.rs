@@ -6,6 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use messages::v1::{CommandInfo, Environment, TaskInfo};
 use model::secrets::{self, UnresolvedSecret};
+use task_process::library_path;
 use thiserror::Error;
 
 /// Shell for commands that need one. An absolute path, so that it doesn't depend on the command's
@@ -112,6 +113,11 @@ impl Command {
             (program, arguments)
         };
         add(&mut variables, info.environment.as_ref())?;
+        let get = |name| variables.get(OsStr::new(name)).map(OsString::as_os_str);
+        if let Some(prefix) = get(library_path::PREFIX_VARIABLE) {
+            let path = library_path::with_prefix(prefix, get(library_path::VARIABLE));
+            variables.insert(library_path::VARIABLE.into(), path);
+        }
         Ok(Self {
             program,
             arguments,
@@ -229,6 +235,18 @@ mod tests {
         let command = setting.command_of(&task).unwrap();
         assert_eq!(command.arguments[2], "entry");
         assert_eq!(command.variables[OsStr::new("C")], "command");
+    }
+
+    #[test]
+    fn a_drivers_libraries_come_before_those_of_the_command() {
+        let info = CommandInfo {
+            value: Some("train".to_owned()),
+            environment: Some(environment(&[("LD_LIBRARY_PATH", "/own")])),
+            ..CommandInfo::default()
+        };
+        let given = [(library_path::PREFIX_VARIABLE.into(), "/driver".into())];
+        let variables = Command::new(&info, given.into()).unwrap().variables;
+        assert_eq!(variables[OsStr::new("LD_LIBRARY_PATH")], "/driver:/own");
     }
 
     #[test]

@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 
 use crate::children::Children;
 use crate::exit::Exit;
+use crate::output::{Output, Stream};
 use crate::shared_volume;
 
 /// Folder in the executor's sandbox with those of its tasks.
@@ -25,12 +26,11 @@ const FETCHER: &str = "mesos-fetcher";
 /// Variable with the fetcher's work, as JSON.
 const FETCHER_INFO: &str = "MESOS_FETCHER_INFO";
 
-/// The folder of a task, with the files for its output.
+/// The folder of a task, with the pipes to its logs.
 #[derive(Debug)]
 pub(crate) struct Folder {
     pub(crate) path: PathBuf,
-    stdout: File,
-    stderr: File,
+    pub(crate) output: Output,
 }
 
 impl Folder {
@@ -45,27 +45,18 @@ impl Folder {
                     .create(true)
                     .open(path.join(name))
             };
-            io::Result::Ok((open("stdout")?, open("stderr")?))
+            Output::new(open("stdout")?.into(), open("stderr")?.into())
         };
         let created =
             create().map_err(|error| format!("cannot create '{}': {error}", path.display()));
-        let (stdout, stderr) = created?;
+        let output = created?;
         for resource in &task.resources {
             shared_volume::link_persistent(resource, sandbox, &path)?;
         }
         for volume in task.container.iter().flat_map(|it| &it.volumes) {
             shared_volume::link(volume, sandbox, &path)?;
         }
-        Ok(Self {
-            path,
-            stdout,
-            stderr,
-        })
-    }
-
-    /// Returns the files `stdout` and `stderr` for a process.
-    pub(crate) fn output(&self) -> io::Result<(File, File)> {
-        Ok((self.stdout.try_clone()?, self.stderr.try_clone()?))
+        Ok(Self { path, output })
     }
 
     /// Calls `start` with this folder as the working directory of the whole process. In a static program,
@@ -96,13 +87,13 @@ impl Folder {
             ..FetcherInfo::default()
         };
         let info = json::to_json(&info).map_err(|error| error.to_string())?;
-        let (stdout, stderr) = self.output().map_err(|error| error.to_string())?;
+        let writer = |stream: &Stream| stream.writer().map_err(|error| error.to_string());
         let mut fetcher = Command::new(launcher_dir.join(FETCHER));
         fetcher
             .process_group(0)
             .env(FETCHER_INFO, String::from_utf8_lossy(&info).as_ref())
-            .stdout(stdout)
-            .stderr(stderr);
+            .stdout(writer(&self.output.stdout)?)
+            .stderr(writer(&self.output.stderr)?);
         let started = children.spawn(&mut fetcher);
         let (pid, exit) = started.map_err(|error| format!("cannot start {FETCHER}: {error}"))?;
         tokio::select! {

@@ -18,6 +18,7 @@ pub mod group;
 pub mod machine;
 mod nested;
 mod network_probe;
+mod output;
 pub mod process_tree;
 pub mod processes;
 mod program;

@@ -17,6 +17,7 @@ use crate::command::{Command, Setting, Variables};
 use crate::exit::Exit;
 use crate::folder::{self, Folder};
 use crate::machine::{KillSignal, Machine, Pending, Running, Started};
+use crate::output::Output;
 use crate::process_tree::{self, Process};
 use crate::{network_probe, program_search, signals};
 
@@ -25,6 +26,8 @@ use crate::{network_probe, program_search, signals};
 pub struct Processes {
     setting: Arc<Setting>,
     children: Children,
+    /// The pipes to the executor's own logs.
+    own_output: Arc<Output>,
     /// Variables of the task, for its checks.
     variables: Variables,
     /// Set if the executor has other tasks, too.
@@ -77,6 +80,7 @@ impl Processes {
         Ok(Self {
             setting: Arc::new(setting),
             children: Children::new()?,
+            own_output: Arc::new(Output::of_executor()?),
             variables: Variables::new(),
             shared: shared.map(Arc::new),
             task: Arc::default(),
@@ -90,6 +94,12 @@ impl Processes {
             task: Arc::default(),
             ..self.clone()
         }
+    }
+
+    /// Returns the pipes to the task's logs.
+    fn output(&self) -> &Output {
+        let folder = self.task.folder.get();
+        folder.map_or(&self.own_output, |folder| &folder.output)
     }
 
     /// Creates the task's folder if it needs one, and downloads its files. The agent does that for executors.
@@ -106,9 +116,8 @@ impl Processes {
             return Ok(());
         };
         let cancelled = &self.task.fetch_cancelled;
-        folder
-            .fetch(command, &shared.launcher_dir, &self.children, cancelled)
-            .await
+        let fetching = folder.fetch(command, &shared.launcher_dir, &self.children, cancelled);
+        fetching.await.inspect_err(|_| folder.output.flush())
     }
 
     /// Returns whether a task would have had a command executor of its own, but shares one.
@@ -150,20 +159,17 @@ impl Processes {
                 .env_clear()
                 .envs(&command.variables)
                 .process_group(0);
+            let Output { stdout, stderr } = self.output();
+            let stdout = match purpose {
+                Purpose::Task => stdout,
+                Purpose::Check => stderr,
+            };
+            starting.stdout(stdout.writer()?).stderr(stderr.writer()?);
             if let Some(folder) = folder {
-                let (stdout, stderr) = folder.output()?;
-                let stdout = match purpose {
-                    Purpose::Task => stdout,
-                    Purpose::Check => stderr.try_clone()?,
-                };
                 for name in ["MESOS_SANDBOX", "MESOS_DIRECTORY", "PWD"] {
                     starting.env(name, &folder.path);
                 }
-                starting.stdout(stdout).stderr(stderr);
                 return folder.enter(|| self.children.spawn(&mut starting));
-            }
-            if purpose == Purpose::Check {
-                starting.stdout(io::stderr());
             }
             self.children.spawn(&mut starting)
         });
@@ -215,6 +221,8 @@ impl Processes {
                 () = self.task.killed.notified() => {}
             }
         }
+        // A framework may read the logs as soon as it learns of the end.
+        self.output().flush();
         Ok(exit)
     }
 
@@ -309,6 +317,7 @@ impl Machine for Processes {
         if may_have_processes {
             self.signal(KillSignal::Kill);
         }
+        self.output().flush();
         Box::pin(async {})
     }
 }

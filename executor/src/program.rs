@@ -17,7 +17,7 @@ use messages::table::Described;
 use messages::v1::ExecutorInfo;
 use model::docker_variables;
 use runtime::{Node, Placement, SpawnError, World, tls};
-use rustix::process::{DumpableBehavior, set_dumpable_behavior};
+use rustix::process::{DumpableBehavior, getpid, set_dumpable_behavior};
 use serde_json::Value;
 use thiserror::Error;
 use tracing::{Level, error};
@@ -28,6 +28,7 @@ use crate::docker::{self, Container};
 use crate::exit::Exit;
 use crate::machine::Machine;
 use crate::nested::NestedContainer;
+use crate::output::Output;
 use crate::processes::{Processes, SharedSandbox};
 
 /// Default time between SIGTERM and SIGKILL.
@@ -177,6 +178,10 @@ pub fn default_main() -> u8 {
         // The agent sets it if the container has a network of its own.
         let ip = environment.agent_pid.address.ip().to_string();
         variables.entry(CONTAINER_IP.into()).or_insert(ip.into());
+        // Tasks that share its PID namespace may write to `/proc/1/fd/1`.
+        if getpid().is_init() {
+            Output::of_executor().map_err(Failure::Machine)?;
+        }
         let (node, variables) = (node.clone(), Arc::new(variables));
         Ok(Setup {
             create: Box::new(move || {
@@ -268,8 +273,12 @@ fn start<M: Machine>(program: &'static Program, read: Read<M>) -> u8 {
 
 /// Reads the flags, and exits if the user only wants help.
 fn load(program: &'static Program) -> Result<Flags, Failure> {
-    // This fails only if the caller has already set up logging.
-    let _ = logging::to_stderr(Level::WARN);
+    // Standard error may become a pipe that only this process reads, and writing to it could then block forever.
+    // Logging fails to start only if the caller has already set it up.
+    let _ = match rustix::stdio::stderr().try_clone_to_owned() {
+        Ok(log) => logging::to_file(Level::WARN, log.into()),
+        Err(_) => logging::to_stderr(Level::WARN),
+    };
     match program.load(env::args().skip(1), []) {
         Ok(Loaded::Run(flags)) => Ok(flags),
         Ok(Loaded::Print(text)) => {

@@ -1,9 +1,11 @@
 //! The program, arguments and environment of a container.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use messages::v1::CommandInfo;
 use model::secrets::{self, UnresolvedSecret};
+use task_process::library_path;
 
 /// Search path of containers whose environment has none.
 pub const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -104,7 +106,21 @@ pub(crate) fn environment(
         let value = value.map_err(|_| CommandError::NotText(variable.name.clone()))?;
         set(&variable.name, value);
     }
+    add_library_prefix(&mut environment);
     Ok(environment)
+}
+
+/// Puts the folders of a driver's libraries in front of the container's own.
+fn add_library_prefix(environment: &mut Vec<(String, String)>) {
+    let get = |name: &str| {
+        let found = environment.iter().find(|(known, _)| known == name);
+        found.map(|(_, value)| OsStr::new(value))
+    };
+    if let Some(prefix) = get(library_path::PREFIX_VARIABLE) {
+        let path = library_path::with_prefix(prefix, get(library_path::VARIABLE));
+        environment.retain(|(name, _)| name != library_path::VARIABLE);
+        environment.push((library_path::VARIABLE.into(), path.display().to_string()));
+    }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
 
+use images::Lease;
 use launch::{LaunchInfo, Namespaces, Volume};
 use messages::v1::{ContainerStatus, DeviceAccess, LinuxInfo, ResourceStatistics};
 use model::ids::ContainerId;
@@ -123,6 +124,8 @@ pub(crate) struct NewContainer<'a> {
     pub(crate) config: &'a ContainerConfig,
     /// The launch so far, with the additions of earlier isolators.
     pub(crate) launch: &'a LaunchInfo,
+    /// The container's own image.
+    pub(crate) image: Option<&'a Lease>,
 }
 
 /// An isolator's additions to a launch.

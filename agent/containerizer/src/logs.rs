@@ -22,6 +22,9 @@ const TASKS: &str = "tasks";
 /// Size of a block in the metadata of files.
 const BLOCK_BYTES: u64 = 512;
 
+/// The bits of a log's mode that its previous parts get, too.
+const READ_AND_WRITE: u32 = 0o666;
+
 /// The limits of a container's logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rotation {
@@ -55,8 +58,9 @@ impl Rotation {
 /// Returns the first error, after trying all logs.
 pub(crate) fn rotate(sandbox: &OwnedFd, rotation: Rotation) -> io::Result<()> {
     let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let owner = fstat(sandbox)?.st_uid;
-    let mut result = rotate_folder(sandbox, owner, rotation);
+    let mut result = rotate_folder(sandbox, None, rotation);
+    // These folders could be those of a volume, with the files of other users. Only root can give its own away.
+    let owner = Some(fstat(sandbox)?.st_uid).filter(|uid| *uid != 0);
     let Ok(tasks) = openat(sandbox, TASKS, flags, Mode::empty()) else {
         return result;
     };
@@ -71,7 +75,8 @@ pub(crate) fn rotate(sandbox: &OwnedFd, rotation: Rotation) -> io::Result<()> {
     result
 }
 
-fn rotate_folder(folder: &OwnedFd, owner: u32, rotation: Rotation) -> io::Result<()> {
+/// Rotates the logs in a folder that belong to `owner`, or to anybody: entry points often `chown` them.
+fn rotate_folder(folder: &OwnedFd, owner: Option<u32>, rotation: Rotation) -> io::Result<()> {
     let logs = [("stdout", rotation.stdout), ("stderr", rotation.stderr)];
     let results = logs.map(
         |(name, limit)| match open_log(folder, name, owner, limit.max_bytes)? {
@@ -83,8 +88,13 @@ fn rotate_folder(folder: &OwnedFd, owner: u32, rotation: Rotation) -> io::Result
 }
 
 /// Opens a log if it is too large. The sandbox's user can replace it by a link to the file of another user,
-/// which must not be changed.
-fn open_log(sandbox: &OwnedFd, name: &str, owner: u32, max_bytes: u64) -> io::Result<Option<File>> {
+/// which must not be changed. A file that has no other name is one that this user could delete.
+fn open_log(
+    sandbox: &OwnedFd,
+    name: &str,
+    owner: Option<u32>,
+    max_bytes: u64,
+) -> io::Result<Option<File>> {
     let flags = OFlags::RDWR | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let log = match openat(sandbox, name, flags, Mode::empty()) {
         Ok(log) => log,
@@ -94,7 +104,7 @@ fn open_log(sandbox: &OwnedFd, name: &str, owner: u32, max_bytes: u64) -> io::Re
     let stat = fstat(&log)?;
     let is_own = FileType::from_raw_mode(stat.st_mode) == FileType::RegularFile
         && stat.st_nlink == 1
-        && stat.st_uid == owner;
+        && owner.is_none_or(|owner| stat.st_uid == owner);
     let size = u64::try_from(stat.st_size).unwrap_or(0);
     // Holes don't count: they cost the task nothing, but their copy would fill the disk.
     let allocated = u64::try_from(stat.st_blocks).unwrap_or(0) * BLOCK_BYTES;
@@ -139,7 +149,7 @@ fn copy_end(sandbox: &OwnedFd, mut log: &File, name: &str, limit: LogLimit) -> i
         )?);
         let (user, group) = (Uid::from_raw(stat.st_uid), Gid::from_raw(stat.st_gid));
         fchown(&copy, Some(user), Some(group))?;
-        fchmod(&copy, Mode::from_raw_mode(stat.st_mode))?;
+        fchmod(&copy, Mode::from_raw_mode(stat.st_mode & READ_AND_WRITE))?;
         // The newest also takes what is written meanwhile, but a task may write faster than this copies.
         let bytes = max_bytes.saturating_mul(if number == 1 { 3 } else { 1 });
         io::copy(&mut log.take(bytes), &mut copy)?;
@@ -197,6 +207,21 @@ mod tests {
         log.write_all(b"end").unwrap();
         rotate(&folder, ONE_PART).unwrap();
         assert_eq!(fs::read_to_string(path("stdout")).unwrap(), "end");
+    }
+
+    #[test]
+    fn a_log_is_rotated_after_a_change_of_its_owner() {
+        if !rustix::process::geteuid().is_root() {
+            return ::tests::skip::because("only root can change the owner of a file");
+        }
+        let sandbox = tempfile::tempdir().unwrap();
+        let log = sandbox.path().join("stdout");
+        fs::write(&log, "long").unwrap();
+        std::os::unix::fs::chown(&log, Some(1234), None).unwrap();
+        std::os::unix::fs::chown(sandbox.path(), Some(2345), None).unwrap();
+        rotate(&File::open(sandbox.path()).unwrap().into(), ONE_PART).unwrap();
+        assert_eq!(fs::read(log).unwrap(), b"");
+        assert_eq!(fs::read(sandbox.path().join("stdout.1")).unwrap(), b"long");
     }
 
     #[test]

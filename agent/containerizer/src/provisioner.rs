@@ -267,6 +267,11 @@ impl Provisioner {
         })
     }
 
+    /// Returns the image that was provisioned last for a container. Its own comes after those of its volumes.
+    pub(crate) fn last_image(&self, id: &ContainerId) -> Option<Lease> {
+        self.leases().get(id)?.last().cloned()
+    }
+
     /// Removes the files of a container without processes, and releases its layers. Can be repeated. Blocks.
     pub(crate) fn remove(&self, id: &ContainerId) -> Result<(), RemoveError> {
         self.leases().remove(id);

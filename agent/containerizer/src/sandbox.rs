@@ -170,12 +170,14 @@ pub(crate) fn real_path(root: &Path, sandbox: &Path) -> Result<PathBuf, SandboxE
     resolve().map_err(failed("find sandbox", sandbox))
 }
 
-/// Opens an ordinary file of a sandbox's owner for reading. The task may have moved another user's file there.
+/// Opens an ordinary file that the sandbox's owner may read. The task may have moved another user's file there.
 pub(crate) fn open_file(sandbox: &OwnedFd, name: &str) -> Option<File> {
     let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let file = File::from(openat(sandbox, name, flags, Mode::empty()).ok()?);
     let (found, owner) = (file.metadata().ok()?, fstat(sandbox).ok()?.st_uid);
-    (found.is_file() && found.uid() == owner).then_some(file)
+    let is_readable =
+        found.uid() == owner || Mode::from_raw_mode(found.mode()).contains(Mode::ROTH);
+    (found.is_file() && is_readable).then_some(file)
 }
 
 /// Returns a path that leads to an open folder, wherever it is moved.

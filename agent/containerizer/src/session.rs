@@ -3,13 +3,14 @@
 use std::fs::File as StdFile;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::fs::fchown;
 
 use bytes::Bytes;
-use launch::Input;
+use launch::{Input, LaunchInfo};
 use rustix::fs::{Mode, OFlags, open};
-use rustix::pipe::{PipeFlags, pipe_with};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
+use task_process::output::pipe;
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::mpsc;
@@ -80,13 +81,21 @@ pub(crate) fn create(size: Option<WindowSize>) -> io::Result<(Session, SessionFi
     Ok((Session { input, output }, files))
 }
 
+/// Gives a session's terminal to the user of its command, as login(1) does. Otherwise `/dev/stdout` would not open.
+pub(crate) fn give_terminal(input: Option<&StdFile>, info: &LaunchInfo) -> io::Result<()> {
+    match (input, info.input, &info.user) {
+        (Some(terminal), Input::Terminal, Some(user)) => fchown(terminal, Some(user.uid), None),
+        _ => Ok(()),
+    }
+}
+
 fn open_pipes(
     pieces: mpsc::Receiver<SessionInput>,
     sender: mpsc::Sender<SessionOutput>,
 ) -> io::Result<SessionFiles> {
-    let (input, writer) = pipe_with(PipeFlags::CLOEXEC)?;
-    let (stdout_reader, stdout) = pipe_with(PipeFlags::CLOEXEC)?;
-    let (stderr_reader, stderr) = pipe_with(PipeFlags::CLOEXEC)?;
+    let (input, writer) = pipe()?;
+    let (stdout_reader, stdout) = pipe()?;
+    let (stderr_reader, stderr) = pipe()?;
     tokio::spawn(write(pieces, writer, false));
     tokio::spawn(read(stdout_reader, sender.clone(), false));
     tokio::spawn(read(stderr_reader, sender, true));

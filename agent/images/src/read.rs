@@ -18,6 +18,22 @@ impl Lease {
     ///
     /// Fails if it is larger than `max_bytes`, or is no regular file.
     pub fn read(&self, path: &Path, max_bytes: u64) -> io::Result<Option<Vec<u8>>> {
+        let Some(file) = self.find(path)? else {
+            return Ok(None);
+        };
+        if file.metadata()?.len() > max_bytes {
+            let reason = format!("it is larger than {max_bytes} bytes");
+            return Err(io::Error::other(reason));
+        }
+        fs::read(file).map(Some)
+    }
+
+    /// Returns the file in a layer to which a path leads, by the same rules as [`read`](Self::read). Blocks.
+    ///
+    /// # Errors
+    ///
+    /// Fails if it is no regular file.
+    pub fn find(&self, path: &Path) -> io::Result<Option<PathBuf>> {
         let root: Vec<_> = self.folders().into_iter().rev().collect();
         // For each folder on the way, the folders of the layers that make it up.
         let mut way: Vec<Vec<PathBuf>> = Vec::new();
@@ -35,11 +51,7 @@ impl Lease {
                         rest.extend(names(&fs::read_link(link)?));
                     }
                     Some(Found::Other(file, kind)) if kind.is_file() && rest.is_empty() => {
-                        if file.metadata()?.len() > max_bytes {
-                            let reason = format!("it is larger than {max_bytes} bytes");
-                            return Err(io::Error::other(reason));
-                        }
-                        return fs::read(file).map(Some);
+                        return Ok(Some(file));
                     }
                     Some(Found::Other(..)) => break,
                 },

@@ -83,7 +83,7 @@ fn launch() -> io::Result<()> {
             if info.pauses {
                 agent.read_exact(&mut [PROCEED])?;
             }
-            match supervisor.map(|it| (it.fork(&mut Linux), it)) {
+            match supervisor.map(|mut it| (it.fork(&mut Linux), it)) {
                 None | Some((Ok(None), _)) => steps::execute(&mut Linux, &info).to_string(),
                 Some((Ok(Some(command)), supervisor)) => {
                     drop(agent);

@@ -1,5 +1,6 @@
 //! The steps from the helper's start to the execution of the command, in their order.
 
+mod first_process;
 mod mounts;
 mod root;
 

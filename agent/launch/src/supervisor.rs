@@ -2,11 +2,12 @@
 //!
 //! The agent may be down when the command ends, so the supervisor writes the exit status to a file. It also is the
 //! first process of a new PID namespace, in which the command would ignore SIGTERM, and it ends the command when the
-//! parent container has ended without an agent.
+//! parent container has ended without an agent. And it copies the command's output to the logs, for the reasons in
+//! [`task_process::output`].
 
 use std::fs::File;
 use std::io;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt as _;
 use std::time::{Duration, Instant};
 
@@ -18,7 +19,9 @@ use rustix::process::{
     Pid, Signal, WaitOptions, getpid, getppid, kill_process, kill_process_group,
     set_child_subreaper, setpgid, wait,
 };
+use rustix::stdio::{dup2_stderr, dup2_stdout, stderr, stdout};
 use serde::{Deserialize, Serialize};
+use task_process::output::{Log, log_pipe};
 
 use crate::info::LaunchInfo;
 use crate::system::System;
@@ -57,6 +60,8 @@ pub(crate) struct Supervisor {
     child_ended: SignalFd,
     /// Readable from the time when the agent has sent SIGTERM to the container.
     terminated: SignalFd,
+    /// The pipes with the command's output, each with its log. This process keeps them open for writing, too.
+    output: Vec<(OwnedFd, Log)>,
 }
 
 impl Supervisor {
@@ -74,22 +79,36 @@ impl Supervisor {
             children: File::open("/proc/thread-self/children").ok(),
             child_ended: listen(Blocked::SIGCHLD)?,
             terminated: listen(Blocked::SIGTERM)?,
+            output: Vec::new(),
         }))
     }
 
     /// Starts the process that will become the command. Returns its ID in the supervisor, and `None` in that process.
-    pub(crate) fn fork(&self, system: &mut impl System) -> io::Result<Option<Pid>> {
+    pub(crate) fn fork(&mut self, system: &mut impl System) -> io::Result<Option<Pid>> {
         self.write(None)?;
+        self.capture_output()?;
         set_child_subreaper(Some(getpid()))?;
         let Some(child) = system.fork()? else {
             // Signals that the command sends to its group must not reach the supervisor.
             setpgid(None, None)?;
             return Ok(None);
         };
-        SigSet::from_iter([Blocked::SIGCHLD, Blocked::SIGTERM]).thread_block()?;
+        // Without SIGXFSZ, a log that has reached RLIMIT_FSIZE is like a full disk.
+        SigSet::from_iter([Blocked::SIGCHLD, Blocked::SIGTERM, Blocked::SIGXFSZ]).thread_block()?;
         Pid::from_raw(child.as_raw())
             .map(Some)
             .ok_or_else(|| io::ErrorKind::InvalidData.into())
+    }
+
+    /// Puts pipes in the place of the logs, which are the standard output and error of this process.
+    fn capture_output(&mut self) -> io::Result<()> {
+        let mut capture = |log: OwnedFd| {
+            let (reader, writer) = log_pipe()?;
+            self.output.push((reader, Log::new(log)));
+            io::Result::Ok(writer)
+        };
+        dup2_stdout(capture(stdout().try_clone_to_owned()?)?)?;
+        Ok(dup2_stderr(capture(stderr().try_clone_to_owned()?)?)?)
     }
 
     /// Waits for the end of the command, and exits.
@@ -101,7 +120,7 @@ impl Supervisor {
         loop {
             let _ = self.child_ended.read_signal();
             let has_children = self.reap(command, &mut has_ended);
-            if has_ended && !(has_children && is_readable(&self.terminated, Duration::ZERO)) {
+            if has_ended && !(has_children && is_readable(&self.terminated)) {
                 break;
             }
             if orphaned.is_none() && !self.parent_runs() {
@@ -112,10 +131,43 @@ impl Supervisor {
                 let _ = kill_process_group(command, Signal::KILL);
                 break;
             }
-            is_readable(&self.child_ended, PARENT_POLL_INTERVAL);
+            self.copy_until_child_ends(PARENT_POLL_INTERVAL);
         }
         self.kill_children();
+        self.flush();
         std::process::exit(0)
+    }
+
+    /// Copies output until a child has ended, but at most for `time`.
+    fn copy_until_child_ends(&self, time: Duration) {
+        let pipes = self.output.iter().map(|(pipe, _)| pipe.as_fd());
+        let files = pipes.chain([self.child_ended.as_fd()]);
+        let mut files: Vec<_> = files
+            .map(|it| PollFd::from_borrowed_fd(it, PollFlags::IN))
+            .collect();
+        let is_ready = |file: &PollFd<'_>| !file.revents().is_empty();
+        let started = Instant::now();
+        while let Some(left) = time.checked_sub(started.elapsed()) {
+            let _ = poll(
+                &mut files,
+                Some(&Timespec::try_from(left).unwrap_or_default()),
+            );
+            let streams = self.output.iter().zip(&files);
+            for ((pipe, log), _) in streams.filter(|(_, file)| is_ready(file)) {
+                let _ = log.copy_from(pipe);
+            }
+            if files.last().is_some_and(is_ready) {
+                return;
+            }
+        }
+    }
+
+    /// Copies all output that has been written so far.
+    fn flush(&self) {
+        for (pipe, log) in &self.output {
+            // The pipe may be empty.
+            let _ = log.copy_from(pipe);
+        }
     }
 
     /// Collects the children that have ended, and records the status of the command. Returns whether any is left.
@@ -124,6 +176,7 @@ impl Supervisor {
             match wait(WaitOptions::NOHANG) {
                 Ok(Some((child, status))) if child == command && !*has_ended => {
                     *has_ended = true;
+                    self.flush();
                     // If this fails, the command counts as killed.
                     let _ = self.write(Some(status.as_raw()));
                 }
@@ -194,10 +247,9 @@ fn is_zombie(stat: &str) -> bool {
     fields.next() == Some("Z") && fields.nth(FIELDS_BETWEEN_STATE_AND_THREADS) == Some("1")
 }
 
-/// Waits at most `time` until a file is readable.
-fn is_readable(file: &impl AsFd, time: Duration) -> bool {
-    let time = Timespec::try_from(time).unwrap_or_default();
-    poll(&mut [PollFd::new(file, PollFlags::IN)], Some(&time)) == Ok(1)
+fn is_readable(file: &impl AsFd) -> bool {
+    let at_once = Timespec::default();
+    poll(&mut [PollFd::new(file, PollFlags::IN)], Some(&at_once)) == Ok(1)
 }
 
 #[cfg(test)]

@@ -187,9 +187,21 @@ pub fn stop() {
 /// Logs events of the given level and above to standard error, from the calling thread. For small
 /// programs.
 pub fn to_stderr(level: Level) -> Result<(), SetGlobalDefaultError> {
+    to_writer(level, io::stderr)
+}
+
+/// Like [`to_stderr`], but logs to an open file.
+pub fn to_file(level: Level, file: std::fs::File) -> Result<(), SetGlobalDefaultError> {
+    to_writer(level, file)
+}
+
+fn to_writer<W>(level: Level, writer: W) -> Result<(), SetGlobalDefaultError>
+where
+    W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
+{
     set_global_default(Logger {
         level: level.into(),
-        writer: io::stderr,
+        writer,
         warnings: Warnings::default(),
     })
 }

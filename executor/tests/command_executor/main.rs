@@ -113,6 +113,25 @@ fn a_command_runs_and_finishes() {
 }
 
 #[test]
+fn all_output_is_logged_before_the_end_is_reported() {
+    runtime::run(async {
+        let directory = tempfile::tempdir().unwrap();
+        let task = task(
+            "echo 1; echo 2 >/dev/stdout; echo a >&2; echo b >/dev/stderr; while echo more; do :; done >&2 & seq 3 100000",
+        );
+        let mut agent = Agent::start(task, true).await;
+        let executor = agent.executor(directory.path(), false);
+        agent.subscription().await;
+        assert_eq!(states(&mut agent, 2).await, UP);
+        assert_eq!(agent.update().await.state(), TaskState::TaskFinished);
+        let expected = (1..=100_000).map(|number| number.to_string());
+        assert!(read(&directory, "stdout").lines().eq(expected));
+        assert!(read(&directory, "stderr").starts_with("a\nb\n"));
+        assert!(ended(executor).await.success());
+    });
+}
+
+#[test]
 fn a_failed_command_reports_its_exit_status() {
     for (command, message) in [
         ("exit 3", "Command exited with status 3"),

@@ -127,6 +127,39 @@ impl Site {
 }
 
 #[test]
+fn any_user_opens_the_output_by_name_also_while_the_agent_is_down() {
+    if !has_root() {
+        return;
+    }
+    let images = tempfile::tempdir().unwrap();
+    let web = TestImage::busybox().layer(Layer::new().symlink("access.log", "/dev/stdout"));
+    web.save(images.path(), "web");
+    let registry = images.path().to_str().unwrap();
+    let mut site = Site::start(registry, &["--isolation=namespaces/pid,filesystem/linux"]);
+    let script = "set -e; mkfifo go done; echo 1; (echo 2 > /proc/1/fd/1) > /dev/null; \
+                  su app -s /bin/sh -c 'echo 3 > /access.log; echo 4 > /proc/self/fd/1'; \
+                  echo > ready; cat go; seq 5 100000; echo > done";
+    site.launch("web", &image("web"), &json!({"command": {"value": script}}));
+    site.scheduler.wait_for_state("web", "TASK_RUNNING");
+    let session = "until test -e ready; do sleep 0.1; done; su app -s /bin/sh -c 'echo session > /access.log'";
+    let seen = site.run("mesos", &["exec", "web", "sh", "-c", session]);
+    assert!(seen.contains("session"), "{seen}");
+
+    let state = tests::http::get(site.agent, "/state").json();
+    let sandbox = &state["frameworks"][0]["executors"][0]["directory"];
+    let sandbox = Path::new(sandbox.as_str().unwrap());
+    site.cluster.agents[0].0.kill();
+    fs::write(sandbox.join("go"), "").unwrap();
+    // The task gets here only if more than the capacity of a pipe was copied.
+    fs::read(sandbox.join("done")).unwrap();
+    site.restart_agent();
+    site.scheduler.wait_for_state("web", "TASK_FINISHED");
+    let output = fs::read_to_string(sandbox.join("stdout")).unwrap();
+    let expected = (1..=100_000).map(|number| number.to_string());
+    assert!(output.lines().eq(expected), "{output:.200}");
+}
+
+#[test]
 fn a_task_runs_in_its_image_with_checks_and_sessions_and_outlives_its_agent() {
     let Some(registry) = has_root().then(Registry::start).flatten() else {
         return;

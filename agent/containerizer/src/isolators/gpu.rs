@@ -7,9 +7,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use images::Lease;
 use launch::Volume;
 use model::ids::ContainerId;
 use rustix::process::Pid;
+use task_process::library_path;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -28,8 +30,10 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The places of the driver's files in an image, where NVIDIA's images expect them.
 const PROGRAM_FOLDER: &str = "/usr/local/nvidia/bin";
 const LIBRARY_FOLDER: &str = "/usr/local/nvidia/lib64";
-/// The libraries by which an image runs a newer CUDA on an older driver. They come before the driver's own.
+/// The libraries by which an image runs a newer CUDA on an older driver. They fail on a newer one.
 const COMPATIBILITY_FOLDER: &str = "/usr/local/cuda/compat";
+/// The link to CUDA's part of the driver. The name of the file behind it has the driver's version.
+const CUDA_LIBRARY: &str = "libcuda.so.1";
 
 /// The minor numbers of a container's GPUs. This is also the stored state.
 type Assigned = BTreeSet<u32>;
@@ -144,7 +148,7 @@ impl Nvidia {
     }
 
     /// Returns the devices and files of the driver for a container with an image of its own.
-    fn additions(&self, new: NewContainer<'_>) -> Additions {
+    fn additions(&self, new: NewContainer<'_>, image: &Lease) -> Additions {
         let mount = |folder: &str, file: &Path| {
             let target = Path::new(folder).join(file.file_name()?);
             Some(Volume::of_host(file.canonicalize().ok()?, target))
@@ -161,8 +165,7 @@ impl Nvidia {
                 .assignments
                 .borrow()
                 .contains_key(&new.container.id.root());
-        let image = new.container.record.get().images.used.last().cloned();
-        if !has_gpus && !image.is_some_and(|it| asks_for_driver(&it.config)) {
+        if !has_gpus && !asks_for_driver(&image.image().config) {
             return additions;
         }
         let programs = self
@@ -177,24 +180,38 @@ impl Nvidia {
             .map(|it| mount(LIBRARY_FOLDER, it));
         let files = programs.chain(libraries).flatten();
         additions.volumes.extend(files.map(Volume::read_only));
-        let extend = |name: &str, default: &str, more: &[&str]| {
-            let given = new.config.environment.iter().rfind(|(it, _)| it == name);
-            let folders = given.map_or(default, |(_, value)| value).split(':');
-            let mut folders: Vec<_> = folders.filter(|it| !it.is_empty()).collect();
-            let missing: Vec<_> = more.iter().filter(|it| !folders.contains(it)).collect();
-            folders.extend(missing);
-            (name.to_owned(), folders.join(":"))
+        let given = new.config.environment.iter().rfind(|(it, _)| it == "PATH");
+        let path = given.map_or(DEFAULT_PATH, |(_, value)| value).split(':');
+        let mut path: Vec<_> = path.filter(|it| !it.is_empty()).collect();
+        if !path.contains(&PROGRAM_FOLDER) {
+            path.push(PROGRAM_FOLDER);
+        }
+        let libraries = match self.is_older_than(image) {
+            true => format!("{COMPATIBILITY_FOLDER}:{LIBRARY_FOLDER}"),
+            false => LIBRARY_FOLDER.to_owned(),
         };
         additions.environment = vec![
-            extend("PATH", DEFAULT_PATH, &[PROGRAM_FOLDER]),
-            extend(
-                "LD_LIBRARY_PATH",
-                "",
-                &[COMPATIBILITY_FOLDER, LIBRARY_FOLDER],
-            ),
+            ("PATH".to_owned(), path.join(":")),
+            (library_path::PREFIX_VARIABLE.to_owned(), libraries),
         ];
         additions
     }
+
+    /// Returns whether the driver is known to be older than the libraries for compatibility in an image. Blocks.
+    fn is_older_than(&self, image: &Lease) -> bool {
+        let mut libraries = self.gpus.libraries.iter();
+        let own = libraries.find(|it| it.ends_with(CUDA_LIBRARY));
+        let own = own.and_then(|it| major_version(&it.canonicalize().ok()?));
+        let other = image.find(&Path::new(COMPATIBILITY_FOLDER).join(CUDA_LIBRARY));
+        let other = other.ok().flatten().and_then(|it| major_version(&it));
+        own.is_some() && own < other
+    }
+}
+
+/// Returns the first number in a name such as `libcuda.so.570.86.15`.
+fn major_version(library: &Path) -> Option<u32> {
+    let (_, version) = library.file_name()?.to_str()?.split_once(".so.")?;
+    version.split_once('.')?.0.parse().ok()
 }
 
 /// Returns whether an image has one of the marks of nvidia-docker.
@@ -217,8 +234,8 @@ impl Isolator for Nvidia {
     }
 
     fn prepare<'a>(&'a self, new: NewContainer<'a>) -> IsolatorFuture<'a, Additions> {
-        let is_needed = new.launch.root.is_some() && self.gpus.count() > 0;
-        let additions = is_needed.then(|| self.additions(new));
+        let image = new.image.filter(|_| self.gpus.count() > 0);
+        let additions = image.map(|image| self.additions(new, image));
         Box::pin(async { Ok(additions.unwrap_or_default()) })
     }
 

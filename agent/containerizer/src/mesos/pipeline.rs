@@ -276,11 +276,14 @@ impl Pipeline {
 
     async fn prepare(&mut self) -> Result<(), LaunchError> {
         let shared = Arc::clone(&self.shared);
+        let image = shared.provisioner.last_image(&self.container.id);
+        let image = image.filter(|_| self.info.root.is_some());
         for isolator in shared.isolators.all() {
             let new = NewContainer {
                 container: &self.container,
                 config: &self.config,
                 launch: &self.info,
+                image: image.as_ref(),
             };
             let additions = isolator.prepare(new).await?;
             self.add(additions)?;

@@ -3,7 +3,7 @@
 use containerizer::Gpus;
 use rustix::fs::{CWD, FileType, Mode, makedev, mknodat};
 use serde_json::json;
-use tests::images::TestImage;
+use tests::images::{Layer, TestImage};
 
 use super::*;
 
@@ -36,7 +36,9 @@ fn machine() -> TempDir {
         );
         mknodat(CWD, path, kind, Mode::RUSR, makedev(MAJOR, minor)).unwrap();
     }
-    let library = write("lib/libcuda.so.1", "the library\n");
+    let library = root.path().join("lib/libcuda.so.1");
+    let versioned = write("lib/libcuda.so.570.86.15", "the library\n");
+    std::os::unix::fs::symlink(versioned, &library).unwrap();
     let cache = format!("libcuda.so.1 (libc6,x86-64) => {}", library.display());
     for (path, output) in [
         ("sbin/ldconfig", &*cache),
@@ -149,13 +151,10 @@ async fn an_image_gets_the_devices_and_the_drivers_files() {
     TestImage::busybox().save(&fixture.path("registry"), "plain");
     let command = probe(Path::new("/dev"))
         + "; nvidia-smi && cat /usr/local/nvidia/lib64/libcuda.so.1 && echo $LD_LIBRARY_PATH";
-    let (driver, folders) = (
-        "the program\nthe library\n",
-        "/usr/local/cuda/compat:/usr/local/nvidia/lib64\n",
-    );
+    let (driver, folders) = ("the program\nthe library\n", "/usr/local/nvidia/lib64");
     for (image, gpus, expected) in [
-        ("cuda", 0, format!("ctl,{driver}/own:{folders}")),
-        ("plain", 1, format!("2,ctl,{driver}{folders}")),
+        ("cuda", 0, format!("ctl,{driver}{folders}:/own\n")),
+        ("plain", 1, format!("2,ctl,{driver}{folders}\n")),
         ("plain", 0, "ctl,".to_owned()),
     ] {
         let fields = json!({"mesos": {"image": {"type": "DOCKER", "docker": {"name": image}}}});
@@ -163,6 +162,37 @@ async fn an_image_gets_the_devices_and_the_drivers_files() {
             resources: with_gpus(gpus),
             ..fixture.with_container(&format!("{image}{gpus}"), &command, fields)
         };
+        assert_eq!(fixture.run(config).await.1, expected);
+    }
+}
+
+#[tokio::test]
+async fn the_newer_of_the_drivers_and_the_images_library_comes_first() {
+    let Some((mut fixture, _machine)) = fixture() else {
+        return;
+    };
+    fixture.provide_images(None);
+    for (name, version, expected) in [
+        ("older", "535.104.05", "/usr/local/nvidia/lib64:/own\n"),
+        (
+            "newer",
+            "580.65.06",
+            "/usr/local/cuda/compat:/usr/local/nvidia/lib64:/own\n",
+        ),
+    ] {
+        let library = format!("libcuda.so.{version}");
+        let compat = Layer::new()
+            .file(&format!("usr/local/cuda-12/compat/{library}"), "")
+            .symlink("usr/local/cuda-12/compat/libcuda.so.1", &library)
+            .symlink("usr/local/cuda", "cuda-12");
+        TestImage::busybox()
+            .layer(compat)
+            .save(&fixture.path("registry"), name);
+        let fields = json!({"mesos": {"image": {"type": "DOCKER", "docker": {"name": name}}}});
+        let mut config = fixture.with_container(name, "echo $LD_LIBRARY_PATH", fields);
+        let own = json!({"variables": [{"name": "LD_LIBRARY_PATH", "value": "/own"}]});
+        config.command.environment = Some(messages::json::from_value(&own).unwrap());
+        config.resources = with_gpus(1);
         assert_eq!(fixture.run(config).await.1, expected);
     }
 }

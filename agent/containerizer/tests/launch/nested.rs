@@ -79,6 +79,29 @@ async fn a_container_that_exceeds_its_own_memory_limit_ends_alone() {
     assert_no_cgroup(&fixture, "c");
 }
 
+#[tokio::test]
+async fn any_user_can_open_the_output_by_name_and_all_of_it_is_logged() {
+    if !has_root() {
+        return;
+    }
+    let fixture = Fixture::isolated("filesystem/linux,namespaces/pid");
+    fs::set_permissions(fixture.work.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    fixture.launch_parent(json!({})).await;
+    let command = "set -e; echo 1; echo 2 > /dev/stdout; (echo 3 > /proc/1/fd/1) > /dev/null; \
+                   echo a >&2; echo b > /dev/stderr; echo c > /proc/1/fd/2; while echo more; do :; done >&2 & seq 4 100000";
+    let config = ContainerConfig {
+        user: Some("nobody".to_owned()),
+        ..fixture.nested("writer", command, json!({}))
+    };
+    let errors = config.directory.join("stderr");
+    let (status, output) = fixture.run(config).await;
+    let errors = fs::read_to_string(errors).unwrap();
+    assert!(errors.starts_with("a\nb\nc\n"), "{errors:.200}");
+    assert_eq!(status, Some(0));
+    assert!(output.lines().eq((1..=100_000).map(|it| it.to_string())));
+    fixture.destroy_parent().await;
+}
+
 #[test]
 fn every_later_agent_knows_the_exit_status() {
     let fixture = Fixture::new();

@@ -5,14 +5,14 @@ use std::path::Path;
 
 use nix::sched::CloneFlags;
 
-use super::{StepError, failed, root};
+use super::{StepError, failed, first_process, root};
 use crate::info::{LaunchInfo, Source, Volume};
 use crate::path_walk::Missing;
 use crate::system::System;
 
 /// Mounts the image, the volumes, and what the container's namespaces need. Only the container sees these mounts.
 /// Changes the working directory.
-pub(super) fn mount_all(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError> {
+pub(super) fn mount_all<S: System>(system: &mut S, info: &LaunchInfo) -> Result<(), StepError> {
     let namespaces = info.namespaces;
     if info.root.is_none() && info.volumes.is_empty() && !namespaces.pid && !namespaces.ipc {
         return Ok(());
@@ -24,12 +24,17 @@ pub(super) fn mount_all(system: &mut impl System, info: &LaunchInfo) -> Result<(
     if namespaces.pid {
         system.mount_proc().map_err(failed("mount /proc"))?;
     }
+    let streams = Path::new(first_process::FOLDER);
+    let not_linked = failed("link the standard streams of process 1");
     if let Some(root) = &info.root {
         system.enter_proc().map_err(failed("enter /proc/self"))?;
         let top = root::create(system, info, root)?;
+        let open = |system: &mut S| system.open_in_root(&top, streams, Missing::Fail);
+        first_process::link_streams(system, info, open).map_err(not_linked)?;
         mount_volumes(system, info, Some(&top))?;
         return root::enter(system, info, root, &top);
     }
+    first_process::link_streams(system, info, |it| it.open(streams)).map_err(not_linked)?;
     if namespaces.ipc {
         let mounted = system.mount_shm(namespaces.shm_bytes);
         mounted.map_err(failed("mount /dev/shm"))?;

@@ -13,7 +13,7 @@ use crate::containerizer::LaunchError;
 use crate::isolator::{IsolatorError, linux_info};
 use crate::process::ProcessId;
 use crate::records::Confinement;
-use crate::{isolators, process_table, sandbox, user};
+use crate::{isolators, process_table, sandbox, session, user};
 
 impl Pipeline {
     fn parent(&self) -> Result<Arc<Container>, LaunchError> {
@@ -96,6 +96,9 @@ impl Pipeline {
         if let Some(cgroups) = self.shared.processes.cgroups().filter(|_| has_own_limits) {
             cgroups.separate(&self.container.id)?;
         }
+        session::give_terminal(self.input.as_ref(), &self.info).map_err(|error| {
+            LaunchError::Start(format!("cannot change the owner of the terminal: {error}"))
+        })?;
         self.start_helper().await
     }
 
