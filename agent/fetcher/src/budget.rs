@@ -7,8 +7,10 @@ const UNPACKED_FREE_BYTES: u64 = 1 << 30;
 /// Maximum ratio of unpacked to packed size, for archives that exceed this. Text often has a ratio
 /// of ten or twenty, and logs sometimes of a hundred.
 const MAX_UNPACKED_RATIO: u64 = 200;
-/// Maximum unpacked size of a layer.
-const MAX_LAYER_BYTES: u64 = 200 << 30;
+/// Maximum size of a layer, packed or unpacked.
+pub(crate) const MAX_LAYER_BYTES: u64 = 200 << 30;
+/// Size of the holes that an image's archive may have beyond that. They take time to verify, but no space.
+const MAX_HOLES_BYTES: u64 = 500 << 30;
 /// Maximum number of files, folders and links in an archive.
 const MAX_ENTRIES: u64 = 1_000_000;
 
@@ -17,6 +19,7 @@ const MAX_ENTRIES: u64 = 1_000_000;
 pub(crate) struct Budget {
     limit_bytes: u64,
     bytes: u64,
+    holes_bytes: u64,
     entries: u64,
 }
 
@@ -31,13 +34,22 @@ impl Budget {
 
     /// Creates the budget for a layer of an image. Its size is only the manifest's claim.
     pub(crate) fn of_layer(packed_bytes: u64) -> Self {
-        Self::of_archive(packed_bytes.min(MAX_LAYER_BYTES / MAX_UNPACKED_RATIO))
+        Self::of_archive(packed_bytes.min(MAX_LAYER_BYTES / MAX_UNPACKED_RATIO)).with_holes()
+    }
+
+    /// Adds an allowance for zeros that are not written to the disk.
+    pub(crate) fn with_holes(self) -> Self {
+        Self {
+            holes_bytes: MAX_HOLES_BYTES,
+            ..self
+        }
     }
 
     pub(crate) fn new(limit_bytes: u64, entries: u64) -> Self {
         Budget {
             limit_bytes,
             bytes: limit_bytes,
+            holes_bytes: 0,
             entries,
         }
     }
@@ -61,6 +73,13 @@ impl Budget {
             ))
         })?;
         Ok(())
+    }
+
+    /// Takes the size of a hole from the allowance for holes, and then from the other bytes.
+    pub(crate) fn take_zeros(&mut self, bytes: u64) -> Result<(), io::Error> {
+        let allowed = bytes.min(self.holes_bytes);
+        self.holes_bytes -= allowed;
+        self.take_bytes(bytes - allowed)
     }
 
     /// Wraps `reader`, and takes its bytes from the budget.

@@ -3,7 +3,7 @@
 //! HTTP needs no other program. FTP is left to curl, and so are servers whose TLS is too old for rustls.
 
 mod curl;
-mod tls;
+pub(crate) mod tls;
 
 use std::error::Error;
 use std::io::{self, Write};
@@ -12,6 +12,8 @@ use std::time::Duration;
 use reqwest::header::LOCATION;
 use reqwest::{Client, NoProxy, Proxy, Response, StatusCode, Url, redirect};
 use tokio::time::timeout;
+
+use self::tls::Certificates;
 
 /// Maximum number of redirects of a download, as in curl.
 const MAX_REDIRECTS: usize = 50;
@@ -62,7 +64,8 @@ async fn follow(
         if matches!(url.scheme(), "ftp" | "ftps") {
             return curl::download(url.as_str(), file, stall_timeout).map_err(|it| failed(&it));
         }
-        let sent = timeout(limit, client(&url)?.get(url.clone()).send()).await;
+        let client = client(&url, Certificates::default())?;
+        let sent = timeout(limit, client.get(url.clone()).send()).await;
         let response = match sent.map_err(|_| DownloadError::Stalled(limit))? {
             Ok(response) => response,
             Err(refusal) if is_of_tls(&refusal) => {
@@ -114,7 +117,7 @@ async fn save(
 }
 
 /// Creates a client for one request. It is as lenient with old servers as curl.
-pub(crate) fn client(url: &Url) -> Result<Client, DownloadError> {
+pub(crate) fn client(url: &Url, certificates: Certificates) -> Result<Client, DownloadError> {
     let unusable = |error: &dyn Error| DownloadError::Client(reasons(error));
     let builder = Client::builder()
         .user_agent(concat!("mesos-fetcher/", env!("CARGO_PKG_VERSION")))
@@ -123,7 +126,7 @@ pub(crate) fn client(url: &Url) -> Result<Client, DownloadError> {
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_ignore_invalid_headers_in_responses(true)
-        .tls_backend_preconfigured(tls::config().map_err(|error| unusable(&error))?);
+        .tls_backend_preconfigured(tls::config(certificates).map_err(|error| unusable(&error))?);
     let builder = match proxy(url)? {
         Some(proxy) => builder.proxy(proxy),
         None => builder.no_proxy(),

@@ -4,6 +4,7 @@
 
 mod compression;
 pub(crate) mod entry;
+pub(crate) mod holes;
 pub(crate) mod tar;
 mod writer;
 mod zip;

@@ -2,18 +2,27 @@
 //!
 //! [`images::protocol`] describes the exchange with the store.
 
+mod certificates;
 mod challenge;
+mod context;
+mod endpoint;
 mod files;
 #[doc(hidden)]
 pub mod fuzzing;
 mod http;
+mod json;
 mod layer;
 mod login;
 mod manifest;
 mod merge;
+mod mirrors;
 mod pull;
 mod registry;
+mod resume;
+mod retry;
 mod saved;
+mod session;
+mod status;
 mod tap;
 
 use std::fs::File;
@@ -21,7 +30,7 @@ use std::io::{self, BufReader};
 use std::os::fd::AsFd as _;
 use std::process::{self, ExitCode};
 use std::sync::mpsc::{self, Receiver};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
 use images::protocol::{self, Order, Report};
@@ -29,7 +38,7 @@ use rustix::process::{Signal, getpid, kill_process_group};
 
 use crate::program::without_credentials;
 
-/// Maximum length of an error. It may quote a registry or an archive, and ends up in a task's status.
+/// Maximum length of an error or a warning. It may quote a registry or an archive, and ends up in a task's status.
 const MAX_ERROR_CHARS: usize = 2000;
 
 /// Carries out one order of the store, which is at the other end of the standard input.
@@ -37,8 +46,9 @@ pub(crate) fn main() -> ExitCode {
     let Ok((reporter, orders)) = connect() else {
         return ExitCode::FAILURE;
     };
+    let reporter = Arc::new(reporter);
     let result = match orders.recv() {
-        Ok(Order::Pull(order)) => pull::run(&order, &orders, &reporter),
+        Ok(Order::Pull(order)) => pull::run(*order, &orders, Arc::clone(&reporter)),
         Ok(Order::Copy { layers, target }) => merge::merge(&layers, &target).map(|lost| {
             lost.report("a copy of an image", &reporter);
         }),
@@ -62,11 +72,19 @@ impl Reporter {
 
     /// Reports a failure. The store then kills this program.
     fn fail(&self, error: &io::Error) {
-        let text = without_credentials(&error.to_string());
-        let text = text.chars().take(MAX_ERROR_CHARS);
-        let text = text.map(|c| if c.is_control() { ' ' } else { c });
-        self.send(&Report::Failed(text.collect()));
+        self.send(&Report::Failed(printable(&error.to_string())));
     }
+
+    fn warn(&self, text: &str) {
+        self.send(&Report::Warning(printable(text)));
+    }
+}
+
+/// Returns a text as one line of limited length, without passwords.
+fn printable(text: &str) -> String {
+    let text = without_credentials(text);
+    let text = text.chars().take(MAX_ERROR_CHARS);
+    text.map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 
 /// Starts the thread that reads orders, and that ends the program when the store is gone.

@@ -23,9 +23,14 @@ use crate::{Digest, Image, Name};
 /// Mode of the store. Layers contain devices and setuid programs, which the machine's users must not reach.
 const PRIVATE_MODE: u32 = 0o700;
 
+/// The version of new records. Those of version 0 lack the settings whose keys the image has in another case.
+pub(crate) const RECORD_VERSION: u32 = 1;
+
 /// The result of a pull.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Record {
+    #[serde(default)]
+    pub(crate) version: u32,
     pub(crate) name: Name,
     pub(crate) image: Image,
 }

@@ -107,7 +107,7 @@ pub(crate) fn is_address(text: &str) -> bool {
     }
 }
 
-fn is_component(text: &str) -> bool {
+pub(crate) fn is_component(text: &str) -> bool {
     let is_edge = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     text.starts_with(is_edge)
         && text.ends_with(is_edge)

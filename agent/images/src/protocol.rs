@@ -21,7 +21,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::whiteouts::Format;
-use crate::{Digest, Image, Name, Source};
+use crate::{Digest, Image, Name, Registries, Source};
 
 /// The argument that makes `mesos-fetcher` speak this protocol. A change that an older agent doesn't understand needs
 /// a new one, because an upgrade replaces the program under a running agent.
@@ -33,7 +33,7 @@ const MAX_MESSAGE_BYTES: u64 = 32 << 20;
 #[derive(Serialize, Deserialize)]
 pub enum Order {
     /// Finds an image.
-    Pull(PullOrder),
+    Pull(Box<PullOrder>),
     /// Unpacks the layers that the store lacks.
     Layers(Vec<Digest>),
     /// Merges layers into a folder.
@@ -52,6 +52,12 @@ pub struct PullOrder {
     pub name: Name,
     /// Its origin.
     pub source: Source,
+    /// The ways to reach registries.
+    #[serde(default)]
+    pub registries: Registries,
+    /// The ID of a stored image with this name. If the registry still has its configuration, only that is read.
+    #[serde(default)]
+    pub stored: Option<Digest>,
     /// The agent's configuration of Docker's client, as JSON.
     pub docker_config: Option<String>,
     /// The task's own configuration, which takes precedence.
@@ -92,17 +98,45 @@ pub struct Progress {
     pub bytes: u64,
     /// Bytes to get.
     pub total_bytes: u64,
+    /// Set while a request waits for its next attempt.
+    #[serde(default)]
+    pub wait: Option<WaitCause>,
+}
+
+/// The failure after which a pull waits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum WaitCause {
+    /// The status 429.
+    RateLimit,
+    /// A status such as 503.
+    ServerError,
+    /// A connection broke, or was refused.
+    Connection,
+}
+
+impl fmt::Display for WaitCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::RateLimit => "the registry limits the rate of pulls",
+            Self::ServerError => "the registry has a failure",
+            Self::Connection => "a connection has failed",
+        })
+    }
 }
 
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const MEGABYTE: u64 = 1 << 20;
-        if self.total_layers == 0 {
-            return f.write_str("waiting for the manifest");
-        }
         let (layers, total_layers) = (self.layers, self.total_layers);
         let (done, total) = (self.bytes / MEGABYTE, self.total_bytes.div_ceil(MEGABYTE));
-        write!(f, "{layers} of {total_layers} layers, {done} of {total} MB")
+        match total_layers {
+            0 => f.write_str("waiting for the manifest")?,
+            _ => write!(f, "{layers} of {total_layers} layers, {done} of {total} MB")?,
+        }
+        match self.wait {
+            Some(cause) => write!(f, "; {cause}, trying again soon"),
+            None => Ok(()),
+        }
     }
 }
 

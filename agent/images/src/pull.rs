@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, watch};
 use tracing::{info, warn};
 
-use crate::disk::Record;
+use crate::disk::{RECORD_VERSION, Record};
 use crate::fetcher::Fetcher;
 use crate::protocol::{Order, PullOrder, Report};
 use crate::store::{lock, on_thread};
@@ -19,6 +19,8 @@ const MAX_PULLS: usize = 8;
 /// Time for which a pull goes on after its last task has left. A task that timed out on a large image usually
 /// returns, and would never get it if each attempt began anew.
 const ABANDONED_PULL_GRACE: Duration = Duration::from_secs(600);
+/// Time between two attempts to update an old record whose source fails. Each delays a task.
+const UPDATE_RETRY_INTERVAL: Duration = Duration::from_secs(600);
 
 /// A request for an image.
 #[derive(Clone, Copy)]
@@ -31,9 +33,14 @@ pub struct Pull<'a> {
     pub secret: Option<&'a [u8]>,
 }
 
+/// The key of a record, and the ID of its image if the pull only updates that record.
+type JobKey = (Digest, Option<Digest>);
+
 /// The pulls that are under way.
 pub(crate) struct Pulls {
-    by_key: Mutex<HashMap<Digest, watch::Sender<PullState>>>,
+    by_key: Mutex<HashMap<JobKey, watch::Sender<PullState>>>,
+    /// The time of the last failure to update each old record.
+    failed_updates: Mutex<HashMap<Digest, Instant>>,
     turns: Semaphore,
 }
 
@@ -41,6 +48,7 @@ impl Default for Pulls {
     fn default() -> Self {
         Self {
             by_key: Mutex::default(),
+            failed_updates: Mutex::default(),
             turns: Semaphore::new(MAX_PULLS),
         }
     }
@@ -61,6 +69,8 @@ struct Job {
     key: Digest,
     name: Name,
     secret: Option<String>,
+    /// The image of an old record, whose configuration is to be read again.
+    stored: Option<Lease>,
     state: watch::Sender<PullState>,
 }
 
@@ -86,46 +96,74 @@ impl Store {
             .map(|it| String::from_utf8_lossy(it).into_owned());
         let key = serde_json::to_vec(&(&self.options().source, &name, &secret));
         let key = Digest::of(&key.map_err(|error| failed(error.to_string()))?);
-        if let Some(lease) = pull.cached.then(|| self.find(&key)).flatten() {
-            return Ok(lease);
-        }
-        let mut states = self.join(key, name, secret);
-        loop {
+        let stored = match pull.cached.then(|| self.find(&key)).flatten() {
+            Some((lease, version)) if !self.needs_update(&key, version) => return Ok(lease),
+            found => found.map(|(lease, _)| lease),
+        };
+        let mut states = self.join(key.clone(), name, secret, stored.clone());
+        let result = loop {
             let state = states.borrow_and_update().clone();
             match state {
                 PullState::Running(progress) => on_progress(progress),
-                PullState::Ended(result) => return result.map_err(failed),
+                PullState::Ended(result) => break result,
             }
             let changed = states.changed().await;
             changed.map_err(|_| failed("the agent is shutting down".to_owned()))?;
+        };
+        match (result, stored) {
+            (Err(_), Some(lease)) => {
+                warn!(
+                    image = pull.name,
+                    "using an image as an earlier release stored it, since its source can't be read: keys in \
+                     another case, such as `user`, have no effect until it can"
+                );
+                lock(&self.pulls().failed_updates).insert(key, Instant::now());
+                Ok(lease)
+            }
+            (result, _) => result.map_err(failed),
         }
     }
 
-    /// Returns a stored image, if all its layers are there.
-    fn find(&self, key: &Digest) -> Option<Lease> {
+    /// Returns a stored image and the version of its record, if all its layers are there.
+    fn find(&self, key: &Digest) -> Option<(Lease, u32)> {
+        let record = self.disk().record(key)?;
         // The lease comes first, or a layer could be collected after it was seen.
-        let lease = self.lease(self.disk().record(key)?.image);
+        let lease = self.lease(record.image);
         let layers = &lease.image().layers;
         let is_complete = layers.iter().all(|layer| self.disk().has_layer(layer));
-        is_complete.then_some(lease)
+        is_complete.then_some((lease, record.version))
+    }
+
+    /// Returns whether the configuration of a record with this version is to be read again now.
+    fn needs_update(&self, key: &Digest, version: u32) -> bool {
+        let mut failures = lock(&self.pulls().failed_updates);
+        failures.retain(|_, time| time.elapsed() < UPDATE_RETRY_INTERVAL);
+        version < RECORD_VERSION && !failures.contains_key(key)
     }
 
     /// Subscribes to the pull with this key, and starts it if there is none.
-    fn join(&self, key: Digest, name: Name, secret: Option<String>) -> watch::Receiver<PullState> {
-        let mut pulls = lock(&self.pulls().by_key);
-        if let Some(state) = pulls.get(&key) {
-            return state.subscribe();
-        }
+    fn join(
+        &self,
+        key: Digest,
+        name: Name,
+        secret: Option<String>,
+        stored: Option<Lease>,
+    ) -> watch::Receiver<PullState> {
         let (state, states) = watch::channel(PullState::Running(Progress::default()));
-        pulls.insert(key.clone(), state.clone());
-        self.statistics_mut().pulls_active += 1;
         let job = Job {
             store: self.clone(),
             key,
             name,
             secret,
+            stored,
             state,
         };
+        let mut pulls = lock(&self.pulls().by_key);
+        if let Some(state) = pulls.get(&job.job_key()) {
+            return state.subscribe();
+        }
+        pulls.insert(job.job_key(), job.state.clone());
+        self.statistics_mut().pulls_active += 1;
         tokio::spawn(job.run());
         states
     }
@@ -136,12 +174,13 @@ impl Job {
         let (store, image) = (&self.store, &self.name);
         let _turn = store.pulls().turns.acquire().await;
         if self.leave_if_abandoned() {
+            store.statistics_mut().pulls_active -= 1;
             return;
         }
         info!(%image, "pulling an image");
         let job = self.clone();
         let result = on_thread(move || job.fetch()).await;
-        lock(&store.pulls().by_key).remove(&self.key);
+        self.forget(&mut lock(&store.pulls().by_key));
         let mut statistics = store.statistics_mut();
         statistics.pulls_active -= 1;
         match &result {
@@ -159,15 +198,24 @@ impl Job {
         self.state.send_replace(PullState::Ended(result));
     }
 
-    /// Forgets the pull if its tasks have left while it waited for its turn.
+    fn job_key(&self) -> JobKey {
+        let stored = self.stored.as_ref().map(|it| it.image().id.clone());
+        (self.key.clone(), stored)
+    }
+
+    /// Forgets the pull if its tasks have left, so that no other task joins it.
     fn leave_if_abandoned(&self) -> bool {
         let mut pulls = lock(&self.store.pulls().by_key);
         let is_abandoned = self.state.is_closed();
         if is_abandoned {
-            pulls.remove(&self.key);
-            self.store.statistics_mut().pulls_active -= 1;
+            self.forget(&mut pulls);
         }
         is_abandoned
+    }
+
+    /// Removes this pull from those under way. A later one may have its key already.
+    fn forget(&self, pulls: &mut HashMap<JobKey, watch::Sender<PullState>>) {
+        pulls.retain(|_, state| !state.same_channel(&self.state));
     }
 
     /// Runs the fetcher, and moves its results into the store. Blocks.
@@ -181,15 +229,17 @@ impl Job {
         // Declared first, so that it is removed after the fetcher has ended.
         let staging = disk.create_staging().map_err(unwritable)?;
         let mut fetcher = Fetcher::start(options)?;
-        fetcher.send(&Order::Pull(PullOrder {
+        fetcher.send(&Order::Pull(Box::new(PullOrder {
             name: self.name.clone(),
             source: options.source.clone(),
+            registries: options.registries.clone(),
+            stored: self.stored.as_ref().map(|it| it.image().id.clone()),
             docker_config: options.docker_config.clone(),
             secret: self.secret.clone(),
             stall_timeout: options.stall_timeout,
             staging: staging.0.clone(),
             format: disk.format,
-        }));
+        })));
         let (mut lease, mut last_needed) = (None, Instant::now());
         loop {
             match fetcher.receive()? {
@@ -205,7 +255,13 @@ impl Job {
             }
         }
         let lease = lease.ok_or_else(|| io::Error::other("mesos-fetcher has found no image"))?;
+        let is_current = |record: Record| record.version >= RECORD_VERSION;
+        if self.stored.is_some() && disk.record(&self.key).is_some_and(is_current) {
+            // Another pull has stored a newer image meanwhile.
+            return Ok(lease);
+        }
         let record = Record {
+            version: RECORD_VERSION,
             name: self.name.clone(),
             image: lease.image().clone(),
         };
@@ -214,12 +270,14 @@ impl Job {
         Ok(lease)
     }
 
-    /// Shows the progress to the waiting tasks. Fails if there has been none for too long.
+    /// Shows the progress to the waiting tasks. Fails if there has been none for too long, or if there is none
+    /// and the pull only waits.
     fn publish(&self, progress: Progress, last_needed: &mut Instant) -> io::Result<()> {
         if !self.state.is_closed() {
             *last_needed = Instant::now();
         }
-        if last_needed.elapsed() > ABANDONED_PULL_GRACE {
+        let is_useless = progress.wait.is_some() || last_needed.elapsed() > ABANDONED_PULL_GRACE;
+        if is_useless && self.leave_if_abandoned() {
             return Err(io::Error::other("no task needs it any more"));
         }
         self.state.send_if_modified(|state| {

@@ -63,7 +63,7 @@ impl Registry {
     }
 
     /// Selects the protocol as Apache Mesos does: plain HTTP for port 80, and for ports of this machine.
-    fn at(address: &str) -> Self {
+    pub(crate) fn at(address: &str) -> Self {
         let has_tls = !matches!(
             address.rsplit_once(':').filter(|(_, port)| *port != "443"),
             Some((_, "80") | ("localhost" | "127.0.0.1" | "[::1]", _))

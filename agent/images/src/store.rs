@@ -13,7 +13,7 @@ use crate::fetcher::Fetcher;
 use crate::protocol::Order;
 use crate::pull::Pulls;
 use crate::whiteouts::Format;
-use crate::{Digest, Error, GcConfig, Lease, Source};
+use crate::{Digest, Error, GcConfig, Lease, Registries, Source};
 
 /// The settings of a store.
 #[derive(Clone)]
@@ -22,6 +22,8 @@ pub struct Options {
     pub folder: PathBuf,
     /// The origin of images: `--docker_registry`.
     pub source: Source,
+    /// The ways to reach registries.
+    pub registries: Registries,
     /// The configuration of Docker's client as JSON: `--docker_config`.
     pub docker_config: Option<String>,
     /// The path of `mesos-fetcher`.

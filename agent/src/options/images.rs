@@ -12,18 +12,39 @@ use tracing::warn;
 use super::{OptionError, unfit};
 
 pub(crate) const FLAGS: &[Flag] = &[
+    Flag::path(
+        "docker_certs_dir",
+        "Directory with a subdirectory HOST[:PORT] for each registry that has its own authority\n\
+         (NAME.crt) or needs a client certificate (NAME.cert and NAME.key).",
+    )
+    .default("/etc/docker/certs.d"),
+    Flag::text(
+        "docker_http_registries",
+        "Comma-separated registries that speak plain HTTP, each as HOST[:PORT].",
+    ),
     Flag::bool(
         "docker_ignore_runtime",
         "Take only the files of images, and not their entry point, command, variables, user and\n\
          working directory.",
     )
     .default("false"),
+    Flag::duration(
+        "docker_pull_retry_timeout",
+        "Time for which a pull without progress is retried after a rate limit, a server error or\n\
+         a broken connection.",
+    )
+    .default("1mins"),
     Flag::text(
         "docker_registry",
         "Source of images whose names have no registry: the URL of a registry, a directory with\n\
          files from docker save, or an hdfs:// URI of such a directory.",
     )
     .default(images::DEFAULT_REGISTRY),
+    Flag::text(
+        "docker_registry_mirrors",
+        "Comma-separated mirrors to ask before a registry, each as REGISTRY=URL, or as a URL alone\n\
+         for Docker Hub.",
+    ),
     Flag::path(
         "docker_store_dir",
         "Directory for the layers of images, absolute or relative to --work_dir. Each agent\n\
@@ -69,6 +90,17 @@ fn parse<T: FromStr<Err: ToString>>(flag: &'static str, text: &str) -> Result<T,
     })
 }
 
+/// Parses the comma-separated items of a flag.
+fn parse_list<T: FromStr<Err: ToString>>(
+    flags: &Flags,
+    flag: &'static str,
+) -> Result<Vec<T>, OptionError> {
+    let value = flags.get::<Option<String>>(flag)?.unwrap_or_default();
+    let items = value.split([',', '\n']).map(str::trim);
+    let items = items.filter(|item| !item.is_empty());
+    items.map(|item| parse(flag, item)).collect()
+}
+
 /// Returns the settings for images, or `None` if the agent provides none.
 pub(super) fn read(
     flags: &Flags,
@@ -98,6 +130,12 @@ pub(super) fn read(
             .work_dir
             .join(flags.get::<PathBuf>("docker_store_dir")?),
         source: parse("docker_registry", &flags.get::<String>("docker_registry")?)?,
+        registries: images::Registries {
+            mirrors: parse_list(flags, "docker_registry_mirrors")?,
+            plain: parse_list(flags, "docker_http_registries")?,
+            certs_dir: Some(flags.get("docker_certs_dir")?),
+            retry_timeout: flags.get("docker_pull_retry_timeout")?,
+        },
         docker_config: json("docker_config")?,
         fetcher: core.launcher_dir.join("mesos-fetcher"),
         hadoop_home: containers.hadoop_home.clone(),

@@ -39,6 +39,7 @@ impl Fixture {
         let store = ::images::Options {
             folder: self.path("store"),
             source: registry.to_str().unwrap().parse().unwrap(),
+            registries: ::images::Registries::default(),
             docker_config: None,
             fetcher: launcher_dir().join("mesos-fetcher"),
             hadoop_home: None,

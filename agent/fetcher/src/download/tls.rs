@@ -1,35 +1,90 @@
-//! Verification of servers' certificates.
+//! Verification of servers' certificates, and the choice of a client's.
 
 use std::sync::{Arc, LazyLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::client::{
+    ResolvesClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name,
+};
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
+use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 use x509_cert::Certificate;
-use x509_cert::der::Decode as _;
+use x509_cert::der::{Decode as _, Encode as _};
 use x509_cert::ext::pkix::SubjectAltName;
 
 /// The certificates that this machine trusts. Plain HTTP never reads them.
 static TRUSTED: LazyLock<Vec<CertificateDer<'static>>> =
     LazyLock::new(|| rustls_native_certs::load_native_certs().certs);
 
+/// The certificates for one server, beyond those of this machine.
+#[derive(Default)]
+pub(crate) struct Certificates {
+    pub(crate) trusted: Vec<CertificateDer<'static>>,
+    identities: Identities,
+}
+
+impl Certificates {
+    /// Adds a client certificate, with the chain to its authority.
+    pub(crate) fn add_identity(
+        &mut self,
+        chain: Vec<CertificateDer<'static>>,
+        key: PrivateKeyDer<'static>,
+    ) -> Result<(), Error> {
+        // `CertifiedKey::from_der` would refuse the certificates of version 1 that `openssl x509 -req` writes.
+        let key = default_provider().key_provider.load_private_key(key)?;
+        let identity = Arc::new(CertifiedKey::new(chain, key));
+        self.identities.0.push(identity);
+        Ok(())
+    }
+}
+
 /// Returns the settings of TLS for downloads.
-pub(super) fn config() -> Result<ClientConfig, Error> {
-    let provider = rustls::crypto::aws_lc_rs::default_provider();
-    let verifier = Verifier(provider.signature_verification_algorithms);
+pub(super) fn config(certificates: Certificates) -> Result<ClientConfig, Error> {
+    let provider = default_provider();
+    let verifier = Verifier {
+        algorithms: provider.signature_verification_algorithms,
+        trusted: certificates.trusted,
+    };
     let builder = ClientConfig::builder_with_provider(Arc::new(provider));
     let builder = builder.with_safe_default_protocol_versions()?.dangerous();
     let builder = builder.with_custom_certificate_verifier(Arc::new(verifier));
-    Ok(builder.with_no_client_auth())
+    Ok(builder.with_client_cert_resolver(Arc::new(certificates.identities)))
+}
+
+/// Client certificates. A server gets the first from an authority that it names, or else the first of all.
+#[derive(Debug, Default)]
+struct Identities(Vec<Arc<CertifiedKey>>);
+
+impl ResolvesClientCert for Identities {
+    fn resolve(&self, authorities: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        let issuer = |certificate: &CertificateDer<'_>| {
+            let certificate = Certificate::from_der(certificate).ok()?;
+            certificate.tbs_certificate().issuer().to_der().ok()
+        };
+        let accepted = self.0.iter().find(|identity| {
+            let mut issuers = identity.cert.iter().filter_map(issuer);
+            issuers.any(|issuer| authorities.contains(&issuer.as_slice()))
+        });
+        accepted.or(self.0.first()).cloned()
+    }
+
+    fn has_certs(&self) -> bool {
+        !self.0.is_empty()
+    }
 }
 
 /// The usual verifier, with one addition: a server may show one of the trusted certificates itself. Those of
 /// `openssl req -x509` are marked as authorities, which rustls refuses for a server.
 #[derive(Debug)]
-struct Verifier(WebPkiSupportedAlgorithms);
+struct Verifier {
+    algorithms: WebPkiSupportedAlgorithms,
+    /// Trusted in addition to the machine's.
+    trusted: Vec<CertificateDer<'static>>,
+}
 
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
@@ -41,7 +96,8 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let parsed = ParsedCertificate::try_from(certificate)?;
-        let is_trusted = TRUSTED.iter().any(|it| it.as_ref() == certificate.as_ref());
+        let trusted = || TRUSTED.iter().chain(&self.trusted);
+        let is_trusted = trusted().any(|it| it.as_ref() == certificate.as_ref());
         let own = is_trusted.then(|| Certificate::from_der(certificate).ok());
         if let Some(own) = own.flatten().filter(|own| is_valid_at(own, now)) {
             if !has_only_common_name(&own, name) {
@@ -50,8 +106,14 @@ impl ServerCertVerifier for Verifier {
             return Ok(ServerCertVerified::assertion());
         }
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(TRUSTED.iter().cloned());
-        verify_server_cert_signed_by_trust_anchor(&parsed, &roots, intermediates, now, self.0.all)?;
+        roots.add_parsable_certificates(trusted().cloned());
+        verify_server_cert_signed_by_trust_anchor(
+            &parsed,
+            &roots,
+            intermediates,
+            now,
+            self.algorithms.all,
+        )?;
         verify_server_name(&parsed, name)?;
         Ok(ServerCertVerified::assertion())
     }
@@ -62,7 +124,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signature, &self.0)
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -71,11 +133,11 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signature, &self.0)
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_schemes()
+        self.algorithms.supported_schemes()
     }
 }
 

@@ -9,6 +9,8 @@ use ruzstd::decoding::{FrameDecoder, StreamingDecoder};
 
 /// Maximum memory for decoding an xz stream, in KiB. `xz -9` needs 65 MiB.
 const MAX_XZ_MEMORY_KIB: u32 = 256 * 1024;
+/// Maximum window of a zstd stream. Go's encoder, which builders of images use, writes none that is larger.
+const MAX_ZSTD_WINDOW_BYTES: u64 = 512 << 20;
 
 type Source = Box<dyn BufRead>;
 
@@ -113,7 +115,8 @@ impl Member for ZstdFrame {
         if source.fill_buf()?.is_empty() {
             return Ok(None);
         }
-        Self::new(source).map(Some).map_err(io::Error::other)
+        let frame = Self::new_with_max_window_size(source, MAX_ZSTD_WINDOW_BYTES);
+        frame.map(Some).map_err(io::Error::other)
     }
 
     fn end(self) -> Source {

@@ -37,8 +37,19 @@ pub(crate) struct Privileges {
     pub(crate) attributes: Vec<(OsString, Vec<u8>)>,
 }
 
+/// The reader of tar archives to follow where readers differ.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    /// GNU tar, by which Apache Mesos fills sandboxes.
+    Gnu,
+    /// Go's library, by which Docker unpacks layers.
+    Go,
+}
+
 /// The destination of an archive's entries: a sandbox, or a layer.
 pub(crate) trait Sink {
+    const DIALECT: Dialect;
+
     /// Returns the limits for the rest of the archive.
     fn budget(&mut self) -> &mut Budget;
 

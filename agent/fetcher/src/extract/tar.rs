@@ -17,7 +17,8 @@ use rustix::fs::FileType;
 
 use self::header::{BLOCK_BYTES, Header, Records, text};
 use self::sparse::Map;
-use super::entry::{Entry, Kind, Privileges, Sink};
+use super::entry::{Dialect, Entry, Kind, Privileges, Sink};
+use super::holes;
 
 /// Mode of entries that don't specify one.
 const MODE: u32 = 0o644;
@@ -30,8 +31,13 @@ pub(crate) fn is_start(mut head: &[u8]) -> bool {
 }
 
 /// Extracts an archive that is not compressed.
-pub(crate) fn unpack(mut archive: impl BufRead, writer: &mut impl Sink) -> io::Result<()> {
+pub(crate) fn unpack<S: Sink>(mut archive: impl BufRead, writer: &mut S) -> io::Result<()> {
+    let is_layer = S::DIALECT == Dialect::Go;
     while let Some((header, records)) = read_headers(&mut archive)? {
+        if is_layer && !matches!(header.kind(), 0 | b'0'..=b'7' | b'D' | b'S') {
+            let kind = header.kind().escape_ascii();
+            return Err(damaged(&format!("an entry has the unknown type '{kind}'")));
+        }
         let entry = entry(&header, &records)?;
         let size = content_size(&entry, &header, &records)?;
         let gnu_map = (header.kind() == b'S').then(|| Map::read_gnu(&header, &mut archive));
@@ -39,15 +45,37 @@ pub(crate) fn unpack(mut archive: impl BufRead, writer: &mut impl Sink) -> io::R
         let mut content = (&mut archive).take(size);
         writer.add(&entry, |file, budget| {
             match gnu_map.or(Map::read_pax(&records, &mut content)?) {
-                Some(map) => map.write(budget.meter(&mut content), file),
+                Some(map) => {
+                    if is_layer {
+                        budget.take_zeros(map.size.saturating_sub(size))?;
+                    }
+                    map.write(budget.meter(&mut content), file)
+                }
+                None if is_layer => holes::write(&mut content, file, budget).map(drop),
                 None => copy(budget.meter(&mut content), size, file),
             }
         })?;
         let rest = content.limit();
         copy(writer.budget().meter(content), rest, &mut io::sink())?;
-        skip_padding(&mut archive, size)?;
+        // umoci has written layers that end with the last byte of their last file.
+        if skip_padding(&mut archive, size)? > 0 && !is_layer {
+            return Err(damaged("it is cut off"));
+        }
     }
-    Ok(())
+    match is_layer {
+        true => check_end(archive),
+        false => Ok(()),
+    }
+}
+
+/// Fails if data follows the first of the two empty blocks that end an archive. Its files would be lost.
+fn check_end(archive: impl Read) -> io::Result<()> {
+    let mut block = Vec::new();
+    archive.take(BLOCK_BYTES as u64).read_to_end(&mut block)?;
+    match block.iter().all(|byte| *byte == 0) {
+        true => Ok(()),
+        false => Err(damaged("data follows an empty block")),
+    }
 }
 
 /// Calls `visit` with each entry of a file, and with the place of its content. Reads only the headers.
@@ -92,7 +120,9 @@ fn read_headers(archive: &mut impl Read) -> io::Result<Option<(Header, Records)>
         }
         let mut content = Vec::new();
         copy(&mut *archive, size, &mut content)?;
-        skip_padding(archive, size)?;
+        if skip_padding(archive, size)? > 0 {
+            return Err(damaged("it is cut off"));
+        }
         match header.kind() {
             b'x' | b'X' => {
                 let parsed = records.parse(&content);
@@ -139,9 +169,10 @@ fn entry(header: &Header, records: &Records) -> io::Result<Entry> {
     })
 }
 
-fn skip_padding(archive: &mut impl Read, size: u64) -> io::Result<()> {
+/// Reads the padding after a content. Returns the number of bytes that were missing.
+fn skip_padding(archive: &mut impl Read, size: u64) -> io::Result<u64> {
     let padding = size.wrapping_neg() % BLOCK_BYTES as u64;
-    copy(archive, padding, &mut io::sink())
+    Ok(padding - io::copy(&mut archive.take(padding), &mut io::sink())?)
 }
 
 /// Copies exactly this number of bytes.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use rustix::fs::Timespec;
 
-use super::entry::{Entry, Kind, Sink};
+use super::entry::{Dialect, Entry, Kind, Sink};
 use crate::budget::Budget;
 use crate::sandbox::Sandbox;
 
@@ -67,6 +67,8 @@ impl<'a> Writer<'a> {
 }
 
 impl Sink for Writer<'_> {
+    const DIALECT: Dialect = Dialect::Gnu;
+
     fn budget(&mut self) -> &mut Budget {
         self.budget
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// A way to log in.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Challenge {
     /// Send the user and password with each request.
     Basic,

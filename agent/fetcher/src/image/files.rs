@@ -7,9 +7,8 @@ use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{PermissionsExt as _, lchown, symlink};
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
-use images::protocol::Report;
 use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, XattrFlags};
 use rustix::io::Errno;
 
@@ -19,17 +18,23 @@ use crate::extract::entry::{Entry, Kind};
 /// Mode of the root, and of folders for which an archive has no entry.
 const FOLDER_MODE: u32 = 0o755;
 
-/// The number of extended attributes that a file system has refused. Docker goes on without them, too.
+/// The numbers of things that this machine has refused to create. Docker goes on without them, too.
 #[derive(Default)]
-pub(super) struct LostAttributes(usize);
+pub(super) struct Losses {
+    attributes: usize,
+    pub(super) devices: usize,
+}
 
-impl LostAttributes {
+impl Losses {
     pub(super) fn report(&self, subject: &str, reporter: &Reporter) {
-        if self.0 > 0 {
-            reporter.send(&Report::Warning(format!(
-                "{subject} lacks {} extended attributes, which its file system refuses",
-                self.0
-            )));
+        let counts = [
+            (self.attributes, "extended attributes"),
+            (self.devices, "device files"),
+        ];
+        for (count, things) in counts.into_iter().filter(|(count, _)| *count > 0) {
+            reporter.warn(&format!(
+                "{subject} lacks {count} {things}, which its file system refuses"
+            ));
         }
     }
 }
@@ -50,7 +55,7 @@ pub(super) fn create(path: &Path, kind: &Kind) -> io::Result<Option<File>> {
 }
 
 /// Gives a path that [`create`] has made the owner, mode, extended attributes and time of its entry.
-pub(super) fn describe(path: &Path, entry: &Entry, lost: &mut LostAttributes) -> io::Result<()> {
+pub(super) fn describe(path: &Path, entry: &Entry, lost: &mut Losses) -> io::Result<()> {
     let (privileges, is_root) = (&entry.privileges, rustix::process::geteuid().is_root());
     // First, because it clears setuid bits and capabilities.
     if is_root {
@@ -64,7 +69,7 @@ pub(super) fn describe(path: &Path, entry: &Entry, lost: &mut LostAttributes) ->
     let attributes = privileges.attributes.iter();
     for (name, value) in attributes.filter(|(name, _)| is_portable(name)) {
         match rustix::fs::lsetxattr(path, name.as_os_str(), value, XattrFlags::empty()) {
-            Err(Errno::NOTSUP | Errno::PERM) => lost.0 += 1,
+            Err(Errno::NOTSUP | Errno::PERM) => lost.attributes += 1,
             result => result?,
         }
     }
@@ -107,4 +112,17 @@ pub(super) fn remove(path: &Path) -> io::Result<()> {
         Some(_) => fs::remove_file(path),
         None => Ok(()),
     }
+}
+
+/// Returns a path in an archive without `.`, `..` and a leading slash.
+pub(super) fn normalize(path: &Path) -> PathBuf {
+    let mut normal = PathBuf::new();
+    for part in path.components() {
+        match part {
+            Component::Normal(name) => normal.push(name),
+            Component::ParentDir => drop(normal.pop()),
+            _ => {}
+        }
+    }
+    normal
 }

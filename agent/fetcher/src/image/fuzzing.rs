@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use images::whiteouts::Format;
 
 use super::challenge::Challenge;
-use super::manifest::{self, Manifest, Resolved};
+use super::manifest::{self, Manifest};
 use super::pull::Origin as _;
 use super::saved::SavedImage;
 use crate::budget::Budget;
@@ -32,6 +32,6 @@ pub fn saved(file: File, name: &images::Name, scratch: &Path) -> bool {
 pub fn document(bytes: &[u8]) -> bool {
     let manifest = manifest::parse::<Manifest>("manifest", bytes);
     manifest.is_ok_and(|it| it.resolve(|_, _| Ok(bytes.to_vec())).is_ok())
-        | Resolved::new(bytes, Vec::new()).is_ok()
+        | manifest::image(bytes).is_ok()
         | Challenge::parse(&String::from_utf8_lossy(bytes)).is_some()
 }

@@ -1,86 +1,133 @@
 //! Blocking HTTP requests to registries, with the proxies and certificates of other downloads.
 
 use std::io::{self, Cursor, ErrorKind, Read};
-use std::time::Duration;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime};
 
-use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, LOCATION, WWW_AUTHENTICATE};
+use reqwest::header::{
+    ACCEPT, ACCEPT_ENCODING, AUTHORIZATION, CONTENT_TYPE, HeaderName, LOCATION, RANGE, RETRY_AFTER,
+    WARNING, WWW_AUTHENTICATE,
+};
 use reqwest::{StatusCode, Url};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
+use super::certificates;
 use super::challenge::Challenge;
+use super::context::PullContext;
+use super::retry::Transient;
 use crate::download::{client, is_of_tls, reasons};
 
-/// The kind of errors after which another attempt may succeed.
-pub(super) const TRANSIENT: ErrorKind = ErrorKind::ConnectionAborted;
+/// The value of `Accept` for blobs.
+pub(super) const ANY_TYPE: &str = "*/*";
 /// Maximum number of redirects, as in Docker.
 const MAX_REDIRECTS: usize = 10;
 
-/// A request. Only the server of `url` gets its authorization and its form, whatever it redirects to.
+/// The client for a registry, and for the servers to which that leads.
+pub(super) struct Client {
+    context: Arc<PullContext>,
+    /// The root of the registry.
+    pub(super) registry: Url,
+    has_answered: AtomicBool,
+}
+
+/// A request. Only the server of `url` gets its form, whatever it redirects to.
 pub(super) struct Request<'a> {
     pub(super) url: Url,
     pub(super) accept: &'a str,
-    pub(super) authorization: Option<&'a str>,
+    /// The first byte that is needed.
+    pub(super) offset: u64,
     /// An encoded form to post. Without one, the method is `GET`.
     pub(super) form: Option<&'a str>,
-    /// Zero is no limit.
-    pub(super) stall_timeout: Duration,
+    /// Returns the header `Authorization` for the URL, and for each target of a redirect.
+    pub(super) authorize: &'a dyn Fn(&Url) -> io::Result<Option<String>>,
 }
 
 /// A response, and the reader of its body.
 pub(super) struct Response {
     response: reqwest::Response,
-    /// Whether it comes from the server of the request's URL.
-    is_direct: bool,
+    /// The header `Authorization` that its server got.
+    pub(super) authorization: Option<String>,
     chunk: Cursor<Vec<u8>>,
     stall_timeout: Duration,
     runtime: Runtime,
 }
 
-impl Request<'_> {
-    /// Sends the request, and follows redirects.
-    pub(super) fn send(&self) -> io::Result<Response> {
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        let runtime = runtime.enable_all().build()?;
-        let mut url = self.url.clone();
+impl Client {
+    pub(super) fn new(context: Arc<PullContext>, registry: Url) -> Self {
+        Self {
+            context,
+            registry,
+            has_answered: AtomicBool::new(false),
+        }
+    }
+
+    /// Returns whether any request of this pull got a response. Until then, the address may just be wrong.
+    pub(super) fn has_answered(&self) -> bool {
+        self.has_answered.load(Ordering::Relaxed)
+    }
+
+    /// Sends a request, and follows redirects.
+    pub(super) fn send(&self, request: &Request<'_>) -> io::Result<Response> {
+        let mut url = request.url.clone();
         for _ in 0..=MAX_REDIRECTS {
-            let is_direct = url.origin() == self.url.origin();
-            let sending = async {
-                let client = client(&url).map_err(io::Error::other)?;
-                let mut request = match self.form.filter(|_| is_direct) {
-                    Some(form) => client
-                        .post(url.clone())
-                        .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-                        .body(form.to_owned()),
-                    None => client.get(url.clone()),
-                };
-                if let Some(authorization) = self.authorization.filter(|_| is_direct) {
-                    request = request.header(AUTHORIZATION, authorization);
+            let response = self.send_to(&url, request)?;
+            self.has_answered.store(true, Ordering::Relaxed);
+            // The distribution specification gives registries this code for notices, such as of a deprecation.
+            for notice in response.headers(WARNING) {
+                if let Some(notice) = notice.strip_prefix("299 - ") {
+                    let server = response.server();
+                    self.context.warn(&format!("{server} warns: {notice}"));
                 }
-                wait(
-                    &url,
-                    self.stall_timeout,
-                    request.header(ACCEPT, self.accept).send(),
-                )
-                .await
-            };
-            let response = runtime.block_on(sending)?;
-            let location = response.headers().get(LOCATION);
+            }
+            let location = response.header(LOCATION);
             let Some(location) = location.filter(|_| response.status().is_redirection()) else {
-                return Ok(Response {
-                    response,
-                    is_direct,
-                    chunk: Cursor::default(),
-                    stall_timeout: self.stall_timeout,
-                    runtime,
-                });
+                return Ok(response);
             };
-            let next = url.join(&String::from_utf8_lossy(location.as_bytes()));
+            let next = url.join(&location);
             url = next.map_err(|error| io::Error::other(format!("invalid redirect: {error}")))?;
         }
-        let server = server(&self.url);
+        let server = server(&request.url);
         let reason = format!("{server} redirects more than {MAX_REDIRECTS} times");
         Err(io::Error::other(reason))
+    }
+
+    fn send_to(&self, url: &Url, request: &Request<'_>) -> io::Result<Response> {
+        let authorization = (request.authorize)(url)?;
+        let certificates = certificates::find(&self.context, &self.registry, url);
+        let stall_timeout = self.context.order.stall_timeout;
+        let sending = async {
+            let client = client(url, certificates).map_err(io::Error::other)?;
+            let is_direct = url.origin() == request.url.origin();
+            let mut builder = match request.form.filter(|_| is_direct) {
+                Some(form) => client
+                    .post(url.clone())
+                    .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+                    .body(form.to_owned()),
+                None => client.get(url.clone()),
+            };
+            if let Some(authorization) = &authorization {
+                builder = builder.header(AUTHORIZATION, authorization);
+            }
+            if request.offset > 0 {
+                builder = builder.header(RANGE, format!("bytes={}-", request.offset));
+            }
+            // Digests and ranges refer to the bytes as they are stored.
+            let builder = builder.header(ACCEPT_ENCODING, "identity");
+            let sent = builder.header(ACCEPT, request.accept).send();
+            let result = within(url, stall_timeout, sent).await?;
+            result.map_err(|error| explain(url, error, self.has_answered()))
+        };
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_all().build()?;
+        Ok(Response {
+            response: runtime.block_on(sending)?,
+            authorization,
+            chunk: Cursor::default(),
+            stall_timeout,
+            runtime,
+        })
     }
 }
 
@@ -89,19 +136,43 @@ impl Response {
         self.response.status()
     }
 
-    /// Returns the scheme, host and port of the server that has answered.
-    pub(super) fn server(&self) -> String {
-        server(self.response.url())
+    /// Returns the URL that has answered, after all redirects.
+    pub(super) fn url(&self) -> &Url {
+        self.response.url()
     }
 
-    /// Returns the way to log in, if the request was refused for lack of that. The target of a redirect can't ask.
+    /// Returns the scheme, host and port of the server that has answered.
+    pub(super) fn server(&self) -> String {
+        server(self.url())
+    }
+
+    pub(super) fn header(&self, name: HeaderName) -> Option<String> {
+        self.headers(name).next()
+    }
+
+    fn headers(&self, name: HeaderName) -> impl Iterator<Item = String> {
+        let values = self.response.headers().get_all(name).into_iter();
+        values.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
+    }
+
+    /// Returns the way to log in, if the request was refused for lack of that.
     pub(super) fn challenge(&self) -> Option<Challenge> {
-        if self.status() != StatusCode::UNAUTHORIZED || !self.is_direct {
+        if self.status() != StatusCode::UNAUTHORIZED {
             return None;
         }
-        let headers = self.response.headers().get_all(WWW_AUTHENTICATE).iter();
-        let challenges = headers.filter_map(|header| Challenge::parse(header.to_str().ok()?));
+        let headers = self.headers(WWW_AUTHENTICATE);
+        let challenges = headers.filter_map(|header| Challenge::parse(&header));
         challenges.min_by_key(|challenge| *challenge == Challenge::Basic)
+    }
+
+    /// Returns the delay in `Retry-After`, which is a number of seconds or a date.
+    pub(super) fn retry_after(&self) -> Option<Duration> {
+        let value = self.header(RETRY_AFTER)?;
+        if let Ok(seconds) = value.parse() {
+            return Duration::try_from_secs_f64(seconds).ok();
+        }
+        let date = httpdate::parse_http_date(&value).ok()?;
+        date.duration_since(SystemTime::now()).ok()
     }
 }
 
@@ -113,8 +184,9 @@ impl Read for Response {
                 return Ok(read);
             }
             let url = self.response.url().clone();
-            let receiving = wait(&url, self.stall_timeout, self.response.chunk());
-            match self.runtime.block_on(receiving)? {
+            let receiving = within(&url, self.stall_timeout, self.response.chunk());
+            let received = self.runtime.block_on(receiving)?;
+            match received.map_err(|error| explain(&url, error, true))? {
                 Some(chunk) => self.chunk = Cursor::new(chunk.into()),
                 None => return Ok(0),
             }
@@ -122,42 +194,52 @@ impl Read for Response {
     }
 }
 
-/// Waits for one step of a transfer, and explains its failure.
-async fn wait<T>(
+/// Waits for one step of a transfer. Fails with [`ErrorKind::TimedOut`] if it stalls. Zero is no limit.
+async fn within<T>(
     url: &Url,
     stall_timeout: Duration,
-    step: impl Future<Output = reqwest::Result<T>>,
+    step: impl Future<Output = T>,
 ) -> io::Result<T> {
     let limit = Some(stall_timeout).filter(|it| !it.is_zero());
-    let error = match timeout(limit.unwrap_or(Duration::MAX), step).await {
-        Ok(Ok(result)) => return Ok(result),
-        // The URLs of storage servers contain signatures.
-        Ok(Err(error)) => error.without_url(),
-        Err(_) => {
-            return Err(io::Error::other(format!(
-                "{} has sent nothing for {} seconds (--fetcher_stall_timeout)",
-                server(url),
-                stall_timeout.as_secs_f64()
-            )));
-        }
-    };
-    let (server, reasons) = (server(url), reasons(&error));
-    let (kind, advice) = if is_of_tls(&error) {
-        let advice = "add its authority to the machine's certificates or to the agent's SSL_CERT_FILE, or, if it \
-                      has no TLS, name it in --docker_registry with http://";
-        (ErrorKind::Other, advice)
-    } else if error.is_connect() || error.is_builder() {
-        (
-            ErrorKind::Other,
-            "check the address, and the agent's proxy variables",
-        )
-    } else {
-        (TRANSIENT, "check the server and the network")
-    };
-    let text = format!("the connection to {server} has failed: {reasons}; {advice}");
-    Err(io::Error::new(kind, text))
+    let result = timeout(limit.unwrap_or(Duration::MAX), step).await;
+    result.map_err(|_| {
+        let text = format!(
+            "{} has sent nothing for {} seconds (--fetcher_stall_timeout)",
+            server(url),
+            stall_timeout.as_secs_f64()
+        );
+        io::Error::new(ErrorKind::TimedOut, text)
+    })
 }
 
-fn server(url: &Url) -> String {
+/// Explains a failed connection. One that is refused counts as transient only if the registry has answered before.
+fn explain(url: &Url, error: reqwest::Error, has_answered: bool) -> io::Error {
+    // The URLs of storage servers contain signatures.
+    let error = error.without_url();
+    let (server, reasons) = (server(url), reasons(&error));
+    let text = |advice: &str| format!("the connection to {server} has failed: {reasons}; {advice}");
+    if is_of_tls(&error) {
+        io::Error::other(text(&format!(
+            "add its authority to the machine's certificates or to the agent's SSL_CERT_FILE, or put it and any \
+             client certificate into the folder '{}' of --docker_certs_dir, or, if it has no TLS, name it in \
+             --docker_http_registries",
+            address(url)
+        )))
+    } else if error.is_builder() || error.is_connect() && !has_answered {
+        io::Error::other(text("check the address, and the agent's proxy variables"))
+    } else {
+        Transient::connection(text("check the server and the network"))
+    }
+}
+
+/// Returns the scheme, host and port of a URL.
+pub(super) fn server(url: &Url) -> String {
     url.origin().ascii_serialization()
+}
+
+/// Returns the host of a URL, with its port unless that is the scheme's own.
+pub(super) fn address(url: &Url) -> String {
+    let host = url.host_str().unwrap_or_default();
+    url.port()
+        .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
 }

@@ -6,7 +6,6 @@
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use images::Digest;
@@ -14,10 +13,10 @@ use images::whiteouts::{self, Format};
 use rustix::fs::Timespec;
 
 use super::about;
-use super::files::{self, LostAttributes};
+use super::files::{self, Losses};
 use super::tap::Tap;
 use crate::budget::Budget;
-use crate::extract::entry::{Entry, Kind, Sink};
+use crate::extract::entry::{Dialect, Entry, Kind, Sink};
 use crate::extract::{decompress, tar};
 
 /// Maximum number of links in a path, as in Linux.
@@ -28,6 +27,8 @@ const MAX_DEPTH: usize = 255;
 const MAX_FOLDERS_BYTES: usize = 64 << 20;
 /// Size of the pieces in which an archive is decompressed.
 const BUFFER_BYTES: usize = 128 << 10;
+/// The files and folders that the storage driver aufs left in old layers. Hard links may lead into them.
+const AUFS_NAMES: [&str; 3] = [".wh..wh.aufs", ".wh..wh.orph", ".wh..wh.plnk"];
 
 /// Unpacks a layer into the new folder `root`. Returns the digest of its uncompressed archive.
 pub(super) fn unpack(
@@ -35,7 +36,7 @@ pub(super) fn unpack(
     root: &Path,
     format: Format,
     budget: Budget,
-) -> io::Result<(Digest, LostAttributes)> {
+) -> io::Result<(Digest, Losses)> {
     files::create_plain_folder(root)?;
     let mut layer = Layer {
         root: root.canonicalize()?,
@@ -43,13 +44,16 @@ pub(super) fn unpack(
         budget,
         folders: Vec::new(),
         folders_bytes: 0,
-        lost: LostAttributes::default(),
+        lost: Losses::default(),
     };
     let mut archive = Tap::new(decompress(packed)?);
     let buffered = BufReader::with_capacity(BUFFER_BYTES, &mut archive);
     tar::unpack(buffered, &mut layer)?;
     // The padding after the last entry is part of the digest.
     io::copy(&mut layer.budget.meter(&mut archive), &mut io::sink())?;
+    for name in AUFS_NAMES {
+        files::remove(&layer.root.join(name))?;
+    }
     for (path, time) in layer.folders {
         // A later entry may have put a link on the way.
         if path.canonicalize().is_ok_and(|real| real == path) {
@@ -66,10 +70,12 @@ struct Layer {
     /// Times of folders, which are set at the end, because each new entry changes the time of its folder.
     folders: Vec<(PathBuf, Timespec)>,
     folders_bytes: usize,
-    lost: LostAttributes,
+    lost: Losses,
 }
 
 impl Sink for Layer {
+    const DIALECT: Dialect = Dialect::Go;
+
     fn budget(&mut self) -> &mut Budget {
         &mut self.budget
     }
@@ -91,8 +97,9 @@ impl Layer {
         entry: &Entry,
         fill: impl FnOnce(&mut File, &mut Budget) -> io::Result<()>,
     ) -> io::Result<()> {
+        let inside = files::normalize(&entry.path);
         // The root has no name, and keeps its properties.
-        let (Some(parent), Some(name)) = (entry.path.parent(), entry.path.file_name()) else {
+        let (Some(parent), Some(name)) = (inside.parent(), inside.file_name()) else {
             return Ok(());
         };
         let folder = self.enter(parent)?;
@@ -112,12 +119,18 @@ impl Layer {
             }
             kind => {
                 files::remove(&path)?;
-                if let Some(mut file) = files::create(&path, kind)? {
-                    fill(&mut file, &mut self.budget)?;
-                    // A copy of the layer would fill the holes of a sparse file.
-                    let written = file.metadata()?;
-                    let holes = written.len().saturating_sub(written.blocks() * 512);
-                    self.budget.take_bytes(holes)?;
+                match files::create(&path, kind) {
+                    Ok(Some(mut file)) => fill(&mut file, &mut self.budget)?,
+                    Ok(None) => {}
+                    // The agent runs in a user namespace.
+                    Err(error)
+                        if matches!(kind, Kind::Device(..))
+                            && error.kind() == io::ErrorKind::PermissionDenied =>
+                    {
+                        self.lost.devices += 1;
+                        return Ok(());
+                    }
+                    Err(error) => return Err(error),
                 }
             }
         }
@@ -147,9 +160,10 @@ impl Layer {
             let target = target.display();
             io::Error::other(format!("its target '{target}' is not in the same layer"))
         };
-        let (parent, name) = target
+        let inside = files::normalize(target);
+        let (parent, name) = inside
             .parent()
-            .zip(target.file_name())
+            .zip(inside.file_name())
             .ok_or_else(missing)?;
         let target = self.enter(parent)?.join(name);
         files::find(&target)?.ok_or_else(missing)?;
@@ -220,6 +234,77 @@ mod tests {
     use ::tests::images::Layer;
 
     use super::*;
+
+    fn unpack_tar(tar: &[u8], budget: Budget) -> io::Result<tempfile::TempDir> {
+        let (work, packed) = (tempfile::tempdir()?, io::Cursor::new(tar.to_vec()));
+        let (digest, _) = unpack(Box::new(packed), work.path(), Format::Names, budget)?;
+        assert_eq!(digest, Digest::of(tar));
+        Ok(work)
+    }
+
+    #[test]
+    fn an_archive_ends_where_go_lets_it_end() {
+        let tar = Layer::new().file("last", "hello").tar();
+        let read = |tar: &[u8]| {
+            let work = unpack_tar(tar, Budget::of_layer(0)).map_err(|it| it.to_string())?;
+            Ok::<_, String>(fs::read(work.path().join("last")).unwrap())
+        };
+        let with_rest = [&tar[..], b"anything after the end"].concat();
+        for whole in [
+            &tar[..517],
+            &tar[..600],
+            &tar[..1024],
+            &tar[..1536],
+            &with_rest,
+        ] {
+            assert_eq!(read(whole).unwrap(), b"hello");
+        }
+        let mut unknown = ::tar::Header::new_ustar();
+        unknown.set_entry_type(::tar::EntryType::new(b'Z'));
+        unknown.set_cksum();
+        for (damaged, words) in [
+            (&tar[..516], "cut off"),
+            (&tar[..100], "cut off"),
+            (
+                &[&tar[..1536], &tar[..]].concat()[..],
+                "follows an empty block",
+            ),
+            (&unknown.as_bytes()[..], "unknown type 'Z'"),
+        ] {
+            let error = read(damaged).unwrap_err();
+            assert!(error.contains(words), "{error}");
+        }
+    }
+
+    #[test]
+    fn zeros_take_neither_budget_nor_space_in_a_layer_and_its_copy() {
+        use std::os::unix::fs::MetadataExt as _;
+
+        let content = [
+            &b"first"[..],
+            &vec![0; 2 << 20],
+            b"last",
+            &vec![0; (1 << 20) - 9],
+        ]
+        .concat();
+        let tar = Layer::new().file("lastlog", &content).tar();
+        let layer = unpack_tar(&tar, Budget::new(200_000, 1).with_holes()).unwrap();
+        let copy = tempfile::tempdir().unwrap();
+        super::super::merge::merge(&[layer.path().to_owned()], copy.path()).unwrap();
+        for path in [&layer, &copy].map(|it| it.path().join("lastlog")) {
+            assert!(fs::read(&path).unwrap() == content);
+            assert!(path.metadata().unwrap().blocks() * 512 < 1 << 20);
+        }
+    }
+
+    #[test]
+    fn names_are_cleaned_and_the_files_of_aufs_are_left_out() {
+        let layer = Layer::new().file(".wh..wh.plnk/1.2", "linked");
+        let layer = layer.hard_link("none/../a", "./other/../.wh..wh.plnk/1.2");
+        let work = unpack_tar(&layer.tar(), Budget::of_layer(0)).unwrap();
+        assert_eq!(fs::read(work.path().join("a")).unwrap(), b"linked");
+        assert_eq!(work.path().read_dir().unwrap().count(), 1);
+    }
 
     #[test]
     fn a_layer_is_not_unpacked_beyond_its_budget() {

@@ -8,16 +8,15 @@ use std::time::Duration;
 use std::{env, thread};
 
 use engine::DockerCredentials;
-use engine::credentials::{self, DEFAULT_REGISTRY, Helper};
+use engine::credentials::{self, DEFAULT_REGISTRY, HUB_ADDRESS, Helper};
 use images::Registry;
 use images::protocol::PullOrder;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::json;
 use crate::tool::{self, Input};
 
-/// The address by which credential helpers know Docker Hub.
-const HUB_ADDRESS: &str = "https://index.docker.io/v1/";
 /// The user by which a helper says that its secret is an identity token.
 const TOKEN_USER: &str = "<token>";
 /// Maximum size of a helper's answer.
@@ -29,6 +28,15 @@ pub(super) struct Login {
     pub(super) credentials: DockerCredentials,
     /// The explanation for the case that the registry refuses them.
     pub(super) refusal: String,
+}
+
+impl Login {
+    pub(super) fn anonymous(refusal: &str) -> Self {
+        Self {
+            credentials: DockerCredentials::default(),
+            refusal: refusal.to_owned(),
+        }
+    }
 }
 
 /// Finds the credentials in the image's secret, in `--docker_config`, or in the agent's `DOCKER_CONFIG`.
@@ -50,12 +58,7 @@ pub(super) fn find(registry: &Registry, order: &PullOrder) -> io::Result<Login> 
     ];
     let mut notes = String::new();
     for (place, config) in configs {
-        let hosts = [host, host.trim_end_matches(":443")];
-        let select = |config| {
-            hosts
-                .iter()
-                .find_map(|it| credentials::select(&config, it, None))
-        };
+        let select = |config| credentials::select(&config, host, None);
         let Some(login) = config.and_then(select) else {
             continue;
         };
@@ -79,13 +82,10 @@ pub(super) fn find(registry: &Registry, order: &PullOrder) -> io::Result<Login> 
             return Ok(accept(credentials, place));
         }
     }
-    Ok(Login {
-        credentials: DockerCredentials::default(),
-        refusal: format!(
-            "needs credentials, or has no such image: check the name, or add credentials for '{host}' to the \
-             agent's --docker_config or to the image's secret{notes}"
-        ),
-    })
+    Ok(Login::anonymous(&format!(
+        "needs credentials, or has no such image: check the name, or add credentials for '{host}' to the agent's \
+         --docker_config or to the image's secret{notes}"
+    )))
 }
 
 fn parse(place: &str, config: Option<&str>) -> io::Result<Option<Value>> {
@@ -147,5 +147,5 @@ fn run(program: &str, address: &str) -> io::Result<Answer> {
         return Err(io::Error::other(format!("{error}{text:.200}")));
     }
     let invalid = |_| io::Error::other(format!("'{program}' prints no Username and Secret"));
-    serde_json::from_slice(&output).map_err(invalid)
+    json::parse(&output).map_err(invalid)
 }

@@ -7,6 +7,8 @@ use images::{Config, Digest, Image};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
+use super::json;
+
 /// The media types of indexes and manifests, for the header `Accept`.
 pub(super) const MEDIA_TYPES: &str = "application/vnd.oci.image.index.v1+json, \
     application/vnd.oci.image.manifest.v1+json, \
@@ -32,6 +34,8 @@ pub(super) struct Blob {
     /// Missing in the formats of `docker save`, which have only the digest of the content.
     pub(super) digest: Option<Digest>,
     pub(super) size: u64,
+    /// Other places that have it, for layers that a registry may not keep.
+    pub(super) urls: Vec<String>,
 }
 
 /// The kinds of documents, which a registry serves under different paths.
@@ -52,10 +56,14 @@ pub(super) struct Manifest {
 }
 
 /// A reference to a document or a layer.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub(super) struct Descriptor {
-    digest: Digest,
+    media_type: String,
+    /// Parsed when it is needed: the entries for other platforms may use any algorithm.
+    digest: String,
     size: u64,
+    urls: Vec<String>,
     platform: Option<Platform>,
     pub(super) annotations: Option<BTreeMap<String, String>>,
 }
@@ -101,7 +109,37 @@ struct Defaults {
 #[serde(untagged)]
 enum Words {
     One(String),
-    Many(Vec<String>),
+    Many(Vec<Option<String>>),
+}
+
+impl Descriptor {
+    fn digest(&self) -> io::Result<Digest> {
+        let digest = self.digest.parse::<Digest>();
+        digest.map_err(|error| io::Error::other(format!("its manifest is invalid: {error}")))
+    }
+
+    /// Returns whether this is an archive of files, and not a signature or another attachment.
+    fn is_layer(&self) -> bool {
+        let starts = [
+            "application/vnd.oci.image.layer.",
+            "application/vnd.docker.image.rootfs.",
+        ];
+        starts.iter().any(|it| self.media_type.starts_with(it))
+    }
+
+    fn into_blob(self) -> io::Result<Blob> {
+        if self.media_type.ends_with("+encrypted") {
+            return Err(io::Error::other(
+                "its layers are encrypted, which is not supported: push it without encryption",
+            ));
+        }
+        Ok(Blob {
+            digest: Some(self.digest()?),
+            location: self.digest,
+            size: self.size,
+            urls: self.urls,
+        })
+    }
 }
 
 impl Manifest {
@@ -116,7 +154,7 @@ impl Manifest {
         };
         for _ in 0..MAX_INDEXES {
             if let Some(entries) = &self.manifests {
-                let bytes = get(Document::Manifest, &select(entries)?.digest)?;
+                let bytes = get(Document::Manifest, &select(entries)?.digest()?)?;
                 self = parse("manifest", &bytes)?;
             }
         }
@@ -125,33 +163,40 @@ impl Manifest {
                 "its manifest has Docker's retired schema 1: pull and push it with Docker 1.10 to 25 to convert it",
             ));
         }
-        let (config, layers) = self.config.zip(self.layers).ok_or_else(no_image)?;
-        let blobs = layers.into_iter().map(|layer| Blob {
-            location: layer.digest.to_string(),
-            digest: Some(layer.digest),
-            size: layer.size,
-        });
-        Resolved::new(&get(Document::Config, &config.digest)?, blobs.collect())
+        let (config, mut layers) = self.config.zip(self.layers).ok_or_else(no_image)?;
+        let image = image(&get(Document::Config, &config.digest()?)?)?;
+        // Docker ignores the types of layers, and containerd skips those that it doesn't know.
+        if layers.len() > image.layers.len() {
+            layers.retain(Descriptor::is_layer);
+        }
+        let blobs = layers.into_iter().map(Descriptor::into_blob);
+        Resolved::new(image, blobs.collect::<io::Result<_>>()?)
     }
 }
 
 impl Resolved {
-    /// Combines a configuration with the places of the layers that it lists.
-    pub(super) fn new(config: &[u8], blobs: Vec<Blob>) -> io::Result<Self> {
-        let mut file: ConfigFile = parse("configuration", config)?;
-        let layers = file.rootfs.take().ok_or_else(no_image)?.diff_ids;
-        file.resolve(Digest::of(config), layers.unwrap_or_default(), blobs)
+    /// Combines an image with the places of its layers.
+    pub(super) fn new(image: Image, blobs: Vec<Blob>) -> io::Result<Self> {
+        let (listed, found) = (image.layers.len(), blobs.len());
+        match listed == found {
+            true => Ok(Self { image, blobs }),
+            false => Err(io::Error::other(format!(
+                "it is damaged: its configuration lists {listed} layers, and its manifest {found}"
+            ))),
+        }
     }
+}
+
+/// Returns the image that a configuration describes.
+pub(super) fn image(config: &[u8]) -> io::Result<Image> {
+    let mut file: ConfigFile = parse("configuration", config)?;
+    let layers = file.rootfs.take().ok_or_else(no_image)?.diff_ids;
+    file.into_image(Digest::of(config), layers.unwrap_or_default())
 }
 
 impl ConfigFile {
     /// Checks that this machine can run an image with these layers.
-    pub(super) fn resolve(
-        self,
-        id: Digest,
-        layers: Vec<Digest>,
-        blobs: Vec<Blob>,
-    ) -> io::Result<Resolved> {
+    pub(super) fn into_image(self, id: Digest, layers: Vec<Digest>) -> io::Result<Image> {
         let platform = Platform {
             os: self.os.unwrap_or_default(),
             architecture: self.architecture.unwrap_or_default(),
@@ -160,12 +205,6 @@ impl ConfigFile {
         if platform.rank().is_none() {
             return Err(wrong_platform([&platform]));
         }
-        if layers.len() != blobs.len() {
-            let (listed, found) = (layers.len(), blobs.len());
-            return Err(io::Error::other(format!(
-                "it is damaged: its configuration lists {listed} layers, and its manifest {found}"
-            )));
-        }
         if !(1..=MAX_LAYERS).contains(&layers.len()) {
             let count = layers.len();
             let reason = format!("it has {count} layers, and needs 1 to {MAX_LAYERS}");
@@ -173,7 +212,7 @@ impl ConfigFile {
         }
         let words = |words| match words {
             Some(Words::One(word)) => vec![word],
-            Some(Words::Many(words)) => words,
+            Some(Words::Many(words)) => words.into_iter().map(Option::unwrap_or_default).collect(),
             None => Vec::new(),
         };
         let defaults = self.config.unwrap_or_default();
@@ -186,8 +225,7 @@ impl ConfigFile {
             stop_signal: defaults.stop_signal.unwrap_or_default(),
             labels: defaults.labels.unwrap_or_default(),
         };
-        let image = Image { id, layers, config };
-        Ok(Resolved { image, blobs })
+        Ok(Image { id, layers, config })
     }
 }
 
@@ -195,10 +233,17 @@ impl Platform {
     /// Returns a number that is lower for platforms that suit this machine better, if this one runs here at all.
     fn rank(&self) -> Option<usize> {
         let [own, narrow] = architectures();
-        let place = [own, "", narrow]
-            .iter()
-            .position(|it| *it == self.architecture);
-        place.filter(|_| matches!(self.os.as_str(), "linux" | ""))
+        let name = self.architecture.to_ascii_lowercase();
+        // Some builders write the output of `uname -m`, or Debian's name.
+        let name = match name.as_str() {
+            "x86_64" | "x86-64" => "amd64",
+            "i386" => "386",
+            "aarch64" => "arm64",
+            "armhf" | "armel" => "arm",
+            other => other,
+        };
+        let place = [own, "", narrow].iter().position(|it| *it == name);
+        place.filter(|_| self.os.is_empty() || self.os.eq_ignore_ascii_case("linux"))
     }
 }
 
@@ -268,7 +313,7 @@ pub(super) fn read(stream: impl Read) -> io::Result<Vec<u8>> {
 
 /// Parses a document. `name` is its name in the error.
 pub(super) fn parse<T: DeserializeOwned>(name: &str, bytes: &[u8]) -> io::Result<T> {
-    serde_json::from_slice(bytes).map_err(|error| {
+    json::parse(bytes).map_err(|error| {
         io::Error::other(match bytes.trim_ascii_start().starts_with(b"<") {
             true => format!("its {name} is a web page: check the registry's address"),
             false => format!("its {name} is invalid: {error}"),
@@ -281,6 +326,52 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    fn config(fields: &[u8]) -> io::Result<Config> {
+        let start = format!(r#"{{"RootFS": {{"Diff_IDs": ["{}"]}}, "#, Digest::of(b""));
+        Ok(image(&[start.as_bytes(), fields, b"}"].concat())?.config)
+    }
+
+    #[test]
+    fn a_configuration_is_read_as_go_reads_it() {
+        for (fields, user) in [
+            (r#""config": {"user": "a"}"#, "a"),
+            (r#""Config": {"USER": "a"}"#, "a"),
+            (r#""config": {"u\u017fer": "a"}"#, "a"),
+            (r#""config": {"User": "a", "user": "b"}"#, "b"),
+            (r#""config": {"user": "a", "User": null}"#, "a"),
+            (r#""config": {"User": "a"}, "config": {"Cmd": []}"#, "a"),
+            (r#""config": {"User": "a"}, "config": null"#, ""),
+            (r#""container_config": {"User": "a"}, "OS": "Linux""#, ""),
+            (
+                r#""config": {"User": "\ud83d\ude00\ud83d\\ud83d"}"#,
+                "\u{1f600}\u{fffd}\\ud83d",
+            ),
+        ] {
+            assert_eq!(config(fields.as_bytes()).unwrap().user, user, "{fields}");
+        }
+        let fields = b"\"config\": {\"cmd\": [null, \"\xff\"], \"env\": [\"A=b\"], \"Env\": null, \
+            \"labels\": {\"a\": \"1\", \"A\": null}, \"Labels\": {\"a\": \"2\"}}";
+        let expected = Config {
+            cmd: vec![String::new(), "\u{fffd}".into()],
+            labels: [("a".into(), "2".into()), ("A".into(), String::new())].into(),
+            ..Config::default()
+        };
+        assert_eq!(config(fields).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_configuration_that_go_refuses_fails_with_the_field() {
+        for (fields, words) in [
+            (r#""config": {"user": 1234}"#, "config.User: invalid type"),
+            (r#""config": {"Env": "A=b"}"#, "config.Env: invalid type"),
+            (r#""config": []"#, "config: expected an object"),
+            (r#""config": {},"#, "trailing comma"),
+        ] {
+            let error = config(fields.as_bytes()).unwrap_err().to_string();
+            assert!(error.contains(words), "{error}");
+        }
+    }
 
     #[test]
     fn the_plainest_variant_of_the_own_architecture_is_selected() {

@@ -17,11 +17,12 @@ use rustix::fs::{
 use rustix::io::Errno;
 
 use super::about;
-use super::files::{self, LostAttributes};
+use super::files::{self, Losses};
 use crate::extract::entry::{Entry, Kind, Privileges};
+use crate::extract::holes;
 
 /// Copies layers, lowest first, into the folder `target`.
-pub(super) fn merge(layers: &[PathBuf], target: &Path) -> io::Result<LostAttributes> {
+pub(super) fn merge(layers: &[PathBuf], target: &Path) -> io::Result<Losses> {
     files::create_plain_folder(target)?;
     let mut merger = Merger::default();
     for layer in layers {
@@ -36,7 +37,7 @@ pub(super) fn merge(layers: &[PathBuf], target: &Path) -> io::Result<LostAttribu
 struct Merger {
     /// The first copy of each file of this layer that has several names, by its inode.
     copies: HashMap<u64, PathBuf>,
-    lost: LostAttributes,
+    lost: Losses,
 }
 
 impl Merger {
@@ -73,7 +74,7 @@ impl Merger {
                 return fs::hard_link(first, to);
             }
             if let Some(mut file) = files::create(to, &entry.kind)? {
-                io::copy(&mut File::open(from)?, &mut file)?;
+                holes::copy(&File::open(from)?, &mut file)?;
             }
         }
         if original.is_dir() {

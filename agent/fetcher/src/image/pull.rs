@@ -9,74 +9,104 @@ use std::thread;
 use std::time::Duration;
 
 use images::protocol::{Order, PullOrder, Report};
-use images::{Digest, Progress, Source};
+use images::{Digest, Image, Progress, Source};
 
-use super::manifest::{Blob, Resolved};
+use super::context::PullContext;
+use super::files::Losses;
+use super::manifest::{self, Blob, Resolved};
 use super::registry::Repository;
+use super::retry::retrying;
 use super::saved::SavedImage;
 use super::tap::Tap;
-use super::{Reporter, about, http, layer, lock, unexpected_order};
+use super::{Reporter, about, layer, lock, unexpected_order};
 use crate::budget::Budget;
 
 /// Number of layers that are fetched at once, as in Docker.
 const PARALLEL_LAYERS: usize = 3;
 /// Time between two reports of progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
-/// Pauses before the further attempts at a transfer that broke.
-const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(2)];
 
 /// A place that has one image.
 pub(super) trait Origin: Sync {
     /// Finds the image for this machine's platform.
     fn resolve(&self) -> io::Result<Resolved>;
 
+    /// Finds an image by its ID, whatever its name means today. Returns `None` if that isn't possible here.
+    fn find(&self, _id: &Digest) -> io::Result<Option<Image>> {
+        Ok(None)
+    }
+
     /// Begins to read a layer.
-    fn open(&self, blob: &Blob) -> io::Result<Box<dyn Read>>;
+    fn open(&self, blob: &Blob, attempt: Attempt) -> io::Result<Box<dyn Read>>;
+}
+
+/// The reason for reading a layer from its start.
+#[derive(Clone, Copy)]
+pub(super) enum Attempt {
+    First,
+    /// A mirror may have a damaged copy, or a server may have resumed at the wrong byte.
+    AfterWrongBytes,
 }
 
 /// Pulls an image.
 pub(super) fn run(
-    order: &PullOrder,
+    order: PullOrder,
     orders: &Receiver<Order>,
-    reporter: &Reporter,
+    reporter: Arc<Reporter>,
 ) -> io::Result<()> {
-    let progress = &Arc::new(Mutex::default());
+    let context = &Arc::new(PullContext::new(order, reporter));
+    let order = &context.order;
     thread::scope(|scope| {
         let (_running, ended) = mpsc::channel::<()>();
         thread::Builder::new().spawn_scoped(scope, move || {
             while ended.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let progress = *lock(progress);
-                reporter.send(&Report::Progress(progress));
+                context.report_progress();
             }
         })?;
         let origin: Box<dyn Origin> = match &order.source {
-            Source::Registry(default) => Box::new(Repository::new(default, order)),
+            Source::Registry(default) => Box::new(Repository::new(default, context)?),
             Source::Folder(folder) => Box::new(SavedImage::in_folder(folder, order)?),
             Source::Hdfs(uri) => Box::new(SavedImage::in_hdfs(uri, order)?),
         };
-        let Resolved { image, blobs } = retrying(|| origin.resolve())?;
+        let Resolved { image, blobs } = retrying(context, || resolve(&*origin, order))?;
         let blobs: BTreeMap<_, _> = image.layers.iter().cloned().zip(blobs).collect();
-        reporter.send(&Report::Resolved(Box::new(image)));
+        context.reporter.send(&Report::Resolved(Box::new(image)));
         let Ok(Order::Layers(missing)) = orders.recv() else {
             return Err(unexpected_order());
         };
-        let layers = missing.iter().filter_map(|it| blobs.get_key_value(it));
+        let layers = missing.iter().map(|it| blobs.get_key_value(it));
+        let layers = layers.collect::<Option<_>>().ok_or_else(unexpected_order)?;
         let transfer = Transfer {
-            order,
+            context,
             origin: &*origin,
-            reporter,
-            progress,
         };
-        transfer.fetch_all(layers.collect())
+        transfer.fetch_all(layers)
     })
+}
+
+/// Finds the stored image that the order names, or else the image that the name means now.
+fn resolve(origin: &dyn Origin, order: &PullOrder) -> io::Result<Resolved> {
+    let stored = order.stored.as_ref().map(|id| origin.find(id));
+    match stored.transpose()?.flatten() {
+        Some(image) => Ok(Resolved {
+            image,
+            blobs: Vec::new(),
+        }),
+        None => origin.resolve(),
+    }
 }
 
 /// The part of a pull that fetches layers.
 struct Transfer<'a> {
-    order: &'a PullOrder,
+    context: &'a Arc<PullContext>,
     origin: &'a dyn Origin,
-    reporter: &'a Reporter,
-    progress: &'a Arc<Mutex<Progress>>,
+}
+
+/// The result of reading a blob to its end.
+struct Received {
+    digest: Digest,
+    /// The digest of its content, if it could be unpacked.
+    unpacked: io::Result<(Digest, Losses)>,
 }
 
 impl Transfer<'_> {
@@ -84,13 +114,13 @@ impl Transfer<'_> {
         // The largest is taken first, so that it doesn't end up running alone.
         layers.sort_by_key(|(_, blob)| blob.size);
         let sizes = layers.iter().map(|(_, blob)| blob.size);
-        *lock(self.progress) = Progress {
+        *lock(&self.context.progress) = Progress {
             total_layers: layers.len(),
             total_bytes: sizes.fold(0, u64::saturating_add),
             ..Progress::default()
         };
         // Opened first: syncfs(2) reports only the errors of writes since then.
-        let staging = File::open(&self.order.staging)?;
+        let staging = File::open(&self.context.order.staging)?;
         let waiting = &Mutex::new(layers);
         let next = || lock(waiting).pop();
         thread::scope(|scope| {
@@ -98,7 +128,7 @@ impl Transfer<'_> {
             for sender in vec![sender; PARALLEL_LAYERS] {
                 thread::Builder::new().spawn_scoped(scope, move || {
                     while let Some((layer, blob)) = next() {
-                        let result = retrying(|| self.fetch(layer, blob));
+                        let result = self.fetch(layer, blob);
                         let result = result.map_err(about(format!("layer {}", blob.location)));
                         if sender.send(result.map(|()| layer)).is_err() {
                             break;
@@ -108,7 +138,7 @@ impl Transfer<'_> {
             }
             // The scope waits for the other transfers, so the store has to hear of a failure from here.
             let committed = self.commit(&staging, &results);
-            committed.inspect_err(|error| self.reporter.fail(error))
+            committed.inspect_err(|error| self.context.reporter.fail(error))
         })
     }
 
@@ -122,8 +152,8 @@ impl Transfer<'_> {
             }
             for result in batch {
                 let layer = result.map_err(advise)?;
-                self.reporter.send(&Report::Unpacked(layer.clone()));
-                lock(self.progress).layers += 1;
+                self.context.reporter.send(&Report::Unpacked(layer.clone()));
+                lock(&self.context.progress).layers += 1;
             }
         }
         Ok(())
@@ -131,64 +161,68 @@ impl Transfer<'_> {
 
     /// Unpacks one layer into the staging folder, and verifies it.
     fn fetch(&self, layer: &Digest, blob: &Blob) -> io::Result<()> {
-        let folder = self.order.staging.join(layer.hex());
-        if folder.exists() {
-            fs::remove_dir_all(&folder)?;
-        }
-        let packed = Tap::new(Counted {
-            stream: self.origin.open(blob)?.take(blob.size),
-            bytes: 0,
-            progress: Arc::clone(self.progress),
-        });
-        let (budget, format) = (Budget::of_layer(blob.size), self.order.format);
-        let unpacked = match layer::unpack(Box::new(packed.clone()), &folder, format, budget) {
-            Err(error) if is_disk_full(&error) => return Err(error),
-            unpacked => unpacked,
+        let stream = Counted {
+            stream: self.origin.open(blob, Attempt::First)?,
+            context: Arc::clone(self.context),
         };
+        let mut received = self.unpack(layer, blob, stream)?;
         // Wrong or missing bytes explain any other error.
-        let received = packed.finish()?;
-        if let Some(expected) = &blob.digest {
-            super::manifest::verify(&received, expected)?;
+        if let Some(expected) = &blob.digest
+            && let Err(error) = manifest::verify(&received.digest, expected)
+        {
+            self.context
+                .warn(&format!("fetching a layer once more: {error}"));
+            let stream = self.origin.open(blob, Attempt::AfterWrongBytes)?;
+            let again = self.unpack(layer, blob, stream);
+            received = again.map_err(about(format!("{error}; then")))?;
+            manifest::verify(&received.digest, expected)?;
         }
-        let (content, lost) = unpacked?;
+        let (content, losses) = received.unpacked?;
         if content != *layer {
             return Err(io::Error::other(format!(
                 "its content has the digest {content}, but the image's configuration says {layer}: the image is \
                  damaged, so build or save it again"
             )));
         }
-        lost.report(&format!("the image {}", self.order.name), self.reporter);
+        let subject = format!("the image {}", self.context.order.name);
+        losses.report(&subject, &self.context.reporter);
         Ok(())
+    }
+
+    fn unpack(
+        &self,
+        layer: &Digest,
+        blob: &Blob,
+        stream: impl Read + 'static,
+    ) -> io::Result<Received> {
+        let order = &self.context.order;
+        let folder = order.staging.join(layer.hex());
+        if folder.exists() {
+            fs::remove_dir_all(&folder)?;
+        }
+        let (packed, budget) = (Tap::new(stream), Budget::of_layer(blob.size));
+        match layer::unpack(Box::new(packed.clone()), &folder, order.format, budget) {
+            Err(error) if is_disk_full(&error) => Err(error),
+            unpacked => Ok(Received {
+                digest: packed.finish()?,
+                unpacked,
+            }),
+        }
     }
 }
 
-/// A reader that adds its bytes to the progress, and takes them back if it fails.
+/// A reader that adds its bytes to the progress.
 struct Counted<R> {
     stream: R,
-    bytes: u64,
-    progress: Arc<Mutex<Progress>>,
+    context: Arc<PullContext>,
 }
 
 impl<R: Read> Read for Counted<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let result = self.stream.read(buffer);
-        let bytes = result.as_ref().map_or(0, |read| self.bytes + *read as u64);
-        let mut progress = lock(self.progress.as_ref());
-        progress.bytes = progress.bytes - self.bytes + bytes;
-        self.bytes = bytes;
-        result
+        let read = self.stream.read(buffer)?;
+        lock(&self.context.progress).bytes += read as u64;
+        Ok(read)
     }
-}
-
-/// Repeats work whose connection broke, or whose server had a passing failure.
-fn retrying<T>(work: impl Fn() -> io::Result<T>) -> io::Result<T> {
-    for delay in RETRY_DELAYS {
-        match work() {
-            Err(error) if error.kind() == http::TRANSIENT => thread::sleep(delay),
-            result => return result,
-        }
-    }
-    work()
 }
 
 fn is_disk_full(error: &io::Error) -> bool {

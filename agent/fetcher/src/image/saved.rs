@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek as _};
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use images::protocol::PullOrder;
@@ -14,12 +14,13 @@ use images::{Digest, Name};
 use serde::Deserialize;
 
 use super::about;
+use super::files::normalize;
 use super::manifest::{self, Blob, ConfigFile, MAX_LAYERS, Manifest, Resolved};
-use super::pull::{Origin, advise};
+use super::pull::{Attempt, Origin, advise};
 use super::tap::Tap;
 use crate::budget::Budget;
 use crate::extract::entry::Kind;
-use crate::extract::{decompress, tar};
+use crate::extract::{decompress, holes, tar};
 use crate::hadoop;
 use crate::sandbox::{Sandbox, open_local};
 
@@ -64,7 +65,7 @@ impl Origin for SavedImage {
         }
     }
 
-    fn open(&self, blob: &Blob) -> io::Result<Box<dyn Read>> {
+    fn open(&self, blob: &Blob, _: Attempt) -> io::Result<Box<dyn Read>> {
         let path = blob.digest.as_ref().map(blob_path);
         let member = self.member(path.as_ref().unwrap_or(&blob.location))?;
         Ok(Box::new(member))
@@ -109,11 +110,11 @@ impl SavedImage {
         (&file).take(512).read_to_end(&mut head)?;
         if !tar::is_start(&head) {
             file.rewind()?;
-            let mut budget = Budget::of_archive(file.metadata()?.len());
-            let mut content = budget.meter(decompress(Box::new(file))?);
+            let mut budget = Budget::of_archive(file.metadata()?.len()).with_holes();
+            let content = decompress(Box::new(file))?;
             let path = scratch.join("decompressed.tar");
             file = File::create_new(path)?;
-            io::copy(&mut content, &mut file)?;
+            holes::write(content, &mut file, &mut budget)?;
         }
         let (mut members, mut links, mut bytes) = (HashMap::new(), Vec::new(), 0);
         tar::list(&file, |entry, place| {
@@ -154,7 +155,7 @@ impl SavedImage {
         let listed = self.select(list.collect())?;
         let blobs = listed.layers.iter().map(|path| self.blob(path));
         Resolved::new(
-            &self.read(&listed.config)?,
+            manifest::image(&self.read(&listed.config)?)?,
             blobs.collect::<io::Result<_>>()?,
         )
     }
@@ -198,7 +199,7 @@ impl SavedImage {
         let (mut next, mut blobs, mut layers) = (Some(top.clone()), Vec::new(), Vec::new());
         while let Some(id) = next.filter(|id| !id.is_empty() && blobs.len() <= MAX_LAYERS) {
             let blob = self.blob(&format!("{id}/layer.tar"))?;
-            let content = Tap::new(decompress(self.open(&blob)?)?);
+            let content = Tap::new(decompress(self.open(&blob, Attempt::First)?)?);
             let mut budget = Budget::of_layer(blob.size);
             io::copy(&mut budget.meter(content.clone()), &mut io::sink())?;
             layers.insert(0, content.finish()?);
@@ -206,7 +207,7 @@ impl SavedImage {
             next = config(&id)?.parent;
         }
         let id = Digest::of(&serde_json::to_vec(&(top, &layers))?);
-        config(top)?.resolve(id, layers, blobs)
+        Resolved::new(config(top)?.into_image(id, layers)?, blobs)
     }
 
     /// Selects one of the archive's images by their names. If there is only one, the file's name is enough.
@@ -233,6 +234,7 @@ impl SavedImage {
             location: path.to_owned(),
             digest: None,
             size: place.end - place.start,
+            urls: Vec::new(),
         })
     }
 
@@ -276,17 +278,4 @@ fn file_names(name: &Name) -> impl DoubleEndedIterator<Item = String> {
 
 fn blob_path(digest: &Digest) -> String {
     format!("blobs/sha256/{}", digest.hex())
-}
-
-/// Returns a path in the archive without `.`, `..` and a leading slash.
-fn normalize(path: &Path) -> PathBuf {
-    let mut normal = PathBuf::new();
-    for part in path.components() {
-        match part {
-            Component::Normal(name) => normal.push(name),
-            Component::ParentDir => drop(normal.pop()),
-            _ => {}
-        }
-    }
-    normal
 }

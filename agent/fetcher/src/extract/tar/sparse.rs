@@ -12,7 +12,7 @@ const MAX_PIECES: usize = 1_000_000;
 /// The places of the data in a file.
 pub(super) struct Map {
     /// Size of the file with its holes.
-    size: u64,
+    pub(super) size: u64,
     /// The offset and the length of each piece, alternating.
     numbers: Vec<u64>,
 }

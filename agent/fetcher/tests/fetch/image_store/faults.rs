@@ -12,15 +12,12 @@ use std::time::Duration;
 use images::protocol::{self, Order, PullOrder};
 use images::whiteouts::Format;
 use images::{Progress, Store};
-use tests::images::{Layer, TestImage, digest};
+use tests::images::digest;
 
 use super::mock::{Exchange, Mock};
-use super::{Bench, Mount, assert_fails, image, is_root, noise, pull, request, text, wait_until};
-
-/// Returns an image with a small layer and a large one.
-fn large() -> TestImage {
-    image("whole").layer(Layer::new().file("noise", noise(600_000)))
-}
+use super::{
+    Bench, Mount, assert_fails, image, is_root, large, noise, pull, request, text, wait_until,
+};
 
 /// Starts a registry that misbehaves for the large layer while the returned flag is set.
 fn faulty(fault: impl Fn(&mut Exchange) + Send + Sync + 'static) -> (Mock, Arc<AtomicBool>) {
@@ -63,6 +60,7 @@ async fn a_failed_transfer_leaves_nothing_and_the_next_one_succeeds() {
     for (fault, words) in faults {
         let (mock, is_broken) = faulty(fault);
         let mut bench = Bench::with_registry(&mock.url);
+        bench.options.registries.retry_timeout = Duration::from_millis(100);
         if words.contains("seconds") {
             bench.options.stall_timeout = Duration::from_secs(2);
         }
@@ -73,18 +71,6 @@ async fn a_failed_transfer_leaves_nothing_and_the_next_one_succeeds() {
         is_broken.store(false, Ordering::SeqCst);
         assert_eq!(text(&pull(&store, "app").await.unwrap()), "whole");
     }
-}
-
-#[tokio::test]
-async fn a_broken_connection_is_tried_again() {
-    let is_first = AtomicBool::new(true);
-    let (mock, _) = faulty(move |it| match is_first.swap(false, Ordering::SeqCst) {
-        true => drop(it.serve_half()),
-        false => it.serve(),
-    });
-    let bench = Bench::with_registry(&mock.url);
-    let lease = pull(&bench.open(), "app").await.unwrap();
-    assert!(fs::read(lease.folders()[1].join("noise")).unwrap() == noise(600_000));
 }
 
 #[tokio::test]
@@ -185,15 +171,17 @@ fn the_fetcher_ends_with_its_agent() {
     let mut command = Command::new(&bench.options.fetcher);
     let command = command.arg(protocol::ARGUMENT).stdin(OwnedFd::from(theirs));
     let mut fetcher = command.spawn().unwrap();
-    let order = Order::Pull(PullOrder {
+    let order = Order::Pull(Box::new(PullOrder {
         name: "app".parse().unwrap(),
         source: bench.options.source.clone(),
+        registries: bench.options.registries.clone(),
+        stored: None,
         docker_config: None,
         secret: None,
         stall_timeout: Duration::ZERO,
         staging: bench.path(""),
         format: Format::Names,
-    });
+    }));
     protocol::send(&socket, &order).unwrap();
     socket.read_exact(&mut [0]).unwrap();
     drop(socket);

@@ -1,17 +1,21 @@
 //! A registry whose answers a test can replace.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
 use tests::images::{TestImage, digest};
+use tokio::net::TcpSocket;
 
 /// A request, and the connection for its response.
 pub(super) struct Exchange {
     pub(super) target: String,
     pub(super) authorization: Option<String>,
     pub(super) form: String,
+    /// The first byte in `Range`.
+    pub(super) offset: usize,
     /// The right response, if the request is for a part of the image.
     pub(super) content: Vec<u8>,
     stream: TcpStream,
@@ -37,6 +41,25 @@ impl Exchange {
         second
     }
 
+    /// Answers with the content from the byte `first` on, and breaks off after at most `length` bytes.
+    pub(super) fn serve_range(&mut self, first: usize, length: usize) {
+        let (size, rest) = (self.content.len(), self.content[first..].to_vec());
+        let head = match first {
+            0 => "200 OK".to_owned(),
+            _ => format!(
+                "206 Part\r\nContent-Range: bytes {first}-{}/{size}",
+                size - 1
+            ),
+        };
+        self.begin(&head, rest.len());
+        self.send(&rest[..length.min(rest.len())]);
+    }
+
+    /// Redirects to the same path of another server.
+    pub(super) fn redirect(&mut self, url: &str) {
+        self.respond(&format!("307 Moved\r\nLocation: {url}{}", self.target), b"");
+    }
+
     fn begin(&mut self, head: &str, length: usize) {
         self.send(format!("HTTP/1.1 {head}\r\nContent-Length: {length}\r\n\r\n").as_bytes());
     }
@@ -56,10 +79,28 @@ impl Exchange {
     }
 }
 
+/// A port that refuses connections, and that no other test can take.
+pub(super) struct ClosedPort(TcpSocket);
+
+impl ClosedPort {
+    pub(super) fn new() -> Self {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        Self(socket)
+    }
+
+    pub(super) fn url(&self) -> String {
+        format!("http://{}", self.0.local_addr().unwrap())
+    }
+}
+
+/// The target and the authorization of a request.
+type Logged = (String, Option<String>);
+
 /// A server that has one image under all names.
 pub(super) struct Mock {
     pub(super) url: String,
-    targets: Arc<Mutex<Vec<String>>>,
+    requests: Arc<Mutex<Vec<Logged>>>,
 }
 
 impl Mock {
@@ -69,8 +110,8 @@ impl Mock {
     ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let (targets, answer) = (Arc::new(Mutex::new(Vec::new())), Arc::new(answer));
-        let (log, (manifest, blobs)) = (Arc::clone(&targets), image.parts());
+        let (requests, answer) = (Arc::new(Mutex::new(Vec::new())), Arc::new(answer));
+        let (log, (manifest, blobs)) = (Arc::clone(&requests), image.parts());
         thread::spawn(move || {
             for stream in listener.incoming() {
                 let Some(mut exchange) = read(stream.unwrap()) else {
@@ -80,18 +121,26 @@ impl Mock {
                     .iter()
                     .find(|it| exchange.target.contains(&digest(it)));
                 exchange.content.clone_from(blob.unwrap_or(&manifest));
-                log.lock().unwrap().push(exchange.target.clone());
+                let logged = (exchange.target.clone(), exchange.authorization.clone());
+                log.lock().unwrap().push(logged);
                 let answer = Arc::clone(&answer);
                 thread::spawn(move || answer(&mut exchange));
             }
         });
-        Self { url, targets }
+        Self { url, requests }
     }
 
     /// Returns the number of requests whose target contains these words.
     pub(super) fn count(&self, words: &str) -> usize {
-        let targets = self.targets.lock().unwrap();
-        targets.iter().filter(|it| it.contains(words)).count()
+        let requests = self.requests.lock().unwrap();
+        requests.iter().filter(|it| it.0.contains(words)).count()
+    }
+
+    /// Returns the different values of `Authorization` that it got.
+    pub(super) fn authorizations(&self) -> Vec<String> {
+        let requests = self.requests.lock().unwrap();
+        let values = requests.iter().filter_map(|it| it.1.clone());
+        BTreeSet::from_iter(values).into_iter().collect()
     }
 }
 
@@ -106,6 +155,7 @@ fn read(stream: TcpStream) -> Option<Exchange> {
         target: lines.first()?.split(' ').nth(1)?.to_owned(),
         authorization: header("Authorization: ").map(str::to_owned),
         form,
+        offset: header("Range: bytes=").map_or(0, |it| it.trim_end_matches('-').parse().unwrap()),
         content: Vec::new(),
         stream,
     })

@@ -1,9 +1,14 @@
 //! Tests of the image store together with the fetcher.
 
+mod certificates;
+mod documents;
 mod faults;
+mod logins;
+mod mirrors;
 mod mock;
 mod pruning;
 mod registries;
+mod retries;
 mod saved;
 mod trees;
 
@@ -12,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use images::{Error, Lease, Options, Pull, Store};
+use images::{Error, Lease, Options, Pull, Registries, Store};
 use rustix::mount::{MountFlags, UnmountFlags};
 use tempfile::TempDir;
 use tests::images::{Layer, TestImage};
@@ -37,6 +42,11 @@ impl Bench {
         let options = Options {
             folder: work.path().join("store"),
             source: images::Source::Folder(work.path().join("saved")),
+            registries: Registries {
+                certs_dir: Some(work.path().join("certs.d")),
+                retry_timeout: EVENT_TIMEOUT,
+                ..Registries::default()
+            },
             docker_config: None,
             fetcher: work.path().join("bin/fetcher"),
             hadoop_home: None,
@@ -117,6 +127,11 @@ fn is_root() -> bool {
 /// Returns an image whose file `text` has this content.
 fn image(text: &str) -> TestImage {
     TestImage::empty().layer(Layer::new().file("text", text))
+}
+
+/// Returns an image with a small layer and a large one.
+fn large() -> TestImage {
+    image("whole").layer(Layer::new().file("noise", noise(600_000)))
 }
 
 /// Returns bytes that can't be compressed.

@@ -185,9 +185,8 @@ async fn tokens_are_renewed_and_not_sent_to_the_storage_of_blobs() {
             return it.respond(&challenge, b"");
         }
         used.fetch_add(1, Ordering::SeqCst);
-        let redirect = format!("307 Moved\r\nLocation: {storage_url}{}", it.target);
         match it.target.contains("/blobs/") {
-            true => it.respond(&redirect, b""),
+            true => it.redirect(&storage_url),
             false => it.serve(),
         }
     });
