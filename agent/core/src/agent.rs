@@ -16,12 +16,12 @@ use crate::effect::{CallId, Effect};
 use crate::gc::Gc;
 use crate::handle::operation_queue::OperationQueue;
 use crate::handle::recovery::Recovery;
-use crate::handle::registration;
 use crate::handle::sharing::Sharing;
 use crate::handle::volume_files::VolumeFiles;
 use crate::input::Input;
 use crate::limits::TOTAL_PING_TIMEOUT;
 use crate::metrics::Counters;
+use crate::report;
 use crate::state::{Executor, Framework, Phase, State};
 use crate::streams::StatusStreams;
 use crate::support::Warnings;
@@ -94,7 +94,7 @@ impl Agent {
         let state = State {
             phase: Phase::Disconnected,
             id: None,
-            info: Arc::new(registration::agent_info(&config)),
+            info: Arc::new(report::agent_info(&config)),
             master: None,
             start_time: env.time,
             recovery_time: None,

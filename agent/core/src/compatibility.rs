@@ -190,7 +190,7 @@ fn texts(attributes: &[v1::Attribute]) -> BTreeMap<&str, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::handle::registration::agent_info;
+    use crate::report::agent_info;
     use crate::testing::{config, resources};
 
     fn attribute(name: &str, value: &str) -> v1::Attribute {

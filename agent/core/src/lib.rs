@@ -26,6 +26,7 @@ pub mod metrics;
 pub mod nested;
 mod operation;
 pub mod paths;
+mod report;
 pub mod rights;
 pub mod state;
 mod streams;

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::ser::{SerializeMap, SerializeSeq, Serializer};
 
 use crate::agent::Snapshot;
-use crate::handle::registration::capability_types;
+use crate::report::capability_types;
 use crate::state::{Executor, Framework};
 
 /// The response of `/state`. `B` is the response of `/version`, whose fields come first.
