@@ -100,40 +100,55 @@ impl Logs {
             (None, true) => "stderr",
             (None, false) => "stdout",
         };
-        let size = cluster.read_sandbox(task, file, -1).await;
-        let size = size.map_err(|error| self.explain(error, file))?.offset;
         let previous = format!("{file}.1");
         // Agents only rotate the standard output and error.
         let previous_size = async || match self.file {
-            None => Some(cluster.read_sandbox(task, &previous, -1).await.ok()?.offset),
-            Some(_) => None,
+            None => match cluster.read_sandbox(task, &previous, -1).await {
+                Err(error) if is_temporary(&error) => Err(error),
+                found => Ok(found.ok().map(|it| it.offset)),
+            },
+            Some(_) => Ok(None),
         };
-        let mut position = 0;
-        if let Some(lines) = self.lines {
-            let part = read_end(cluster, task, file, size).await?;
-            position = part.end();
-            let mut text = part.data;
-            if size <= MAX_TAIL_BYTES
-                && let Some(size) = previous_size().await
-            {
-                text.insert_str(0, &read_end(cluster, task, &previous, size).await?.data);
+        let (mut outage, mut previous_position) = (Outage::default(), 0);
+        let mut position = loop {
+            let start = async {
+                let size = cluster.read_sandbox(task, file, -1).await;
+                let size = size.map_err(|error| self.explain(error, file))?.offset;
+                let Some(lines) = self.lines else {
+                    if previous_size().await?.is_some() {
+                        print_rest(cluster, task, &previous, &mut previous_position, output)
+                            .await?;
+                    }
+                    return Ok(0);
+                };
+                let part = read_end(cluster, task, file, size).await?;
+                let (position, mut text) = (part.end(), part.data);
+                if size <= MAX_TAIL_BYTES
+                    && let Some(size) = previous_size().await?
+                {
+                    text.insert_str(0, &read_end(cluster, task, &previous, size).await?.data);
+                }
+                let all: Vec<_> = text.split_inclusive('\n').collect();
+                let last = all.get(all.len().saturating_sub(lines)..);
+                output.write(&last.unwrap_or_default().concat())?;
+                Ok::<_, Box<dyn Error>>(position)
+            };
+            match start.await {
+                Ok(position) => break position,
+                Err(error) if self.follow && is_active(task) => outage.tolerate(error)?,
+                Err(error) => return Err(error),
             }
-            let all: Vec<_> = text.split_inclusive('\n').collect();
-            let last = all.get(all.len().saturating_sub(lines)..);
-            output.write(&last.unwrap_or_default().concat())?;
-        } else if previous_size().await.is_some() {
-            print_rest(cluster, task, &previous, &mut 0, output).await?;
-        }
+            sleep(POLL_INTERVAL).await;
+        };
         let mut unconfirmed = match self.follow && is_active(task) {
             true => END_CONFIRMATIONS,
             false => 0,
         };
-        let mut outage = Outage::default();
         loop {
             let step = async {
                 while print_rest(cluster, task, file, &mut position, output).await? < position {
                     // The file was rotated.
-                    if previous_size().await.is_some() {
+                    if previous_size().await?.is_some() {
                         print_rest(cluster, task, &previous, &mut position, output).await?;
                     }
                     position = 0;
@@ -182,16 +197,9 @@ struct Outage {
 impl Outage {
     /// Returns the error, unless a failover or a restart can cause it and hasn't lasted too long.
     fn tolerate(&mut self, error: Box<dyn Error>) -> Result<(), Box<dyn Error>> {
-        let is_temporary = match error.downcast_ref() {
-            Some(
-                ClusterError::Unreachable(_) | ClusterError::NotElected(_) | ClusterError::NoLeader,
-            ) => true,
-            // Without a text, it is the file that is missing and not the agent.
-            Some(ClusterError::Refused { status: 404, text }) => !text.is_empty(),
-            Some(ClusterError::Refused { status, .. }) => matches!(status, 502 | 503),
-            _ => false,
-        };
-        if !is_temporary || self.since.is_some_and(|it| it.elapsed() > OUTAGE_TIMEOUT) {
+        if !error.downcast_ref().is_some_and(is_temporary)
+            || self.since.is_some_and(|it| it.elapsed() > OUTAGE_TIMEOUT)
+        {
             return Err(error);
         }
         if self.since.is_none() {
@@ -203,6 +211,17 @@ impl Outage {
             ));
         }
         Ok(())
+    }
+}
+
+/// Returns whether a failover, a restart or an agent that hangs can cause an error.
+fn is_temporary(error: &ClusterError) -> bool {
+    match error {
+        ClusterError::Unreachable(_) | ClusterError::NotElected(_) | ClusterError::NoLeader => true,
+        // Without a text, it is the file that is missing and not the agent.
+        ClusterError::Refused { status: 404, text } => !text.is_empty(),
+        ClusterError::Refused { status, .. } => matches!(status, 502 | 503),
+        _ => false,
     }
 }
 

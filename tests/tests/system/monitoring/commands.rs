@@ -149,6 +149,7 @@ fn a_hoarding_framework_and_an_unreachable_agent_are_reported() {
     );
     assert_prints(&cluster, "ps", 0, &["web unreachable", " shop node1 "]);
     assert_prints(&cluster, "inspect web", 0, &[&reason]);
+    start(cluster.address, "logs --follow web").wait_for_line("Waiting to go on");
     assert_prints(&cluster, "drain node1", 1, &[&reason]);
     let found = ["FAIL agents Unreachable: node1 (health check timed out)"];
     assert_prints(&cluster, "doctor", 1, &found);
