@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, StatusCode};
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, Limited};
 use hyper::body::{Body, Frame, Incoming};
 use messages::binary;
 use messages::table::Described;
@@ -114,7 +114,7 @@ impl AgentClient {
         let response = fetch::open(&self.node, &self.endpoint, request, limit).await?;
         let (status, body) = (response.status(), response.into_body());
         if status != StatusCode::OK {
-            let text = body.collect().await;
+            let text = Limited::new(body, MAX_RECORD_BYTES).collect().await;
             return Err(refused(status, &text.unwrap_or_default().to_bytes()));
         }
         Ok(Output {

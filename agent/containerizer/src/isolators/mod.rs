@@ -3,6 +3,7 @@
 mod block_io;
 mod capabilities;
 mod cni;
+mod config_file;
 mod cpu;
 mod device_program;
 mod devices;

@@ -4,7 +4,6 @@ mod new_calls;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::str::FromStr as _;
 
@@ -352,8 +351,8 @@ fn read(folder: &Path, name: &str) -> Result<Profile, String> {
     if !parts.all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
         return Err("the name must not start with '/' or contain '..'".to_owned());
     }
-    let text = fs::read_to_string(folder.join(name)).map_err(|error| error.to_string())?;
-    serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| error.to_string())
+    let text = super::config_file::read(&folder.join(name)).map_err(|error| error.to_string())?;
+    serde_json::from_str(&text).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -404,7 +403,7 @@ mod tests {
     #[test]
     fn a_profile_is_a_file_in_the_folder() {
         let folder = tempfile::tempdir().unwrap();
-        fs::write(
+        std::fs::write(
             folder.path().join("a"),
             "\u{feff}{\"defaultAction\": \"SCMP_ACT_ALLOW\"}\r\n",
         )

@@ -3,8 +3,8 @@
 //! The folder is read for each container, so networks can be added, changed and removed while the agent runs.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Read as _};
+use std::fs;
+use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -15,8 +15,7 @@ use serde_json::{Map, Value, json};
 
 use super::plugin;
 use super::port_mapper::{self, Mapping, PortMapper};
-
-const MAX_FILE_BYTES: u64 = 1 << 20;
+use crate::isolators::config_file;
 
 pub(super) const LATEST_VERSION: &str = "1.1.0";
 /// The versions of the specification among which `cniVersions` selects, the latest first.
@@ -236,12 +235,7 @@ fn files_in(folder: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn read_file(path: &Path) -> io::Result<Object> {
-    let mut text = String::new();
-    let mut file = File::open(path)?.take(MAX_FILE_BYTES + 1);
-    if file.read_to_string(&mut text)? as u64 > MAX_FILE_BYTES {
-        return Err(io::Error::other("it is larger than 1 MB"));
-    }
-    let config = serde_json::from_str(text.trim_start_matches('\u{feff}'));
+    let config = serde_json::from_str(&config_file::read(path)?);
     match config.map_err(|error| io::Error::other(format!("it is not JSON: {error}")))? {
         Value::Object(config) => Ok(config),
         _ => Err(io::Error::other("it is no JSON object")),

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,6 +14,8 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
+
+use crate::isolators::config_file;
 
 /// Maximum time for a call, as in Docker. Attaching a cloud's disk can take a minute.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -78,8 +79,8 @@ impl Plugin {
 
     /// Reads a file with a plugin's URL, alone or as `Addr` in JSON.
     fn read(file: &Path) -> Result<Self, String> {
-        let text = fs::read_to_string(file).map_err(|error| error.to_string())?;
-        let text = text.trim_start_matches('\u{feff}').trim();
+        let text = config_file::read(file).map_err(|error| error.to_string())?;
+        let text = text.trim();
         let json: Value = serde_json::from_str(text).unwrap_or_default();
         let url = field(&json, "Addr").and_then(Value::as_str).unwrap_or(text);
         let has_tls = field(&json, "TLSConfig").is_some_and(Value::is_object);
@@ -203,7 +204,7 @@ mod tests {
     fn a_file_can_name_the_address_of_a_plugin() {
         let work = tempfile::tempdir().unwrap();
         let find = |file: &str, text: &str| {
-            fs::write(work.path().join(file), text).unwrap();
+            std::fs::write(work.path().join(file), text).unwrap();
             Plugin::find(&[work.path().to_owned()], &file[..1])
         };
         assert_eq!(
