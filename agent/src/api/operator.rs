@@ -219,11 +219,14 @@ impl Api {
                 }));
             }
             call::Type::GetMetrics => {
-                let metrics = v1_api::metrics(self.node.metrics());
-                responder.answer(media.answer(&Message {
-                    get_metrics: Some(response::GetMetrics { metrics }),
-                    ..message(response::Type::GetMetrics)
-                }));
+                let node = self.node.clone();
+                self.node.compute_response(responder, move || {
+                    let metrics = v1_api::metrics(node.metrics());
+                    media.answer(&Message {
+                        get_metrics: Some(response::GetMetrics { metrics }),
+                        ..message(response::Type::GetMetrics)
+                    })
+                });
             }
             call::Type::GetLoggingLevel => {
                 let level = u32::from(logging::verbosity());

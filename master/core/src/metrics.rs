@@ -109,6 +109,8 @@ counters! {
     registrations_over_limit = "registrations_over_limit",
     /// Messages of agents that were ignored or shortened for lack of memory.
     reports_over_limit = "reports_over_limit",
+    /// Event streams of operators that were ended to make room for newer ones.
+    operator_streams_over_limit = "operator_streams_over_limit",
     /// Agents that registered.
     slave_registrations = "slave_registrations",
     /// Agents that were removed for any reason.

@@ -71,6 +71,11 @@ pub(super) const PROCESS: &[Description] = &[
         "Logins of agents and drivers that were wrong, or dropped in a flood.",
     ),
     Description::counter(
+        "master/operator_streams_over_limit",
+        "master_operator_streams_over_limit_total",
+        "Event streams of operators that were ended to make room for newer ones.",
+    ),
+    Description::counter(
         "master/reports_over_limit",
         "master_reports_over_limit_total",
         "Messages of agents that were ignored or shortened for lack of memory.",

@@ -88,6 +88,7 @@ impl Master {
                  --max_operator_event_stream_subscribers, and half of --max_connections or of \
                  what the limit on open files allows"
             );
+            self.metrics_mut().operator_streams_over_limit += 1;
             turn.push(Effect::CloseStream(oldest));
         }
         turn.push(Effect::OpenStream { token, stream });

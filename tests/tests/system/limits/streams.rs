@@ -72,6 +72,7 @@ fn operators_leave_connections_for_the_frameworks_of_their_address() {
         stream.read_to_end();
     }
     cluster.master.wait_for_line("half of --max_connections");
+    cluster.wait_for_metric("master/operator_streams_over_limit", |count| count == 40.0);
     let scheduler = Scheduler::subscribe(cluster.address, &framework_info("late"));
     assert_eq!(scheduler.call(json!({"type": "REVIVE"})).status, 202);
     assert_eq!(cluster.metric("runtime/connections_evicted"), 0.0);
