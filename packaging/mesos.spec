@@ -9,7 +9,7 @@ Release: 1
 Summary: Cluster manager that speaks the protocols of Apache Mesos
 License: Apache-2.0
 Requires: bash, glibc >= %{glibc}, systemd
-Recommends: zookeeper, /usr/bin/curl, (docker-ce-cli or docker-cli)
+Recommends: zookeeper, /usr/bin/curl, containernetworking-plugins, iptables, (docker-ce-cli or docker-cli)
 Suggests: bsdtar, containernetworking-plugins, iptables
 
 %description

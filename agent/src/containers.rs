@@ -11,6 +11,7 @@ use containerizer::{
 use messages::v1::{self, TaskState, task_status::Reason};
 use model::Role;
 use model::ids::ContainerId;
+use model::image_rules::ImageRules;
 use model::resources::Resources;
 use runtime::Context;
 use tracing::warn;
@@ -228,6 +229,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         latest_link: Some(launch.latest_link),
         environment: launch.environment.into_iter().collect(),
         user: launch.user,
+        rules: ImageRules::of(launch.executor_info.labels.as_ref()),
     }
 }
 

@@ -25,6 +25,7 @@ use messages::internal::SlaveCapabilities;
 use messages::json::{self, JsonError};
 use messages::table::Described;
 use messages::v1::agent_info::{Capability, capability};
+use model::abilities::Ability;
 use model::attributes::{self, AttributeError};
 use model::{ResourceError, Role};
 use runtime::tls::{self, TlsError};
@@ -211,6 +212,10 @@ impl Options {
             address,
         };
         options.images = images::read(flags, &options.core, &options.containers)?;
+        let isolators = &options.containers.isolators;
+        let mut missing = isolators.missing_abilities(options.images.is_some());
+        missing.extend(options.docker.is_none().then_some(Ability::Docker));
+        options.core.missing_abilities = missing;
         modules::warn_of_others(flags)?;
         options.core.container_settings = container_settings(flags, &options);
         Ok(options)
@@ -303,6 +308,7 @@ fn core(
         cpu_limits: false,
         mem_limits: false,
         isolators: BTreeSet::new(),
+        missing_abilities: Vec::new(),
         registration_backoff_factor: flags.get("registration_backoff_factor")?,
         login_timeout: login_timeout(flags)?,
         executor_registration_timeout: flags.get("executor_registration_timeout")?,

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use messages::v1::TaskInfo;
+use rustix::process::Signal;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 use tracing::{info, warn};
@@ -32,6 +33,8 @@ pub struct Processes {
     variables: Variables,
     /// Set if the executor has other tasks, too.
     shared: Option<Arc<SharedSandbox>>,
+    /// The signal that asks the task's first process to end. Without one, all its processes get SIGTERM.
+    stop_signal: Option<Signal>,
     task: Arc<TaskProcesses>,
 }
 
@@ -83,8 +86,17 @@ impl Processes {
             own_output: Arc::new(Output::of_executor()?),
             variables: Variables::new(),
             shared: shared.map(Arc::new),
+            stop_signal: None,
             task: Arc::default(),
         })
+    }
+
+    /// Stops tasks as `docker stop` does, by a signal to their first process alone.
+    pub(crate) fn with_stop_signal(self, stop_signal: Option<Signal>) -> Self {
+        Self {
+            stop_signal,
+            ..self
+        }
     }
 
     /// Creates the machine for another task.
@@ -200,12 +212,18 @@ impl Processes {
         }
     }
 
-    /// Sends SIGTERM to the task's processes, unless they have got it. Returns their number.
+    /// Asks the task's processes to end, unless they were asked before. Returns their number.
     fn terminate(&self, leader: u32) -> io::Result<usize> {
         let processes = self.select(&process_tree::all()?);
         let identities = processes.iter().map(Process::identity).collect();
         if self.task.terminated.set(identities).is_ok() {
-            signals::terminate(&processes, leader);
+            match self.stop_signal {
+                None => signals::terminate(&processes, leader),
+                Some(signal) => {
+                    let first = processes.iter().filter(|it| it.pid == leader);
+                    first.for_each(|it| signals::send(*it, signal));
+                }
+            }
         }
         Ok(processes.len())
     }
@@ -215,7 +233,10 @@ impl Processes {
     /// That is often a shell, which ends at once on SIGTERM. The other processes have the rest of the grace period.
     async fn exit(self, leader: oneshot::Receiver<Exit>) -> Result<Exit, String> {
         let exit = leader.await.map_err(|error| error.to_string())?;
-        if self.task.terminated.get().is_some() {
+        // By Docker's rules, the task ends with a first process that has handled its signal. One without a handler
+        // would ignore the signal there, since it is process 1.
+        let has_handled = self.stop_signal.is_some() && matches!(exit, Exit::Status(_));
+        if self.task.terminated.get().is_some() && !has_handled {
             tokio::select! {
                 () = self.children.wait_until(|| !self.has_processes()) => {}
                 () = self.task.killed.notified() => {}

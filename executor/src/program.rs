@@ -30,6 +30,7 @@ use crate::machine::Machine;
 use crate::nested::NestedContainer;
 use crate::output::Output;
 use crate::processes::{Processes, SharedSandbox};
+use crate::signals;
 
 /// Default time between SIGTERM and SIGKILL.
 const KILL_GRACE: Duration = Duration::from_secs(3);
@@ -60,6 +61,11 @@ const PROGRAM: Program = Program {
          executor down.",
         )
         .default("false"),
+        Flag::integer(
+            "stop_signal",
+            "Number of the signal that asks the task's first process to end. By default,\n\
+             all its processes get SIGTERM.",
+        ),
         Flag::json(
             "task_command",
             "A `CommandInfo` to run in place of the task's own command.",
@@ -133,6 +139,8 @@ enum Failure {
     Container(String),
     #[error("{CONTAINERS_TOKEN} is not set: after replacing the programs, restart the agent")]
     FormerAgent,
+    #[error("--stop_signal: there is no signal {0}")]
+    Signal(u32),
     #[error("The executor ended without saying how")]
     Lost,
 }
@@ -142,7 +150,7 @@ type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables, &Node) -> Result<Setu
 
 /// Runs `mesos-executor` and returns its exit status.
 pub fn main() -> u8 {
-    start(&PROGRAM, |flags, _, variables, _| {
+    start(&PROGRAM, |flags, environment, variables, _| {
         let sandbox = variables.get(OsStr::new("MESOS_SANDBOX"));
         let shared = is_shared(flags).then(|| SharedSandbox {
             path: sandbox.map(PathBuf::from).unwrap_or_default(),
@@ -155,9 +163,15 @@ pub fn main() -> u8 {
             task_environment: message(flags, "task_environment")?,
         };
         let processes = Processes::new(setting, shared).map_err(Failure::Machine)?;
+        let number: Option<u32> = flags
+            .get("stop_signal")
+            .map_err(|error| Failure::Flag(error, PROGRAM.name))?;
+        let signal = number.map(|it| signals::from_number(it).ok_or(Failure::Signal(it)));
+        let processes = processes.with_stop_signal(signal.transpose()?);
         Ok(Setup {
             create: Box::new(move || processes.for_new_task()),
-            kill_grace: KILL_GRACE,
+            // A task with Docker's rules has the same time in both containerizers.
+            kill_grace: number.map_or(KILL_GRACE, |_| environment.shutdown_grace_period),
             runs_groups: false,
         })
     })

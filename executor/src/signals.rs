@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::ops::RangeInclusive;
 
 use rustix::io::Errno;
 use rustix::process::{
@@ -13,6 +14,9 @@ use crate::process_tree::{self, Process};
 
 /// Maximum number of times to list processes while new ones keep appearing.
 const MAX_ROUNDS: usize = 16;
+
+/// The real-time signals that the C library leaves to programs.
+const REAL_TIME: RangeInclusive<i32> = 34..=64;
 
 /// Sends SIGTERM once to each process, so that it can start others to clean up. `group` is the task's process group.
 pub(crate) fn terminate(processes: &[Process], group: u32) {
@@ -27,6 +31,18 @@ pub(crate) fn terminate(processes: &[Process], group: u32) {
         let others = processes.iter().filter(|it| it.group != group);
         others.for_each(|process| send(*process, signal));
     }
+}
+
+/// Returns the signal with a number, or `None` if programs can't get one with it.
+pub(crate) fn from_number(number: u32) -> Option<Signal> {
+    let number = i32::try_from(number).ok()?;
+    #[expect(
+        unsafe_code,
+        reason = "rustix has no safe way to name a real-time signal"
+    )]
+    // SAFETY: the number is that of a signal, and not of one that the C library reserves.
+    let real_time = || unsafe { Signal::from_raw_unchecked(number) };
+    Signal::from_named_raw(number).or_else(|| REAL_TIME.contains(&number).then(real_time))
 }
 
 /// Sends SIGKILL to all processes that `find` selects, and to those that appear meanwhile. Returns their number.
@@ -53,7 +69,7 @@ pub(crate) fn group_exists(group: u32) -> bool {
 
 /// Signals exactly this process. A file descriptor holds the process while its start time is checked, so that the
 /// signal can't reach another process with a reused ID. Before Linux 5.3, there is only the check.
-fn send(target: Process, signal: Signal) {
+pub(crate) fn send(target: Process, signal: Signal) {
     let Some(pid) = pid(target.pid) else { return };
     let held = pidfd_open(pid, PidfdFlags::empty());
     if process_tree::process(target.pid).is_none_or(|now| now.started != target.started) {

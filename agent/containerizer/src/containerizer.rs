@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use messages::v1;
 use model::ids::ContainerId;
+use model::image_rules::ImageRules;
 use serde::{Deserialize, Serialize};
 
 use crate::command::CommandError;
@@ -156,6 +157,8 @@ pub struct ContainerConfig {
     pub user: Option<String>,
     /// The container's resources.
     pub resources: ContainerResources,
+    /// The rules for its image and its volumes.
+    pub rules: ImageRules,
 }
 
 impl ContainerConfig {

@@ -358,6 +358,7 @@ mod tests {
             command: v1::CommandInfo::default(),
             container_info: None,
             directory: "/sandbox".into(),
+            rules: Default::default(),
             latest_link: None,
             environment: Vec::new(),
             user: None,

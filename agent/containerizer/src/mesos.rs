@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use messages::v1;
 use model::ids::ContainerId;
-use rustix::process::{Rlimit, Signal};
+use rustix::process::{Rlimit, Signal, geteuid};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
@@ -146,10 +146,11 @@ impl MesosContainerizer {
     ///
     /// Fails like [`new`](Self::new), or if the store or the backend for images can't be used.
     pub fn with_images(
-        options: Options,
+        mut options: Options,
         images: Option<ImageOptions>,
     ) -> Result<Self, CreateError> {
         machine::check(&options)?;
+        options.isolators.isolation.serves_images = images.is_some() && geteuid().is_root();
         let processes = Processes::open(&options.isolators)?;
         let isolators = Isolators::open(&options.isolators, processes.cgroups())?;
         Self::with(options, images, processes, isolators)

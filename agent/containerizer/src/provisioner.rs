@@ -7,6 +7,7 @@
 mod backend;
 pub(crate) mod command;
 mod socket;
+pub(crate) mod stop_signal;
 pub(crate) mod user;
 
 use std::collections::BTreeMap;
@@ -126,6 +127,9 @@ pub(crate) struct Inside {
     pub(crate) folder: Option<PathBuf>,
     /// The image's user, if the container runs as that one.
     pub(crate) user: Option<Credentials>,
+    /// The name of that user in the task's command, if the task has chosen it.
+    #[serde(default)]
+    pub(crate) user_name: Option<String>,
     /// The image's variables.
     pub(crate) environment: Vec<(String, String)>,
 }

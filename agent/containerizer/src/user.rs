@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use launch::Credentials;
-use nix::unistd::{Uid, User, getgrouplist};
+use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
 
 /// The reason why a container can't run as a user.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +28,24 @@ pub enum UserError {
          start it with --no-switch_user to run everything as the agent's user"
     )]
     NotRoot(String),
+    /// A user of an image is root under another name.
+    #[error("the user '{0}' has the ID 0 in the image; name it 'root'")]
+    HiddenRoot(String),
+    /// A user of an image has an ID that means someone else on this machine.
+    #[error(
+        "the user '{user}' exists on this agent, too, and the image gives it an ID of this agent's '{other}'; \
+         give the user by number, as {uid}:{gid}"
+    )]
+    ForeignId {
+        /// The user's name.
+        user: String,
+        /// The user or group of this machine that has the ID.
+        other: String,
+        /// The user's ID in the image.
+        uid: u32,
+        /// The ID of the user's own group in the image.
+        gid: u32,
+    },
 }
 
 /// Looks up a user by name. Returns `None` for the user of this process.
@@ -55,8 +73,50 @@ pub(crate) fn credentials(name: &str) -> Result<Option<Credentials>, UserError> 
     Ok(Some(Credentials {
         uid: user.uid.as_raw(),
         gid: user.gid.as_raw(),
-        groups: groups.into_iter().map(nix::unistd::Gid::as_raw).collect(),
+        groups: groups.into_iter().map(Gid::as_raw).collect(),
     }))
+}
+
+/// Parses `uid` or `uid:gid`. Returns `None` for names, and if this process can't switch to another user.
+pub(crate) fn numbered(text: &str) -> Option<Credentials> {
+    let (uid, gid) = text.split_once(':').unwrap_or((text, "0"));
+    let parse = |id: &str| id.parse().ok().filter(|id| *id != u32::MAX);
+    let (uid, gid) = (parse(uid)?, parse(gid)?);
+    let groups = vec![gid];
+    Uid::effective()
+        .is_root()
+        .then_some(Credentials { uid, gid, groups })
+}
+
+/// Checks the IDs that an image has for a task's user. Masters authorize only the name, so the image must not turn
+/// that into root, nor turn an account of this machine into another one.
+pub(crate) fn check_ids(name: &str, found: &Credentials) -> Result<(), UserError> {
+    if found.uid == 0 {
+        return Err(UserError::HiddenRoot(name.to_owned()));
+    }
+    let own = match credentials(name) {
+        Ok(Some(own)) => own,
+        Ok(None) | Err(UserError::Unknown(_)) => return Ok(()),
+        Err(error) => return Err(error),
+    };
+    let uid = Some(found.uid).filter(|uid| *uid != own.uid);
+    let user = uid.map(|uid| User::from_uid(Uid::from_raw(uid)).map(|it| Some(it?.name)));
+    let gids = found.groups.iter().filter(|gid| !own.groups.contains(gid));
+    let groups = gids.map(|gid| Group::from_gid(Gid::from_raw(*gid)).map(|it| Some(it?.name)));
+    let user_name = name.to_owned();
+    match user.into_iter().chain(groups).find_map(Result::transpose) {
+        None => Ok(()),
+        Some(Ok(other)) => Err(UserError::ForeignId {
+            user: user_name,
+            other,
+            uid: found.uid,
+            gid: found.gid,
+        }),
+        Some(Err(reason)) => Err(UserError::Lookup {
+            user: user_name,
+            reason,
+        }),
+    }
 }
 
 /// Returns whether a file belongs to a user, or to that of this process if there is none.
@@ -82,6 +142,23 @@ mod tests {
     fn the_own_user_needs_no_switch() {
         let own = User::from_uid(Uid::effective()).unwrap().unwrap();
         assert_eq!(credentials(&own.name).unwrap(), None);
+    }
+
+    #[test]
+    fn an_image_turns_no_name_into_root_or_into_another_account() {
+        let check = |name, uid, gid| {
+            let groups = vec![gid];
+            check_ids(name, &Credentials { uid, gid, groups })
+        };
+        assert!(matches!(check("app", 0, 0), Err(UserError::HiddenRoot(_))));
+        check("no-such-user", 1, 1).unwrap();
+        if Uid::effective().is_root() {
+            check("nobody", 47_110, 47_110).unwrap();
+            for (uid, gid) in [(1, 47_110), (47_110, 1)] {
+                let refused = check("nobody", uid, gid);
+                assert!(matches!(refused, Err(UserError::ForeignId { .. })));
+            }
+        }
     }
 
     #[test]

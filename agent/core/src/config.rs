@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use messages::v1;
+use model::abilities::Ability;
 use model::resources::Resources;
 use runtime_core::Pid;
 
@@ -131,6 +132,8 @@ pub struct Config {
     pub mem_limits: bool,
     /// The isolators that `--isolation` selects.
     pub isolators: BTreeSet<&'static str>,
+    /// The kinds of containers that the agent can't run. It tells its master.
+    pub missing_abilities: Vec<Ability>,
     /// `--registration_backoff_factor`.
     pub registration_backoff_factor: Duration,
     /// The time for a login. `None` without `--credential`.

@@ -1,10 +1,12 @@
 //! The program that runs an executor's work in a Docker container.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use messages::{json, v1};
 use model::docker_variables::{EXECUTOR, REGISTRY_CONFIG, SETTINGS};
 use model::ids::ContainerId;
+use model::image_rules::ImageRules;
 use runtime_core::units::DurationText;
 
 use crate::config::Config;
@@ -54,11 +56,16 @@ pub(crate) fn command(
         return None;
     }
     let program = config.launcher_dir.join(PROGRAM).display().to_string();
+    let (rules, usual) = (
+        ImageRules::of(executor.labels.as_ref()),
+        Path::new(&config.sandbox_directory),
+    );
+    let sandbox = rules.sandbox(usual, executor.container.as_ref());
     let mut arguments = vec![
         PROGRAM.to_owned(),
         format!("--container=mesos-{container}"),
         format!("--docker_socket={}", docker.socket.display()),
-        format!("--mapped_directory={}", config.sandbox_directory),
+        format!("--mapped_directory={}", sandbox.display()),
         format!("--work_dir={}", config.work_dir.display()),
         format!("--cgroups_enable_cfs={}", docker.limits_cpus),
         format!(

@@ -52,6 +52,7 @@ fn capabilities(config: &Config) -> Vec<Capability> {
         .map(|one| Capability {
             r#type: Some(one as i32),
         })
+        .chain(config.missing_abilities.iter().map(|it| it.missing()))
         .collect()
 }
 

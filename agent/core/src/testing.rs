@@ -67,6 +67,7 @@ pub(crate) fn config() -> Config {
         executor_reregistration_timeout: Duration::from_secs(2),
         reconfiguration_policy: ReconfigurationPolicy::Additive,
         container_settings: Vec::new(),
+        missing_abilities: Vec::new(),
         boot_id: Some("first boot".into()),
         docker: None,
         recovery_timeout: Duration::from_secs(900),

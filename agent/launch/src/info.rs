@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 pub struct LaunchInfo {
     /// The sandbox, which becomes the working directory.
     pub directory: PathBuf,
-    /// Folder in which the command starts, absolute or in the sandbox. Entered as the task's user, who can replace it
-    /// by a link.
+    /// Folder in which the command starts, absolute or in the sandbox. Without `root`, it is entered as the task's user,
+    /// who can replace it by a link.
     pub folder: PathBuf,
     /// The user to switch to. `None` keeps the agent's.
     pub user: Option<Credentials>,
@@ -128,6 +128,10 @@ pub struct Root {
     /// Whether the container that is joined has an image, too. The helper then stays among the agent's mounts, since
     /// the other container doesn't see the layers.
     pub is_in_other_image: bool,
+    /// The user with whose rights missing mount points and the working directory are created inside volumes. `None`
+    /// from an older agent, which expects that nothing is created there.
+    #[serde(default)]
+    pub creator: Option<Credentials>,
 }
 
 /// The files of an image, which one container can change. No path may contain a symbolic link.
@@ -155,6 +159,9 @@ pub struct Volume {
     pub target: PathBuf,
     /// Whether the container can't write to it.
     pub read_only: bool,
+    /// Whether it first gets the image's files at `target`, if it is an empty folder of the sandbox.
+    #[serde(default)]
+    pub is_filled: bool,
 }
 
 impl Volume {
@@ -198,6 +205,7 @@ impl Volume {
             source,
             target,
             read_only: false,
+            is_filled: false,
         }
     }
 }

@@ -114,7 +114,10 @@ fn confine(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError>
     mounts::mount_all(system, info)?;
     // The folder above the sandbox may be closed to the task's user, so enter the sandbox first.
     let entered = match (&info.root, info.joins) {
-        (Some(root), _) => system.chdir(&root.sandbox),
+        (Some(root), _) => {
+            root::enter_folder(system, &root.sandbox.join(&info.folder))?;
+            return drop_privileges(system, info);
+        }
         (None, None) => system.chdir(&info.directory),
         // It is in the parent's sandbox, whose user can put links on the way.
         (None, Some(_)) => system.chdir_without_links(&info.directory),

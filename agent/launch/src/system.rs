@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 pub(crate) mod fake;
+mod fill;
 mod join;
 mod read_only;
 mod root;
@@ -86,6 +87,16 @@ pub(crate) trait System {
         path: &Path,
         missing: Missing,
     ) -> io::Result<Self::Place>;
+    /// Does the same with the rights of a user, who also owns what is created.
+    fn create_in_root(
+        &mut self,
+        root: &Self::Place,
+        path: &Path,
+        missing: Missing,
+        user: &Credentials,
+    ) -> io::Result<Self::Place>;
+    /// Copies the content of an image's folder into a volume, unless that has files already.
+    fn fill(&mut self, image: &Self::Place, volume: &Self::Place) -> io::Result<()>;
     fn symlink(&mut self, folder: &Self::Place, name: &str, content: &str) -> io::Result<()>;
     fn is_folder(&mut self, place: &Self::Place) -> io::Result<bool>;
     fn copy_owner_and_mode(&mut self, from: &Self::Place, to: &Self::Place) -> io::Result<()>;
@@ -117,6 +128,7 @@ pub(crate) trait System {
 
     fn chdir(&mut self, path: &Path) -> io::Result<()>;
     fn chdir_without_links(&mut self, path: &Path) -> io::Result<()>;
+    fn chdir_to(&mut self, folder: &Self::Place) -> io::Result<()>;
 
     /// Removes all but these capabilities from those that a program can ever get.
     fn limit_bounding_capabilities(&mut self, bounding: u64) -> io::Result<()>;
@@ -147,6 +159,19 @@ impl Place {
     fn path(&self) -> PathBuf {
         format!("fd/{}", self.0.as_raw_fd()).into()
     }
+}
+
+/// Opens a place with the rights on files that a user has.
+fn open_as(uid: u32, gid: u32, open: impl FnOnce() -> io::Result<OwnedFd>) -> io::Result<Place> {
+    let groups = getgroups()?;
+    setgroups(&[])?;
+    let own_gid = setfsgid(Gid::from_raw(gid));
+    let own_uid = setfsuid(Uid::from_raw(uid));
+    let opened = open();
+    setfsuid(own_uid);
+    setfsgid(own_gid);
+    setgroups(&groups)?;
+    opened.map(Place)
 }
 
 impl System for Linux {
@@ -246,15 +271,10 @@ impl System for Linux {
         missing: Missing,
     ) -> io::Result<Place> {
         let sandbox = open_folder_without_links(CWD, sandbox)?;
-        let (owner, groups) = (fstat(&sandbox)?, getgroups()?);
-        setgroups(&[])?;
-        let gid = setfsgid(Gid::from_raw(owner.st_gid));
-        let uid = setfsuid(Uid::from_raw(owner.st_uid));
-        let opened = path_walk::open(sandbox.as_fd(), path, missing);
-        setfsuid(uid);
-        setfsgid(gid);
-        setgroups(&groups)?;
-        opened.map(Place)
+        let owner = fstat(&sandbox)?;
+        open_as(owner.st_uid, owner.st_gid, || {
+            path_walk::open(sandbox.as_fd(), path, missing)
+        })
     }
 
     fn open_folder(&mut self, path: &Path) -> io::Result<Place> {
@@ -263,6 +283,22 @@ impl System for Linux {
 
     fn open_in_root(&mut self, root: &Place, path: &Path, missing: Missing) -> io::Result<Place> {
         path_walk::open_in_root(root.0.as_fd(), path, missing).map(Place)
+    }
+
+    fn create_in_root(
+        &mut self,
+        root: &Place,
+        path: &Path,
+        missing: Missing,
+        user: &Credentials,
+    ) -> io::Result<Place> {
+        open_as(user.uid, user.gid, || {
+            path_walk::open_in_root(root.0.as_fd(), path, missing)
+        })
+    }
+
+    fn fill(&mut self, image: &Place, volume: &Place) -> io::Result<()> {
+        fill::fill(image, volume)
     }
 
     fn symlink(&mut self, folder: &Place, name: &str, content: &str) -> io::Result<()> {
@@ -335,6 +371,10 @@ impl System for Linux {
     fn chdir_without_links(&mut self, path: &Path) -> io::Result<()> {
         let folder = open_folder_without_links(CWD, path)?;
         Ok(rustix::process::fchdir(folder)?)
+    }
+
+    fn chdir_to(&mut self, folder: &Place) -> io::Result<()> {
+        Ok(rustix::process::fchdir(&folder.0)?)
     }
 
     fn limit_bounding_capabilities(&mut self, bounding: u64) -> io::Result<()> {

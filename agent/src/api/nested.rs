@@ -305,6 +305,7 @@ fn config(launch: NestedLaunch) -> ContainerConfig {
         container_info: launch.container_info,
         directory: Default::default(),
         latest_link: None,
+        rules: Default::default(),
         environment: Vec::new(),
         resources: ContainerResources::default(),
     }

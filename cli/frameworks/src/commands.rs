@@ -9,6 +9,7 @@ use daemon::flags::{Flag, Flags, Program, Secret};
 use messages::v1::container_info::{self, DockerInfo, MesosInfo};
 use messages::v1::environment::Variable;
 use messages::v1::{ContainerInfo, Environment, Image, Label, TaskInfo, TaskState, image};
+use model::image_rules::ImageRules;
 use model::sandbox::SHARE_EXECUTOR_LABEL;
 use model::task_state::TaskStateExt as _;
 use serde::{Deserialize, Serialize};
@@ -47,6 +48,9 @@ pub struct Commands {
     /// The Docker image in which the commands run.
     #[serde(skip)]
     image: Option<String>,
+    /// The words that replace the image's command, as with `docker run`. `None` for shell commands.
+    #[serde(skip)]
+    arguments: Option<Vec<String>>,
     /// The commands' variables. They may be secret, so they are not stored.
     #[serde(skip)]
     env: BTreeMap<String, String>,
@@ -228,9 +232,16 @@ impl Plan for Commands {
     const IS_BATCH: bool = true;
 
     fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
+        self.image = flags.get("image")?;
         let commands = match (flags.get::<Option<PathBuf>>("commands")?, flags.rest()) {
             (Some(path), []) => shell::read(&path)
                 .map_err(|error| format!("Can't read '{}': {error}", path.display()))?,
+            (None, words)
+                if self.image.is_some() && (words.is_empty() || flags.is_rest_verbatim()) =>
+            {
+                self.arguments = Some(words.to_vec());
+                vec![self.command_of(words, flags)]
+            }
             (None, words) if !words.is_empty() => vec![self.command_of(words, flags)],
             _ => return Err("Give either a command, or a file of --commands".into()),
         };
@@ -240,7 +251,6 @@ impl Plan for Commands {
         if self.at_most == Some(0) {
             return Err("--at_most=0 would run nothing: give 1 or more, or leave it out".into());
         }
-        self.image = flags.get("image")?;
         let env: Option<String> = flags.get("env")?;
         self.env = env
             .as_deref()
@@ -283,7 +293,13 @@ impl Plan for Commands {
                 variables: self.env.iter().map(variable).collect(),
             });
         }
-        task.container = self.image.as_deref().map(container);
+        if let Some(image) = &self.image {
+            task.container = Some(container(image));
+            ImageRules::Docker.mark(task);
+        }
+        if let Some((command, words)) = task.command.as_mut().zip(self.arguments.clone()) {
+            (command.shell, command.value, command.arguments) = (Some(false), None, words);
+        }
         if self.shares_executors {
             task.labels.get_or_insert_default().labels.push(Label {
                 key: SHARE_EXECUTOR_LABEL.to_owned(),
@@ -384,8 +400,9 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::text(
         "image",
-        "Image in which to run the commands, with Docker if the agent has it. It needs a\n\
-         shell.",
+        "Image in which to run the commands, with Docker if the agent has it. As with\n\
+         docker run, the words after -- replace the image's command. A shell command\n\
+         needs /bin/sh in the image.",
     ),
     Flag::text(
         "env",

@@ -12,6 +12,7 @@ use engine::VariableError;
 use engine::settings::ExecutorSettings;
 use messages::v1::environment::Variable;
 use messages::v1::{CommandInfo, Environment, ExecutorInfo, Parameter, TaskId, TaskInfo};
+use model::image_rules::ImageRules;
 use thiserror::Error;
 use tracing::warn;
 
@@ -117,6 +118,7 @@ pub(super) enum PullPolicy {
 pub(super) struct Description {
     pub(super) image: String,
     pub(super) pull: PullPolicy,
+    pub(super) rules: ImageRules,
     /// Long options without their dashes, and their values. Later ones take precedence.
     pub(super) options: Vec<(String, String)>,
     /// Folders that the option `volume` can't express.
@@ -144,6 +146,7 @@ impl Description {
         let parameters: Vec<_> = docker.parameters.iter().map(long_option).collect();
         let mut this = Self {
             image: docker.image.clone(),
+            rules: ImageRules::of(task.labels.as_ref()),
             variables: ContainerVariables::of_task(task, setting)?,
             ..Self::default()
         };
@@ -189,6 +192,17 @@ impl Description {
 
     /// A shell command replaces the image's entry point. Other arguments are passed to it.
     fn add_command(&mut self, command: &CommandInfo) -> Result<(), DescriptionError> {
+        // Apache Mesos leaves the user to the image.
+        match command
+            .user
+            .as_deref()
+            .filter(|_| self.rules == ImageRules::Docker)
+        {
+            // An image need not have an /etc/passwd.
+            Some("root") => self.add("user", 0),
+            Some(user) => self.add("user", user),
+            None => {}
+        }
         self.arguments = if command.shell() {
             let text = command.value.clone();
             self.add("entrypoint", "/bin/sh");

@@ -7,6 +7,7 @@ mod check;
 mod client;
 mod credentials;
 mod description;
+mod fill;
 mod pull;
 mod request;
 mod status;
@@ -27,6 +28,7 @@ use engine::query_parameters::{
 use engine::{Docker, Error, REQUEST_TIMEOUT, explain, is_missing};
 use futures_util::StreamExt as _;
 use messages::v1::TaskInfo;
+use model::image_rules::ImageRules;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -170,6 +172,9 @@ impl Shared {
 
         pull::provide(&engine, &described, options, &agent).await?;
         create_folders(&described)?;
+        if described.rules == ImageRules::Docker {
+            fill::fill(&engine, task, &described.image, &options.setting).await?;
+        }
         let explained = |error: Error| explain(&error);
         match Client::find(&agent, &options.socket) {
             Some(client) => client.create(name, &described, &options.variables).await?,

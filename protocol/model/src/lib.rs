@@ -3,6 +3,7 @@
 // Clients still use fields that the protocol has deprecated.
 #![allow(deprecated)]
 
+pub mod abilities;
 pub mod acls;
 pub mod attributes;
 pub mod capabilities;
@@ -10,6 +11,7 @@ pub mod docker_variables;
 pub mod endpoint;
 pub mod executor_words;
 pub mod ids;
+pub mod image_rules;
 pub mod offer_constraints;
 pub mod operation;
 pub mod resources;

@@ -12,6 +12,7 @@ use crate::written;
 pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
     let mut new = new.clone();
     new.task.keep_service_ports(&old.task);
+    new.keep_image_rules(old);
     if let (Kind::Service(new), Some(before)) = (&mut new.kind, old.service()) {
         // Earlier releases have stored other values for these two, which users can't set or notice.
         for (check, before) in new.health_checks.iter_mut().zip(&before.health_checks) {

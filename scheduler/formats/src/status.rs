@@ -354,6 +354,7 @@ fn waiting_summary(workload: &Workload, waiting: &Waiting, now: Timestamp) -> Op
     };
     let wanted = match shortage {
         Shortage::Constraint => "an agent that satisfies the constraints",
+        Shortage::Ability(ability) => &format!("an agent with {}", ability.description()),
         Shortage::Cpus => "CPUs",
         Shortage::Mem => "memory",
         Shortage::Disk => "disk space",

@@ -237,6 +237,10 @@ impl Options {
             key: "scheduler".to_owned(),
             value: Some(PROGRAM.name.to_owned()),
         };
+        let abilities = Label {
+            key: model::abilities::LABEL.to_owned(),
+            value: Some("true".to_owned()),
+        };
         let framework_info = FrameworkInfo {
             id: id.map(|value| FrameworkId { value }),
             name: self.name.clone(),
@@ -253,7 +257,7 @@ impl Options {
                 })
                 .to_vec(),
             labels: Some(Labels {
-                labels: vec![label],
+                labels: vec![label, abilities],
             }),
             ..FrameworkInfo::default()
         };

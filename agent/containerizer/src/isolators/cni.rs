@@ -7,6 +7,7 @@
 mod attachments;
 mod config;
 mod conntrack;
+mod default_bridge;
 mod files;
 mod namespace;
 mod netlink;
@@ -41,6 +42,7 @@ use config::Network;
 use plugin::Plugins;
 use result::Addressing;
 
+pub(super) use default_bridge::missing_programs;
 pub use files::NetworkDns;
 
 pub(super) const NAME: &str = "network/cni";
@@ -78,6 +80,8 @@ pub(super) struct Cni(Arc<Shared>);
 struct Shared {
     options: NetworkOptions,
     root: PathBuf,
+    /// The folder with the configuration of the default bridge, if the agent has one.
+    default_dir: Option<PathBuf>,
     plugins: Plugins,
     /// The containers that have a folder, but for those of earlier agents that still run.
     phases: Mutex<BTreeMap<ContainerId, Phase>>,
@@ -101,6 +105,10 @@ impl Cni {
         let networks = &options.networks;
         Self(Arc::new(Shared {
             root: options.work_dir.join(ROOT),
+            default_dir: options
+                .isolation
+                .serves_images
+                .then(|| options.work_dir.join(default_bridge::FOLDER)),
             plugins: Plugins::new(networks.plugin_timeout),
             options: networks.clone(),
             phases: Mutex::default(),
@@ -204,7 +212,10 @@ impl Isolator for Cni {
         if let Some(folder) = &self.0.options.config_dir {
             config::log_all(folder, &self.0.options.plugin_dirs);
         }
-        Ok(())
+        match self.0.default_dir(default_bridge::NAME) {
+            Some(folder) => default_bridge::configure(folder, &self.0.options.plugin_dirs),
+            None => Ok(()),
+        }
     }
 
     fn prepare<'a>(&'a self, new: NewContainer<'a>) -> IsolatorFuture<'a, Additions> {
@@ -282,13 +293,20 @@ impl Shared {
         }
     }
 
+    /// Returns the folder with the agent's own configuration of a network, unless the operator has one.
+    fn default_dir(&self, name: &str) -> Option<&PathBuf> {
+        let mut given = self.options.config_dir.iter();
+        let own = self.default_dir.as_ref();
+        own.filter(|_| name == default_bridge::NAME && !given.any(|it| config::has(it, name)))
+    }
+
     /// Reads the configurations of the requested networks, or tells why a container can't join them.
     fn find(&self, requests: &[NetworkInfo]) -> Result<Vec<Network>, IsolatorError> {
         let mut names = BTreeSet::new();
         let find = |request: &NetworkInfo| {
             let name = request.name();
             let refuse = |reason: &str| not_joined(name, reason);
-            let Some(folder) = &self.options.config_dir else {
+            let Some(folder) = self.default_dir(name).or(self.options.config_dir.as_ref()) else {
                 return Err(refuse(
                     "this agent has no named networks; start it with --network_cni_config_dir",
                 ));

@@ -6,9 +6,11 @@ use std::path::{Path, PathBuf};
 
 use launch::Volume;
 use messages::v1::{self, mount_propagation};
+use model::image_rules::ImageRules;
 
 use super::IsolatorOptions;
 use super::volumes::{self, Origin};
+use crate::containerizer::ContainerConfig;
 use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 
 /// Mode of host paths that the agent creates.
@@ -27,10 +29,13 @@ impl HostPaths {
         }
     }
 
-    fn create(&self, path: &Path) -> Result<(), String> {
+    fn create(&self, path: &Path, config: &ContainerConfig) -> Result<(), String> {
+        // Docker creates every missing path. A task of root could do that itself.
+        let is_root = matches!(config.user.as_deref(), None | Some("root"));
+        let creates_all = is_root && config.rules == ImageRules::Docker && config.image().is_some();
         let is_allowed = |folder| path.strip_prefix(folder).is_ok_and(volumes::stays_inside);
         let shown = path.display();
-        if !self.creates_in.iter().any(is_allowed) {
+        if !creates_all && !self.creates_in.iter().any(is_allowed) {
             return Err(format!(
                 "there is no such path as host_path '{shown}' on this agent; create it, or let the agent do \
                  so with --host_path_volume_force_creation"
@@ -73,7 +78,7 @@ impl Isolator for HostPaths {
                 return Err("mount_propagation BIDIRECTIONAL is not supported".to_owned());
             }
             if !path.exists() {
-                self.create(path)?;
+                self.create(path, new.config)?;
             }
             let target = PathBuf::from(&volume.container_path);
             Ok(Some(Volume::of_host(path.to_owned(), target)))

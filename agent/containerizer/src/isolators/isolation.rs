@@ -15,6 +15,8 @@ pub struct Isolation {
     names: BTreeSet<&'static str>,
     /// The part of `names` that was only selected by another name, such as `cgroups/all`.
     implied: BTreeSet<&'static str>,
+    /// Whether the agent provides images, which bring some isolators and a bridge with them.
+    pub(crate) serves_images: bool,
     /// Former names that were used, with their replacements.
     pub deprecated: Vec<(&'static str, &'static str)>,
 }
@@ -88,6 +90,7 @@ impl FromStr for Isolation {
         Ok(Self {
             implied: &implied - &names,
             names: &names | &implied,
+            serves_images: false,
             deprecated,
         })
     }

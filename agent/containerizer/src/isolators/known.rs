@@ -22,6 +22,8 @@ pub(super) struct Known {
     pub(super) is_optional: bool,
     /// Whether it is used without being named.
     pub(super) is_always_on: bool,
+    /// Whether an agent with images uses it without being named, for containers with an image or Docker's rules.
+    pub(super) comes_with_images: bool,
     pub(super) request: Option<Request>,
 }
 
@@ -59,6 +61,7 @@ impl Known {
             needs_root: false,
             is_optional: false,
             is_always_on: false,
+            comes_with_images: false,
             request: None,
         }
     }
@@ -75,6 +78,11 @@ impl Known {
 
     const fn always_on(mut self) -> Self {
         self.is_always_on = true;
+        self
+    }
+
+    const fn with_images(mut self) -> Self {
+        self.comes_with_images = true;
         self
     }
 
@@ -170,6 +178,7 @@ pub(super) const KNOWN: &[Known] = &[
     alone("volume/sandbox_path", |options| {
         Box::new(sandbox_path::SandboxPaths::new(options))
     })
+    .with_images()
     .provides(
         "volumes with a sandbox_path or a relative host_path",
         |info| origins(info).any(|origin| matches!(origin, Origin::Sandbox(..))),
@@ -178,11 +187,13 @@ pub(super) const KNOWN: &[Known] = &[
         Box::new(host_path::HostPaths::new(options))
     })
     .for_root()
+    .with_images()
     .provides("volumes with a host_path", |info| {
         origins(info).any(|origin| matches!(origin, Origin::Host(_)))
     }),
     alone("volume/secret", |_| Box::new(secret::Secrets))
         .for_root()
+        .with_images()
         .provides("volumes with a secret", |info| {
             origins(info).any(|origin| matches!(origin, Origin::Secret(_)))
         }),
@@ -217,9 +228,11 @@ pub(super) const KNOWN: &[Known] = &[
     alone("linux/nnp", |_| Box::new(capabilities::NoNewPrivileges)),
     // The stage that provisions images does the work of these two.
     Known::new("docker/runtime", Support::Needless),
-    Known::new("volume/image", Support::Needless).provides("a volume with an image", |info| {
-        origins(info).any(|origin| matches!(origin, Origin::Image))
-    }),
+    Known::new("volume/image", Support::Needless)
+        .with_images()
+        .provides("a volume with an image", |info| {
+            origins(info).any(|origin| matches!(origin, Origin::Image))
+        }),
     lacking("appc/runtime", "tasks with an appc image fail"),
     alone(docker_volume::NAME, |options| {
         Box::new(docker_volume::DockerVolumes::new(options))

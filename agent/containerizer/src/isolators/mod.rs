@@ -1,5 +1,6 @@
 //! The isolators. Each is one file, and has a row in `known.rs`.
 
+mod abilities;
 mod block_io;
 mod capabilities;
 mod cni;
@@ -81,7 +82,10 @@ impl Isolators {
             isolation.remove_unavailable(|controller| cgroups.uses(controller));
         }
         let mut used = Vec::new();
-        let is_on = |known: &&Known| known.is_always_on || isolation.contains(known.name);
+        let is_on = |known: &&Known| {
+            let is_for_images = known.comes_with_images && isolation.serves_images;
+            known.is_always_on || is_for_images || isolation.contains(known.name)
+        };
         for known in KNOWN.iter().filter(is_on) {
             if known.needs_root && !geteuid().is_root() {
                 return Err(IsolatorsError::NotRoot(known.name));
@@ -121,6 +125,8 @@ impl Isolators {
     /// being so.
     pub(crate) fn check(&self, config: &ContainerConfig) -> Result<(), IsolatorError> {
         let info = config.container_info.as_ref();
+        let has_images =
+            self.isolation.serves_images && (config.image().is_some() || !config.rules.is_apache());
         for known in KNOWN {
             let Some(request) = known.request.filter(|it| info.is_some_and(it.is_made)) else {
                 continue;
@@ -129,7 +135,7 @@ impl Isolators {
             if matches!(known.support, Support::Lacking(_)) {
                 return Err(IsolatorError::Lacking { isolator, field });
             }
-            if !self.isolation.contains(isolator) {
+            if !(self.isolation.contains(isolator) || (has_images && known.comes_with_images)) {
                 return Err(IsolatorError::NotInUse { isolator, field });
             }
         }

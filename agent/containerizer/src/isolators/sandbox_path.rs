@@ -9,12 +9,14 @@ use std::path::{Path, PathBuf};
 use launch::{Credentials, Volume};
 use messages::v1::volume::Mode;
 use messages::v1::volume::source::sandbox_path::Type;
+use model::image_rules::ImageRules;
 use rustix::process::geteuid;
 
 use super::volume_links::create_folders;
 use super::volumes::{self, Origin};
 use super::{IsolatorOptions, persistent_volumes};
 use crate::container::{Container, Kind};
+use crate::containerizer::ContainerConfig;
 use crate::isolator::{Additions, Isolator, IsolatorFuture, NewContainer};
 use crate::sandbox::folder_path;
 
@@ -53,6 +55,15 @@ fn sandbox<'a>(new: NewContainer<'a>, kind: Type, target: &Path) -> Result<&'a P
             .ok_or("a sandbox_path of type PARENT needs a nested container"),
         Type::Unknown => Err("sandbox_path.type must be SELF or PARENT"),
     }
+}
+
+/// Returns whether a path in the sandbox is the folder of a writable persistent volume.
+fn is_persistent(config: &ContainerConfig, path: &Path) -> bool {
+    let mut places = config
+        .resources
+        .volumes()
+        .filter_map(|it| it.disk()?.volume.as_ref());
+    places.any(|it| it.mode() == Mode::Rw && path == Path::new(&it.container_path))
 }
 
 /// Lets the user of an image write to a volume of its parent, which belongs to root.
@@ -112,12 +123,11 @@ impl Isolator for SandboxPaths {
                 return Ok(Some(mount));
             }
             let like_target = self.like_target && kind == Type::Self_;
-            Ok(Some(Volume::of_sandbox(
-                sandbox,
-                path.to_owned(),
-                like_target,
-                target,
-            )))
+            let mut mount = Volume::of_sandbox(sandbox, path.to_owned(), like_target, target);
+            mount.is_filled = new.config.rules == ImageRules::Docker
+                && volume.mode() == Mode::Rw
+                && is_persistent(new.config, path);
+            Ok(Some(mount))
         });
         Box::pin(async { mounts })
     }

@@ -59,7 +59,7 @@ pub(crate) fn take_links(
 
 impl VolumeLink {
     fn of(volume: &Volume, isolators: &Isolators, parent: &Container) -> Option<Self> {
-        let mounts = |isolator| isolators.get(isolator).is_some() && geteuid().is_root();
+        let mounts = |isolator| isolators.isolation.contains(isolator) && geteuid().is_root();
         let target: PathBuf = Path::new(&volume.container_path).components().collect();
         let mut is_mode_kept = volume.mode() != Mode::Ro;
         let source = match Origin::of(volume)? {

@@ -27,7 +27,7 @@ use crate::process::Process;
 use crate::records::Confinement;
 use crate::sandbox::{self, Output};
 use crate::session::SessionFiles;
-use crate::{command, fetch, isolators, user};
+use crate::{command, fetch, isolators};
 
 /// A step of a launch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,7 @@ enum Stage {
     ProvisionImages,
     /// Collects what the isolators add: mounts, devices, variables, namespaces and restrictions.
     Prepare,
-    /// Adds the files of the host that a container needs in its image.
+    /// Adds the files of the host that a container needs in its image, and the namespaces of Docker's rules.
     ArrangeRoot,
     /// Starts the launch helper, which enters new cgroups and namespaces and then pauses.
     CreateNamespaces,
@@ -190,10 +190,7 @@ impl Pipeline {
             Stage::ProvisionSession => self.provision_session(),
             Stage::ProvisionImages => self.provision_images().await,
             Stage::Prepare => self.prepare().await,
-            Stage::ArrangeRoot => {
-                self.arrange_root();
-                Ok(())
-            }
+            Stage::ArrangeRoot => self.arrange_root(),
             Stage::CreateNamespaces => self.start_helper().await,
             Stage::JoinNamespaces => self.join_namespaces().await,
             Stage::Isolate => self.isolate().await,
@@ -230,8 +227,7 @@ impl Pipeline {
     }
 
     fn check_command(&mut self) -> Result<(), LaunchError> {
-        let owner = self.config.user.as_deref().map(user::credentials);
-        self.owner = owner.transpose()?.flatten();
+        self.owner = self.find_owner()?;
         if let Some(module) = &self.shared.logrotate {
             let own = module.overridden_by(&self.config.command);
             self.log_rotation = own.map_err(|error| LaunchError::Start(error.to_string()))?;

@@ -2,31 +2,40 @@
 
 use images::Config;
 use messages::v1::CommandInfo;
+use model::image_rules::ImageRules;
 
 use super::ImageError;
 
-/// Completes a command that has neither a shell nor a value, as the isolator `docker/runtime` of Apache Mesos does.
-/// The program is the image's entry point, or else the first word of its command. The command's own arguments replace
-/// the rest of the image's.
-pub(crate) fn complete(command: &mut CommandInfo, image: &Config) -> Result<(), ImageError> {
+/// Completes a command that has neither a shell nor a value. The command's arguments replace the image's command, and
+/// follow its entry point. Without an entry point, Apache Mesos keeps the first word of the image's command.
+pub(crate) fn complete(
+    command: &mut CommandInfo,
+    image: &Config,
+    rules: ImageRules,
+) -> Result<(), ImageError> {
     if command.shell() || !command.value().is_empty() {
         return Ok(());
     }
-    let (fixed, default) = match image.entrypoint.is_empty() {
-        true => image.cmd.split_at(image.cmd.len().min(1)),
-        false => (image.entrypoint.as_slice(), image.cmd.as_slice()),
-    };
-    let Some(program) = fixed.first() else {
-        let text = "there is nothing to run: the command has no value, and the image has neither an entry point \
-                    nor a command";
-        return Err(ImageError::Invalid(text.to_owned()));
+    // `ENTRYPOINT [""]` removes the entry point of the base image.
+    let has_entrypoint = !image.entrypoint.is_empty() && image.entrypoint != [""];
+    let (fixed, default) = match rules {
+        _ if has_entrypoint => (image.entrypoint.as_slice(), image.cmd.as_slice()),
+        ImageRules::Apache => image.cmd.split_at(image.cmd.len().min(1)),
+        ImageRules::Docker => image.cmd.split_at(0),
     };
     let rest = match command.arguments.is_empty() {
         true => default,
         false => &command.arguments,
     };
-    command.arguments = [fixed, rest].concat();
-    command.value = Some(program.clone());
+    let words = [fixed, rest].concat();
+    // With Apache's rules, arguments alone are no command.
+    let program = if rules.is_apache() { fixed } else { &words };
+    let Some(program) = program.first().cloned() else {
+        let text = "there is nothing to run: the command has no value, and the image has neither an entry point \
+                    nor a command";
+        return Err(ImageError::Invalid(text.to_owned()));
+    };
+    (command.value, command.arguments) = (Some(program), words);
     Ok(())
 }
 
@@ -60,7 +69,7 @@ mod tests {
             cmd,
             ..Config::default()
         };
-        complete(&mut command, &image).ok()?;
+        complete(&mut command, &image, ImageRules::Apache).ok()?;
         Some(format!(
             "{}: {}",
             command.value(),

@@ -86,8 +86,8 @@ impl Accounts {
         let (user, group) = text.split_once(':').unwrap_or((text, ""));
         let missing = |kind: &str, name: &str, file: &str| {
             ImageError::Invalid(format!(
-                "the image names the {kind} '{name}', which is not in its {file}; fix the image's USER, or set \
-                 command.user"
+                "the {kind} '{name}' is not in the image's {file}; fix the image's USER, or give the task another \
+                 user"
             ))
         };
         let number = parse_id(if user.is_empty() { "0" } else { user });

@@ -169,6 +169,7 @@ impl Fixture {
             },
             container_info: None,
             directory: self.sandbox(id),
+            rules: Default::default(),
             latest_link: Some(self.path("runs/latest")),
             environment: Vec::new(),
             user: None,

@@ -7,6 +7,7 @@ use std::path::Path;
 use messages::v1::volume::source::Type as Source;
 use messages::v1::{self, container_info, linux_info, mount_propagation, r_limit_info};
 use model::ids::FrameworkId;
+use model::image_rules::ImageRules;
 
 use super::has_root_image;
 use crate::config::Config;
@@ -24,8 +25,8 @@ pub struct Ignored {
 pub enum Nesting {
     /// The container of an executor, or of a task with a command.
     Outermost {
-        /// Whether its resources include a persistent volume.
-        has_persistent_volume: bool,
+        /// Whether it must not run without its volumes: it has a persistent one, or asks for Docker's rules.
+        needs_volumes: bool,
     },
     /// A task of a group, or another container within that of an executor.
     Nested,
@@ -39,7 +40,8 @@ impl Nesting {
         let resources = tasks.iter().flat_map(|it| &it.resources);
         let mut disks = resources.chain(&executor.resources).flat_map(|it| &it.disk);
         Self::Outermost {
-            has_persistent_volume: disks.any(|it| it.persistence.is_some()),
+            needs_volumes: disks.any(|it| it.persistence.is_some())
+                || ImageRules::of(executor.labels.as_ref()) == ImageRules::Docker,
         }
     }
 }
@@ -183,10 +185,7 @@ fn volumes(
     nesting: Nesting,
     note: &mut impl Note,
 ) {
-    let Nesting::Outermost {
-        has_persistent_volume,
-    } = nesting
-    else {
+    let Nesting::Outermost { needs_volumes } = nesting else {
         return;
     };
     let sources = container.volumes.iter_mut().flat_map(|it| &mut it.source);
@@ -200,7 +199,7 @@ fn volumes(
         );
     }
     // Without its volumes, such a container would write its data to a place that doesn't last. So it is refused.
-    if has_persistent_volume || has_root_image(container) {
+    if needs_volumes || has_root_image(container) {
         return;
     }
     container

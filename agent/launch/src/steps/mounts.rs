@@ -80,23 +80,32 @@ fn mount_volumes<S: System>(
     let step = |Volume { source, target, .. }: &Volume| {
         failed(format!("mount {source} at '{}'", target.display()))
     };
-    // Before the first volume is mounted, or else one inside it would create files on the host.
+    // Before the first volume is mounted, or else one inside it would create files on the host as root.
+    let mut kinds = Vec::new();
     for volume in &info.volumes {
-        create_places(system, &targets, volume).map_err(step(volume))?;
+        kinds.push(create_places(system, &targets, volume).map_err(step(volume))?);
     }
-    for volume in &info.volumes {
+    for (volume, missing) in info.volumes.iter().zip(kinds) {
+        if let Some(image) = info
+            .root
+            .as_ref()
+            .zip(image)
+            .filter(|_| volume.target.is_absolute())
+        {
+            root::open_again(system, image, &volume.target, missing).map_err(step(volume))?;
+        }
         mount_volume(system, &targets, volume).map_err(step(volume))?;
     }
     Ok(())
 }
 
 /// Creates the source and the target of a volume, as far as they are in a sandbox or in the image. The target is a
-/// folder or an empty file, as the source is.
+/// folder or an empty file, as the source is. Returns which of the two.
 fn create_places<S: System>(
     system: &mut S,
     targets: &Targets<'_, S::Place>,
     volume: &Volume,
-) -> io::Result<()> {
+) -> io::Result<Missing> {
     let is_folder = match &volume.source {
         Source::Host(path) => {
             let source = system.open(path)?;
@@ -122,14 +131,14 @@ fn create_places<S: System>(
             is_folder
         }
     };
+    let missing = match is_folder {
+        true => Missing::CreateFolder,
+        false => Missing::CreateFile,
+    };
     if volume.target.is_relative() || targets.image.is_some() {
-        let missing = match is_folder {
-            true => Missing::CreateFolder,
-            false => Missing::CreateFile,
-        };
         targets.open(system, volume, missing)?;
     }
-    Ok(())
+    Ok(missing)
 }
 
 fn mount_volume<S: System>(

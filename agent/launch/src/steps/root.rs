@@ -7,7 +7,7 @@ use std::path::Path;
 use rustix::mount::MountFlags;
 
 use super::{StepError, failed};
-use crate::info::{ImageFiles, LaunchInfo, Root};
+use crate::info::{ImageFiles, LaunchInfo, Root, Source, Volume};
 use crate::path_walk::Missing;
 use crate::system::System;
 
@@ -77,6 +77,13 @@ pub(super) fn create<S: System>(
         system.open_folder(&root.mount_point)
     };
     let top = mount_root().map_err(failed("mount the image"))?;
+    for volume in info.volumes.iter().filter(|it| it.is_filled) {
+        let step = format!(
+            "copy '{}' of the image into its new volume",
+            volume.target.display()
+        );
+        fill(system, &top, volume).map_err(failed(step))?;
+    }
     // A link could lead elsewhere once `proc` is mounted, and `protect_kernel` would miss that mount.
     let proc = system.open_in_sandbox(&root.mount_point, Path::new("proc"), Missing::CreateFolder);
     proc.map_err(failed("use /proc of the image, which must be a folder"))?;
@@ -107,6 +114,36 @@ pub(super) fn create<S: System>(
         )))?;
     }
     Ok(top)
+}
+
+/// Gives an empty volume the files that it will hide, if the image has a folder there.
+fn fill<S: System>(system: &mut S, top: &S::Place, volume: &Volume) -> io::Result<()> {
+    let Source::Sandbox { sandbox, path, .. } = &volume.source else {
+        return Ok(());
+    };
+    match system.open_in_root(top, &volume.target, Missing::Fail) {
+        Ok(hidden) if volume.target.is_absolute() && system.is_folder(&hidden)? => {
+            let own = system.open_in_sandbox(sandbox, path, Missing::Fail)?;
+            system.fill(&hidden, &own)
+        }
+        // The mount reports a target that can't be used.
+        _ => Ok(()),
+    }
+}
+
+/// Opens a path that was created in the image. If a volume hides it by now, creates it in that volume.
+pub(super) fn open_again<S: System>(
+    system: &mut S,
+    (root, top): (&Root, &S::Place),
+    path: &Path,
+    missing: Missing,
+) -> io::Result<S::Place> {
+    match (system.open_in_root(top, path, Missing::Fail), &root.creator) {
+        (Err(error), Some(creator)) if error.kind() == io::ErrorKind::NotFound => {
+            system.create_in_root(top, path, missing, creator)
+        }
+        (opened, _) => opened,
+    }
 }
 
 /// Shows the files of an image at `target`. Its device files can't be opened.
@@ -175,11 +212,27 @@ pub(super) fn enter<S: System>(
 ) -> Result<(), StepError> {
     let mut mount_sandbox = || {
         let source = system.open_folder(&info.directory)?;
-        let target = system.open_in_root(top, &root.sandbox, Missing::Fail)?;
+        let target = open_again(system, (root, top), &root.sandbox, Missing::CreateFolder)?;
         system.bind(&source, &target)
     };
-    let step = format!("mount the sandbox at '{}'", root.sandbox.display());
+    let step = format!(
+        "mount the sandbox at '{}' (--sandbox_directory)",
+        root.sandbox.display()
+    );
     mount_sandbox().map_err(failed(step))?;
+    let created = open_again(system, (root, top), &info.folder, Missing::CreateFolder);
+    created.map_err(failed(format!("create '{}'", info.folder.display())))?;
     let changed = system.change_root(top);
     changed.map_err(failed("make the image the root folder"))
+}
+
+/// Enters the working directory in the new root. As with Docker, it may be closed to the task's user.
+pub(super) fn enter_folder(system: &mut impl System, folder: &Path) -> Result<(), StepError> {
+    let mut enter = || {
+        // The kernel would follow the links in `/proc` out of the image.
+        let top = system.open(Path::new("/"))?;
+        let place = system.open_in_root(&top, folder, Missing::Fail)?;
+        system.chdir_to(&place)
+    };
+    enter().map_err(failed(format!("enter '{}'", folder.display())))
 }

@@ -155,6 +155,13 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
     let mut info = confined();
     info.folder = "/app".into();
     info.volumes = vec![Volume::of_host("/data".into(), "/var/data".into())];
+    info.volumes.push(Volume::of_sandbox(
+        "/box".into(),
+        "db".into(),
+        false,
+        "/db".into(),
+    ));
+    info.volumes[1].is_filled = true;
     info.root = Some(Root {
         files: ImageFiles::Overlay {
             layers: vec!["/low".into(), "/high".into()],
@@ -164,12 +171,14 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         mount_point: "/r".into(),
         sandbox: "/sandbox".into(),
         is_in_other_image: false,
+        creator: None,
     });
     let calls = run(&info, &[]).0;
     let mut rest = calls.iter();
     for step in [
         "stop propagation",
         r#"overlay ["/high", "/low"] /r"#,
+        "fill /r/db /box/db",
         "mount proc /r/proc",
         "bind /dev/null /r/dev/null",
         "read-only /r/proc/sys",
@@ -178,9 +187,8 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         "bind /data /r/var/data",
         "bind /box /r/sandbox",
         "root /r",
-        "chdir /sandbox",
-        "user 7",
         "chdir /app",
+        "user 7",
     ] {
         assert!(rest.any(|call| call == step), "{step}: {calls:#?}");
         assert_eq!(run(&info, &[(step, libc::EPERM)]).0.last().unwrap(), step);

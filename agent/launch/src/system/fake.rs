@@ -121,6 +121,20 @@ impl System for FakeSystem {
         self.open_in_sandbox(root, path.strip_prefix("/").unwrap_or(path), missing)
     }
 
+    fn create_in_root(
+        &mut self,
+        root: &PathBuf,
+        path: &Path,
+        missing: Missing,
+        _: &Credentials,
+    ) -> io::Result<PathBuf> {
+        self.open_in_root(root, path, missing)
+    }
+
+    fn fill(&mut self, image: &PathBuf, volume: &PathBuf) -> io::Result<()> {
+        self.call(format!("fill {} {}", image.display(), volume.display()))
+    }
+
     fn symlink(&mut self, folder: &PathBuf, name: &str, _: &str) -> io::Result<()> {
         self.call(format!("link {}", folder.join(name).display()))
     }
@@ -173,6 +187,10 @@ impl System for FakeSystem {
 
     fn chdir_without_links(&mut self, path: &Path) -> io::Result<()> {
         self.call(format!("chdir without links {}", path.display()))
+    }
+
+    fn chdir_to(&mut self, folder: &PathBuf) -> io::Result<()> {
+        self.chdir(folder)
     }
 
     fn limit_bounding_capabilities(&mut self, bounding: u64) -> io::Result<()> {

@@ -1,6 +1,7 @@
 //! Capabilities of agents.
 
 use messages::v1::{self, agent_info::capability::Type};
+use model::abilities::Ability;
 
 /// A set of agent capabilities.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -26,6 +27,12 @@ impl AgentCapabilities {
             let capability = Type::try_from(number).ok()?;
             self.has(capability).then_some(capability)
         })
+    }
+
+    /// Returns the abilities that the agent says it lacks.
+    pub fn missing_abilities(self) -> impl Iterator<Item = Ability> {
+        let all = Ability::ALL.into_iter();
+        all.filter(move |it| self.0 & bit(*it as i32) != 0)
     }
 
     /// Returns the capabilities for a message.

@@ -72,6 +72,9 @@ impl Master {
         let agent = self.agents.get_mut(&agent_id)?;
         agent.add_offer(&id, &resources);
         let pid = agent.pid().clone();
+        let mut attributes = agent.info().attributes().to_vec();
+        let missing = agent.capabilities().missing_abilities();
+        attributes.extend(model::abilities::attribute(framework.info(), missing));
         let event = v1::Offer {
             id: id.to_proto(),
             framework_id: framework_id.to_proto(),
@@ -80,7 +83,7 @@ impl Master {
             url: Some(url_of(agent)),
             domain: agent.info().domain().cloned(),
             resources: shown,
-            attributes: agent.info().attributes().to_vec(),
+            attributes,
             executor_ids: agent
                 .executors_of(&framework_id)
                 .map(ExecutorId::to_proto)

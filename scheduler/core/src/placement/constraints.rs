@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use regex::Regex;
 
-use crate::spec::{Constraint, Operator};
-use crate::state::Agent;
+use crate::spec::{Constraint, Operator, Task};
+use crate::state::{Agent, Shortage};
 
 /// Compiles a regular expression that must match a whole value. Returns `None` if it is invalid.
 pub(crate) fn whole_match(pattern: &str) -> Option<Regex> {
@@ -15,7 +15,10 @@ pub(crate) fn whole_match(pattern: &str) -> Option<Regex> {
 }
 
 /// Decides which agents may get the next instance.
-pub(crate) struct Constraints<'a>(Vec<Rule<'a>>);
+pub(crate) struct Constraints<'a> {
+    task: &'a Task,
+    rules: Vec<Rule<'a>>,
+}
 
 struct Rule<'a> {
     constraint: &'a Constraint,
@@ -28,7 +31,7 @@ struct Rule<'a> {
 
 impl<'a> Constraints<'a> {
     /// Creates the rules for a workload without instances.
-    pub(crate) fn new(constraints: &'a [Constraint]) -> Self {
+    pub(crate) fn of(task: &'a Task) -> Self {
         let rule = |constraint: &'a Constraint| Rule {
             constraint,
             pattern: match &constraint.operator {
@@ -38,12 +41,13 @@ impl<'a> Constraints<'a> {
             counts: BTreeMap::new(),
             groups: None,
         };
-        Self(constraints.iter().map(rule).collect())
+        let rules = task.constraints.iter().map(rule).collect();
+        Self { task, rules }
     }
 
     /// Records an instance on this agent.
     pub(crate) fn add(&mut self, agent: &Agent) {
-        for rule in &mut self.0 {
+        for rule in &mut self.rules {
             if let Some(value) = agent.field(&rule.constraint.field) {
                 *rule.counts.entry(value.to_owned()).or_default() += 1;
             }
@@ -52,7 +56,7 @@ impl<'a> Constraints<'a> {
 
     /// Returns whether instances are spread over the values of a field.
     pub(crate) fn has_groups(&self) -> bool {
-        self.0.iter().any(Rule::is_group)
+        self.rules.iter().any(Rule::is_group)
     }
 
     /// Limits `GROUP_BY` to the values that these agents have, so that a zone which is down holds up
@@ -64,11 +68,11 @@ impl<'a> Constraints<'a> {
         is_patient: bool,
     ) {
         let is_suitable = |(agent, _): &(&Agent, bool)| {
-            let mut others = self.0.iter().filter(|rule| !rule.is_group());
-            others.all(|rule| rule.allows(agent))
+            let mut others = self.rules.iter().filter(|rule| !rule.is_group());
+            others.all(|rule| rule.allows(agent)) && agent.missing_ability(self.task).is_none()
         };
         let agents = Vec::from_iter(agents.filter(is_suitable));
-        for rule in &mut self.0 {
+        for rule in &mut self.rules {
             let Operator::GroupBy(number) = rule.constraint.operator else {
                 continue;
             };
@@ -86,7 +90,15 @@ impl<'a> Constraints<'a> {
 
     /// Returns whether the agent may get one more instance.
     pub(crate) fn allow(&self, agent: &Agent) -> bool {
-        self.0.iter().all(|rule| rule.allows(agent))
+        self.refusal(agent).is_none()
+    }
+
+    /// Returns why the agent may not get one more instance.
+    pub(crate) fn refusal(&self, agent: &Agent) -> Option<Shortage> {
+        match self.rules.iter().all(|rule| rule.allows(agent)) {
+            true => agent.missing_ability(self.task).map(Shortage::Ability),
+            false => Some(Shortage::Constraint),
+        }
     }
 }
 
@@ -132,11 +144,10 @@ mod tests {
     /// Offers agents in these racks in turn, and returns the racks of those that get an instance.
     /// `-` is an agent without a rack.
     fn placed(operator: Operator, racks: &str) -> String {
-        let list = [Constraint {
-            field: "rack".to_owned(),
-            operator,
-        }];
-        let mut constraints = Constraints::new(&list);
+        let mut task = Task::default();
+        let field = "rack".to_owned();
+        task.constraints.push(Constraint { field, operator });
+        let mut constraints = Constraints::of(&task);
         let mut takes = |rack: &char| {
             let mut agent = Agent::default();
             if *rack != '-' {

@@ -1,5 +1,6 @@
 //! The placement of a task: constraints, spreading, the resources of an offer, and the task as Mesos wants it.
 
+mod abilities;
 mod arguments;
 mod constraints;
 mod container;

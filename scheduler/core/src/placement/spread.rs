@@ -100,7 +100,7 @@ impl<'a> Placing<'a> {
     ) -> Self {
         let service = revision.spec.service();
         let is_per_agent = service.is_some_and(|it| it.count == Count::PerAgent);
-        let mut constraints = Constraints::new(&revision.spec.task.constraints);
+        let mut constraints = Constraints::of(&revision.spec.task);
         let mut loads = BTreeMap::<_, Load>::new();
         for instance in workload.instances.values() {
             let stays = match instance.volumes.is_empty() {
@@ -200,9 +200,10 @@ impl<'a> Placing<'a> {
         launch: &mut impl FnMut(usize) -> Result<(), Shortage>,
     ) -> bool {
         let is_served = self.is_per_agent && self.load(agent).staying > 0;
-        let launched = match self.constraints.allow(agent) && !is_served {
-            true => launch(index),
-            false => Err(Shortage::Constraint),
+        let launched = match self.constraints.refusal(agent) {
+            Some(shortage) => Err(shortage),
+            None if is_served => Err(Shortage::Constraint),
+            None => launch(index),
         };
         if let Err(shortage) = launched {
             self.shortages.insert(index, shortage);

@@ -40,7 +40,7 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
     let check = spec
         .service()
         .and_then(|it| it.health_checks.get(it.agent_check()?));
-    TaskInfo {
+    let mut info = TaskInfo {
         name: parts.name.task_name(),
         resources,
         container: container_info(parts),
@@ -48,7 +48,11 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
         discovery: spec.service().map(|_| parts.discovery(parts.ports())),
         max_completion_time: spec.job().and_then(|job| job.time_limit).map(duration),
         ..parts.basic_info(&spec.task, &parts.instance.task_id, variables)
+    };
+    if let Some(container) = &spec.task.container {
+        container.rules.mark(&mut info);
     }
+    info
 }
 
 /// Returns the port on which the task itself listens.

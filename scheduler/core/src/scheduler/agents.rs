@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 use messages::v1::master::response::get_agents;
+use model::abilities;
 use model::resources::Resource;
 use model::{AgentId, Resources, Role};
 
@@ -54,6 +55,8 @@ pub(super) struct KnownAgent {
     pub(super) presence: Presence,
     /// Its resources, if the master has told them.
     pub(super) resources: Option<Arc<AgentResources>>,
+    /// Time of its latest registration in nanoseconds, if the master has told it.
+    registered: Option<i64>,
 }
 
 /// The relation of an agent to the master.
@@ -98,7 +101,22 @@ impl KnownAgent {
             }),
             presence,
             resources,
+            registered: (listed.reregistered_time.or(listed.registered_time))
+                .map(|it| it.nanoseconds),
         })
+    }
+
+    /// Returns the abilities that the agent lacks. Only its offers tell them.
+    fn missing_abilities(&self) -> Option<&String> {
+        self.agent.attributes.get(abilities::ATTRIBUTE)
+    }
+
+    fn set_missing_abilities(&mut self, missing: Option<&String>) {
+        let attributes = &mut Arc::make_mut(&mut self.agent).attributes;
+        match missing {
+            Some(missing) => attributes.insert(abilities::ATTRIBUTE.to_owned(), missing.clone()),
+            None => attributes.remove(abilities::ATTRIBUTE),
+        };
     }
 
     /// Returns whether its resources are offered.
@@ -200,7 +218,18 @@ impl Scheduler {
         let mut has_changed = agents.is_listed.replace(listed.is_some()) != Some(listed.is_some());
         if let Some(listed) = listed {
             let known = |listed| KnownAgent::new(listed, &self.config.role);
-            let all = listed.iter().filter_map(known);
+            let all = listed.iter().filter_map(known).map(|mut new| {
+                let before = agents.known.get(&new.agent.id);
+                match before.filter(|it| it.missing_abilities().is_some()) {
+                    Some(it) if it.registered.is_none() || it.registered == new.registered => {
+                        new.set_missing_abilities(it.missing_abilities());
+                    }
+                    // It may have restarted with other flags.
+                    Some(_) => self.offers.revive(),
+                    None => {}
+                }
+                new
+            });
             let all = OrdMap::from_iter(all.map(|it| (it.agent.id.clone(), it)));
             has_changed |= agents.known != all;
             agents.known = all;
@@ -249,9 +278,19 @@ impl Scheduler {
                 agent: Arc::clone(agent),
                 presence: Presence::Active,
                 resources: None,
+                registered: None,
             };
             self.agents.known.insert(agent.id.clone(), known);
             self.unplanned.extend(self.agents.per_agent.iter().cloned());
+            return;
+        }
+        let missing = agent.attributes.get(abilities::ATTRIBUTE);
+        if known.is_some_and(|it| it.missing_abilities() != missing)
+            && let Some(known) = self.agents.known.get_mut(&agent.id)
+        {
+            known.set_missing_abilities(missing);
+            let affected = self.agents.per_agent.iter().chain(self.demands.keys());
+            self.unplanned.extend(affected.cloned());
         }
     }
 
@@ -268,7 +307,7 @@ impl Scheduler {
         }
         self.agents.per_agent.insert(workload.name.clone());
         self.agents.is_listed?;
-        let mut constraints = Constraints::new(&target.spec.task.constraints);
+        let mut constraints = Constraints::of(&target.spec.task);
         let (mut chosen, mut unlisted) = (BTreeSet::new(), BTreeMap::new());
         for instance in workload.tasks().filter(|it| it.phase != Phase::Unreachable) {
             let agent = &instance.agent;

@@ -240,6 +240,9 @@ impl Scheduler {
             .filter_map(|version| present?.revisions.get(version));
         let same = candidates.find(|it| spec.has_same_instances(&it.spec));
         let config = same.map_or(edits.version, |it| it.config);
+        if let Some(same) = same {
+            spec.keep_image_rules(&same.spec);
+        }
         Ok(Revision {
             version: edits.version,
             config,

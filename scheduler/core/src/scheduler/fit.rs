@@ -27,15 +27,14 @@ impl Scheduler {
             .iter()
             .any(|it| it.operator == Operator::Unique);
         let needed = if is_unique { wanted.max(1) } else { 1 };
-        let mut constraints = Constraints::new(&task.constraints);
+        let mut constraints = Constraints::of(task);
         let (mut found, mut closest) = (0, None);
         let known = self.agents.known.values();
         for known in known.filter(|it| it.presence != Presence::Deactivated) {
             let (agent, resources) = (&known.agent, known.resources.as_ref());
-            let shortage = match constraints.allow(agent) {
-                true => resources.and_then(|it| shortage(task, &it.total)),
-                false => Some(Shortage::Constraint),
-            };
+            let shortage = constraints
+                .refusal(agent)
+                .or_else(|| shortage(task, &resources?.total));
             closest = closest.max(shortage);
             if shortage.is_none() {
                 constraints.add(agent);
@@ -115,7 +114,7 @@ impl Scheduler {
             && self.drains.contains(&old.agent.id)
             && workload.tasks().count() <= workload.count() as usize;
         is_moving && self.agents.is_listed != Some(false) && {
-            let constraints = Constraints::new(&task.constraints);
+            let constraints = Constraints::of(task);
             let mut others =
                 (self.agents.all_active()).filter(|it| !self.drains.contains(&it.agent.id));
             !others.any(|it| constraints.allow(&it.agent) && it.has_room(task))
@@ -124,7 +123,7 @@ impl Scheduler {
 
     /// Returns whether the list has an agent that could run a task if it were idle.
     fn is_known_to_fit(&self, task: &Task) -> bool {
-        let constraints = Constraints::new(&task.constraints);
+        let constraints = Constraints::of(task);
         self.agents.all_active().any(|known| {
             let mut resources = known.resources.iter();
             constraints.allow(&known.agent)
@@ -145,7 +144,9 @@ impl Scheduler {
             _ if self.lacks_volumes(instance) => {
                 format!("does not offer them to the role '{}'", self.config.role)
             }
-            resources => match shortage(task, &resources.total) {
+            resources => match (known.agent.missing_ability(task).map(Shortage::Ability))
+                .or_else(|| shortage(task, &resources.total))
+            {
                 Some(shortage) => format!("lacks {}", lacking(task, shortage)),
                 None => {
                     let growth = growth(workload, instance, task);
@@ -191,6 +192,7 @@ fn first_shortage(missing: Resources) -> Option<Shortage> {
 fn lacking(task: &Task, shortage: Shortage) -> String {
     let needs = task.total_resources();
     match shortage {
+        Shortage::Ability(ability) => ability.description().to_owned(),
         Shortage::Cpus => format!("{} CPUs", needs.cpus),
         Shortage::Mem => format!("{} MB of memory", needs.mem),
         Shortage::Gpus => format!("{} GPUs", needs.gpus),

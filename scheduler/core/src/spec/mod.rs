@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
 pub use disk::{DiskChoice, DiskKind};
 pub use job::{Job, Trigger};
+pub use model::image_rules::ImageRules;
 pub use pod::{Mount, Pod, PodContainer};
 pub use schedule::{Cron, Repeat, Schedule, Times};
 pub use service::{Backoff, Count, KillOrder, Rollout, Service, Unreachable};
@@ -81,6 +82,7 @@ impl Spec {
         {
             container.engine = Engine::Any;
         }
+        task.take_rules(&self.task);
         let (own, others) = (self.health_checks(), other.health_checks());
         self.task.can_keep(&task)
             && own.len() == others.len()
@@ -88,6 +90,14 @@ impl Spec {
                 .iter()
                 .zip(others)
                 .all(|(one, other)| one.is_like(other))
+    }
+
+    /// Keeps the rules for the image of `old`, unless its instances are replaced anyway. Earlier releases have stored
+    /// the short form with the rules of Apache Mesos, and only a rollout can find out whether it runs with Docker's.
+    pub fn keep_image_rules(&mut self, old: &Self) {
+        if self.has_same_instances(old) {
+            self.task.take_rules(&old.task);
+        }
     }
 
     /// Returns the health checks of a service. A job has none.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use model::image_rules::ImageRules;
 use serde::{Deserialize, Serialize};
 
 use super::{DiskChoice, Edition, Pod};
@@ -124,6 +125,9 @@ pub struct Container {
     /// The secret with Docker's `config.json` for the registry. Needs [`Engine::Mesos`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pull_config: Option<Name>,
+    /// The rules for its image and volumes: Docker's in the short form.
+    #[serde(skip_serializing_if = "ImageRules::is_apache")]
+    pub rules: ImageRules,
 }
 
 /// The filter of system calls and the IPC namespace of a container. The defaults are the agent's.

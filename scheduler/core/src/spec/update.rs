@@ -60,6 +60,13 @@ impl Task {
         }
     }
 
+    /// Gives its container the rules of another task's.
+    pub fn take_rules(&mut self, other: &Self) {
+        if let (Some(own), Some(other)) = (&mut self.container, &other.container) {
+            own.rules = other.rules;
+        }
+    }
+
     /// Returns whether tasks that were launched from `old` can stay when this replaces it.
     pub(super) fn can_keep(&self, old: &Self) -> bool {
         self == old || old.edition.is_first() && self.as_first_edition(old) == *old

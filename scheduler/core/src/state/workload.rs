@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use messages::v1::TaskState;
+use model::abilities::Ability;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
@@ -167,6 +168,8 @@ pub struct Waiting {
 pub enum Shortage {
     /// The agent does not satisfy a constraint.
     Constraint,
+    /// The agent can't run such a container.
+    Ability(Ability),
     /// Too few CPUs.
     Cpus,
     /// Too little memory.

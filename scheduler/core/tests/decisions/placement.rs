@@ -3,7 +3,7 @@
 use messages::v1::{TaskInfo, container_info};
 use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{
-    Constraint, Container, Count, Engine, EnvValue, HostPort, Network, Operator, Port,
+    Constraint, Container, Count, Engine, EnvValue, HostPort, ImageRules, Network, Operator, Port,
 };
 use scheduler_core::state::Outcome;
 
@@ -157,6 +157,31 @@ fn an_image_for_any_containerizer_has_the_fields_of_both_and_keeps_docker_instan
     assert!(container.mesos.unwrap().image.is_some());
     assert_eq!(container.network_infos[0].name(), "mesos-bridge");
     assert_eq!(container.network_infos[0].port_mappings.len(), 1);
+}
+
+#[test]
+fn an_earlier_definition_gets_dockers_rules_only_with_a_rollout() {
+    let mut cluster = Cluster::new(1);
+    let image = |command, count, rules| {
+        let mut spec = service(command, count, |_| {});
+        spec.task.container = Some(Container {
+            image: Some("nginx".to_owned()),
+            rules,
+            ..Container::default()
+        });
+        put("web", spec)
+    };
+    cluster.deploy(image("one", 1, ImageRules::Apache));
+    let version = cluster.workload("web").current.version;
+    cluster.deploy(image("one", 1, ImageRules::Docker));
+    assert_eq!(cluster.workload("web").current.version, version);
+    cluster.deploy(image("one", 2, ImageRules::Docker));
+    cluster.deploy(image("two", 1, ImageRules::Docker));
+    let launched = cluster.launched.iter();
+    assert_eq!(
+        Vec::from_iter(launched.map(|it| ImageRules::of(it.labels.as_ref()))),
+        [ImageRules::Apache, ImageRules::Apache, ImageRules::Docker]
+    );
 }
 
 #[test]

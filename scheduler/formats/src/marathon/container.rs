@@ -72,7 +72,7 @@ pub(crate) fn image(docker: &Field<'_>, engine: Engine) -> Container {
             .gives("container/privileged")
             .is_on(),
         parameters: pairs(&docker.get("parameters").gives("container/parameters")),
-        pull_config: None,
+        ..Container::default()
     }
 }
 

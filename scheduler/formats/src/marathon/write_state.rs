@@ -232,7 +232,7 @@ pub fn queue_item(workload: &Workload, now: Timestamp) -> Option<Value> {
         .unwrap_or_default();
     let reasons = waiting.declined.iter().map(|(shortage, count)| {
         let reason = match shortage {
-            Shortage::Constraint => "UnfulfilledConstraint",
+            Shortage::Constraint | Shortage::Ability(_) => "UnfulfilledConstraint",
             Shortage::Cpus => "InsufficientCpus",
             Shortage::Mem => "InsufficientMemory",
             Shortage::Disk => "InsufficientDisk",

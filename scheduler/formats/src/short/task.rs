@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use scheduler_core::spec::{
-    Command, Constraint, Container, Engine, EnvValue, Fetch, HostPort, Network, Operator, Port,
-    Resources, Task, Volume, VolumeSource,
+    Command, Constraint, Container, Engine, EnvValue, Fetch, HostPort, ImageRules, Network,
+    Operator, Port, Resources, Task, Volume, VolumeSource,
 };
 
 use crate::constraints;
@@ -101,6 +101,7 @@ fn container(field: &Field<'_>, volumes: &[Volume], network: &Network) -> Option
             image,
             force_pull: pull.is_on(),
             pull_config: login.name(),
+            rules: ImageRules::Docker,
             ..Container::default()
         },
     )

@@ -156,6 +156,11 @@ pub(super) fn find(
     })
 }
 
+/// Returns whether a folder has the configuration of a network.
+pub(super) fn has(folder: &Path, name: &str) -> bool {
+    Configs::read(folder).networks.contains_key(name)
+}
+
 /// Logs the networks in a folder, and all that is wrong with them.
 pub(super) fn log_all(folder: &Path, plugin_dirs: &[PathBuf]) {
     let Configs { networks, problems } = Configs::read(folder);

@@ -16,6 +16,12 @@ use super::failed;
 use super::netlink::Netlink;
 use crate::isolator::IsolatorError;
 
+/// Settings of a new namespace. As in Docker and containerd, all users can listen on ports below 1024, and ping.
+const SETTINGS: [(&str, &str); 2] = [
+    ("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0"),
+    ("/proc/sys/net/ipv4/ping_group_range", "0 2147483647"),
+];
+
 /// Returns the file at which the namespace is mounted in a container's folder.
 pub(super) fn path(folder: &Path) -> PathBuf {
     folder.join("ns")
@@ -33,6 +39,12 @@ pub(super) fn create(folder: &Path) -> Result<(), IsolatorError> {
     let creating = thread::Builder::new().spawn(move || {
         unshare(CloneFlags::CLONE_NEWNET)?;
         mount_bind("/proc/thread-self/ns/net", &path)?;
+        for (file, value) in SETTINGS {
+            // An agent in a container may have a read-only `/proc/sys`.
+            if let Err(error) = fs::write(file, value) {
+                tracing::warn!(%error, "cannot set {file}: low ports and ping may need root");
+            }
+        }
         start_loopback()
     });
     let created = creating.and_then(|it| it.join().unwrap_or(Err(io::ErrorKind::Other.into())));

@@ -1,14 +1,15 @@
 //! The stages of a launch that put a container into an image. Apache Mesos does this in its provisioner and in the
 //! isolators `filesystem/linux`, `docker/runtime` and `volume/image`.
 
+mod docker_rules;
 mod executor;
+mod user;
 
 use std::io::Write as _;
-use std::os::unix::fs::{chown, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use images::{Config, Lease};
+use images::Config;
 use launch::{Credentials, Root, Volume};
 use messages::v1::linux_info::IpcMode;
 use messages::v1::{self, volume::Mode};
@@ -17,13 +18,17 @@ use super::{Pipeline, earlier};
 use crate::container::{Container, Kind};
 use crate::containerizer::LaunchError;
 use crate::isolator::{IsolatorError, linux_info};
-use crate::provisioner::user::Accounts;
-use crate::provisioner::{Inside, Provisioned, command, failed};
-use crate::sandbox::folder_path;
+use crate::provisioner::{Inside, Provisioned, command};
 
 /// The files by which programs find hosts.
 const NETWORK_FILES: [&str; 3] = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
 const SHARED_MEMORY: &str = "/dev/shm";
+
+const ROOT: Credentials = Credentials {
+    uid: 0,
+    gid: 0,
+    groups: Vec::new(),
+};
 
 /// The starts of the names of the variables by which an executor finds its agent. An image can't replace them.
 const AGENT_PREFIXES: [&str; 2] = ["MESOS_", "LIBPROCESS_"];
@@ -69,11 +74,6 @@ impl Pipeline {
         Some((parent, inside))
     }
 
-    /// Returns whether the image chooses the user. Only root gives way, so an image never adds to a task's rights.
-    fn takes_user_of_image(&self) -> bool {
-        self.owner.is_none() && self.config.command.user.is_none()
-    }
-
     /// Pulls the images of the container and of its volumes, and takes over the settings of the first.
     pub(super) async fn provision_images(&mut self) -> Result<(), LaunchError> {
         let mut volumes = Vec::new();
@@ -84,15 +84,17 @@ impl Pipeline {
             volumes.push(mount);
         }
         let brings_files = !volumes.is_empty() || self.config.image().is_some();
-        // The framework's own setuid programs must not make its user root.
-        self.info.no_new_privileges |= brings_files && self.owner.is_some();
         self.info.volumes.extend(volumes);
         let inside = if let Some(image) = self.config.image() {
             let provisioned = self.pull(image).await?;
-            self.use_own_image(provisioned)?
-        } else if let Some((parent, inside)) = self.parent_in_image() {
-            self.use_image_of(&parent, inside)
+            Some(self.use_own_image(provisioned)?)
         } else {
+            let parent = self.parent_in_image();
+            parent.map(|(parent, inside)| self.use_image_of(&parent, inside))
+        };
+        // The framework's own setuid programs must not make its user root.
+        self.info.no_new_privileges |= brings_files && self.owner.is_some();
+        let Some(inside) = inside else {
             return Ok(());
         };
         self.check_user_of_parent()?;
@@ -141,8 +143,9 @@ impl Pipeline {
         let (user, home) = self.find_user(&provisioned.lease, &settings)?;
         // Before the image's variables are added, since variables select the host's files that are mounted.
         let launcher_dir = &shared.fetcher.launcher_dir;
-        let mounts =
-            executor::move_into_image(&mut self.config, launcher_dir, provider, &settings)?;
+        let signal = self.follows_docker().then(|| self.stop_signal(&settings));
+        let (config, signal) = (&mut self.config, signal.transpose()?);
+        let mounts = executor::move_into_image(config, launcher_dir, provider, &settings, signal)?;
         self.info.volumes.extend(mounts);
         let mut environment = vec![("HOME".to_owned(), home)];
         environment.extend(command::variables(&settings));
@@ -153,48 +156,28 @@ impl Pipeline {
         };
         let given = given.into_iter().filter(|(name, _)| is_kept(name));
         self.config.environment.extend(given);
-        command::complete(&mut self.config.command, &settings)?;
-        let sandbox = provider.options.sandbox_directory.clone();
+        let (rules, usual) = (self.config.rules, &provider.options.sandbox_directory);
+        command::complete(&mut self.config.command, &settings, rules)?;
+        let sandbox = rules
+            .sandbox(usual, self.config.container_info.as_ref())
+            .to_owned();
         self.info.root = Some(Root {
             files: provisioned.files,
             mount_point: provisioned.mount_point,
             sandbox: sandbox.clone(),
             is_in_other_image: self.parent_in_image().is_some(),
+            creator: self.owner.clone().or(Some(ROOT)),
         });
-        let folder = Some(&settings.working_dir).filter(|folder| !folder.is_empty());
+        // Without a working directory, Docker starts in the root folder, and Apache Mesos in the sandbox.
+        let folder =
+            Some(&settings.working_dir).filter(|it| !it.is_empty() || self.follows_docker());
         Ok(Inside {
             sandbox,
             folder: folder.map(|folder| Path::new("/").join(folder)),
             user,
+            user_name: self.user_in_image().map(str::to_owned),
             environment,
         })
-    }
-
-    /// Switches to the image's user if that one applies, and gives it the sandbox. Returns that user, and the home
-    /// folder of whoever runs the command.
-    fn find_user(
-        &mut self,
-        image: &Lease,
-        settings: &Config,
-    ) -> Result<(Option<Credentials>, String), LaunchError> {
-        let accounts = Accounts::read(image)?;
-        let applies = self.takes_user_of_image() && !settings.user.is_empty();
-        let user = applies.then(|| accounts.credentials(&settings.user));
-        let user = user.transpose()?;
-        if let Some(Credentials { uid, gid, .. }) = user {
-            let output = earlier(self.output.as_ref())?;
-            let give = || {
-                fchown(&output.stdout, Some(uid), Some(gid))?;
-                fchown(&output.stderr, Some(uid), Some(gid))?;
-                let sandbox = self.container.open_sandbox()?;
-                chown(folder_path(&sandbox), Some(uid), Some(gid))
-            };
-            give().map_err(failed("change the owner of", &self.container.directory))?;
-            // The fetcher keeps its user: it looks users up on the host.
-            self.info.user.clone_from(&user);
-        }
-        let uid = self.info.user.as_ref().map_or(0, |user| user.uid);
-        Ok((user, accounts.home(uid).to_owned()))
     }
 
     fn use_image_of(&mut self, parent: &Container, mut inside: Inside) -> Inside {
@@ -212,11 +195,19 @@ impl Pipeline {
     }
 
     /// Adds what an image needs of the host, unless a volume takes its place, and puts all mounts into their order.
-    pub(super) fn arrange_root(&mut self) {
-        let Some(sandbox) = self.info.root.as_ref().map(|root| root.sandbox.clone()) else {
-            return;
+    pub(super) fn arrange_root(&mut self) -> Result<(), LaunchError> {
+        let Some(Root {
+            sandbox,
+            mount_point,
+            ..
+        }) = self.info.root.clone()
+        else {
+            return Ok(());
         };
-        let mut needed = self.mounts_of_host();
+        if self.follows_docker() {
+            self.separate_as_docker()?;
+        }
+        let mut needed = self.mounts_of_host(earlier(mount_point.parent())?)?;
         let volumes = &mut self.info.volumes;
         needed.retain(|it| !volumes.iter().any(|own| it.target.starts_with(&own.target)));
         volumes.extend(needed);
@@ -227,14 +218,21 @@ impl Pipeline {
             }
         }
         volumes.sort_by_key(|volume| volume.target.components().count());
+        Ok(())
     }
 
-    fn mounts_of_host(&self) -> Vec<Volume> {
+    /// Returns the files and devices of the host that the container needs. `folder` is the one
+    /// with the container's changes to its image.
+    fn mounts_of_host(&self, folder: &Path) -> Result<Vec<Volume>, LaunchError> {
         let same_path = |path: &str| Volume::of_host(path.into(), path.into());
         let files = NETWORK_FILES
             .into_iter()
             .filter(|it| Path::new(it).exists());
-        let mut mounts: Vec<_> = files.map(|it| same_path(it).read_only()).collect();
+        let files = files.map(|it| match self.follows_docker() {
+            true => docker_rules::own_copy(Path::new(it), folder),
+            false => Ok(same_path(it).read_only()),
+        });
+        let mut mounts = files.collect::<Result<Vec<_>, _>>()?;
         let devices = self
             .devices
             .iter()
@@ -251,6 +249,6 @@ impl Pipeline {
             let view = view.into_iter();
             mounts.extend(view.map(|(path, own)| Volume::of_host(own, path).read_only()));
         }
-        mounts
+        Ok(mounts)
     }
 }

@@ -120,6 +120,7 @@ fn config(work: &Path) -> ContainerConfig {
         },
         container_info: None,
         directory: work.join("sandbox"),
+        rules: Default::default(),
         latest_link: None,
         environment: Vec::new(),
         user: None,

@@ -12,6 +12,7 @@ use images::Config;
 use launch::Volume;
 use messages::json;
 use messages::v1::CommandInfo;
+use model::image_rules::ImageRules;
 
 use crate::containerizer::ContainerConfig;
 use crate::provisioner::{ImageError, Provider, command, failed};
@@ -26,12 +27,13 @@ const SOCKET_VARIABLE: &str = "MESOS_DOMAIN_SOCKET";
 const TLS_PREFIX: &str = "MESOS_EXECUTOR_SSL_";
 
 /// Changes the paths of the agent's files in a container's command and variables to places in the image. Returns the
-/// mounts that put the files there.
+/// mounts that put the files there. The command executor gets the `stop_signal` for its task's main process.
 pub(super) fn move_into_image(
     config: &mut ContainerConfig,
     launcher_dir: &Path,
     provider: &Provider,
     image: &Config,
+    stop_signal: Option<i32>,
 ) -> Result<Vec<Volume>, ImageError> {
     let mut mounts = Vec::new();
     let mut show = |source: &Path, name: &str| {
@@ -61,20 +63,26 @@ pub(super) fn move_into_image(
         }
         own.value = Some(show(&program, COMMAND_EXECUTOR));
         for argument in &mut own.arguments {
-            complete_task_command(argument, image)?;
+            complete_task_command(argument, image, config.rules)?;
         }
+        own.arguments
+            .extend(stop_signal.map(|number| format!("--stop_signal={number}")));
     }
     Ok(mounts)
 }
 
-fn complete_task_command(argument: &mut String, image: &Config) -> Result<(), ImageError> {
+fn complete_task_command(
+    argument: &mut String,
+    image: &Config,
+    rules: ImageRules,
+) -> Result<(), ImageError> {
     let Some(text) = argument.strip_prefix(TASK_COMMAND) else {
         return Ok(());
     };
     let invalid = |error: String| ImageError::Invalid(format!("{TASK_COMMAND}: {error}"));
     let mut task: CommandInfo =
         json::from_json(text.as_bytes()).map_err(|error| invalid(error.to_string()))?;
-    command::complete(&mut task, image)?;
+    command::complete(&mut task, image, rules)?;
     let text = json::to_json(&task).map_err(|error| invalid(error.to_string()))?;
     *argument = format!("{TASK_COMMAND}{}", String::from_utf8_lossy(&text));
     Ok(())
