@@ -208,11 +208,16 @@ impl DockerCluster {
 
     /// Returns the sandbox of a task's latest run.
     pub fn sandbox(&self, task: &str) -> PathBuf {
+        self.find_sandbox(task).unwrap()
+    }
+
+    /// Does the same, but returns `None` before the task has one.
+    pub fn find_sandbox(&self, task: &str) -> Option<PathBuf> {
         let agents = self.engine.folder.path().join("agent/slaves");
         let entries = |folder: PathBuf| folder.read_dir().into_iter().flatten().flatten();
         let frameworks = entries(agents).flat_map(|it| entries(it.path().join("frameworks")));
         let runs = frameworks.map(|it| it.path().join(format!("executors/{task}/runs/latest")));
-        runs.filter_map(|it| it.canonicalize().ok()).max().unwrap()
+        runs.filter_map(|it| it.canonicalize().ok()).max()
     }
 
     /// Returns the text of a file in the sandbox of a task.

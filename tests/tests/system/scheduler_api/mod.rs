@@ -3,6 +3,7 @@
 mod clients;
 mod commands;
 mod containers;
+mod docker_rules;
 mod drains;
 mod encryption;
 mod failover;

@@ -1,0 +1,193 @@
+//! One image behaves one way: each case of a table runs in the short form with Docker and with the Mesos containerizer.
+
+mod cases;
+
+use std::fs;
+use std::net::SocketAddr;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use tests::docker::DockerCluster;
+use tests::http;
+use tests::images::{Layer, architecture, digest};
+use tests::process::{EVENT_TIMEOUT, Process, program};
+
+use self::cases::{Case, cases, files};
+use super::{assert_has, mesos_at, run, subscribed};
+
+/// Number of tasks that run at the same time.
+const PARALLEL_TASKS: usize = 6;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Writes one archive with the images of all cases, which share their layer, and a link to it for each name.
+fn save_images(cases: &[Case], folder: &Path) -> PathBuf {
+    let layer = files().tar();
+    let rootfs = json!({"type": "layers", "diff_ids": [digest(&layer)]});
+    let (mut archive, mut manifest) = (Layer::new().file("layer.tar", layer), Vec::new());
+    let path = folder.join("all-images");
+    for Case { name, image, .. } in cases {
+        let config = json!({"os": "linux", "architecture": architecture(), "config": image, "rootfs": rootfs});
+        let (file, tag) = (format!("{name}.json"), format!("{name}:latest"));
+        archive = archive.file(&file, config.to_string());
+        manifest.push(json!({"Config": file, "RepoTags": [tag], "Layers": ["layer.tar"]}));
+    }
+    let archive = archive.file("manifest.json", json!(manifest).to_string());
+    fs::write(&path, archive.tar()).unwrap();
+    for case in cases {
+        symlink(&path, folder.join(format!("{}.tar", case.name))).unwrap();
+    }
+    path
+}
+
+fn poll<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
+    let deadline = Instant::now() + 2 * EVENT_TIMEOUT;
+    loop {
+        if let Some(found) = find() {
+            return found;
+        }
+        assert!(Instant::now() < deadline, "timed out: {what}");
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+struct Site<'a> {
+    cluster: &'a DockerCluster,
+    scheduler: SocketAddr,
+    /// The folder in which each task has a folder of the host.
+    folder: &'a Path,
+}
+
+impl Site<'_> {
+    fn call(&self, method: &str, path: &str, body: &str) -> Value {
+        let answer = http::call(self.scheduler, method, path, &[], body.as_bytes());
+        assert!(answer.status < 300, "{path}: {body}: {}", answer.text());
+        answer.json()
+    }
+
+    /// Runs a case, and stops it if it prints `ready`. Returns its output with its end, and the scheduler's words.
+    fn run(&self, case: &Case, containerizer: &str) -> (String, String) {
+        let name = format!("{}-{containerizer}", case.name);
+        let host = self.folder.join(&name);
+        fs::create_dir(&host).unwrap();
+        fs::write(host.join("file"), "host\n").unwrap();
+        let keys = case.keys.replace("HOST", host.to_str().unwrap());
+        // Only services can have persistent volumes.
+        let is_service = keys.contains("size:");
+        let kind = if is_service { "service" } else { "job" };
+        let definition = format!(
+            "{{{kind}: {name}, image: {}, containerizer: {containerizer}, mem: 64, {keys}}}",
+            case.name
+        );
+        self.call("POST", "/v1/workloads", &format!("---\n{definition}"));
+        if !is_service {
+            self.call("POST", &format!("/v1/trigger/{name}"), "");
+        }
+        let path = format!("/v1/workloads/{name}");
+        let id = poll(&name, || {
+            let status = self.call("GET", &path, "");
+            let ids = ["/instances/0/task_id", "/runs/0/task_id"].map(|it| status.pointer(it));
+            Some(ids.into_iter().find_map(|it| it?.as_str())?.to_owned())
+        });
+        let output = || {
+            let sandbox = self.cluster.find_sandbox(&id);
+            let text = sandbox.and_then(|it| fs::read_to_string(it.join("stdout")).ok());
+            text.unwrap_or_default()
+        };
+        let (master, mut is_stopped) = (tests::cluster::address(&self.cluster.master), false);
+        let state = poll(&name, || {
+            if !is_stopped && output().contains("ready") {
+                is_stopped = true;
+                match is_service {
+                    true => self.call(
+                        "POST",
+                        &format!("/v1/scale/{name}?instances=0&force=true"),
+                        "",
+                    ),
+                    false => self.call("POST", &format!("/v1/kill/{name}"), ""),
+                };
+            }
+            let tasks = http::get(master, &format!("/tasks?task_id={id}")).json();
+            let state = tasks["tasks"][0]["state"].as_str()?.strip_prefix("TASK_")?;
+            matches!(state, "FINISHED" | "FAILED" | "KILLED").then(|| state.to_lowercase())
+        });
+        let mut message = String::new();
+        if state == "failed" {
+            message = poll(&name, || {
+                let status = self.call("GET", &path, "");
+                Some(status["last_failure"]["message"].as_str()?.to_owned())
+            });
+        }
+        let exit = message.split_once("exited with status ").map(|it| it.1);
+        let exit = exit.and_then(|it| it.split(|it: char| !it.is_ascii_digit()).next());
+        let output = output();
+        let words = output.split_whitespace().chain(["->", &state]).chain(exit);
+        (Vec::from_iter(words).join(" "), message)
+    }
+}
+
+#[test]
+fn images_behave_alike_with_docker_and_without() {
+    let (cases, folder) = (cases(), tempfile::tempdir().unwrap());
+    let registry = format!("--docker_registry={}", folder.path().display());
+    let flags = [
+        "--no-hostname_lookup",
+        "--image_providers=docker",
+        &registry,
+    ];
+    let Some(cluster) = DockerCluster::start(&flags) else {
+        return;
+    };
+    let archive = save_images(&cases, folder.path());
+    let load = ["load", "--input", archive.to_str().unwrap()];
+    cluster.engine.docker(&load);
+    let (ip, master) = (cluster.ip(), tests::cluster::address(&cluster.master));
+    let scheduler = Process::start(
+        (cluster.host().command(program("mesos-scheduler")))
+            .args([format!("--ip={ip}"), format!("--hostname={ip}")])
+            .arg(format!("--master={master}"))
+            .arg(format!("--work_dir={}/scheduler", folder.path().display())),
+    );
+    let site = Site {
+        cluster: &cluster,
+        scheduler: subscribed(&scheduler),
+        folder: folder.path(),
+    };
+
+    let runs = cases.iter().flat_map(|case| {
+        let in_mesos = case.difference.map_or(case.expected, |it| it.0);
+        [(case, "docker", case.expected), (case, "mesos", in_mesos)]
+    });
+    let (runs, wrong) = (Mutex::new(runs), Mutex::new(Vec::new()));
+    let next = || runs.lock().unwrap().next();
+    let work = || {
+        while let Some((case, containerizer, expected)) = next() {
+            let (found, message) = site.run(case, containerizer);
+            if found != expected {
+                let name = case.name;
+                let line =
+                    format!("{name} in {containerizer}: '{found}', not '{expected}'. {message}");
+                wrong.lock().unwrap().push(line);
+            }
+        }
+    };
+    thread::scope(|scope| (0..PARALLEL_TASKS).for_each(|_| drop(scope.spawn(work))));
+    let wrong = wrong.into_inner().unwrap();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+
+    let with_arguments = "run --image=entrypoint-and-cmd -- other";
+    let output = cluster.on_host(|| run(&mut mesos_at(master), 0, with_arguments, ""));
+    assert_has(&output, "entry other");
+}
+
+#[test]
+fn the_manual_lists_the_differences_of_the_table() {
+    let manual = fs::read_to_string("../docs/images.md").unwrap();
+    let (_, listed) = manual.split_once("## Differences from Docker").unwrap();
+    for (_, subject) in cases().iter().filter_map(|it| it.difference) {
+        assert_has(listed, &format!("| {subject} |"));
+    }
+}

@@ -1,0 +1,169 @@
+//! Small images and definitions, each with what Docker makes of it.
+
+use serde_json::{Value, json};
+use tests::images::Layer;
+
+/// An image with a definition.
+pub(super) struct Case {
+    pub(super) name: &'static str,
+    /// The image's configuration.
+    pub(super) image: Value,
+    /// Further keys of the definition. `HOST` stands for a folder of the agent that has a `file`.
+    pub(super) keys: &'static str,
+    /// The words of the output, the task's last state, and an exit status other than 0.
+    pub(super) expected: &'static str,
+    /// The other result of the Mesos containerizer, and its row in `docs/images.md`.
+    pub(super) difference: Option<(&'static str, &'static str)>,
+}
+
+impl Case {
+    fn but(self, in_mesos: &'static str, row: &'static str) -> Self {
+        let difference = Some((in_mesos, row));
+        Self { difference, ..self }
+    }
+}
+
+fn case(name: &'static str, image: Value, keys: &'static str, expected: &'static str) -> Case {
+    Case {
+        name,
+        image,
+        keys,
+        expected,
+        difference: None,
+    }
+}
+
+/// Returns the configuration of an image with some settings, whose command is a script.
+fn script(text: &str, mut settings: Value) -> Value {
+    settings["Cmd"] = json!(["sh", "-c", text]);
+    settings
+}
+
+fn plain(text: &str) -> Value {
+    script(text, json!({}))
+}
+
+/// Returns an image whose script prepares itself, and then runs until it is stopped.
+fn waiting(text: &str, settings: Value) -> Value {
+    let wait = "echo ready; while :; do sleep 1000 & wait; done";
+    script(&format!("{text}; {wait}"), settings)
+}
+
+/// Returns an image with a `STOPSIGNAL` that prints the signal which it gets.
+fn stopped_by(signal: &str) -> Value {
+    let traps = "for name in TERM QUIT INT USR1 37; do trap \"echo $name; exit\" $name; done";
+    waiting(traps, json!({"StopSignal": signal}))
+}
+
+/// Returns the files of all images.
+#[rustfmt::skip]
+pub(super) fn files() -> Layer {
+    Layer::busybox()
+        .file("app", "#!/bin/sh\necho app $@\n").mode(0o755)
+        .file("no-interpreter", "echo script\n").mode(0o755)
+        .folder("opt").file("opt/tool", "#!/bin/sh\necho tool\n").mode(0o755)
+        .folder("closed").mode(0o700)
+        .folder("run").folder("var").symlink("var/run", "/run")
+        .folder("data").mode(0o750).owner(1234, 2345)
+        .folder("data/inner").owner(1234, 1234)
+        .file("data/inner/seed", "seed\n").mode(0o640).owner(1234, 2345)
+        .symlink("data/link", "inner/seed")
+        .folder("programs").file("programs/setuid", "").mode(0o4755)
+}
+
+const IDS: &str = "id -u; id -G; echo $HOME";
+
+#[rustfmt::skip]
+pub(super) fn cases() -> Vec<Case> {
+    let entry = || json!({"Entrypoint": ["echo", "entry"], "Cmd": ["default"]});
+    let cmd = || json!({"Cmd": ["echo", "default"]});
+    let user = |name: &str| script(IDS, json!({"User": name}));
+    let in_folder = |text: &str, folder: &str| script(text, json!({"WorkingDir": folder}));
+    vec![
+        // The command.
+        case("cmd", cmd(), "", "default -> finished"),
+        case("list-replaces-cmd", cmd(), "command: [sh, -c, exit 7]", "-> failed 7"),
+        case("empty-list", cmd(), "command: []", "default -> finished"),
+        case("entrypoint-and-cmd", entry(), "", "entry default -> finished"),
+        case("list-follows-entrypoint", entry(), "command: [a, b]", "entry a b -> finished"),
+        case("shell-replaces-entrypoint", entry(), "command: echo shell", "shell -> finished"),
+        case("empty-entrypoint", json!({"Entrypoint": [""], "Cmd": ["echo", "cmd"]}), "", "cmd -> finished"),
+        case("empty-entrypoint-and-list", json!({"Entrypoint": [""]}), "command: [echo, list]", "list -> finished"),
+        case("list-alone", json!({}), "command: [printf, '(%s)', '', 'a b', $A]", "()(a b)($A) -> finished"),
+        case("nothing-to-run", json!({}), "", "-> failed"),
+        case("missing-program", json!({"Cmd": ["missing"]}), "", "-> failed"),
+        case("path-of-image", json!({"Cmd": ["tool"], "Env": ["PATH=/opt"]}), "", "tool -> finished"),
+        case("no-interpreter", json!({"Cmd": ["/no-interpreter"]}), "", "-> failed 255")
+            .but("script -> finished", "a script without `#!`"),
+
+        // The working directory.
+        case("no-workdir", json!({"Cmd": ["./app", "ran"]}), "", "app ran -> finished"),
+        case("new-workdir", in_folder("pwd; stat -c %u:%a .", "/a/b"), "", "/a/b 0:755 -> finished"),
+        case("linked-workdir", in_folder("pwd -P", "/var/run"), "", "/run -> finished"),
+        case("closed-workdir", in_folder("readlink /proc/self/cwd", "/closed"), "user: app", "/closed -> finished"),
+        case("workdir-in-volume", in_folder("cat ../file", "/v/new"), "volumes: [{path: /v, host: HOST}]", "host -> finished"),
+
+        // Variables and names.
+        case("variables", script("echo $A $B $PATH", json!({"Env": ["A=1=2", "B=image"]})), "env: {B: own}",
+             "1=2 own /usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin -> finished"),
+        case("home-of-image", script("echo $HOME", json!({"Env": ["HOME=/h"]})), "", "/h -> finished"),
+        case("hostname", plain("env | grep -cx HOSTNAME=$(hostname)"), "", "1 -> finished"),
+        case("hostname-in-bridge", plain("env | grep -cx HOSTNAME=$(cat /etc/hostname); grep -c $(hostname) /etc/hosts"),
+             "network: bridge", "1 1 -> finished"),
+        case("hostname-of-image", json!({"Cmd": ["sh", "-c", "echo $HOSTNAME"], "Env": ["HOSTNAME=set"]}), "", "set -> finished"),
+        case("writable-hosts", plain("echo 10.1.1.1 added >> /etc/hosts; grep -c added /etc/hosts"), "", "1 -> finished"),
+
+        // Users.
+        case("no-user", user(""), "", "0 0 /root -> finished"),
+        case("user-by-name", user("app"), "", "1234 1234 2345 /home/app -> finished"),
+        case("user-by-number", user("1234"), "", "1234 1234 2345 /home/app -> finished"),
+        case("unlisted-user", user("4711"), "", "4711 0 / -> finished"),
+        case("user-and-group", user("app:extra"), "", "1234 2345 /home/app -> finished"),
+        case("missing-user", user("missing"), "", "-> failed"),
+        case("own-user", user("nobody"), "user: app", "1234 1234 2345 /home/app -> finished"),
+        case("own-numbers", user("app"), "user: '4711:4712'", "4711 4712 / -> finished"),
+        case("own-root", user("app"), "user: 0", "0 0 /root -> finished"),
+        case("own-missing-user", user(""), "user: daemon", "-> failed"),
+        case("own-user-fetches", plain("stat -c %u $MESOS_SANDBOX/passwd"), "user: 4711, fetch: /etc/passwd", "4711 -> finished"),
+        case("root-by-number", user(""), "user: '0:2345'", "0 2345 /root -> finished").but("-> failed", "`user`"),
+
+        // The network and other namespaces.
+        case("low-port", script("httpd -p 80 && echo listens", json!({"User": "app"})), "network: bridge", "listens -> finished"),
+        case("low-port-of-host", script("httpd -p 80", json!({"User": "app"})), "", "-> failed 1"),
+        case("own-processes", plain("ps | grep -c '[m]esos-master'; kill 1; echo alive"), "", "0 alive -> finished"),
+        case("first-process", plain("test $$ = 1"), "", "-> finished").but("-> failed 1", "process 1"),
+        case("shared-memory", plain("df -k /dev/shm | grep -c ' 65536 '"), "", "1 -> finished").but("0 -> failed 1", "`/dev/shm`"),
+        case("capabilities", plain("mount -t tmpfs none /opt"), "", "-> failed 1").but("-> finished", "rights of root"),
+
+        // The end.
+        case("default-signal", stopped_by(""), "", "ready TERM -> killed"),
+        case("stop-signal", stopped_by("SIGQUIT"), "", "ready QUIT -> killed"),
+        case("signal-by-number", stopped_by("10"), "", "ready USR1 -> killed"),
+        case("real-time-signal", stopped_by("SIGRTMIN+3"), "", "ready 37 -> killed"),
+        case("main-process-alone",
+             plain("(trap 'echo child' TERM; trap 'echo asked; exit' USR1; echo ready; while :; do sleep 1000 & wait; done) & \
+                    trap 'kill -USR1 $!; wait; echo main; exit' TERM; wait"),
+             "", "ready asked main -> killed"),
+        case("ignored-signal", waiting("trap '' TERM", json!({})), "kill_grace: 100ms", "ready -> killed"),
+        case("leftover-process", plain("sleep 1000 & exit 3"), "", "-> failed 3"),
+
+        // Volumes.
+        case("volume-at-mnt", plain("ls /mnt; touch $MESOS_SANDBOX/new"), "volumes: [{path: /mnt, host: HOST, read_only: true}]",
+             "file -> finished"),
+        case("read-only-volume", plain("touch /v/new"), "volumes: [{path: /v, host: HOST, read_only: true}]", "-> failed 1"),
+        case("volume-behind-link", plain("cat /run/v/file"), "volumes: [{path: /var/run/v/, host: HOST}]", "host -> finished"),
+        case("file-in-volume", plain("cat /v/a/b"), "volumes: [{path: /v/a/b, host: HOST/file}, {path: /v, host: HOST}]",
+             "host -> finished"),
+        case("new-host-folder", plain("ls /data; stat -c %u /data"), "volumes: [{path: /data, host: HOST/new}]", "0 -> finished"),
+        case("filled-volume", waiting("trap exit TERM; cat /data/link; stat -c %u:%g:%a /data /data/inner/seed", json!({})),
+             "volumes: [{path: /data, size: 10}]", "seed 1234:2345:750 1234:2345:640 ready -> killed"),
+        case("volume-of-own-user", waiting("trap exit TERM; touch /opt/new; ls /opt", json!({})),
+             "user: 4711, volumes: [{path: /opt, size: 10}]", "new tool ready -> killed"),
+        case("volume-of-image-user", waiting("trap exit TERM; stat -c %u /new", json!({"User": "app"})),
+             "volumes: [{path: /new, size: 10}]", "0 ready -> killed")
+            .but("1234 ready -> killed", "a new volume"),
+        case("setuid-in-volume", waiting("trap exit TERM; stat -c %a /programs/setuid", json!({})),
+             "volumes: [{path: /programs, size: 10}]", "4755 ready -> killed")
+            .but("755 ready -> killed", "a new volume"),
+    ]
+}
