@@ -1,36 +1,26 @@
 //! Calling an actor from outside: from ports, streams, daemons and tests.
 
 use std::fmt;
-use std::marker::PhantomData;
-use std::sync::Arc;
 
+use runtime_actors::inspect::name_of;
 use runtime_core::Pid;
 
 use crate::actor::Actor;
-use crate::context::{Call, Context};
-use crate::mailbox::{Event, Mailbox};
-use crate::waiting::name_of;
+use crate::context::Context;
+use crate::hosted::{Hosted, lift};
 
 /// A reference to an actor of a known type.
-pub struct Handle<A: Actor> {
-    mailbox: Arc<Mailbox>,
-    actor: PhantomData<fn(A)>,
-}
+pub struct Handle<A: Actor>(pub(crate) runtime_actors::Handle<Hosted<A>>);
 
 impl<A: Actor> Handle<A> {
-    pub(crate) fn new(mailbox: Arc<Mailbox>) -> Self {
-        let actor = PhantomData;
-        Self { mailbox, actor }
-    }
-
     /// Returns the actor's pid.
     pub fn pid(&self) -> &Pid {
-        &self.mailbox.pid
+        self.0.pid()
     }
 
     /// Returns the number of events that wait for the actor.
     pub fn waiting(&self) -> usize {
-        self.mailbox.depth()
+        self.0.waiting()
     }
 
     /// Has the actor run `call` as an event. It is dropped if the actor has ended. Introspection names the
@@ -48,7 +38,7 @@ impl<A: Actor> Handle<A> {
         name: &'static str,
         call: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) {
-        self.push(None, name, Box::new(call));
+        self.0.call_as(name, lift(call));
     }
 
     /// Like [`call_as`](Self::call_as), on behalf of a party outside of this process, such as `operators`.
@@ -59,12 +49,7 @@ impl<A: Actor> Handle<A> {
         name: &'static str,
         call: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) {
-        self.push(Some(party), name, Box::new(call));
-    }
-
-    fn push(&self, party: Option<&'static str>, name: &'static str, call: Call<A>) {
-        let call = Box::new(call);
-        self.mailbox.push(name, Event::Call { call, party });
+        self.0.call_from(party, name, lift(call));
     }
 
     /// Asks the actor and waits for its answer. Returns `None` if the actor has ended.
@@ -72,23 +57,18 @@ impl<A: Actor> Handle<A> {
         &self,
         question: impl FnOnce(&mut A, &mut Context<'_, A>) -> T + Send + 'static,
     ) -> Option<T> {
-        let (answer, answered) = tokio::sync::oneshot::channel();
-        self.call_as(name_of(&question), move |actor, context| {
-            // Whoever asked may have stopped waiting.
-            let _ = answer.send(question(actor, context));
-        });
-        answered.await.ok()
+        self.0.ask_as(name_of(&question), lift(question)).await
     }
 }
 
 impl<A: Actor> Clone for Handle<A> {
     fn clone(&self) -> Self {
-        Self::new(Arc::clone(&self.mailbox))
+        Self(self.0.clone())
     }
 }
 
 impl<A: Actor> fmt::Debug for Handle<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Handle({})", self.mailbox.pid)
+        self.0.fmt(f)
     }
 }

@@ -4,7 +4,7 @@
 
 use std::net::SocketAddr;
 
-use runtime_core::Pid;
+pub use runtime_actors::inspect::{Dropped, PeerView};
 use serde::{Deserialize, Serialize};
 
 pub use crate::trace::waterfall::{Phase, Row, Share, Span, Waterfall};
@@ -121,52 +121,6 @@ pub struct Party {
     pub is_here: bool,
     /// The other node, if there is exactly one.
     pub node: Option<SocketAddr>,
-}
-
-/// A connection to another node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct PeerView {
-    /// The other node.
-    pub address: SocketAddr,
-    /// False while the connection is being made.
-    pub is_connected: bool,
-    /// Whether an actor is linked over it, which keeps it open.
-    pub is_persistent: bool,
-    /// `linker -> linked`, for living linkers.
-    pub links: Vec<String>,
-    /// Age of the connection.
-    pub age_ms: f64,
-    /// Number of sent messages.
-    pub messages_sent: u64,
-    /// Number of messages that were dropped because too much waited.
-    pub messages_dropped: u64,
-    /// Number of messages that wait.
-    pub waiting_messages: u64,
-    /// Their size.
-    pub waiting_bytes: usize,
-    /// Too much waits, so messages are dropped.
-    pub is_full: bool,
-    /// Time for which the peer has not responded to a message.
-    pub unanswered_ms: Option<f64>,
-}
-
-/// Equal messages that were dropped.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Dropped {
-    /// The receiver's name.
-    pub to: String,
-    /// The name of the messages.
-    pub name: String,
-    /// The sender.
-    pub from: Pid,
-    /// The reason, as part of a sentence.
-    pub reason: String,
-    /// Number of messages.
-    pub count: u64,
-    /// The time of the last one, in milliseconds since 1970.
-    pub last_ms: u64,
 }
 
 /// The response of `/__actors__/traces`.

@@ -1,6 +1,7 @@
 //! The built-in endpoints, which show what the node is doing.
 
 mod help;
+mod metrics;
 mod processes;
 mod trace;
 
@@ -41,7 +42,7 @@ pub(crate) fn install(node: &Node) {
                 "A list of {address, is_connected, is_persistent, links, age_ms, messages_sent, \
                  messages_dropped, waiting_messages, waiting_bytes, is_full, unanswered_ms}. A connection is persistent while an actor is linked over it.",
             ),
-            move |_| Response::json(&here.inner.peers.view()),
+            move |_| Response::json(&here.actors().peers().view()),
         ),
     );
     let here = node.clone();
@@ -55,7 +56,7 @@ pub(crate) fn install(node: &Node) {
                  there, of kinds that the actor does not take, or that cannot be decoded. Equal \
                  ones are counted together.",
             ),
-            move |_| Response::json(&here.inner.drops.list(None)),
+            move |_| Response::json(&here.actors().drops().list(None)),
         ),
     );
     let here = node.clone();
@@ -86,7 +87,7 @@ pub(crate) fn install(node: &Node) {
             move |request| help::help(&here, request),
         ),
     );
-    crate::metrics::install(node);
+    metrics::install(node);
     site.add(
         "system",
         "stats.json",

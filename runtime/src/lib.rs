@@ -4,11 +4,20 @@
 //! `id@host:port`, and meets the world only through its [`Context`]. Nodes use the wire form of
 //! libprocess, so the processes of Apache Mesos are peers like any other.
 //!
-//! # The way of a message
+//! The actors, mailboxes, timers, links and peers are those of the small crate [`runtime_actors`]: start there
+//! to follow a message. This crate adds what a node can have besides:
 //!
-//! `http/server.rs` accepts a connection, `http/connection.rs` reads messages from it and
-//! `http/delivery.rs` puts them into the mailbox of their receiver. `host.rs` has the actor's handler called.
-//! A message to another node goes from `node/sending.rs` to `peer/connection.rs`.
+//! | part | joins the small runtime in |
+//! | --- | --- |
+//! | [`http`] endpoints and streams | `http/server.rs`, `hosted.rs` |
+//! | [`tls`], and the simulator's [`World`] | `tls/connections.rs` |
+//! | [`metrics`] | `metrics.rs` |
+//! | [traces](Trace) | `trace.rs` |
+//! | [filters](MessageFilter) for tests | `node/sending.rs` |
+//! | the page `/__actors__/` and other built-in endpoints | `start.rs` |
+//!
+//! [`Node`], [`Context`], [`Declaration`] and [`Handle`] wrap the types of the same names, and add the methods of
+//! these parts.
 //!
 //! ```
 //! use runtime::{Actor, Context, Declaration, Node, NodeConfig, Pid, Placement};
@@ -40,48 +49,37 @@
 //! });
 //! ```
 
-mod activity;
 mod actor;
 mod context;
-mod drops;
 mod filter;
-mod flows;
 mod former_paths;
 mod handle;
-mod host;
+mod hosted;
 pub mod http;
 pub mod inspect;
 mod introspection;
 pub mod limits;
-mod links;
-mod mailbox;
-mod mark;
 pub mod metrics;
 mod node;
-pub mod open_files;
 mod page;
-mod peer;
-mod places;
-mod run;
-mod sync;
+mod start;
 pub mod system;
 pub mod tls;
 mod trace;
-mod waiting;
 mod world;
 
 pub use actor::{Actor, Declaration};
-pub use context::{Context, Timer};
+pub use context::Context;
 pub use filter::{Mail, MessageFilter, Pattern, Rule, Rules};
 #[doc(hidden)]
 pub use former_paths::*;
 pub use handle::Handle;
 pub use introspection::publish_version;
 pub use limits::Limits;
-pub use mailbox::Queued;
-pub use mark::Causes;
-pub use node::{Node, NodeConfig, NodeError, Placement, SpawnError};
-pub use run::run;
+pub use node::{Node, NodeConfig, NodeError};
+pub use runtime_actors::inspect::Queued;
+pub use runtime_actors::mark::Causes;
+pub use runtime_actors::{Placement, SpawnError, Timer, open_files, run};
 pub use runtime_core::{
     ActorId, Codec, DecodeError, EncodeError, Env, LocalMessage, Message, MessageSet,
     ParsePidError, Pid, Time, local_message, message, message_set, recordio, units,

@@ -6,10 +6,6 @@ use runtime_core::units::Bytes;
 
 use daemon_flags::{Flag, FlagError, Flags};
 
-/// Bytes that may wait for each peer and each reader of a stream, whatever waits for all of them
-/// together.
-pub(crate) const FAIR_SHARE: usize = 1 << 20;
-
 /// The flags that change limits.
 pub const FLAGS: &[Flag] = &[
     Flag::integer(
@@ -118,37 +114,49 @@ impl Limits {
         })
     }
 
-    /// Returns the limits of one request.
-    pub(crate) fn request(&self) -> runtime_core::http::Limits {
-        runtime_core::http::Limits {
-            head_bytes: self.head,
-            body_bytes: self.body as u64,
-            ..runtime_core::http::Limits::default()
+    /// Returns those limits that the actors' node enforces.
+    pub(crate) fn of_actors(&self) -> runtime_actors::Limits {
+        runtime_actors::Limits {
+            body: self.body,
+            bodies: self.bodies,
+            body_time: self.body_time,
+            head: self.head,
+            head_time: self.head_time,
+            keep_alive: self.keep_alive,
+            write_time: self.write_time,
+            connections: self.connections,
+            mailbox: self.mailbox,
+            mailbox_bytes: self.mailbox_bytes,
+            peer: self.peer,
+            peers: self.peers,
+            connect_time: self.connect_time,
+            peer_silence: self.peer_silence,
+            peer_idle: self.peer_idle,
         }
     }
 }
 
 impl Default for Limits {
     fn default() -> Self {
+        let usual = runtime_actors::Limits::default();
         Self {
-            body: 64 << 20,
-            bodies: 512 << 20,
-            body_time: Duration::from_secs(120),
-            head: 64 << 10,
-            head_time: Duration::from_secs(30),
-            // Clients of libprocess take the end of an idle connection for the end of its node.
-            keep_alive: Duration::from_secs(24 * 60 * 60),
-            write_time: Duration::from_secs(120),
-            connections: 200_000,
             stream: 16 << 20,
             streams: 128 << 20,
-            mailbox: 100_000,
-            mailbox_bytes: 64 << 20,
-            peer: 64 << 20,
-            peers: 1 << 30,
-            connect_time: Duration::from_secs(10),
-            peer_silence: Duration::from_secs(120),
-            peer_idle: Duration::from_secs(30),
+            body: usual.body,
+            bodies: usual.bodies,
+            body_time: usual.body_time,
+            head: usual.head,
+            head_time: usual.head_time,
+            keep_alive: usual.keep_alive,
+            write_time: usual.write_time,
+            connections: usual.connections,
+            mailbox: usual.mailbox,
+            mailbox_bytes: usual.mailbox_bytes,
+            peer: usual.peer,
+            peers: usual.peers,
+            connect_time: usual.connect_time,
+            peer_silence: usual.peer_silence,
+            peer_idle: usual.peer_idle,
         }
     }
 }

@@ -5,7 +5,6 @@
 
 mod builtin;
 mod description;
-mod endpoints;
 mod exposition;
 mod prometheus;
 mod timer;
@@ -15,11 +14,11 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-pub use description::Description;
-pub(crate) use endpoints::install;
-pub use timer::Timer;
+pub use runtime_actors::metrics::Counter;
+use runtime_actors::sync::lock;
 
-use crate::sync::lock;
+pub use description::Description;
+pub use timer::Timer;
 
 /// Maximum number of published metrics. Further ones are not published.
 const MAX_METRICS: usize = 500_000;
@@ -182,6 +181,16 @@ impl Metrics {
     }
 }
 
+impl runtime_actors::metrics::Registry for Metrics {
+    fn counter(&self, name: &str) -> Counter {
+        Self::counter(self, name)
+    }
+
+    fn gauge(&self, name: &str, read: Box<dyn Fn() -> f64 + Send + Sync>) {
+        self.add(name, Metric::Pulled(read.into()));
+    }
+}
+
 impl fmt::Debug for Metrics {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(lock(&self.registry).keys()).finish()
@@ -198,27 +207,6 @@ impl Metric {
             Self::Timer(_) => return None,
         };
         value.is_finite().then_some(value)
-    }
-}
-
-/// A number that only grows. Clones share it.
-#[derive(Debug, Clone, Default)]
-pub struct Counter(Arc<AtomicU64>);
-
-impl Counter {
-    /// Adds one.
-    pub fn increment(&self) {
-        self.add(1);
-    }
-
-    /// Adds `count`.
-    pub fn add(&self, count: u64) {
-        self.0.fetch_add(count, Ordering::Relaxed);
-    }
-
-    /// Returns the current count.
-    pub fn get(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
     }
 }
 

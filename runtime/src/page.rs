@@ -86,7 +86,8 @@ fn traces(node: &Node, request: &Request) -> Response {
 }
 
 fn start(node: &Node, request: &Request) -> Result<Response, Response> {
-    let topics = node.inner.tracer.list().topics;
+    let tracer = &node.inner.tracer;
+    let topics = tracer.list().topics;
     let beginning = match (request.query("topic"), request.query("about")) {
         (None, None) => Beginning::Messages(Pattern::any()),
         (None, Some(_)) => return Err(Response::text(400, "'about' needs a 'topic'.\n")),
@@ -99,7 +100,7 @@ fn start(node: &Node, request: &Request) -> Result<Response, Response> {
             return Err(Response::text(400, text));
         }
     };
-    let recording = trace::start(node, beginning, trace::duration(request)?);
+    let recording = trace::start(node.actors(), tracer, beginning, trace::duration(request)?);
     Ok(Response::json(&json!({"recording": recording})))
 }
 

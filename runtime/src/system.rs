@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use runtime_actors::sync::lock;
 use serde::Serialize;
 
 use crate::metrics::Metrics;
 use crate::node::Node;
-use crate::sync::lock;
 
 /// Time between two measurements of a disk.
 const DISK_INTERVAL: Duration = Duration::from_secs(15);

@@ -6,7 +6,7 @@
 mod algorithms;
 mod configs;
 mod connections;
-mod errors;
+pub(crate) mod errors;
 mod files;
 mod names;
 mod setting_error;
@@ -24,19 +24,20 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, RwLock};
 use std::time::SystemTime;
 
+use runtime_actors::sync::{read, write};
 use rustls::pki_types::ServerName;
 use thiserror::Error;
 use tracing::warn;
 
 use self::configs::Configs;
-pub(crate) use self::errors::explain;
+pub(crate) use self::connections::Network;
+use self::errors::explain;
 pub use self::files::FileError;
 pub use self::setting_error::SettingError;
 pub use self::settings::EXECUTOR_PREFIX;
 use self::settings::Settings;
 pub use self::zookeeper::PemTexts;
 use crate::metrics::Metrics;
-use crate::sync::{read, write};
 use crate::world::Socket;
 
 /// The reason why connections can't be encrypted.
@@ -238,7 +239,7 @@ impl Tls {
     }
 
     /// Returns whether only clients with a certificate can connect.
-    fn requires_certificates(&self) -> bool {
+    pub(crate) fn requires_certificates(&self) -> bool {
         self.settings.require_clients && !self.settings.downgrade
     }
 

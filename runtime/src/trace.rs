@@ -15,35 +15,24 @@ mod guide;
 pub(crate) mod tracer;
 pub(crate) mod waterfall;
 
-use std::ops::Range;
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use rand::Rng as _;
+use runtime_actors::Node;
+use runtime_actors::inspect::{Kind, Reason};
+use runtime_actors::mark::Mark;
+use runtime_actors::trace::{Handling, Recorder};
 use runtime_core::Pid;
 use runtime_core::units::parse_duration;
 
 use self::event::{Arrival, HANDLED, TraceEvent};
-pub(crate) use self::guide::Notes;
 pub use self::guide::Trace;
-use self::tracer::{Beginning, MAX_DURATION};
-use crate::drops::Reason;
+use self::tracer::{Beginning, MAX_DURATION, Tracer};
 use crate::http::{Request, Response};
-use crate::mark::Mark;
-use crate::node::Node;
-use crate::waiting::{Kind, Waiting};
 
 /// Default duration of a recording.
 const DEFAULT_DURATION: Duration = Duration::from_secs(60);
-
-/// An event that an actor has handled.
-pub(crate) struct Handling<'a> {
-    pub(crate) actor: &'a Pid,
-    pub(crate) event: &'a Waiting,
-    /// Start and end of the handler.
-    pub(crate) time: Range<Instant>,
-    pub(crate) refused: Option<&'a Reason>,
-    pub(crate) notes: Notes,
-}
 
 /// Reads the time for which traces may begin.
 pub(crate) fn duration(request: &Request) -> Result<Duration, Response> {
@@ -56,51 +45,58 @@ pub(crate) fn duration(request: &Request) -> Result<Duration, Response> {
 }
 
 /// Starts a recording. Returns its number.
-pub(crate) fn start(node: &Node, beginning: Beginning, duration: Duration) -> u64 {
-    collector::spawn(node);
-    let seed = node.world().rng().next_u64();
-    node.inner.tracer.start(beginning, duration, seed)
+pub(crate) fn start(
+    node: &Node,
+    tracer: &Arc<Tracer>,
+    beginning: Beginning,
+    duration: Duration,
+) -> u64 {
+    collector::spawn(node, tracer);
+    let seed = node.platform().rng().next_u64();
+    tracer.start(beginning, duration, seed)
 }
 
-/// Records that an actor has handled an event. `here` marks the event's own effects.
-pub(crate) fn handled(node: &Node, here: Mark, handling: Handling<'_>) {
-    let Handling {
-        actor,
-        event,
-        time,
-        refused,
-        notes,
-    } = handling;
-    let from = event.from.as_ref().filter(|_| event.kind == Kind::Message);
-    let name = match notes.detail {
-        Some(detail) => format!("{} {detail}", event.name),
-        None => event.name.to_string(),
-    };
-    let cause = notes.cause.or(event.mark);
-    let record = TraceEvent {
-        kind: event.kind.as_str().to_owned(),
-        waited_us: (time.start - event.since).as_secs_f64() * 1e6,
-        took_us: (time.end - time.start).as_secs_f64() * 1e6,
-        outcome: refused.map_or_else(|| HANDLED.to_owned(), Reason::to_string),
-        from: from.map(Pid::to_string),
-        arrival: match (notes.party, event.kind) {
-            (Some(party), _) => Arrival::Party(party.to_owned()),
-            (None, Kind::Timer) => Arrival::Timer,
-            (None, Kind::Result) => Arrival::Result,
-            (None, _) => Arrival::Direct,
-        },
-        steps: notes.steps,
-        ..collector::departure(node, cause, here, actor, actor.id.as_str(), &name)
-    };
-    collector::record(node, here.trace, record);
-}
+impl Recorder for Tracer {
+    fn below(&self, cause: Mark) -> Mark {
+        Self::below(self, cause)
+    }
 
-/// Records a message to another node if it belongs to a trace. Returns the mark that it carries.
-pub(crate) fn sent(node: &Node, from: &Pid, to: &Pid, name: &str) -> Option<Mark> {
-    let tracer = &node.inner.tracer;
-    let cause = tracer.mark(true, name, Some(from), to)?;
-    let here = tracer.below(cause);
-    let record = collector::departure(node, Some(cause), here, from, &to.to_string(), name);
-    collector::record(node, here.trace, record);
-    Some(here)
+    fn handled(&self, node: &Node, here: Mark, handling: Handling<'_>) {
+        let Handling {
+            actor,
+            event,
+            time,
+            refused,
+            notes,
+        } = handling;
+        let from = event.from.as_ref().filter(|_| event.kind == Kind::Message);
+        let name = match notes.detail {
+            Some(detail) => format!("{} {detail}", event.name),
+            None => event.name.to_string(),
+        };
+        let cause = notes.cause.or(event.mark);
+        let record = TraceEvent {
+            kind: event.kind.as_str().to_owned(),
+            waited_us: (time.start - event.since).as_secs_f64() * 1e6,
+            took_us: (time.end - time.start).as_secs_f64() * 1e6,
+            outcome: refused.map_or_else(|| HANDLED.to_owned(), Reason::to_string),
+            from: from.map(Pid::to_string),
+            arrival: match (notes.party, event.kind) {
+                (Some(party), _) => Arrival::Party(party.to_owned()),
+                (None, Kind::Timer) => Arrival::Timer,
+                (None, Kind::Result) => Arrival::Result,
+                (None, _) => Arrival::Direct,
+            },
+            steps: notes.steps,
+            ..collector::departure(node, cause, here, actor, actor.id.as_str(), &name)
+        };
+        collector::record(node, self, here.trace, record);
+    }
+
+    fn sent(&self, node: &Node, cause: Mark, from: &Pid, to: &Pid, name: &str) -> Mark {
+        let here = self.below(cause);
+        let record = collector::departure(node, Some(cause), here, from, &to.to_string(), name);
+        collector::record(node, self, here.trace, record);
+        here
+    }
 }

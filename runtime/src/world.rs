@@ -12,24 +12,22 @@ use std::sync::{
     atomic::{AtomicI64, Ordering},
 };
 use std::task::{Context, Poll};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use rand::rngs::StdRng;
+#[cfg(feature = "simulator")]
 use rand::{Rng, SeedableRng};
+use runtime_actors::platform::{Machine, Platform as _, Transport};
+#[cfg(feature = "simulator")]
+use runtime_actors::sync::lock;
 use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener, UnixStream};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 #[cfg(feature = "simulator")]
 use tokio::time::Instant;
 use tokio_rustls::TlsStream;
 
 use crate::filter::MessageFilter;
-#[cfg(feature = "simulator")]
-use crate::sync::lock;
-use crate::tls;
-
-/// Maximum number of connections that wait to be accepted, as in libprocess. The system's limit is
-/// lower (`net.core.somaxconn`).
-const BACKLOG: u32 = 500_000;
+use crate::tls::errors::explain;
 
 /// The world that a node lives in. Actors never see it: they have a [`crate::Context`].
 #[derive(Debug)]
@@ -99,9 +97,7 @@ impl World {
     /// Reads the wall clock, as time since 1970.
     pub fn wall_time(&self) -> Duration {
         match self {
-            Self::Real => SystemTime::now()
-                .duration_since(UNIX_EPOCH)
-                .unwrap_or_default(),
+            Self::Real => Machine.wall_time(),
             #[cfg(feature = "simulator")]
             Self::Simulated(simulated) => {
                 let time = simulated.epoch + simulated.started.elapsed();
@@ -115,16 +111,7 @@ impl World {
     /// Creates a random number generator for one actor.
     pub(crate) fn rng(&self) -> StdRng {
         match self {
-            Self::Real => {
-                let mut seed = <StdRng as SeedableRng>::Seed::default();
-                // In a program without shared libraries `rand` does not find the system call, and
-                // reads files instead.
-                let flags = rustix::rand::GetRandomFlags::empty();
-                if rustix::rand::getrandom(&mut seed, flags) != Ok(seed.len()) {
-                    rand::rng().fill_bytes(&mut seed);
-                }
-                StdRng::from_seed(seed)
-            }
+            Self::Real => Machine.rng(),
             #[cfg(feature = "simulator")]
             Self::Simulated(simulated) => {
                 let mut seed = <StdRng as SeedableRng>::Seed::default();
@@ -142,11 +129,7 @@ impl World {
     /// Connects to a listening socket of this world.
     pub async fn connect(&self, address: SocketAddr) -> io::Result<Socket> {
         match self {
-            Self::Real => {
-                let stream = TcpStream::connect(address).await?;
-                stream.set_nodelay(true)?;
-                Ok(Socket::Real(stream))
-            }
+            Self::Real => Machine::open(address).await.map(Socket::Real),
             #[cfg(feature = "simulator")]
             Self::Simulated(_) => turmoil::net::TcpStream::connect(address)
                 .await
@@ -165,16 +148,7 @@ impl World {
 
     pub(crate) async fn listen(&self, address: SocketAddr) -> io::Result<Listener> {
         match self {
-            Self::Real => {
-                let socket = if address.is_ipv4() {
-                    TcpSocket::new_v4()?
-                } else {
-                    TcpSocket::new_v6()?
-                };
-                socket.set_reuseaddr(true)?;
-                socket.bind(address)?;
-                socket.listen(BACKLOG).map(Listener::Real)
-            }
+            Self::Real => Machine::listen(address).map(Listener::Real),
             #[cfg(feature = "simulator")]
             Self::Simulated(_) => turmoil::net::TcpListener::bind(address)
                 .await
@@ -185,10 +159,7 @@ impl World {
     /// Looks up a host's name.
     pub async fn resolve(&self, host: &str, port: u16) -> io::Result<SocketAddr> {
         match self {
-            Self::Real => tokio::net::lookup_host((host, port))
-                .await?
-                .find(SocketAddr::is_ipv4)
-                .ok_or_else(|| io::Error::other(format!("'{host}' has no IPv4 address"))),
+            Self::Real => Machine.resolve(host, port).await,
             #[cfg(feature = "simulator")]
             Self::Simulated(_) => Ok(SocketAddr::new(turmoil::lookup(host), port)),
         }
@@ -208,8 +179,7 @@ impl Listener {
     pub(crate) async fn accept(&self) -> io::Result<(Socket, Option<SocketAddr>)> {
         match self {
             Self::Real(listener) => {
-                let (stream, peer) = listener.accept().await?;
-                stream.set_nodelay(true)?;
+                let (stream, peer) = Machine::accept(listener).await?;
                 Ok((Socket::Real(stream), Some(peer)))
             }
             Self::Domain(listener) => Ok((Socket::Domain(listener.accept().await?.0), None)),
@@ -257,10 +227,9 @@ macro_rules! delegate {
     };
 }
 
-impl Socket {
-    /// Waits until there may be something to read, or the end. Simulated sockets can't tell: reading
-    /// them waits.
-    pub(crate) fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+impl Transport for Socket {
+    /// Simulated sockets can't tell: reading them waits.
+    fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self {
             Self::Real(stream) => stream.poll_read_ready(cx),
             Self::Domain(stream) => stream.poll_read_ready(cx),
@@ -281,7 +250,7 @@ impl AsyncRead for Socket {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        delegate!(self, poll_read(cx, buffer)).map_err(tls::explain)
+        delegate!(self, poll_read(cx, buffer)).map_err(explain)
     }
 }
 

@@ -4,59 +4,68 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use runtime_core::Pid;
+use runtime_wire::Pid;
 
 use crate::flows::{Flows, Place};
 use crate::waiting::{Kind, Waiting};
 
 /// An actor's work. Times are real ones, also in a simulation, so no actor may see them.
 #[derive(Debug, Default)]
-pub(crate) struct Activity {
+pub struct Activity {
     /// The event that is being handled, and since when.
-    pub(crate) current: Option<(Waiting, Instant)>,
+    pub current: Option<(Waiting, Instant)>,
     /// Handled events by kind and name. All names were declared by the actor's type, so there
     /// are few.
-    pub(crate) handled: BTreeMap<(Kind, Cow<'static, str>), Handled>,
+    pub handled: BTreeMap<(Kind, Cow<'static, str>), Handled>,
     /// Received messages by sender.
-    pub(crate) senders: Flows,
-    pub(crate) slowest: Option<Slowest>,
+    pub senders: Flows,
+    /// The event whose handling took longest.
+    pub slowest: Option<Slowest>,
     /// Timers and calls that the actor waits for, by their keys in its context.
-    pub(crate) pending: BTreeMap<u64, Pending>,
+    pub pending: BTreeMap<u64, Pending>,
     /// Messages that the actor does not take.
-    pub(crate) unknown: u64,
+    pub unknown: u64,
     /// Messages that could not be decoded.
-    pub(crate) undecodable: u64,
+    pub undecodable: u64,
 }
 
 /// Statistics of one kind of event.
 #[derive(Debug, Default, Clone, Copy)]
-pub(crate) struct Handled {
-    pub(crate) count: u64,
+pub struct Handled {
+    /// Number of events.
+    pub count: u64,
     /// Time in the handler.
-    pub(crate) total: Duration,
+    pub total: Duration,
     /// Time in the mailbox.
-    pub(crate) waited: Duration,
-    pub(crate) slowest: Duration,
+    pub waited: Duration,
+    /// The longest time in the handler.
+    pub slowest: Duration,
 }
 
 /// The event whose handling took longest.
 #[derive(Debug, Clone)]
-pub(crate) struct Slowest {
-    pub(crate) name: Cow<'static, str>,
-    pub(crate) from: Option<Pid>,
-    pub(crate) took: Duration,
-    pub(crate) ended: Instant,
+pub struct Slowest {
+    /// The event's name.
+    pub name: Cow<'static, str>,
+    /// Its sender.
+    pub from: Option<Pid>,
+    /// Time in the handler.
+    pub took: Duration,
+    /// The end of the handler.
+    pub ended: Instant,
 }
 
 /// A timer or a call that has not ended.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Pending {
-    pub(crate) name: &'static str,
-    pub(crate) since: Instant,
+pub struct Pending {
+    /// Its name.
+    pub name: &'static str,
+    /// Its start.
+    pub since: Instant,
     /// Time until a timer fires. `None` for a call.
-    pub(crate) delay: Option<Duration>,
+    pub delay: Option<Duration>,
     /// Whether it is a call that should end soon, unlike one that watches for a change.
-    pub(crate) is_work: bool,
+    pub is_work: bool,
 }
 
 impl Activity {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::limits::Limits;
-use crate::metrics::{Counter, Metrics};
+use crate::metrics::{Counter, Registry};
 
 /// The request bodies that a node holds, bounded together.
 #[derive(Debug)]
-pub(crate) struct Bodies {
+pub struct Bodies {
     limit: usize,
     held: AtomicUsize,
     /// Requests refused with 413 or 431.
@@ -20,7 +20,7 @@ pub(crate) struct Bodies {
 }
 
 impl Bodies {
-    pub(crate) fn new(limits: &Limits, metrics: &Metrics) -> Arc<Self> {
+    pub(crate) fn new(limits: &Limits, metrics: &dyn Registry) -> Arc<Self> {
         let bodies = Arc::new(Self {
             limit: limits.bodies,
             held: AtomicUsize::new(0),
@@ -29,14 +29,15 @@ impl Bodies {
             no_room: metrics.counter("runtime/requests_refused_no_room"),
         });
         let read = Arc::clone(&bodies);
-        metrics.pull_gauge("runtime/request_bytes_held", move || {
-            read.held.load(Ordering::Relaxed) as f64
-        });
+        metrics.gauge(
+            "runtime/request_bytes_held",
+            Box::new(move || read.held.load(Ordering::Relaxed) as f64),
+        );
         bodies
     }
 
     /// Counts a refused request.
-    pub(super) fn refused(&self, status: u16) {
+    pub fn refused(&self, status: u16) {
         match status {
             408 => self.too_slow.increment(),
             413 | 431 => self.too_large.increment(),
@@ -46,7 +47,7 @@ impl Bodies {
     }
 
     /// Creates an account of held bytes, empty at first.
-    pub(super) fn hold(self: &Arc<Self>) -> Held {
+    pub fn hold(self: &Arc<Self>) -> Held {
         Held {
             bodies: Arc::clone(self),
             bytes: 0,
@@ -56,14 +57,14 @@ impl Bodies {
 
 /// Bytes that count as held until this is dropped.
 #[derive(Debug)]
-pub(super) struct Held {
+pub struct Held {
     bodies: Arc<Bodies>,
     bytes: usize,
 }
 
 impl Held {
     /// Changes the number of held bytes. Returns false if all bodies together are too large.
-    pub(super) fn set(&mut self, bytes: usize) -> bool {
+    pub fn set(&mut self, bytes: usize) -> bool {
         let held = &self.bodies.held;
         held.fetch_sub(self.bytes, Ordering::Relaxed);
         let others = held.fetch_add(bytes, Ordering::Relaxed);
@@ -81,6 +82,7 @@ impl Drop for Held {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::metrics::Unpublished;
 
     #[test]
     fn held_bytes_are_bounded_and_given_back() {
@@ -88,7 +90,7 @@ mod tests {
             bodies: 100,
             ..Limits::default()
         };
-        let bodies = Bodies::new(&limits, &Metrics::new());
+        let bodies = Bodies::new(&limits, &Unpublished);
         let (mut one, mut other) = (bodies.hold(), bodies.hold());
         assert!(one.set(60) && other.set(40));
         assert!(!other.set(41));

@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Mutex;
 
-use runtime_core::Pid;
+use runtime_wire::Pid;
+use serde::{Deserialize, Serialize};
 
-use crate::inspect::Dropped;
-use crate::metrics::{Counter, Metrics};
+use crate::metrics::{Counter, Registry};
 use crate::sync::lock;
 
 /// Maximum number of different drops that are kept. The oldest are dropped.
@@ -17,7 +17,7 @@ const MAX_REASON_BYTES: usize = 300;
 
 /// The reason why a message was dropped.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Reason {
+pub enum Reason {
     /// No actor of the node has the name.
     NoSuchActor,
     /// The actor has no handler for it.
@@ -40,8 +40,26 @@ impl fmt::Display for Reason {
     }
 }
 
+/// Equal messages that were dropped.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Dropped {
+    /// The receiver's name.
+    pub to: String,
+    /// The name of the messages.
+    pub name: String,
+    /// The sender.
+    pub from: Pid,
+    /// The reason, as part of a sentence.
+    pub reason: String,
+    /// Number of messages.
+    pub count: u64,
+    /// The time of the last one, in milliseconds since 1970.
+    pub last_ms: u64,
+}
+
 /// The dropped messages of a node.
-pub(crate) struct Drops {
+pub struct Drops {
     recent: Mutex<VecDeque<Dropped>>,
     no_such_actor: Counter,
     nobody_takes_it: Counter,
@@ -49,7 +67,7 @@ pub(crate) struct Drops {
 }
 
 impl Drops {
-    pub(crate) fn new(metrics: &Metrics) -> Self {
+    pub(crate) fn new(metrics: &dyn Registry) -> Self {
         Self {
             recent: Mutex::default(),
             no_such_actor: metrics.counter("runtime/messages_dropped_no_such_actor"),
@@ -94,7 +112,7 @@ impl Drops {
     }
 
     /// Returns the drops of one receiver or of all, the latest first.
-    pub(crate) fn list(&self, to: Option<&str>) -> Vec<Dropped> {
+    pub fn list(&self, to: Option<&str>) -> Vec<Dropped> {
         lock(&self.recent)
             .iter()
             .rev()
@@ -109,10 +127,11 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::metrics::Unpublished;
 
     #[test]
     fn equal_drops_are_counted_and_the_oldest_removed() {
-        let drops = Drops::new(&Metrics::new());
+        let drops = Drops::new(&Unpublished);
         let from = Pid::new("a", ([127, 0, 0, 1], 1).into());
         let note = |name: &str, reason| drops.note(Duration::ZERO, "b", name, &from, reason);
         note("first", Reason::NoSuchActor);

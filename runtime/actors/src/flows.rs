@@ -13,7 +13,7 @@ const OTHERS: &str = "others";
 
 /// The place of the other side of a flow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub enum Place {
     /// An actor of this node.
     Here,
     /// Actors of one other node.
@@ -24,16 +24,20 @@ pub(crate) enum Place {
 
 /// The messages between an actor of this node and one other side.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Flow {
-    pub(crate) own: String,
-    pub(crate) other: String,
-    pub(crate) place: Place,
-    pub(crate) count: u64,
+pub struct Flow {
+    /// The actor of this node. Empty in the table of one actor.
+    pub own: String,
+    /// The name of the other side.
+    pub other: String,
+    /// The place of the other side.
+    pub place: Place,
+    /// Number of messages.
+    pub count: u64,
 }
 
 /// A table of flows. It is short, so a search is quicker than hashing.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Flows(pub(crate) Vec<Flow>);
+pub struct Flows(pub Vec<Flow>);
 
 impl Flows {
     /// Counts a message. Actors of other nodes are counted together if their names differ only by a number or a UUID.

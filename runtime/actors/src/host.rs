@@ -3,18 +3,23 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use actix::{ActorContext as _, Arbiter};
+use actix::dev::channel::channel;
+use actix::{ActorContext as _, Addr, Arbiter};
+use runtime_wire::ActorId;
 use tracing::{debug, warn};
 
 use crate::actor::{Actor, Declaration, Unhandled};
 use crate::context::{Call, Context, Core};
 use crate::drops::Reason;
+use crate::handle::Handle;
 use crate::mailbox::{Event, Mailbox};
 use crate::mark::{self, Mark};
-use crate::node::Node;
-use crate::trace;
+use crate::node::{Node, Placement, SpawnError};
+use crate::trace::Handling;
 use crate::waiting::{Kind, Waiting};
 
+/// Events that actix's own mailbox takes before `try_send` fails. We never use that.
+const ACTIX_CAPACITY: usize = 0;
 /// Number of events after which the actor is flushed even if more wait.
 const FLUSH_EVENTS: usize = 256;
 /// Time from which a handler counts as slow.
@@ -24,11 +29,48 @@ const WARNING_TIME: Duration = Duration::from_secs(1);
 /// Minimum time between two such warnings about an actor.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
+impl Node {
+    /// Spawns an actor.
+    ///
+    /// # Errors
+    ///
+    /// If an actor with this name exists.
+    pub fn spawn<A: Actor>(
+        &self,
+        id: impl Into<ActorId>,
+        actor: A,
+        placement: Placement,
+    ) -> Result<Handle<A>, SpawnError> {
+        let (sender, receiver) = channel::<Host<A>>(ACTIX_CAPACITY);
+        let (declaration, declared) = Declaration::of_actor();
+        let mailbox = Mailbox::new(
+            self.pid(id),
+            declared,
+            self.inner.marker.clone(),
+            Addr::new(sender).recipient(),
+        );
+        self.register(&mailbox)?;
+        let handle = Handle::new(Arc::clone(&mailbox));
+        let node = self.clone();
+        let owns_thread = placement == Placement::OwnThread && self.platform().has_threads();
+        let start = move || {
+            let host = Host::new(actor, declaration, mailbox, node, owns_thread);
+            actix::Context::with_receiver(receiver).run(host);
+        };
+        if owns_thread {
+            self.run_on_thread(start);
+        } else {
+            start();
+        }
+        Ok(handle)
+    }
+}
+
 /// Hosts actor `A` on actix.
-pub(crate) struct Host<A: Actor> {
+struct Host<A: Actor> {
     actor: A,
     core: Core<A>,
-    declaration: Arc<Declaration<A>>,
+    declaration: Declaration<A>,
     /// Whether the thread ends with the actor.
     owns_thread: bool,
     /// Events since the last flush.
@@ -40,9 +82,9 @@ pub(crate) struct Host<A: Actor> {
 }
 
 impl<A: Actor> Host<A> {
-    pub(crate) fn new(
+    fn new(
         actor: A,
-        declaration: Arc<Declaration<A>>,
+        declaration: Declaration<A>,
         mailbox: Arc<Mailbox>,
         node: Node,
         owns_thread: bool,
@@ -78,15 +120,7 @@ impl<A: Actor> Host<A> {
                     }
                 }
             }
-            Event::Request {
-                endpoint,
-                request,
-                responder,
-            } => {
-                if let Some(handle) = self.declaration.endpoint_handler(endpoint) {
-                    handle(actor, *request, responder, context);
-                }
-            }
+            Event::Request(request) => actor.request(request, context),
             Event::Exited(peer) => actor.exited(&peer, context),
             // A cancelled timer may have fired before.
             Event::Timer(key) => {
@@ -188,22 +222,24 @@ impl<A: Actor> actix::Handler<Event> for Host<A> {
         let Some(waiting) = self.core.mailbox.begin(started) else {
             return self.finalize(actix);
         };
-        let tracer = &self.core.node.inner.tracer;
-        let here = waiting.mark.map(|cause| tracer.below(cause));
+        let traced = waiting.mark.zip(self.core.node.inner.recorder.as_ref());
+        let here = traced.map(|(cause, recorder)| recorder.below(cause));
         // The handler may move the event into a trace.
         let (refused, here) =
             mark::within(here, || (self.dispatch(event, &waiting), mark::current()));
         let ended = Instant::now();
         let notes = self.core.notes.take();
-        if let Some(here) = here {
-            let handling = trace::Handling {
+        if let Some(here) = here
+            && let Some(recorder) = &self.core.node.inner.recorder
+        {
+            let handling = Handling {
                 actor: &self.core.mailbox.pid,
                 event: &waiting,
                 time: started..ended,
                 refused: refused.as_ref(),
                 notes: notes.map(|notes| *notes).unwrap_or_default(),
             };
-            trace::handled(&self.core.node, here, handling);
+            recorder.handled(&self.core.node, here, handling);
             self.mark = Some(here);
         }
         if let Some(reason) = refused {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
 use indexmap::IndexMap;
-use runtime_core::{ActorId, Pid};
+use runtime_wire::{ActorId, Pid};
 
 use crate::mailbox::{Event, Mailbox};
 

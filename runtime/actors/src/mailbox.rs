@@ -7,19 +7,17 @@ use std::any::Any;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use actix::Recipient;
 use bytes::Bytes;
-use runtime_core::{Codec, Pid};
+use runtime_wire::{Codec, Pid};
 
 use crate::activity::Activity;
-use crate::actor::Declared;
-use crate::http::{Published, Request, Responder};
 use crate::links::Links;
+use crate::mark::Marker;
 use crate::sync::lock;
-use crate::trace::tracer::Tracer;
 use crate::waiting::{Kind, Waiting};
 
 /// An event for an actor.
@@ -30,12 +28,8 @@ pub(crate) enum Event {
         body: Body,
         peer: Option<IpAddr>,
     },
-    /// An HTTP request for the endpoint with this index in the actor's declaration.
-    Request {
-        endpoint: usize,
-        request: Box<Request>,
-        responder: Responder,
-    },
+    /// A request that is no message, for [`Actor::request`](crate::Actor::request).
+    Request(Box<dyn Any + Send>),
     /// A linked actor has ended, or the connection to its node has broken.
     Exited(Pid),
     /// A timer is due.
@@ -81,17 +75,27 @@ impl Queued {
     }
 }
 
+/// The part of an actor's declaration that does not depend on its type.
+pub struct Declared {
+    /// The actor's [`KIND`](crate::Actor::KIND).
+    pub kind: &'static str,
+    /// The names of its messages with their help texts, in alphabetical order.
+    pub messages: Vec<(&'static str, &'static str)>,
+    /// The value that was [attached](crate::Declaration::attach).
+    pub attachment: Option<Box<dyn Any + Send + Sync>>,
+}
+
 /// An actor's mailbox, shared by everyone who sends to it.
-pub(crate) struct Mailbox {
-    pub(crate) pid: Pid,
-    pub(crate) declared: Arc<dyn Declared>,
-    tracer: Arc<Tracer>,
+pub struct Mailbox {
+    /// The actor's pid.
+    pub pid: Pid,
+    /// The actor's declaration.
+    pub declared: Declared,
+    marker: Marker,
     /// The actor's address. `None` when the actor has ended. Locked before `state`. It has a lock of
     /// its own because sending wakes the actor, which needs `state` at once.
     recipient: Mutex<Option<Recipient<Event>>>,
     state: Mutex<State>,
-    /// Endpoints that are served without asking the actor.
-    pub(crate) published: RwLock<Vec<(String, Published)>>,
 }
 
 struct State {
@@ -111,14 +115,14 @@ struct State {
 impl Mailbox {
     pub(crate) fn new(
         pid: Pid,
-        declared: Arc<dyn Declared>,
-        tracer: Arc<Tracer>,
+        declared: Declared,
+        marker: Marker,
         recipient: Recipient<Event>,
     ) -> Arc<Self> {
         Arc::new(Self {
             pid,
             declared,
-            tracer,
+            marker,
             recipient: Mutex::new(Some(recipient)),
             state: Mutex::new(State {
                 is_terminating: false,
@@ -128,7 +132,6 @@ impl Mailbox {
                 activity: Activity::default(),
                 links: Links::default(),
             }),
-            published: RwLock::default(),
         })
     }
 
@@ -143,7 +146,7 @@ impl Mailbox {
                 };
                 (Kind::Message, Some(from.clone()), bytes)
             }
-            Event::Request { .. } => (Kind::Http, None, 0),
+            Event::Request(_) => (Kind::Http, None, 0),
             Event::Exited(peer) => (Kind::Exited, Some(peer.clone()), 0),
             Event::Timer(_) => (Kind::Timer, None, 0),
             Event::Result(_) => (Kind::Result, None, 0),
@@ -151,13 +154,13 @@ impl Mailbox {
             Event::Terminate => (Kind::Terminate, None, 0),
         };
         let party = match &event {
-            Event::Request { .. } => Some("HTTP clients"),
+            Event::Request(_) => Some("HTTP clients"),
             Event::Call { party, .. } => *party,
             _ => None,
         };
         let may_begin = kind == Kind::Message || party.is_some();
         let waiting = Waiting {
-            mark: self.tracer.mark(may_begin, &name, from.as_ref(), &self.pid),
+            mark: self.marker.mark(may_begin, &name, from.as_ref(), &self.pid),
             party,
             kind,
             name,
@@ -177,6 +180,11 @@ impl Mailbox {
         drop(state);
         recipient.do_send(event);
         true
+    }
+
+    /// Has [`Actor::request`](crate::Actor::request) called with `request`. It is dropped if the actor has ended.
+    pub fn request(&self, name: &'static str, request: Box<dyn Any + Send>) {
+        self.push(name, Event::Request(request));
     }
 
     /// Ends the actor before it handles what waits.
@@ -234,12 +242,12 @@ impl Mailbox {
     }
 
     /// Returns the number of waiting events.
-    pub(crate) fn depth(&self) -> usize {
+    pub fn depth(&self) -> usize {
         lock(&self.state).waiting.len()
     }
 
     /// Returns the number of waiting events by kind.
-    pub(crate) fn queued(&self) -> Queued {
+    pub fn queued(&self) -> Queued {
         let mut queued = Queued::default();
         for event in &lock(&self.state).waiting {
             match event.kind {
@@ -252,19 +260,19 @@ impl Mailbox {
     }
 
     /// Returns the largest number of events that ever waited.
-    pub(crate) fn deepest(&self) -> usize {
+    pub fn deepest(&self) -> usize {
         lock(&self.state).deepest
     }
 
     /// Returns copies of the first `limit` waiting events, and the number of all.
-    pub(crate) fn waiting(&self, limit: usize) -> (Vec<Waiting>, usize) {
+    pub fn waiting(&self, limit: usize) -> (Vec<Waiting>, usize) {
         let state = lock(&self.state);
         let first = state.waiting.iter().take(limit).cloned().collect();
         (first, state.waiting.len())
     }
 
     /// Reads or changes what introspection knows of the actor's work.
-    pub(crate) fn activity<T>(&self, access: impl FnOnce(&mut Activity) -> T) -> T {
+    pub fn activity<T>(&self, access: impl FnOnce(&mut Activity) -> T) -> T {
         access(&mut lock(&self.state).activity)
     }
 }

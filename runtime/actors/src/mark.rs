@@ -3,18 +3,23 @@
 use std::cell::Cell;
 use std::fmt;
 use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use runtime_wire::Pid;
 
 /// A position in a trace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Mark {
-    pub(crate) trace: u128,
+pub struct Mark {
+    /// The trace's id.
+    pub trace: u128,
     /// The causing event. 0 at the beginning of a trace.
-    pub(crate) event: u64,
+    pub event: u64,
 }
 
 impl Mark {
     /// Parses the header `traceparent`. Returns `None` if it has another form.
-    pub(crate) fn parse(header: &str) -> Option<Self> {
+    pub fn parse(header: &str) -> Option<Self> {
         let mut parts = header.trim().split('-');
         let (version, trace, event) = (parts.next()?, parts.next()?, parts.next()?);
         let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -42,12 +47,12 @@ thread_local! {
 }
 
 /// Returns the mark of the event that this thread handles.
-pub(crate) fn current() -> Option<Mark> {
+pub fn current() -> Option<Mark> {
     CURRENT.get()
 }
 
 /// Runs `work` as part of the event with this mark.
-pub(crate) fn within<T>(mark: Option<Mark>, work: impl FnOnce() -> T) -> T {
+pub fn within<T>(mark: Option<Mark>, work: impl FnOnce() -> T) -> T {
     let before = CURRENT.replace(mark);
     let result = work();
     CURRENT.set(before);
@@ -55,8 +60,49 @@ pub(crate) fn within<T>(mark: Option<Mark>, work: impl FnOnce() -> T) -> T {
 }
 
 /// Changes the mark for the rest of the event that this thread handles.
-pub(crate) fn replace(mark: Mark) {
+pub fn replace(mark: Mark) {
     CURRENT.set(Some(mark));
+}
+
+/// The port that decides which events belong to traces.
+pub trait Sampler: Send + Sync {
+    /// Returns a flag that is set while traces may begin. Otherwise, only the effects of marked events
+    /// reach [`Self::mark`].
+    fn may_begin(&self) -> Arc<AtomicBool>;
+
+    /// Returns the mark of a new event: the [`current`] one, or a new one if a trace begins here.
+    fn mark(&self, may_begin: bool, name: &str, from: Option<&Pid>, to: &Pid) -> Option<Mark>;
+}
+
+/// Marks new events. While nothing is traced, it only reads a flag.
+#[derive(Clone)]
+pub(crate) struct Marker {
+    may_begin: Arc<AtomicBool>,
+    sampler: Option<Arc<dyn Sampler>>,
+}
+
+impl Marker {
+    pub(crate) fn new(sampler: Option<Arc<dyn Sampler>>) -> Self {
+        let may_begin = sampler
+            .as_ref()
+            .map_or_else(Arc::default, |it| it.may_begin());
+        Self { may_begin, sampler }
+    }
+
+    /// Returns the mark of a new event.
+    pub(crate) fn mark(
+        &self,
+        may_begin: bool,
+        name: &str,
+        from: Option<&Pid>,
+        to: &Pid,
+    ) -> Option<Mark> {
+        let may_begin = may_begin && self.may_begin.load(Ordering::Relaxed);
+        if !may_begin && current().is_none() {
+            return None;
+        }
+        self.sampler.as_ref()?.mark(may_begin, name, from, to)
+    }
 }
 
 /// The traces to which the effects of a batch belong.
@@ -82,12 +128,13 @@ impl Causes {
     }
 
     /// Runs `work` outside of all traces: work that all effects wait for, such as a write. When that has ended,
-    /// [`Trace::waited`](crate::Trace::waited) adds it to the trace of each.
+    /// `runtime::Trace::waited` adds it to the trace of each.
     pub fn untraced<T>(work: impl FnOnce() -> T) -> T {
         within(None, work)
     }
 
-    pub(crate) fn marks_mut(&mut self) -> impl Iterator<Item = &mut Mark> {
+    /// Returns the marks of all effects, to move them on.
+    pub fn marks_mut(&mut self) -> impl Iterator<Item = &mut Mark> {
         self.0.iter_mut().map(|(_, mark)| mark)
     }
 }

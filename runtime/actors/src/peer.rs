@@ -8,31 +8,34 @@
 
 mod connection;
 mod queue;
+mod view;
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use runtime_core::{Codec, Pid, libprocess};
+use runtime_wire::{Codec, Pid, libprocess};
 use tracing::{info, warn};
 
 use self::connection::{Peer, State};
+pub use self::view::PeerView;
+use crate::config::NodeConfig;
 use crate::flows::{Flows, Place};
-use crate::inspect::PeerView;
-use crate::limits::Limits;
 use crate::mailbox::Mailbox;
-use crate::metrics::{Counter, Metrics};
-use crate::node::Node;
+use crate::mark::Mark;
+use crate::metrics::{Counter, Registry};
 use crate::open_files;
 use crate::places::Places;
 use crate::sync::lock;
-use crate::world::World;
 
 type ByAddress = HashMap<SocketAddr, Arc<Peer>>;
 
 /// The connections of a node.
-pub(crate) struct Peers {
+pub struct Peers {
+    config: NodeConfig,
+    /// The event loop of the thread that created the node.
+    home: tokio::runtime::Handle,
     by_address: Arc<Mutex<ByAddress>>,
     totals: Arc<Totals>,
     places: Arc<Places>,
@@ -55,8 +58,9 @@ struct Totals {
 }
 
 impl Peers {
-    pub(crate) fn new(limits: &Limits, world: &World, metrics: &Metrics) -> Self {
-        let limit = match world.has_threads() {
+    pub(crate) fn new(config: NodeConfig, metrics: &dyn Registry) -> Arc<Self> {
+        let limits = &config.limits;
+        let limit = match config.platform.has_threads() {
             true => limits.connections.min(open_files::max_peer_connections()),
             false => limits.connections,
         };
@@ -69,35 +73,38 @@ impl Peers {
             ..Totals::default()
         });
         let read = Arc::clone(&totals);
-        metrics.pull_gauge("runtime/peer_bytes_waiting", move || {
-            read.waiting.load(Ordering::Relaxed) as f64
-        });
+        metrics.gauge(
+            "runtime/peer_bytes_waiting",
+            Box::new(move || read.waiting.load(Ordering::Relaxed) as f64),
+        );
         let by_address = Arc::<Mutex<ByAddress>>::default();
         let read = Arc::clone(&by_address);
-        metrics.pull_gauge("runtime/peer_connections", move || lock(&read).len() as f64);
-        Self {
+        let count = move || lock(&read).len() as f64;
+        metrics.gauge("runtime/peer_connections", Box::new(count));
+        Arc::new(Self {
+            config,
+            home: tokio::runtime::Handle::current(),
             by_address,
             totals,
             places: Places::outgoing(limit, metrics),
             flows: Mutex::default(),
-        }
+        })
     }
 
     /// Queues a message. It is dropped if too much waits for the peer.
     pub(crate) fn send(
-        &self,
-        node: &Node,
+        self: &Arc<Self>,
+        mark: Option<Mark>,
         from: &Pid,
         to: &Pid,
         name: &str,
         codec: Codec,
         body: &[u8],
     ) {
-        let mark = crate::trace::sent(node, from, to, name);
         lock(&self.flows).count(from.id.as_str(), to.id.as_str(), Place::Node(to.address));
         let traceparent = mark.map(|mark| mark.to_string());
-        let limits = node.limits();
-        self.change(node, to.address, |State { queue, .. }| {
+        let limits = &self.config.limits;
+        self.change(to.address, |State { queue, .. }| {
             let all = self.totals.waiting.load(Ordering::Relaxed);
             if !queue.has_room(body.len(), limits.peer, all, limits.peers) {
                 self.totals.dropped.increment();
@@ -120,34 +127,34 @@ impl Peers {
     }
 
     /// Counts a message to a party that is no actor.
-    pub(crate) fn count_outside(&self, from: &Pid, party: &str) {
+    pub fn count_outside(&self, from: &Pid, party: &str) {
         lock(&self.flows).count(from.id.as_str(), party, Place::Outside);
     }
 
     /// Returns the counts of the messages that have left this node.
-    pub(crate) fn flows(&self) -> Flows {
+    pub fn flows(&self) -> Flows {
         lock(&self.flows).clone()
     }
 
     /// Has `linker` told when the connection to `peer`'s node breaks.
-    pub(crate) fn link(&self, node: &Node, linker: &Arc<Mailbox>, peer: &Pid) {
-        self.change(node, peer.address, |state| state.link(linker, peer));
+    pub(crate) fn link(self: &Arc<Self>, linker: &Arc<Mailbox>, peer: &Pid) {
+        self.change(peer.address, |state| state.link(linker, peer));
     }
 
     /// Replaces the connection to a node. Links and waiting messages move to the new one. The end
     /// of the old one is not reported.
-    pub(crate) fn reconnect(&self, node: &Node, address: SocketAddr) {
+    pub(crate) fn reconnect(self: &Arc<Self>, address: SocketAddr) {
         let mut peers = lock(&self.by_address);
         if let Some(old) = peers.remove(&address) {
             let fresh = old.replace();
-            peers.insert(address, Peer::start(node, &self.totals, address, fresh));
+            peers.insert(address, Peer::start(self, address, fresh));
         }
     }
 
     /// Changes the state of a connection, which is made if there is none.
-    fn change(&self, node: &Node, address: SocketAddr, change: impl FnOnce(&mut State)) {
+    fn change(self: &Arc<Self>, address: SocketAddr, change: impl FnOnce(&mut State)) {
         let mut peers = lock(&self.by_address);
-        let start = || Peer::start(node, &self.totals, address, State::default());
+        let start = || Peer::start(self, address, State::default());
         peers.entry(address).or_insert_with(start).change(change);
     }
 
@@ -159,8 +166,14 @@ impl Peers {
         }
     }
 
+    /// Returns the number of bytes that wait for a peer.
+    pub fn waiting_bytes(&self, address: SocketAddr) -> usize {
+        let peers = lock(&self.by_address);
+        peers.get(&address).map_or(0, |peer| peer.waiting_bytes())
+    }
+
     /// Returns the peer for which the most bytes wait, and their number.
-    pub(crate) fn slowest(&self) -> Option<(SocketAddr, usize)> {
+    pub fn slowest(&self) -> Option<(SocketAddr, usize)> {
         let peers = lock(&self.by_address);
         let waiting = |(address, peer): (&SocketAddr, &Arc<Peer>)| (peer.waiting_bytes(), *address);
         let (bytes, address) = peers.iter().map(waiting).max()?;
@@ -168,18 +181,29 @@ impl Peers {
     }
 
     /// Describes all connections, ordered by address.
-    pub(crate) fn view(&self) -> Vec<PeerView> {
+    pub fn view(&self) -> Vec<PeerView> {
         let mut peers: Vec<_> = lock(&self.by_address).values().cloned().collect();
         peers.sort_by_key(|peer| peer.address);
         peers.iter().map(|peer| peer.view()).collect()
     }
 
     /// Describes the `limit` connections that are in the worst state. Also returns the number of all.
-    pub(crate) fn worst(&self, limit: usize) -> (Vec<PeerView>, usize) {
+    pub fn worst(&self, limit: usize) -> (Vec<PeerView>, usize) {
         let mut peers: Vec<_> = lock(&self.by_address).values().cloned().collect();
         peers.sort_by_cached_key(|peer| (std::cmp::Reverse(peer.trouble()), peer.address));
         let views = peers.iter().take(limit).map(|peer| peer.view());
         (views.collect(), peers.len())
+    }
+
+    /// Runs a task on the thread that created the node.
+    fn run_at_home(&self, task: impl Future<Output = ()> + Send + 'static) {
+        if self.config.platform.has_threads() {
+            self.home.spawn(task);
+        } else {
+            // Tasks of a local set are dropped in a repeatable order when a simulated host
+            // crashes.
+            tokio::task::spawn_local(task);
+        }
     }
 
     /// Removes a connection that is idle. Returns false if it is used again.

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::oneshot;
 
-use crate::metrics::{Counter, Metrics};
+use crate::metrics::{Counter, Registry};
 use crate::sync::lock;
 
 /// A client can lose connections only while it has more than this fraction of the places.
@@ -82,7 +82,7 @@ impl Table {
 
 impl Places {
     /// Creates the places for accepted connections.
-    pub(crate) fn new(limit: usize, metrics: &Metrics) -> Arc<Self> {
+    pub(crate) fn new(limit: usize, metrics: &dyn Registry) -> Arc<Self> {
         let places = Arc::new(Self {
             table: Mutex::default(),
             limit,
@@ -90,14 +90,15 @@ impl Places {
             refused: metrics.counter("runtime/connections_refused"),
         });
         let counted = Arc::clone(&places);
-        metrics.pull_gauge("runtime/connections", move || {
-            lock(&counted.table).open as f64
-        });
+        metrics.gauge(
+            "runtime/connections",
+            Box::new(move || lock(&counted.table).open as f64),
+        );
         places
     }
 
     /// Creates the places for outgoing connections.
-    pub(crate) fn outgoing(limit: usize, metrics: &Metrics) -> Arc<Self> {
+    pub(crate) fn outgoing(limit: usize, metrics: &dyn Registry) -> Arc<Self> {
         Arc::new(Self {
             table: Mutex::default(),
             limit,
@@ -163,7 +164,7 @@ impl Places {
 }
 
 /// The place of one connection. Dropping it frees the place.
-pub(crate) struct Place {
+pub struct Place {
     places: Arc<Places>,
     client: Client,
     number: u64,
@@ -214,6 +215,7 @@ mod tests {
     use tokio::sync::oneshot::error::TryRecvError;
 
     use super::*;
+    use crate::metrics::Unpublished;
 
     type Taken = (Place, oneshot::Receiver<()>);
 
@@ -230,7 +232,7 @@ mod tests {
 
     #[test]
     fn the_largest_client_loses_its_least_used_connections() {
-        let places = Places::new(5, &Metrics::new());
+        let places = Places::new(5, &Unpublished);
         let uses = [Use::Calls, Use::Calls, Use::Reads, Use::Silent];
         let mut greedy = uses.map(|purpose| take(&places, 1, purpose).unwrap());
         let mut others = vec![take(&places, 2, Use::Silent).unwrap()];
@@ -255,7 +257,7 @@ mod tests {
 
     #[test]
     fn replaced_links_are_closed_before_their_successor() {
-        let places = Places::outgoing(3, &Metrics::new());
+        let places = Places::outgoing(3, &Unpublished);
         let link = || {
             let (mut place, evicted) = places.take_anyway(None);
             place.assign(Some([10, 0, 0, 1].into()), Use::Calls);
@@ -269,7 +271,7 @@ mod tests {
 
     #[test]
     fn links_to_many_machines_exceed_the_limit_and_outlast_a_flood() {
-        let places = Places::outgoing(3, &Metrics::new());
+        let places = Places::outgoing(3, &Unpublished);
         let link = |host: u8| {
             let (mut place, evicted) = places.take_anyway(None);
             place.assign(Some([10, 0, 0, host].into()), Use::Calls);

@@ -3,31 +3,39 @@
 use std::borrow::Cow;
 use std::time::Instant;
 
-use runtime_core::Pid;
+use runtime_wire::Pid;
 
 use crate::mark::Mark;
 
 /// The description of an event that waits in a mailbox or is being handled.
 #[derive(Debug, Clone)]
-pub(crate) struct Waiting {
-    pub(crate) kind: Kind,
-    pub(crate) name: Cow<'static, str>,
-    pub(crate) from: Option<Pid>,
+pub struct Waiting {
+    /// The event's kind.
+    pub kind: Kind,
+    /// The name of the message, request, call or timer.
+    pub name: Cow<'static, str>,
+    /// The sender of a message, or the actor that has exited.
+    pub from: Option<Pid>,
     /// The sender, if it is no actor, such as `schedulers`.
-    pub(crate) party: Option<&'static str>,
+    pub party: Option<&'static str>,
     /// Size of an encoded message.
-    pub(crate) bytes: usize,
-    pub(crate) since: Instant,
+    pub bytes: usize,
+    /// The time at which it entered the mailbox.
+    pub since: Instant,
     /// Set while the event belongs to a trace.
-    pub(crate) mark: Option<Mark>,
+    pub mark: Option<Mark>,
 }
 
 /// The kind of an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Kind {
+pub enum Kind {
+    /// A message from an actor.
     Message,
+    /// A request that is no message.
     Http,
+    /// The end of a linked actor.
     Exited,
+    /// A timer that is due.
     Timer,
     /// The end of a call that the actor has made.
     Result,
@@ -35,12 +43,13 @@ pub(crate) enum Kind {
     Call,
     /// The actor's `flush`, which never waits in the mailbox.
     Flush,
+    /// The order to end.
     Terminate,
 }
 
 impl Kind {
-    /// Returns the name that Apache Mesos uses in `/__processes__`.
-    pub(crate) fn as_str(self) -> &'static str {
+    /// Returns the name that libprocess uses.
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Message => "MESSAGE",
             Self::Http => "HTTP",
@@ -51,7 +60,7 @@ impl Kind {
     }
 
     /// Returns the word that people see.
-    pub(crate) fn word(self) -> &'static str {
+    pub fn word(self) -> &'static str {
         match self {
             Self::Message => "message",
             Self::Http => "request",
@@ -66,7 +75,7 @@ impl Kind {
 }
 
 /// Returns the name of the function `F`, or of the function in which the closure `F` is written.
-pub(crate) fn name_of<F>(_: &F) -> &'static str {
+pub fn name_of<F>(_: &F) -> &'static str {
     last_segment(std::any::type_name::<F>())
 }
 

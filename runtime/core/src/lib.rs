@@ -1,18 +1,11 @@
-//! Everything that crosses the wire: pids, messages and their codecs, the libprocess form, RecordIO,
-//! the text forms of durations and sizes, and the environment of decision cores. Pure: no socket, no clock.
+//! The runtime for pure crates: no socket, no clock.
+//!
+//! It has all of [`runtime_wire`], and adds the environment of decision cores and the text forms that
+//! people write: durations, sizes and files. The actors (`runtime-actors`) don't depend on it.
 
 pub mod env;
-pub mod http;
-pub mod libprocess;
-pub mod message;
-mod message_set;
-pub mod percent;
-pub mod pid;
-pub mod recordio;
 pub mod text_file;
 pub mod units;
 
 pub use env::{Env, Time};
-pub use message::{Codec, DecodeError, EncodeError, LocalMessage, Message};
-pub use message_set::{MessageSender, MessageSet, MessageVisitor};
-pub use pid::{ActorId, ParsePidError, Pid};
+pub use runtime_wire::*;

@@ -4,10 +4,10 @@ use std::any::Any;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use runtime_actors::sync::lock;
 use tokio::sync::watch;
 
 use super::{Mail, MessageFilter};
-use crate::sync::lock;
 
 /// A pattern for messages. Matches all of them unless it is narrowed down.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -10,10 +10,10 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use futures_core::Stream;
+use runtime_actors::sync::lock;
 use tracing::warn;
 
 use crate::metrics::{Counter, Metrics};
-use crate::sync::lock;
 
 /// Size from which a body is counted, and of the parts in which it is sent.
 pub(super) const LARGE_BYTES: usize = 256 << 10;

@@ -12,6 +12,9 @@ use actix_web::body::{BodySize, BodyStream, BoxBody, MessageBody as _, SizedStre
 use actix_web::dev::AppConfig;
 use actix_web::http::{StatusCode, Version};
 use actix_web::{HttpRequest, HttpResponse, web};
+use runtime_actors::mark::{self, Mark};
+use runtime_actors::server::{self, BAD_SENDER, LINGER_TIME};
+use runtime_actors::sync::read;
 use runtime_core::libprocess::{Incoming, Peer};
 use runtime_core::{ActorId, Codec, percent};
 use tokio::io::AsyncReadExt as _;
@@ -21,22 +24,16 @@ use tracing::debug;
 
 use crate::http::answers::LARGE_BYTES;
 use crate::http::body;
-use crate::http::delivery::{self, BAD_SENDER};
 use crate::http::gate::{Exchange, Gate, UntilClosed};
 use crate::http::origin;
+use crate::http::published::Serve;
 use crate::http::readers::InTurns;
 use crate::http::request::{Method, Request};
 use crate::http::response::{Body, Responder, Response};
-use crate::http::site::{Serve, Target, route};
+use crate::http::site::{Target, route};
 use crate::http::upload::{self, Upload};
-use crate::mailbox::Event;
-use crate::mark::{self, Mark};
 use crate::node::Node;
-use crate::sync::read;
 
-/// Time for which a client may go on sending after its last response. Closing earlier would reset
-/// the connection, and the client might not see the response.
-pub(super) const LINGER_TIME: Duration = Duration::from_secs(2);
 /// Size from which responses are compressed.
 const GZIP_BYTES: u64 = 1024;
 
@@ -146,7 +143,8 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
         return response;
     }
     let path = request.target.split('?').next().unwrap_or_default();
-    let target = route(node, path);
+    let delegate = node.inner.delegate.as_ref();
+    let target = route(&node.inner.site, node.actors(), delegate, path);
     match node.inner.site.admit(&target, &request) {
         Ok(principal) => request.principal = principal,
         Err(refusal) => return refusal,
@@ -166,7 +164,7 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
                 }
                 Serve::Blocking(serve) => serve(&request),
                 Serve::Later(serve) => {
-                    let (responder, response) = Responder::new(node, request.peer);
+                    let (responder, response) = responder(node, &request);
                     mark::within(cause, || serve(request, responder));
                     await_response(response).await
                 }
@@ -174,18 +172,13 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
         }
         Target::Actor {
             mailbox,
-            endpoint,
+            pack,
             name,
             path,
         } => {
-            let (responder, response) = Responder::new(node, request.peer);
+            let (responder, response) = responder(node, &request);
             request.path = path;
-            let event = Event::Request {
-                endpoint,
-                request: Box::new(request),
-                responder,
-            };
-            mark::within(cause, || mailbox.push(name, event));
+            mark::within(cause, || mailbox.request(name, pack(request, responder)));
             await_response(response).await
         }
         Target::Nobody => Response::not_found(),
@@ -197,6 +190,11 @@ fn check_origin(node: &Node, request: &Request) -> Option<Response> {
     let settings = read(&node.inner.http_settings);
     origin::refusal(request, node.inner.hostname.as_deref(), &settings)
         .or_else(|| settings.allowed_origins.preflight(request))
+}
+
+fn responder(node: &Node, request: &Request) -> (Responder, oneshot::Receiver<Response>) {
+    let held = node.actors().bodies().hold();
+    Responder::new(request.peer, &node.inner.streams, held)
 }
 
 async fn await_response(response: oneshot::Receiver<Response>) -> Response {
@@ -224,7 +222,7 @@ async fn message(node: &Node, request: &Request) -> Option<Response> {
         Err(error) => return Some(Response::text(400, error.to_string())),
     };
     let peer = request.peer?;
-    let Some(sender) = delivery::sender(node, &from, peer).await else {
+    let Some(sender) = server::sender(node.actors(), &from, peer).await else {
         return Some(Response::text(400, BAD_SENDER));
     };
     let codec = request
@@ -238,10 +236,10 @@ async fn message(node: &Node, request: &Request) -> Option<Response> {
         traceparent: request.header("traceparent").map(Box::from),
         body: request.body.clone(),
     };
-    let Some(mailbox) = delivery::deliver(node, sender, message, peer.ip()) else {
+    let Some(mailbox) = server::deliver(node.actors(), sender, message, peer.ip()) else {
         return Some(Response::not_found());
     };
-    delivery::wait_for_room(node, &mailbox).await;
+    server::wait_for_room(node.actors(), &mailbox).await;
     Some(Response::empty(202))
 }
 

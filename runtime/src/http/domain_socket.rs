@@ -44,16 +44,17 @@ impl Node {
         listener.set_nonblocking(true)?;
         set_socket_mode(path)?;
         let node = self.clone();
-        self.run_on_thread(move || match UnixListener::from_std(listener) {
-            Ok(listener) => {
-                actix_rt::spawn(accept(
-                    node,
-                    Listener::Domain(listener),
-                    Scope::Only(endpoints),
-                ));
-            }
-            Err(error) => error!(%error, "can't listen on the domain socket"),
-        });
+        self.actors()
+            .run_on_thread(move || match UnixListener::from_std(listener) {
+                Ok(listener) => {
+                    actix_rt::spawn(accept(
+                        node,
+                        Listener::Domain(listener),
+                        Scope::Only(endpoints),
+                    ));
+                }
+                Err(error) => error!(%error, "can't listen on the domain socket"),
+            });
         Ok(())
     }
 }

@@ -31,13 +31,11 @@ const READ_AHEAD_BYTES: usize = 4 << 10;
 /// Maximum size of the responses that are written together.
 const MAX_UNSENT_BYTES: usize = 16 << 10;
 
-/// Counters of connections that were ended or held back.
+/// Counters of connections that were ended.
 #[derive(Debug)]
 pub(crate) struct SlowClients {
     slow_head: Counter,
     slow_reader: Counter,
-    /// Times that a connection was not read because an actor's mailbox was full.
-    pub(crate) held_back: Counter,
 }
 
 impl SlowClients {
@@ -45,7 +43,6 @@ impl SlowClients {
         Self {
             slow_head: metrics.counter("runtime/connections_ended_head_slow"),
             slow_reader: metrics.counter("runtime/connections_ended_reader_slow"),
-            held_back: metrics.counter("runtime/connections_held_back"),
         }
     }
 }
@@ -151,7 +148,7 @@ impl Gate {
             buffer,
             unsent: BytesMut::new(),
             defers_flush: false,
-            boundary: Boundary::new(node.limits().request()),
+            boundary: Boundary::new(node.actors().limits().request()),
             state: State::Open,
             exchange: Rc::default(),
             reader: None,

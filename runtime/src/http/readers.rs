@@ -8,15 +8,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, ready};
 
-use actix::ArbiterHandle;
+use actix_rt::ArbiterHandle;
 use bytes::Bytes;
 use futures_core::Stream;
+use runtime_actors::sync::lock;
 
 use crate::http::chunks::{CHUNK_BYTES, Chunks};
 use crate::http::response::{Responder, Response};
 use crate::metrics::{Counter, Metrics};
 use crate::node::Node;
-use crate::sync::lock;
 
 /// Maximum number of responses that are computed or written in chunks for one address at a time.
 const MAX_READS_PER_CLIENT: usize = 100;
@@ -155,7 +155,7 @@ impl Pool {
 }
 
 fn start_nice_thread(node: &Node) -> ArbiterHandle {
-    let thread = node.start_thread();
+    let thread = node.actors().start_thread();
     thread.spawn_fn(|| {
         // On Linux this affects only the calling thread. If it fails, the priority stays.
         let _ = rustix::process::nice(NICENESS);

@@ -4,13 +4,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use runtime_actors::server::Held;
 use serde::Serialize;
 use tokio::sync::oneshot;
 
 use crate::http::chunks::{BodyWriter, Chunks};
-use crate::http::held::Held;
 use crate::http::stream::{StreamHead, StreamReader, StreamWriter, Streams};
-use crate::node::Node;
 
 /// The body of a response.
 #[derive(Debug)]
@@ -193,16 +192,17 @@ pub struct Responder {
 
 impl Responder {
     pub(crate) fn new(
-        node: &Node,
         client: Option<SocketAddr>,
+        streams: &Arc<Streams>,
+        held: Held,
     ) -> (Self, oneshot::Receiver<Response>) {
         let (answer, answered) = oneshot::channel();
-        let streams = Arc::clone(&node.inner.streams);
+        let streams = Arc::clone(streams);
         let responder = Self {
             answer,
             client,
             streams,
-            held: node.inner.bodies.hold(),
+            held,
         };
         (responder, answered)
     }

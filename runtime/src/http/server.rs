@@ -1,38 +1,26 @@
-//! Accepting connections.
+//! A node's port. Messages of other nodes come first on a connection, if there are any, and the small runtime
+//! reads them. Whatever else comes is served by actix-web, to the end of the connection.
 
 use std::io;
-use std::time::Duration;
+use std::net::SocketAddr;
 
-use runtime_core::libprocess::write_response;
-use tokio::io::AsyncWriteExt as _;
+use runtime_actors::server::{self, Connection, Place};
 use tokio::net::TcpListener;
-use tracing::{error, info, warn};
+use tracing::{debug, error, info};
 
 use crate::http::app::{App, Scope};
-use crate::http::connection;
-use crate::limits::Limits;
+use crate::http::gate::Gate;
 use crate::node::Node;
-use crate::open_files;
-use crate::world::{Listener, Socket, World};
+use crate::world::{Listener, Socket};
 
-/// Time for which no connections are accepted after an error, such as too many open files.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
-
-const NO_PLACE: &str = "All connections are in use. Try again, or raise --max_connections and the \
-                        limit on open files of the server.\n";
-
-/// Returns the number of connections that a node may accept.
-pub(crate) fn connection_limit(limits: &Limits, world: &World) -> usize {
-    match world.has_threads() {
-        true => limits.connections.min(open_files::max_connections()),
-        false => limits.connections,
-    }
-}
+/// The response to plain requests if only encrypted ones are allowed.
+const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https, and set \
+                             LIBPROCESS_SSL_ENABLED=true for programs of Mesos.\n";
 
 /// Serves a node's port. Each thread accepts connections and serves them to their end. A simulation
 /// has one thread.
 pub(crate) fn serve(node: &Node, listener: Listener, threads: usize) -> io::Result<()> {
-    let limit = node.inner.places.limit();
+    let limit = node.max_connections();
     if limit < node.limits().connections {
         info!(
             limit,
@@ -44,12 +32,13 @@ pub(crate) fn serve(node: &Node, listener: Listener, threads: usize) -> io::Resu
             let listener = listener.into_std()?;
             for _ in 0..threads.max(1) {
                 let (listener, owner) = (listener.try_clone()?, node.clone());
-                node.run_on_thread(move || match TcpListener::from_std(listener) {
-                    Ok(listener) => {
-                        actix_rt::spawn(accept(owner, Listener::Real(listener), Scope::All));
-                    }
-                    Err(error) => error!(%error, "can't listen on another thread"),
-                });
+                node.actors()
+                    .run_on_thread(move || match TcpListener::from_std(listener) {
+                        Ok(listener) => {
+                            actix_rt::spawn(accept(owner, Listener::Real(listener), Scope::All));
+                        }
+                        Err(error) => error!(%error, "can't listen on another thread"),
+                    });
             }
         }
         listener => {
@@ -65,46 +54,36 @@ pub(super) async fn accept(node: Node, listener: Listener, scope: Scope) {
     let Some(app) = App::new(&node, scope).await else {
         return error!("can't create the HTTP service");
     };
-    loop {
-        if node.inner.places.is_full() {
-            // An evicted connection frees its file only when its task runs.
-            tokio::task::yield_now().await;
-        }
-        match listener.accept().await {
-            Ok((socket, peer)) => {
-                let Some((mut place, evicted)) = node.inner.places.take(peer.map(|it| it.ip()))
-                else {
-                    refuse(socket).await;
-                    continue;
-                };
-                let (node, app) = (node.clone(), app.clone());
-                actix_rt::spawn(async move {
-                    tokio::select! {
-                        biased;
-                        _ = evicted => warn!(
-                            client = peer.map(|it| it.ip().to_string()),
-                            limit = node.max_connections(),
-                            "closing a connection of the client with the most: all are in use. \
-                             Raise --max_connections and the limit on open files"
-                        ),
-                        () = connection::serve(&node, socket, peer, &mut place, &app) => {}
-                    }
-                });
-            }
-            Err(error) => {
-                error!(%error, "can't accept a connection");
-                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
-            }
-        }
-    }
+    let actors = node.actors().clone();
+    let serve = async move |socket, peer, place: &mut Place| {
+        serve_connection(&node, socket, peer, place, &app).await;
+    };
+    server::accept(actors, async || listener.accept().await, serve).await;
 }
 
-/// Tells a client that there is no place for it. Waiting for its request would hold up the others.
-async fn refuse(mut socket: Socket) {
-    let mut response = Vec::new();
-    write_response(503, NO_PLACE, true, &mut response);
-    // The buffer of a new socket has room, and it is closed in any case.
-    let _ = socket.write_all(&response).await;
+/// Serves a connection until it ends. `peer` is `None` on a domain socket.
+async fn serve_connection(
+    node: &Node,
+    socket: Socket,
+    peer: Option<SocketAddr>,
+    place: &mut Place,
+    app: &App,
+) {
+    let network = &node.inner.network;
+    let socket = match network.accept(socket, peer).await {
+        Ok(socket) => socket,
+        Err(error) => {
+            return debug!(peer = peer.map(display), %error, "a connection could not be encrypted");
+        }
+    };
+    let lacks_encryption = network.lacks_required_encryption(&socket);
+    let mut connection = Connection::new(node.actors(), socket, peer, place);
+    if lacks_encryption {
+        connection.reject(426, PLAIN_REFUSED).await;
+    } else if connection.serve().await {
+        let (socket, buffer) = connection.into_parts();
+        app.serve(Gate::new(socket, buffer, node), peer).await;
+    }
 }
 
 /// Releases a node when its server ends.

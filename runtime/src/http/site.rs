@@ -2,102 +2,18 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::{Arc, RwLock};
 
-use crate::actor::is_path_prefix;
+use runtime_actors::Node;
+use runtime_actors::inspect::Mailbox;
+use runtime_actors::sync::{read, write};
+use runtime_core::ActorId;
+
 use crate::http::access::{Access, Guard};
+use crate::http::endpoints::{Endpoints, Pack, is_path_prefix};
+use crate::http::published::{Help, Published};
 use crate::http::request::{Method, Request, decode_component};
-use crate::http::response::{Responder, Response};
-use crate::mailbox::Mailbox;
-use crate::node::Node;
-use crate::sync::{read, write};
-
-/// The help text of an endpoint, shown by `/help`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Help {
-    /// One line.
-    pub summary: &'static str,
-    /// Parameters and response.
-    pub description: &'static str,
-}
-
-impl Help {
-    /// Creates a help text.
-    pub const fn new(summary: &'static str, description: &'static str) -> Self {
-        Self {
-            summary,
-            description,
-        }
-    }
-}
-
-type Now = dyn Fn(&Request) -> Response + Send + Sync;
-pub(crate) type Later = dyn Fn(Request, Responder) + Send + Sync;
-
-/// The way in which a published endpoint responds.
-#[derive(Clone)]
-pub(crate) enum Serve {
-    /// At once, on the connection's thread.
-    Now(Arc<Now>),
-    /// On a thread that may block.
-    Blocking(Arc<Now>),
-    /// When the responder is used.
-    Later(Arc<Later>),
-}
-
-/// An endpoint that is served without an event in the actor's mailbox.
-#[derive(Clone)]
-pub struct Published {
-    pub(crate) help: Help,
-    pub(crate) serve: Serve,
-    access: Option<Access>,
-}
-
-impl Published {
-    /// Creates an endpoint that responds at once, from shared data.
-    pub fn new(help: Help, serve: impl Fn(&Request) -> Response + Send + Sync + 'static) -> Self {
-        Self::of(help, Serve::Now(Arc::new(serve)))
-    }
-
-    /// Creates an endpoint whose responses take long to make, or need the disk.
-    pub fn blocking(
-        help: Help,
-        serve: impl Fn(&Request) -> Response + Send + Sync + 'static,
-    ) -> Self {
-        Self::of(help, Serve::Blocking(Arc::new(serve)))
-    }
-
-    /// Creates an endpoint that responds later, typically through a call of its actor.
-    pub fn later(help: Help, serve: impl Fn(Request, Responder) + Send + Sync + 'static) -> Self {
-        Self::of(help, Serve::Later(Arc::new(serve)))
-    }
-
-    fn of(help: Help, serve: Serve) -> Self {
-        Self {
-            help,
-            serve,
-            access: None,
-        }
-    }
-
-    /// Sets the access that the endpoint gives. By default, GET reads and other methods write.
-    #[must_use]
-    pub fn gives(self, access: Access) -> Self {
-        Self {
-            access: Some(access),
-            ..self
-        }
-    }
-}
-
-impl fmt::Debug for Published {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Published")
-            .field("help", &self.help)
-            .finish_non_exhaustive()
-    }
-}
+use crate::http::response::Response;
 
 type Interceptor = dyn Fn(&Request) -> Option<Response> + Send + Sync;
 
@@ -119,7 +35,7 @@ pub(crate) enum Target {
     },
     Actor {
         mailbox: Arc<Mailbox>,
-        endpoint: usize,
+        pack: Arc<Pack>,
         /// The path that the actor declared.
         name: &'static str,
         path: String,
@@ -222,7 +138,7 @@ fn endpoint_name(id: &str, path: &str) -> String {
 
 /// Finds the endpoint of a path. The first segment names an actor. If there is no such actor, the
 /// path belongs to the delegate.
-pub(crate) fn route(node: &Node, path: &str) -> Target {
+pub(crate) fn route(site: &Site, node: &Node, delegate: Option<&ActorId>, path: &str) -> Target {
     if path.contains("/..") {
         return Target::Nobody;
     }
@@ -230,42 +146,45 @@ pub(crate) fn route(node: &Node, path: &str) -> Target {
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));
     let first = decode_component(first, false);
     let rest = decode_component(rest.trim_end_matches('/'), false);
-    if let Some(target) = within(node, &first, &rest) {
+    if let Some(target) = within(site, node, &first, &rest) {
         return target;
     }
-    let Some(delegate) = &node.inner.delegate else {
+    let Some(delegate) = delegate else {
         return Target::Nobody;
     };
     let whole = decode_component(path, false);
-    within(node, delegate.as_str(), &whole).unwrap_or(Target::Nobody)
+    within(site, node, delegate.as_str(), &whole).unwrap_or(Target::Nobody)
 }
 
 /// Finds the endpoint of a path below `id`. Returns `None` if nothing has that id.
-fn within(node: &Node, id: &str, path: &str) -> Option<Target> {
+fn within(site: &Site, node: &Node, id: &str, path: &str) -> Option<Target> {
     let Some(mailbox) = node.find(id) else {
-        return node.inner.site.find(id, path);
+        return site.find(id, path);
     };
-    let published = read(&mailbox.published)
-        .iter()
-        .filter(|(prefix, _)| is_path_prefix(prefix, path))
-        .max_by_key(|(prefix, _)| prefix.len())
-        .map(|(prefix, published)| (prefix.clone(), published.clone()));
-    Some(match (published, mailbox.declared.find_endpoint(path)) {
-        (Some((prefix, published)), declared)
-            if declared.is_none_or(|(_, declared)| prefix.len() >= declared.len()) =>
-        {
-            Target::Published {
-                published,
-                name: endpoint_name(id, &prefix),
-                path: path.to_owned(),
+    let Some(endpoints) = Endpoints::of(&mailbox) else {
+        return Some(Target::Nobody);
+    };
+    Some(
+        match (
+            endpoints.find_published(path),
+            endpoints.find_declared(path),
+        ) {
+            (Some((prefix, published)), declared)
+                if declared.is_none_or(|declared| prefix.len() >= declared.path.len()) =>
+            {
+                Target::Published {
+                    published,
+                    name: endpoint_name(id, &prefix),
+                    path: path.to_owned(),
+                }
             }
-        }
-        (_, Some((endpoint, name))) => Target::Actor {
-            mailbox,
-            endpoint,
-            name,
-            path: path.to_owned(),
+            (_, Some(declared)) => Target::Actor {
+                pack: Arc::clone(&declared.pack),
+                name: declared.path,
+                path: path.to_owned(),
+                mailbox,
+            },
+            _ => Target::Nobody,
         },
-        _ => Target::Nobody,
-    })
+    )
 }

@@ -10,12 +10,13 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use futures_core::Stream;
+use runtime_actors::limits::FAIR_SHARE;
+use runtime_actors::sync::lock;
 use thiserror::Error;
 use tracing::warn;
 
-use crate::limits::{FAIR_SHARE, Limits};
+use crate::limits::Limits;
 use crate::metrics::{Counter, Metrics};
-use crate::sync::lock;
 
 /// Status and headers of an event stream.
 #[derive(Debug, Clone)]

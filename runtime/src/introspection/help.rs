@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::http::{Help, Request, Response};
+use crate::http::{Endpoints, Help, Request, Response};
 use crate::node::Node;
 
 struct Topic {
@@ -19,15 +19,13 @@ fn topics(node: &Node) -> Vec<Topic> {
         .into_iter()
         .map(|(id, path, help)| topic(&id, &path, &help))
         .collect();
-    for mailbox in node.mailboxes() {
+    for mailbox in node.actors().mailboxes() {
         let id = mailbox.pid.id.as_str();
-        for (path, help) in mailbox.declared.endpoints() {
-            topics.push(topic(id, path, help));
+        if let Some(endpoints) = Endpoints::of(&mailbox) {
+            let all = endpoints.list();
+            topics.extend(all.iter().map(|(path, help)| topic(id, path, help)));
         }
-        for (path, published) in crate::sync::read(&mailbox.published).iter() {
-            topics.push(topic(id, path, &published.help));
-        }
-        for (name, help) in mailbox.declared.messages() {
+        for (name, help) in &mailbox.declared.messages {
             topics.push(Topic {
                 id: id.to_owned(),
                 name: format!("/{name}"),

@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
+use runtime_actors::inspect::{Activity, Mailbox, Waiting};
 use serde_json::{Value, json};
 
-use crate::activity::Activity;
 use crate::http::{Request, Response};
-use crate::mailbox::Mailbox;
 use crate::node::Node;
-use crate::waiting::Waiting;
 
 /// Maximum number of waiting events to list for one actor.
 const MAX_EVENTS: usize = 1000;
@@ -16,7 +14,7 @@ const MAX_EVENTS: usize = 1000;
 pub(super) fn processes(node: &Node, request: &Request) -> Response {
     let wanted = request.path();
     let is_wanted = |id: &str| wanted.is_empty() || id == wanted;
-    let actors = node.mailboxes();
+    let actors = node.actors().mailboxes();
     let actors = actors.iter().filter(|it| is_wanted(it.pid.id.as_str()));
     let mut all: Vec<_> = actors.map(|mailbox| process(node, mailbox)).collect();
     // Clients of Apache Mesos look for processes such as `metrics` and `version` here.
@@ -47,7 +45,7 @@ fn process(node: &Node, mailbox: &Mailbox) -> Value {
     mailbox.activity(|activity| {
         json!({
             "id": id,
-            "kind": mailbox.declared.kind(),
+            "kind": mailbox.declared.kind,
             "events": events,
             "mailbox": mailbox_view,
             "handling": activity.current.as_ref().map(|(event, since)| {
@@ -65,7 +63,7 @@ fn process(node: &Node, mailbox: &Mailbox) -> Value {
             }),
             "undecodable": activity.undecodable,
             "unknown": activity.unknown,
-            "dropped": node.inner.drops.list(Some(id)),
+            "dropped": node.actors().drops().list(Some(id)),
         })
     })
 }

@@ -40,7 +40,12 @@ pub(super) fn trace(node: &Node, request: &Request) -> Response {
                 pattern = pattern.to(to);
             }
             tracer.clear();
-            crate::trace::start(node, Beginning::Messages(pattern), duration);
+            crate::trace::start(
+                node.actors(),
+                tracer,
+                Beginning::Messages(pattern),
+                duration,
+            );
             Response::json(&json!({"on": true, "seconds": duration.as_secs_f64()}))
         }
         "stop" => {

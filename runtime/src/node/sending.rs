@@ -1,15 +1,11 @@
-//! Sending messages from a node's actors, and delivering messages to them.
+//! Sending messages from a node's actors, through its filter.
 
-use std::borrow::Cow;
 use std::time::Duration;
 
 use runtime_core::{Codec, LocalMessage, Message, Pid};
-use tracing::warn;
 
 use super::Node;
-use crate::drops::Reason;
 use crate::filter::Mail;
-use crate::mailbox::{Body, Event};
 
 impl Node {
     /// Sends a message in the name of an actor.
@@ -19,15 +15,7 @@ impl Node {
 
     /// Sends a message in the name of an actor, past the [`MessageFilter`](crate::MessageFilter).
     pub fn send_unfiltered<M: Message>(&self, from: &Pid, to: &Pid, message: M) {
-        if to.address == self.inner.address {
-            self.deliver(from, to, M::NAME, Body::Local(Box::new(message)));
-            return;
-        }
-        let mut body = Vec::new();
-        match message.encode(M::CODEC, &mut body) {
-            Ok(()) => self.send_encoded(from, to, M::NAME, M::CODEC, &body),
-            Err(error) => warn!(%from, %to, name = M::NAME, %error, "can't encode a message"),
-        }
+        self.actors().send(from, to, message);
     }
 
     /// Sends a message between two actors of this node.
@@ -37,17 +25,12 @@ impl Node {
 
     /// Sends a message between two actors of this node, past the filter.
     pub fn send_local_unfiltered<M: LocalMessage>(&self, from: &Pid, to: &Pid, message: M) {
-        self.deliver(from, to, M::NAME, Body::Local(Box::new(message)));
+        self.actors().send_local(from, to, message);
     }
 
     /// Sends an encoded message.
     pub fn send_encoded(&self, from: &Pid, to: &Pid, name: &str, codec: Codec, body: &[u8]) {
-        if to.address == self.inner.address {
-            let bytes = bytes::Bytes::copy_from_slice(body);
-            self.deliver(from, to, name.to_owned(), Body::Encoded { codec, bytes });
-        } else {
-            self.inner.peers.send(self, from, to, name, codec, body);
-        }
+        self.actors().send_encoded(from, to, name, codec, body);
     }
 
     /// Calls `send`, unless the filter drops the message.
@@ -83,35 +66,9 @@ impl Node {
         });
     }
 
-    /// Puts a message into the mailbox of an actor of this node. Returns false if there is no such
-    /// actor.
-    pub(crate) fn deliver(
-        &self,
-        from: &Pid,
-        to: &Pid,
-        name: impl Into<Cow<'static, str>>,
-        body: Body,
-    ) -> bool {
-        let name = name.into();
-        let Some(mailbox) = self.find(to.id.as_str()) else {
-            self.dropped(to.id.as_str(), &name, from, Reason::NoSuchActor);
-            return false;
-        };
-        let from = from.clone();
-        let peer = None;
-        mailbox.push(name, Event::Message { from, body, peer })
-    }
-
-    /// Records a dropped message.
-    pub(crate) fn dropped(&self, to: &str, name: &str, from: &Pid, reason: Reason) {
-        let now = self.world().wall_time();
-        self.inner.drops.note(now, to, name, from, reason);
-    }
-
     /// Waits until all messages sent so far have left for their peers, for `limit` at most. For
     /// processes that end after sending a last message.
     pub async fn flush(&self, limit: Duration) {
-        // Whatever has not left by then is lost.
-        let _ = tokio::time::timeout(limit, self.inner.peers.flush()).await;
+        self.actors().flush(limit).await;
     }
 }

@@ -4,10 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use crate::activity::Activity;
-use crate::flows::{Flow, Place};
+use runtime_actors::inspect::{Activity, Flow, Mailbox, Place};
+
 use crate::inspect::{ActorView, EventView, FlowView, NodeView, Party, WaitKind, WaitView};
-use crate::mailbox::Mailbox;
 use crate::node::Node;
 
 /// Maximum number of actors in a view.
@@ -18,7 +17,7 @@ const MAX_PEERS: usize = 50;
 const TROUBLE_MS: f64 = 1000.0;
 
 pub(super) fn of(node: &Node) -> NodeView {
-    let mut mailboxes = node.mailboxes();
+    let mut mailboxes = node.actors().mailboxes();
     let actor_count = mailboxes.len();
     mailboxes.sort_by_cached_key(|it| Reverse(it.depth()));
     mailboxes.truncate(MAX_ACTORS);
@@ -31,7 +30,7 @@ pub(super) fn of(node: &Node) -> NodeView {
             count: flow.count,
         }));
     }
-    flows.extend(node.inner.peers.flows().0.iter().map(|flow| FlowView {
+    flows.extend(node.actors().peers().flows().0.iter().map(|flow| FlowView {
         from: own(if flow.own.is_empty() {
             &flow.other
         } else {
@@ -40,7 +39,7 @@ pub(super) fn of(node: &Node) -> NodeView {
         to: other(flow),
         count: flow.count,
     }));
-    let (peers, peer_count) = node.inner.peers.worst(MAX_PEERS);
+    let (peers, peer_count) = node.actors().peers().worst(MAX_PEERS);
     NodeView {
         address: node.address(),
         now_ms: millis(node.world().wall_time()),
@@ -49,7 +48,7 @@ pub(super) fn of(node: &Node) -> NodeView {
         flows,
         peers,
         peer_count,
-        dropped: node.inner.drops.list(None),
+        dropped: node.actors().drops().list(None),
     }
 }
 
@@ -77,7 +76,7 @@ fn actor(mailbox: &Mailbox) -> ActorView {
     let (now, deepest) = (Instant::now(), mailbox.deepest());
     let mut view = mailbox.activity(|activity| ActorView {
         id: mailbox.pid.id.to_string(),
-        kind: mailbox.declared.kind().to_owned(),
+        kind: mailbox.declared.kind.to_owned(),
         trouble: None,
         mailbox: depth,
         mailbox_age_ms: oldest.first().map_or(0.0, |it| millis(now - it.since)),

@@ -1,15 +1,15 @@
 //! The way of records from the nodes that follow a trace to the node on which it began.
 
+use std::sync::Arc;
+
+use runtime_actors::inspect::Kind;
+use runtime_actors::mark::{self, Mark};
+use runtime_actors::{Actor, Context, Declaration, Node, Placement};
 use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 
 use super::event::{Arrival, SENT, TraceEvent, event_id, trace_id};
-use super::tracer::COLLECTOR;
-use crate::actor::{Actor, Declaration};
-use crate::context::Context;
-use crate::mark::{self, Mark};
-use crate::node::{Node, Placement};
-use crate::waiting::Kind;
+use super::tracer::{COLLECTOR, Tracer};
 
 /// A record of the sending node.
 #[derive(Serialize, Deserialize)]
@@ -18,7 +18,7 @@ struct Report(TraceEvent);
 runtime_core::message!(Report = "runtime.TraceReport");
 
 /// The actor that takes the records of other nodes. It exists from a node's first recording on.
-struct Collector;
+struct Collector(Arc<Tracer>);
 
 impl Actor for Collector {
     const KIND: &'static str = COLLECTOR;
@@ -29,18 +29,17 @@ impl Actor for Collector {
 }
 
 impl Collector {
-    fn collect(&mut self, from: &Pid, Report(event): Report, context: &mut Context<'_, Self>) {
+    fn collect(&mut self, from: &Pid, Report(event): Report, _: &mut Context<'_, Self>) {
         if let Ok(trace) = u128::from_str_radix(&event.trace, 16) {
             let node = from.address;
-            let tracer = &context.node().inner.tracer;
-            tracer.record(trace, TraceEvent { node, ..event });
+            self.0.record(trace, TraceEvent { node, ..event });
         }
     }
 }
 
 /// Spawns the collector, unless it exists.
-pub(super) fn spawn(node: &Node) {
-    let _ = node.spawn(COLLECTOR, Collector, Placement::Here);
+pub(super) fn spawn(node: &Node, tracer: &Arc<Tracer>) {
+    let _ = node.spawn(COLLECTOR, Collector(Arc::clone(tracer)), Placement::Here);
 }
 
 /// Creates the record of a message that leaves now.
@@ -53,7 +52,7 @@ pub(super) fn departure(
     name: &str,
 ) -> TraceEvent {
     let parent = cause.filter(|mark| mark.event != 0);
-    let now = node.world().wall_time();
+    let now = node.platform().wall_time();
     TraceEvent {
         trace: trace_id(here.trace),
         event: event_id(here.event),
@@ -73,9 +72,9 @@ pub(super) fn departure(
 }
 
 /// Keeps a record of this node, and reports it if its trace began on another one.
-pub(super) fn record(node: &Node, trace: u128, event: TraceEvent) {
-    if let Some((origin, event)) = node.inner.tracer.record(trace, event) {
+pub(super) fn record(node: &Node, tracer: &Tracer, trace: u128, event: TraceEvent) {
+    if let Some((origin, event)) = tracer.record(trace, event) {
         let (from, to) = (node.pid(COLLECTOR), Pid::new(COLLECTOR, origin));
-        mark::within(None, || node.send_unfiltered(&from, &to, Report(event)));
+        mark::within(None, || node.send(&from, &to, Report(event)));
     }
 }

@@ -3,24 +3,15 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use runtime_actors::Node;
+use runtime_actors::inspect::Kind;
+use runtime_actors::mark::{self, Causes, Mark};
+use runtime_actors::trace::Notes;
 use runtime_core::Pid;
 
 use super::collector;
 use super::event::{Arrival, HANDLED, TraceEvent};
-use crate::mark::{self, Causes, Mark};
-use crate::node::Node;
-use crate::waiting::Kind;
-
-/// Additions to the record of the event that is being handled.
-#[derive(Debug, Default)]
-pub(crate) struct Notes {
-    /// The cause, in place of the one with which the event arrived.
-    pub(crate) cause: Option<Mark>,
-    /// The party that sent the event in response to that cause.
-    pub(crate) party: Option<&'static str>,
-    pub(crate) detail: Option<&'static str>,
-    pub(crate) steps: Vec<(String, u64)>,
-}
+use super::tracer::Tracer;
 
 /// An actor's view of traces, from [`Context::trace`](crate::Context::trace).
 ///
@@ -35,23 +26,34 @@ pub(crate) struct Notes {
 /// While nothing is traced, no method takes a lock or calls its closure.
 pub struct Trace<'a> {
     node: &'a Node,
+    tracer: &'a Tracer,
     me: &'a Pid,
     notes: &'a mut Option<Box<Notes>>,
 }
 
 impl<'a> Trace<'a> {
-    pub(crate) fn new(node: &'a Node, me: &'a Pid, notes: &'a mut Option<Box<Notes>>) -> Self {
-        Self { node, me, notes }
+    pub(crate) fn new(
+        node: &'a Node,
+        tracer: &'a Tracer,
+        me: &'a Pid,
+        notes: &'a mut Option<Box<Notes>>,
+    ) -> Self {
+        Self {
+            node,
+            tracer,
+            me,
+            notes,
+        }
     }
 
     /// Lets users search for a topic. The page of the actors gets a button for it.
     pub fn offer(&self, topic: &'static str) {
-        self.node.inner.tracer.offer(topic);
+        self.tracer.offer(topic);
     }
 
     /// Follows the traces that arrive from this node, in place of any other, and sends it their events.
     pub fn report_to(&self, node: SocketAddr) {
-        self.node.inner.tracer.set_upstream(node);
+        self.tracer.set_upstream(node);
     }
 
     /// Returns whether the present event belongs to a trace.
@@ -61,13 +63,13 @@ impl<'a> Trace<'a> {
 
     /// Returns whether a recording searches for this topic.
     pub fn searches(&self, topic: &str) -> bool {
-        self.node.inner.tracer.searches(topic)
+        self.tracer.searches(topic)
     }
 
     /// Begins a trace with the present event if a recording searches for this topic, unless the event belongs to
     /// a trace that has not been found yet.
     pub fn propose(&mut self, topic: &str) {
-        let tracer = &self.node.inner.tracer;
+        let tracer = self.tracer;
         let is_taken = |here: Mark| tracer.subject(here.trace).is_some();
         if tracer.searches(topic) && mark::current().is_none_or(is_taken) {
             self.continue_from(tracer.new_trace());
@@ -78,21 +80,21 @@ impl<'a> Trace<'a> {
     pub fn found(&mut self, topic: &str, title: impl FnOnce() -> String) {
         self.propose(topic);
         if let Some(here) = mark::current().filter(|_| self.searches(topic)) {
-            self.node.inner.tracer.found(topic, title(), here);
+            self.tracer.found(topic, title(), here);
         }
     }
 
     /// Records the message `name` to a party. The trace ends with it if it was found with this title.
     pub fn finish(&self, party: &'static str, name: &str, title: impl FnOnce() -> String) {
         if let Some(here) = self.depart(party, name) {
-            self.node.inner.tracer.finish(title(), here);
+            self.tracer.finish(title(), here);
         }
     }
 
     /// Notes that a party is going to respond to the present event with this key.
     pub fn await_key(&self, key: impl FnOnce() -> String) {
         if let Some(here) = mark::current() {
-            self.node.inner.tracer.remember(key(), here);
+            self.tracer.remember(key(), here);
         }
     }
 
@@ -103,14 +105,14 @@ impl<'a> Trace<'a> {
     {
         if let Some(here) = self.depart(party, name) {
             for key in keys() {
-                self.node.inner.tracer.remember(key, here);
+                self.tracer.remember(key, here);
             }
         }
     }
 
     /// Moves the present event into the trace that has left with this key. A further response follows this one.
     pub fn resume(&mut self, party: &'static str, key: impl FnOnce() -> String) {
-        let tracer = &self.node.inner.tracer;
+        let tracer = self.tracer;
         if let Some((key, cause)) = tracer.recall(key) {
             tracer.remember(key, self.continue_from(cause));
             self.notes.get_or_insert_default().party = Some(party);
@@ -137,7 +139,7 @@ impl<'a> Trace<'a> {
     pub fn waited(&self, causes: &mut Causes, name: &str) {
         let (node, me) = (self.node, self.me);
         for cause in causes.marks_mut() {
-            let here = node.inner.tracer.below(*cause);
+            let here = self.tracer.below(*cause);
             let record = TraceEvent {
                 kind: Kind::Result.as_str().to_owned(),
                 from: None,
@@ -145,14 +147,14 @@ impl<'a> Trace<'a> {
                 arrival: Arrival::Result,
                 ..collector::departure(node, Some(*cause), here, me, me.id.as_str(), name)
             };
-            collector::record(node, here.trace, record);
+            collector::record(node, self.tracer, here.trace, record);
             *cause = here;
         }
     }
 
     /// Gives the present event another cause. Returns its new mark.
     fn continue_from(&mut self, cause: Mark) -> Mark {
-        let here = self.node.inner.tracer.below(cause);
+        let here = self.tracer.below(cause);
         mark::replace(here);
         self.notes.get_or_insert_default().cause = Some(cause);
         here
@@ -161,9 +163,9 @@ impl<'a> Trace<'a> {
     /// Records a message to a party. Returns its mark.
     fn depart(&self, party: &str, name: &str) -> Option<Mark> {
         let cause = mark::current()?;
-        let here = self.node.inner.tracer.below(cause);
+        let here = self.tracer.below(cause);
         let record = collector::departure(self.node, Some(cause), here, self.me, party, name);
-        collector::record(self.node, here.trace, record);
+        collector::record(self.node, self.tracer, here.trace, record);
         Some(here)
     }
 }

@@ -8,15 +8,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use indexmap::IndexMap;
+use runtime_actors::mark::{self, Mark, Sampler};
+use runtime_actors::sync::lock;
 use runtime_core::Pid;
 use tokio::time::Instant;
 
 use super::event::{self, Subject, TraceEvent, event_id, trace_id};
 use crate::filter::Pattern;
 use crate::inspect::{TraceList, TraceSummary};
-use crate::mark::{self, Mark};
 use crate::metrics::{Counter, Metrics};
-use crate::sync::lock;
 
 /// Maximum number of events that a node keeps. The oldest are dropped.
 pub(crate) const MAX_EVENTS: usize = 10_000;
@@ -96,7 +96,7 @@ impl State {
 /// The traces of one node. While nothing is traced, its callers read a flag and take no lock.
 pub(crate) struct Tracer {
     /// False if there is no recording.
-    may_begin: AtomicBool,
+    may_begin: Arc<AtomicBool>,
     /// False if there are no keys.
     may_resume: AtomicBool,
     /// Random part of the ids of traces and events.
@@ -110,7 +110,7 @@ pub(crate) struct Tracer {
 impl Tracer {
     pub(crate) fn new(metrics: &Metrics) -> Arc<Self> {
         Arc::new(Self {
-            may_begin: AtomicBool::new(false),
+            may_begin: Arc::default(),
             may_resume: AtomicBool::new(false),
             seed: AtomicU64::new(0),
             next: AtomicU64::new(0),
@@ -159,40 +159,6 @@ impl Tracer {
 
     pub(crate) fn set_upstream(&self, node: SocketAddr) {
         lock(&self.state).upstream = Some(node);
-    }
-
-    /// Returns the mark of a new event: that of the event which this thread handles, or a new one
-    /// if a trace begins here.
-    pub(crate) fn mark(
-        &self,
-        may_begin: bool,
-        name: &str,
-        from: Option<&Pid>,
-        to: &Pid,
-    ) -> Option<Mark> {
-        if let Some(cause) = mark::current() {
-            let mut state = lock(&self.state);
-            let is_from_upstream = from.is_some_and(|from| Some(from.address) == state.upstream);
-            if is_from_upstream && !state.followed.contains_key(&cause.trace) {
-                state.follow(cause.trace, None);
-                // Ids of events must differ from those of the other nodes.
-                let hasher = BuildHasherDefault::<DefaultHasher>::default();
-                let seed = hasher.hash_one((cause.trace, to.address));
-                self.seed.store(seed, Ordering::Relaxed);
-            }
-            if state.is_live(cause.trace) {
-                return Some(cause);
-            }
-        }
-        if !may_begin || !self.is_on() || to.id.as_str() == COLLECTOR {
-            return None;
-        }
-        let (from, to) = (from.map(|pid| pid.id.as_str()), to.id.as_str());
-        let begins = matches!(
-            lock(&self.state).beginning(),
-            Some(Beginning::Messages(pattern)) if pattern.matches(name, from, to)
-        );
-        begins.then(|| self.new_trace())
     }
 
     /// Returns the mark at the beginning of a new trace.
@@ -342,5 +308,37 @@ impl Tracer {
             is_on: state.beginning().is_some(),
             traces,
         }
+    }
+}
+
+impl Sampler for Tracer {
+    fn may_begin(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.may_begin)
+    }
+
+    fn mark(&self, may_begin: bool, name: &str, from: Option<&Pid>, to: &Pid) -> Option<Mark> {
+        if let Some(cause) = mark::current() {
+            let mut state = lock(&self.state);
+            let is_from_upstream = from.is_some_and(|from| Some(from.address) == state.upstream);
+            if is_from_upstream && !state.followed.contains_key(&cause.trace) {
+                state.follow(cause.trace, None);
+                // Ids of events must differ from those of the other nodes.
+                let hasher = BuildHasherDefault::<DefaultHasher>::default();
+                let seed = hasher.hash_one((cause.trace, to.address));
+                self.seed.store(seed, Ordering::Relaxed);
+            }
+            if state.is_live(cause.trace) {
+                return Some(cause);
+            }
+        }
+        if !may_begin || !self.is_on() || to.id.as_str() == COLLECTOR {
+            return None;
+        }
+        let (from, to) = (from.map(|pid| pid.id.as_str()), to.id.as_str());
+        let begins = matches!(
+            lock(&self.state).beginning(),
+            Some(Beginning::Messages(pattern)) if pattern.matches(name, from, to)
+        );
+        begins.then(|| self.new_trace())
     }
 }

@@ -14,3 +14,4 @@ mod looking;
 mod page;
 mod responses;
 mod simulated;
+mod small;

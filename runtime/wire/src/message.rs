@@ -102,7 +102,7 @@ pub trait LocalMessage: Send + 'static {
 ///
 /// ```
 /// struct Stored { version: u64 }
-/// runtime_core::local_message!(Stored = "example.Stored");
+/// runtime_wire::local_message!(Stored = "example.Stored");
 /// ```
 #[macro_export]
 macro_rules! local_message {
@@ -155,7 +155,7 @@ pub fn decode_serde<M: Message + DeserializeOwned>(
 /// ```
 /// #[derive(serde::Serialize, serde::Deserialize)]
 /// struct Ping { count: u64 }
-/// runtime_core::message!(Ping = "example.Ping");
+/// runtime_wire::message!(Ping = "example.Ping");
 /// ```
 #[macro_export]
 macro_rules! message {

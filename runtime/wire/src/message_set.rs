@@ -31,8 +31,8 @@ pub trait MessageSender {
 /// ```
 /// # #[derive(serde::Serialize, serde::Deserialize)]
 /// # pub struct Ping(u64);
-/// # runtime_core::message!(Ping = "example.Ping");
-/// runtime_core::message_set! {
+/// # runtime_wire::message!(Ping = "example.Ping");
+/// runtime_wire::message_set! {
 ///     /// Messages from the clock to its readers.
 ///     pub enum FromClock {
 ///         /// A sign of life.

@@ -5,22 +5,21 @@ use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
-use runtime_core::Pid;
+use runtime_wire::Pid;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{debug, warn};
 
-use super::Totals;
 use super::queue::Queue;
-use crate::inspect::PeerView;
+use super::view::PeerView;
+use super::{Peers, Totals};
 use crate::limits::Limits;
 use crate::links::Links;
 use crate::mailbox::Mailbox;
-use crate::node::Node;
 use crate::places::{Place, Use};
+use crate::platform::Transport;
 use crate::sync::lock;
-use crate::world::Socket;
 
 /// A connection to another node, and the messages that wait for it.
 pub(super) struct Peer {
@@ -79,26 +78,21 @@ enum End {
 }
 
 impl Peer {
-    pub(super) fn start(
-        node: &Node,
-        totals: &Arc<Totals>,
-        address: SocketAddr,
-        mut state: State,
-    ) -> Arc<Self> {
-        let (place, evicted) = node.inner.peers.places.take_anyway(None);
+    pub(super) fn start(peers: &Arc<Peers>, address: SocketAddr, mut state: State) -> Arc<Self> {
+        let (place, evicted) = peers.places.take_anyway(None);
         state.place = Some(place);
         state.update_place(address);
         let peer = Arc::new(Self {
             address,
             created: Instant::now(),
-            totals: Arc::clone(totals),
+            totals: Arc::clone(&peers.totals),
             state: Mutex::new(state),
             news: Notify::new(),
             replaced: Notify::new(),
             flushed: Notify::new(),
         });
-        let (task, home) = (Arc::clone(&peer), node.clone());
-        node.run_at_home(async move {
+        let (task, home) = (Arc::clone(&peer), Arc::clone(peers));
+        peers.run_at_home(async move {
             let end = tokio::select! {
                 biased;
                 _ = evicted => Ok(End::Evicted),
@@ -108,7 +102,8 @@ impl Peer {
                 Ok(End::Evicted) => warn!(
                     peer = %address,
                     "closing one of too many outgoing connections. If they are all needed, raise \
-                     --max_connections and the limit on open files"
+                     {} and the limit on open files",
+                    home.config.connections_setting
                 ),
                 Ok(end) => debug!(peer = %address, ?end, "a connection ended"),
                 Err(error) => {
@@ -116,7 +111,7 @@ impl Peer {
                     task.totals.broken.increment();
                 }
             }
-            let left = home.inner.peers.forget(&task);
+            let left = home.forget(&task);
             let waiting = &task.totals.waiting;
             waiting.fetch_sub(left.queue.bytes(), Ordering::Relaxed);
             task.totals.lost.add(left.queue.messages());
@@ -169,9 +164,12 @@ impl Peer {
         state
     }
 
-    async fn run(self: &Arc<Self>, node: &Node) -> io::Result<End> {
-        let limits = node.limits();
-        let connect = timeout(limits.connect_time, node.connect(self.address, None));
+    async fn run(self: &Arc<Self>, peers: &Peers) -> io::Result<End> {
+        let limits = &peers.config.limits;
+        let connect = timeout(
+            limits.connect_time,
+            peers.config.platform.connect(self.address),
+        );
         let socket = tokio::select! {
             connected = connect => connected.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??,
             () = self.replaced.notified() => return Ok(End::Replaced),
@@ -182,12 +180,12 @@ impl Peer {
             biased;
             end = self.write(writer) => end,
             end = self.read_responses(reader) => end,
-            end = self.watch(node) => end,
+            end = self.watch(peers) => end,
         }
     }
 
     /// Writes messages as they come, until the connection is replaced.
-    async fn write(&self, mut writer: WriteHalf<Socket>) -> io::Result<End> {
+    async fn write(&self, mut writer: WriteHalf<Box<dyn Transport>>) -> io::Result<End> {
         loop {
             let batch = {
                 let mut state = lock(&self.state);
@@ -216,7 +214,7 @@ impl Peer {
 
     /// Reads responses, until the peer closes the connection. Their content does not matter: they
     /// show that the peer is alive.
-    async fn read_responses(&self, mut reader: ReadHalf<Socket>) -> io::Result<End> {
+    async fn read_responses(&self, mut reader: ReadHalf<Box<dyn Transport>>) -> io::Result<End> {
         let mut buffer = [0; 512];
         while reader.read(&mut buffer).await? > 0 {
             lock(&self.state).unanswered = None;
@@ -228,8 +226,8 @@ impl Peer {
     ///
     /// A peer responds to each message. If it does not, its machine or the network is gone, which
     /// TCP notices only after many minutes.
-    async fn watch(self: &Arc<Self>, node: &Node) -> io::Result<End> {
-        let limits = node.limits();
+    async fn watch(self: &Arc<Self>, peers: &Peers) -> io::Result<End> {
+        let limits = &peers.config.limits;
         loop {
             tokio::select! {
                 () = sleep_until(self.deadline(limits)) => {}
@@ -253,7 +251,7 @@ impl Peer {
                 let text = "the peer does not respond";
                 return Err(io::Error::new(io::ErrorKind::TimedOut, text));
             }
-            if used + limits.peer_idle <= now && node.inner.peers.retire(self) {
+            if used + limits.peer_idle <= now && peers.retire(self) {
                 return Ok(End::Idle);
             }
         }

@@ -1,5 +1,4 @@
-//! One accepted connection. Messages of other nodes come first, if there are any. Whatever else
-//! comes is served by actix-web, to the end of the connection.
+//! One accepted connection, for as long as it brings messages of other nodes.
 
 use std::future::poll_fn;
 use std::io;
@@ -7,65 +6,24 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use runtime_core::libprocess::{
+use runtime_wire::libprocess::{
     ACCEPTED, Incoming, MessageReader, Received, Refusal, write_response,
 };
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
-use crate::http::app::{App, LINGER_TIME};
-use crate::http::delivery::{BAD_SENDER, deliver, sender, wait_for_room};
-use crate::http::gate::Gate;
+use super::delivery::{BAD_SENDER, deliver, sender, wait_for_room};
 use crate::mailbox::Mailbox;
 use crate::node::Node;
 use crate::places::{Place, Use};
-use crate::world::Socket;
+use crate::platform::Transport;
 
+/// Time for which a client may go on sending after its last response. Closing earlier would reset
+/// the connection, and the client might not see the response.
+pub const LINGER_TIME: Duration = Duration::from_secs(2);
 /// Number of bytes to read at once.
 const READ_BYTES: usize = 16 << 10;
-
-/// The response to plain requests if only encrypted ones are allowed.
-const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https, and set \
-                             LIBPROCESS_SSL_ENABLED=true for programs of Mesos.\n";
-
-/// Serves a connection until it ends. `peer` is `None` on a domain socket.
-pub(super) async fn serve(
-    node: &Node,
-    socket: Socket,
-    peer: Option<SocketAddr>,
-    place: &mut Place,
-    app: &App,
-) {
-    let socket = match node.accept(socket, peer).await {
-        Ok(socket) => socket,
-        Err(error) => {
-            return debug!(peer = peer.map(display), %error, "a connection could not be encrypted");
-        }
-    };
-    let mut connection = Connection {
-        node,
-        socket,
-        peer,
-        place,
-        buffer: BytesMut::new(),
-        reader: MessageReader::new(node.limits().request()),
-        responses: Vec::new(),
-    };
-    if node.lacks_required_encryption(&connection.socket) {
-        connection.refuse(426, PLAIN_REFUSED);
-        return connection.close().await;
-    }
-    match connection.read_messages().await {
-        Ok(End::Http) => {
-            let Connection { socket, buffer, .. } = connection;
-            app.serve(Gate::new(socket, buffer, node), peer).await;
-        }
-        Ok(End::Last) => connection.close().await,
-        // The peer has gone.
-        Err(_) => {}
-    }
-}
 
 /// The reason why no more messages are read.
 enum End {
@@ -75,9 +33,10 @@ enum End {
     Last,
 }
 
-struct Connection<'n> {
+/// The reader of an accepted connection.
+pub struct Connection<'n, S> {
     node: &'n Node,
-    socket: Socket,
+    socket: S,
     peer: Option<SocketAddr>,
     place: &'n mut Place,
     buffer: BytesMut,
@@ -86,10 +45,46 @@ struct Connection<'n> {
     responses: Vec<u8>,
 }
 
-impl Connection<'_> {
+impl<'n, S: Transport> Connection<'n, S> {
+    /// Wraps an accepted socket. `peer` is `None` on a domain socket, which takes no messages.
+    pub fn new(node: &'n Node, socket: S, peer: Option<SocketAddr>, place: &'n mut Place) -> Self {
+        Self {
+            node,
+            socket,
+            peer,
+            place,
+            buffer: BytesMut::new(),
+            reader: MessageReader::new(node.limits().request()),
+            responses: Vec::new(),
+        }
+    }
+
+    /// Delivers messages until the connection ends. Returns true if another kind of request comes before: then the
+    /// caller [takes the socket](Self::into_parts) or [rejects](Self::reject) the request.
+    pub async fn serve(&mut self) -> bool {
+        match self.read_messages().await {
+            Ok(End::Http) => return true,
+            Ok(End::Last) => self.close().await,
+            // The peer has gone.
+            Err(_) => {}
+        }
+        false
+    }
+
+    /// Returns the socket, and the bytes that were read from it after the last message.
+    pub fn into_parts(self) -> (S, BytesMut) {
+        (self.socket, self.buffer)
+    }
+
+    /// Responds with an error and closes the connection.
+    pub async fn reject(&mut self, status: u16, text: &str) {
+        self.refuse(status, text);
+        self.close().await;
+    }
+
     /// Reads messages and delivers them to actors.
     async fn read_messages(&mut self) -> io::Result<End> {
-        let mut held = self.node.inner.bodies.hold();
+        let mut held = self.node.bodies().hold();
         // Time at which the present request began. `None` between requests.
         let mut began = None;
         let mut is_first = true;
@@ -200,7 +195,7 @@ impl Connection<'_> {
     }
 
     fn refuse(&mut self, status: u16, text: &str) {
-        self.node.inner.bodies.refused(status);
+        self.node.bodies().refused(status);
         write_response(status, text, true, &mut self.responses);
     }
 
@@ -236,7 +231,7 @@ impl Connection<'_> {
     }
 
     /// Writes the last responses and closes the connection.
-    async fn close(mut self) {
+    async fn close(&mut self) {
         if self.respond().await.is_ok() {
             let discard = async {
                 if self.socket.shutdown().await.is_err() {

@@ -1,0 +1,103 @@
+//! Calling an actor from outside: from ports, streams, daemons and tests.
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use runtime_wire::Pid;
+
+use crate::actor::Actor;
+use crate::context::{Call, Context};
+use crate::mailbox::{Event, Mailbox};
+use crate::waiting::name_of;
+
+/// A reference to an actor of a known type.
+pub struct Handle<A: Actor> {
+    mailbox: Arc<Mailbox>,
+    actor: PhantomData<fn(A)>,
+}
+
+impl<A: Actor> Handle<A> {
+    pub(crate) fn new(mailbox: Arc<Mailbox>) -> Self {
+        let actor = PhantomData;
+        Self { mailbox, actor }
+    }
+
+    /// Returns the actor's pid.
+    pub fn pid(&self) -> &Pid {
+        &self.mailbox.pid
+    }
+
+    /// Returns the number of events that wait for the actor.
+    pub fn waiting(&self) -> usize {
+        self.mailbox.depth()
+    }
+
+    /// Has the actor run `call` as an event. It is dropped if the actor has ended. Introspection names the
+    /// event after the function in which `call` is written.
+    pub fn call<F>(&self, call: F)
+    where
+        F: FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
+    {
+        self.call_as(name_of(&call), call);
+    }
+
+    /// Like [`call`](Self::call), with a name for introspection and logs.
+    pub fn call_as(
+        &self,
+        name: &'static str,
+        call: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
+    ) {
+        self.push(None, name, Box::new(call));
+    }
+
+    /// Like [`call_as`](Self::call_as), on behalf of a party outside of this process, such as `operators`.
+    /// Introspection shows the party as the sender.
+    pub fn call_from(
+        &self,
+        party: &'static str,
+        name: &'static str,
+        call: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
+    ) {
+        self.push(Some(party), name, Box::new(call));
+    }
+
+    fn push(&self, party: Option<&'static str>, name: &'static str, call: Call<A>) {
+        let call = Box::new(call);
+        self.mailbox.push(name, Event::Call { call, party });
+    }
+
+    /// Asks the actor and waits for its answer. Returns `None` if the actor has ended.
+    pub async fn ask<T: Send + 'static>(
+        &self,
+        question: impl FnOnce(&mut A, &mut Context<'_, A>) -> T + Send + 'static,
+    ) -> Option<T> {
+        self.ask_as(name_of(&question), question).await
+    }
+
+    /// Like [`ask`](Self::ask), with a name for introspection and logs.
+    pub async fn ask_as<T: Send + 'static>(
+        &self,
+        name: &'static str,
+        question: impl FnOnce(&mut A, &mut Context<'_, A>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (answer, answered) = tokio::sync::oneshot::channel();
+        self.call_as(name, move |actor, context| {
+            // Whoever asked may have stopped waiting.
+            let _ = answer.send(question(actor, context));
+        });
+        answered.await.ok()
+    }
+}
+
+impl<A: Actor> Clone for Handle<A> {
+    fn clone(&self) -> Self {
+        Self::new(Arc::clone(&self.mailbox))
+    }
+}
+
+impl<A: Actor> fmt::Debug for Handle<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Handle({})", self.mailbox.pid)
+    }
+}
