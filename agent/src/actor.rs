@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use agent_core::checkpoint::Changes;
 use agent_core::{Agent as Core, Answer, CallId, Effect, Input, Snapshot};
-use arc_swap::ArcSwap;
 use daemon::v1_api::{Calls, Media};
+use daemon::{Batch, BatchActor};
 use files::FileRoots;
 use messages::protocol::{AuthenticatorToClient, ExecutorToAgent, MasterToAgent};
 use messages::v1;
 use runtime::http::Responder;
-use runtime::{Actor, Causes, Context, Declaration, Pid};
+use runtime::{Actor, Context, Declaration, Pid, local_message};
 use runtime_core::libprocess::Peer;
 use tokio::sync::oneshot;
 use tracing::error;
@@ -35,24 +35,25 @@ const WRITE_RETRY_DELAY: Duration = Duration::from_secs(1);
 const WRITE_NAME: &str = "write checkpoint";
 
 /// The latest snapshot. All threads that serve HTTP read it.
-pub(crate) type SharedSnapshot = Arc<ArcSwap<Snapshot>>;
+pub(crate) type SharedSnapshot = daemon::SharedSnapshot<Snapshot>;
+
+/// Asks the agent to shut down its executors and to leave the cluster.
+pub(crate) struct Leave;
+
+/// Asks the agent to signal when all changes of its state are written.
+pub(crate) struct AwaitWrites(pub(crate) oneshot::Sender<()>);
+
+local_message!(Leave = "agent.Leave", AwaitWrites = "agent.AwaitWrites");
 
 /// The actor `slave(1)`.
 pub(crate) struct Agent {
     pub(crate) core: Core,
     pub(crate) work_dir: PathBuf,
-    pub(crate) published: SharedSnapshot,
-    effects: Vec<Effect>,
-    /// The traces to which the effects belong.
-    causes: Causes,
-    /// Effects that wait until the agent's state is written.
-    held: (Vec<Effect>, Causes),
+    batch: Batch<Effect, Snapshot>,
     /// Calls with status updates that were accepted in this batch.
     accepted_updates: Vec<CallId>,
-    /// Whether the agent's state is being written.
-    is_writing: bool,
     /// Sender that fires when all changes of the agent's state are written.
-    pub(crate) written: Option<oneshot::Sender<()>>,
+    written: Option<oneshot::Sender<()>>,
     pub(crate) launch_trace: LaunchTrace,
     pub(crate) ports: Ports,
     pub(crate) files: FileRoots,
@@ -91,12 +92,8 @@ impl Agent {
         Self {
             work_dir: core.snapshot().config.work_dir.clone(),
             core,
-            published,
-            effects: Vec::new(),
-            causes: Causes::default(),
-            held: Default::default(),
+            batch: Batch::new(published),
             accepted_updates: Vec::new(),
-            is_writing: false,
             written: None,
             launch_trace: LaunchTrace::new(Arc::clone(&ports.containerizer)),
             ports,
@@ -115,10 +112,10 @@ impl Agent {
     /// Passes an input to the core. Its effects are carried out at the end of the batch, when the
     /// new state is published: whoever is told about a change can then also read it.
     pub(crate) fn input(&mut self, input: Input, context: &mut Context<'_, Self>) {
-        let before = self.effects.len();
         self.launch_trace.input(&input, &mut context.trace());
-        context.with_env(|env| self.core.handle(input, env, &mut self.effects));
-        self.causes.add(before..self.effects.len());
+        self.batch.feed(context, |env, effects| {
+            self.core.handle(input, env, effects)
+        });
     }
 
     /// Handles an executor's HTTP call.
@@ -133,10 +130,10 @@ impl Agent {
             self.check_limits(&call.framework_id, &call.executor_id, state, context);
         }
         let call_id = CallId(self.calls.add(waiting));
-        let (is_update, before) = (call.update.is_some(), self.effects.len());
+        let (is_update, before) = (call.update.is_some(), self.batch.effects().len());
         self.input(Input::ExecutorCall { call_id, call }, context);
         let accepts = |effect: &Effect| matches!(effect, Effect::Answer { answer, .. } if *answer == Answer::Accepted);
-        if is_update && self.effects.iter().skip(before).any(accepts) {
+        if is_update && self.batch.effects().iter().skip(before).any(accepts) {
             self.accepted_updates.push(call_id);
         }
     }
@@ -165,33 +162,9 @@ impl Agent {
         });
     }
 
-    /// Publishes the state and carries out the effects. If they cause further inputs, the effects
-    /// of those are carried out too.
-    ///
-    /// If the state must be written first, the effects wait for that. Those of later inputs then wait for
-    /// the next write, so that all are carried out in order.
-    fn finish_batch(&mut self, context: &mut Context<'_, Self>) {
-        self.answer_updates(context);
-        while !self.is_writing {
-            let changes = self.core.take_changes();
-            let effects = std::mem::take(&mut self.effects);
-            let causes = std::mem::take(&mut self.causes);
-            if changes.is_empty()
-                && let Some(written) = self.written.take()
-            {
-                let _ = written.send(());
-            }
-            if changes.is_empty() && effects.is_empty() {
-                return;
-            }
-            self.published.store(Arc::new(self.core.snapshot()));
-            if !changes.is_empty() {
-                Causes::untraced(|| self.write(changes, context));
-                self.held = (effects, causes);
-                return;
-            }
-            self.perform_all(effects, &causes, context);
-        }
+    /// Publishes the state without waiting for the end of the batch.
+    pub(crate) fn publish_now(&self) {
+        self.batch.published().store(Arc::new(self.core.snapshot()));
     }
 
     /// Responds to status updates before they are written, so that an executor's next ones join the same write. As
@@ -200,41 +173,56 @@ impl Agent {
         if self.accepted_updates.is_empty() {
             return;
         }
-        self.published.store(Arc::new(self.core.snapshot()));
+        self.publish_now();
         for call in std::mem::take(&mut self.accepted_updates) {
             self.answer(call, Answer::Accepted, context);
         }
     }
+}
 
-    fn perform_all(
-        &mut self,
-        effects: Vec<Effect>,
-        causes: &Causes,
-        context: &mut Context<'_, Self>,
-    ) {
-        for (at, effect) in effects.into_iter().enumerate() {
-            causes.within(at, || self.perform(effect, context));
+impl BatchActor for Agent {
+    type Effect = Effect;
+    type Snapshot = Snapshot;
+    type Writes = Changes;
+
+    /// An executor's update is accepted before it is written, and must be visible by then.
+    const PUBLISHES_EARLY: bool = true;
+
+    fn batch(&mut self) -> &mut Batch<Effect, Snapshot> {
+        &mut self.batch
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        self.core.snapshot()
+    }
+
+    fn take_writes(&mut self, _: &mut Context<'_, Self>) -> Option<Changes> {
+        let changes = self.core.take_changes();
+        if !changes.is_empty() {
+            return Some(changes);
         }
+        if let Some(written) = self.written.take() {
+            let _ = written.send(());
+        }
+        None
     }
 
     /// Writes the agent's state, and repeats that if it fails.
-    fn write(&mut self, changes: Changes, context: &mut Context<'_, Self>) {
-        self.is_writing = true;
+    fn store(&mut self, changes: Changes, context: &mut Context<'_, Self>) {
         let writing = self.ports.checkpoints.write(changes.clone());
         context.run_as(WRITE_NAME, writing, |agent, result, context| match result {
-            Ok(()) => {
-                agent.is_writing = false;
-                let (effects, mut causes) = std::mem::take(&mut agent.held);
-                context.trace().waited(&mut causes, WRITE_NAME);
-                agent.perform_all(effects, &causes, context);
-            }
+            Ok(()) => agent.stored(WRITE_NAME, context),
             Err(error) => {
                 error!("cannot write the agent's state, trying again: {error}");
                 context.after(WRITE_RETRY_DELAY, |agent, context| {
-                    agent.write(changes, context)
+                    agent.store(changes, context)
                 });
             }
         });
+    }
+
+    fn perform(&mut self, effect: Effect, _: &Arc<Snapshot>, context: &mut Context<'_, Self>) {
+        self.carry_out(effect, context);
     }
 }
 
@@ -270,12 +258,20 @@ impl Actor for Agent {
                     };
                     agent.input(input, context);
                 },
+            )
+            .on_local(
+                "Shuts down the executors, and leaves the cluster.",
+                |agent, _, Leave, context| agent.input(Input::Unregister, context),
+            )
+            .on_local(
+                "Signals when all changes are written.",
+                |agent, _, AwaitWrites(written), _| agent.written = Some(written),
             );
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         crate::api::publish(
-            &self.published,
+            self.batch.published(),
             &self.about,
             &self.files,
             &self.ports,
@@ -283,11 +279,11 @@ impl Actor for Agent {
         );
         self.input(Input::Start, context);
         self.detect(None, context);
-        self.finish_batch(context);
     }
 
     fn flush(&mut self, context: &mut Context<'_, Self>) {
-        self.finish_batch(context);
+        self.answer_updates(context);
+        self.end_all_batches(context);
     }
 
     fn exited(&mut self, peer: &Pid, context: &mut Context<'_, Self>) {

@@ -4,19 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent_core::checkpoint::Records;
-use agent_core::{Agent as Core, IncompatibleError, Input, Snapshot};
+use agent_core::{Agent as Core, IncompatibleError, Snapshot};
 use arc_swap::ArcSwap;
 use daemon::flags::Program;
 use daemon::logging;
-use daemon::{Authorization, Build};
+use daemon::{Build, Chassis, Profile};
 use files::{FileRoots, Files};
 use runtime::http::Request;
-use runtime::{Env, Handle, Limits, Node, NodeConfig, NodeError, Placement, SpawnError, World};
+use runtime::{Env, Limits, LocalMessage, Node, NodeError, Placement, SpawnError, World};
 use thiserror::Error;
 use tokio::sync::oneshot;
 use tracing::info;
 
-use crate::actor::{Agent, SharedSnapshot};
+use crate::actor::{Agent, AwaitWrites, Leave, SharedSnapshot};
 use crate::api::About;
 use crate::checkpoints::CheckpointError;
 use crate::domain_socket::{self, DomainSocketError};
@@ -24,6 +24,9 @@ use crate::executor_tokens::ExecutorTokens;
 use crate::login::Login;
 use crate::options::Options;
 use crate::ports::Ports;
+
+/// The name of the agent's actor, as in Apache Mesos.
+const ACTOR: &str = "slave(1)";
 
 /// Maximum time to send the agent's last messages, or to write its last changes.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -71,9 +74,8 @@ pub struct Ended {
 pub struct Running {
     /// The agent's node.
     pub node: Node,
-    authorization: Authorization,
+    chassis: Chassis,
     published: SharedSnapshot,
-    agent: Handle<Agent>,
     ending: oneshot::Receiver<Ended>,
     ended: Option<Ended>,
 }
@@ -86,22 +88,30 @@ impl Running {
 
     /// Reads the ACLs again whenever they change. `program` has the flags of this process.
     pub fn watch_acls(&self, program: &'static Program) {
-        let (watching, node) = (self.authorization.clone(), self.node.clone());
-        tokio::spawn(watching.watch(program, node, |_| info!("the ACLs have changed")));
+        let changed = |_| info!("the ACLs have changed");
+        self.chassis.watch_acls(program, changed);
     }
 
     /// Asks the agent to shut down its executors and to leave the cluster. [`ended`](Self::ended)
     /// returns when it has done so.
     pub fn leave(&self) {
-        self.agent
-            .call(|agent, context| agent.input(Input::Unregister, context));
+        self.send(Leave);
+    }
+
+    fn send(&self, message: impl LocalMessage) {
+        let agent = self.node.pid(ACTOR);
+        self.node.send_local(&agent, &agent, message);
+    }
+
+    /// Returns whether [`ended`](Self::ended) has seen the agent end.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.ended.is_some()
     }
 
     /// Waits until the agent has written what it has received so far, unless its disk is too slow.
     pub(crate) async fn written(&self) {
         let (sender, written) = oneshot::channel();
-        self.agent
-            .call(move |agent, _| agent.written = Some(sender));
+        self.send(AwaitWrites(sender));
         let _ = tokio::time::timeout(FLUSH_TIMEOUT, written).await;
     }
 
@@ -131,36 +141,31 @@ pub async fn start(
     ports: Ports,
     surroundings: Surroundings,
 ) -> Result<Running, StartError> {
-    let mut config = NodeConfig::new(options.address.listen);
-    config.advertise = options.address.advertise;
-    config.hostname = Some(options.address.hostname.clone());
-    config.require_peer_address_match = options.address.require_peer_address_match;
-    config.delegate = Some("slave(1)".into());
-    config.world = surroundings.world;
-    config.limits = surroundings.limits;
-    let node = Node::start(config).await?;
-    node.configure_http(options.http.clone());
-    let build = Build::current();
-    // Even with credentials for HTTP, anybody can send messages as its master.
-    options.address.check_access(true, &node);
-    let authorization = options.authorization.clone();
+    let authorization = options.common.authorization.clone();
     let tokens = options.executor_tokens.clone();
     // Executors use the operator API for the containers of their tasks.
     let is_exempt = move |endpoint: &str, request: &Request| {
         let is_executor = |tokens: &ExecutorTokens| tokens.executor(request).is_some();
         endpoint.ends_with("/api/v1") && tokens.as_ref().is_some_and(is_executor)
     };
-    options
-        .authentication
-        .clone()
-        .protect(authorization.clone(), is_exempt, &node);
-    runtime::publish_version(&node, &build);
+    let profile = Profile {
+        actor: ACTOR,
+        // Even with credentials for HTTP, anybody can send messages as its master.
+        admits_anybody: true,
+        exemption: Some(Box::new(is_exempt)),
+    };
+    let surroundings = daemon::Surroundings {
+        world: surroundings.world,
+        shown: options.core.flags.clone(),
+        limits: surroundings.limits,
+    };
+    let chassis = daemon::start(profile, &options.common, surroundings).await?;
+    let node = chassis.node.clone();
     if let Some(socket) = options.core.domain_socket.take() {
         options.core.domain_socket = domain_socket::serve(socket, &node).await?;
     }
 
-    let id = node.next_id("slave");
-    options.core.pid = node.pid(id.clone());
+    options.core.pid = node.pid(ACTOR);
     info!(
         pid = %options.core.pid,
         hostname = options.core.hostname,
@@ -170,7 +175,7 @@ pub async fn start(
     );
     let login = Login::new(options.credential.take());
     let about = About {
-        build,
+        build: Build::current(),
         flags: options.core.flags.clone(),
         authorization: authorization.clone(),
         tokens: options.executor_tokens.clone(),
@@ -180,8 +185,7 @@ pub async fn start(
     let core = core(options, ports.checkpoints.read()?, &node)?;
     let published: SharedSnapshot = Arc::new(ArcSwap::from_pointee(core.snapshot()));
     crate::metrics::publish(&published, &ports.containerizer, &node);
-    runtime::system::publish_disk(&node, &published.load().config.work_dir);
-    let files = FileRoots::new(authorization.clone());
+    let files = FileRoots::new(authorization);
     if let Some(log) = logging::file() {
         files.attach_log(log, "/slave/log");
     }
@@ -196,14 +200,11 @@ pub async fn start(
         about,
         tell,
     );
-    let agent = node.spawn(id, agent, Placement::OwnThread)?;
-    // The agent's endpoints exist once it has handled its start.
-    agent.ask(|_, _| ()).await;
+    chassis.spawn(agent, Placement::OwnThread).await?;
     Ok(Running {
         node,
-        authorization,
+        chassis,
         published,
-        agent,
         ending,
         ended: None,
     })

@@ -24,7 +24,7 @@ impl std::fmt::Display for StreamNumber {
 }
 
 impl Agent {
-    pub(crate) fn perform(&mut self, effect: Effect, context: &mut Context<'_, Self>) {
+    pub(crate) fn carry_out(&mut self, effect: Effect, context: &mut Context<'_, Self>) {
         self.launch_trace.effect(&effect, &context.trace());
         match effect {
             Effect::Link(pid) => context.link(&pid),

@@ -38,6 +38,6 @@ pub use flags::PROGRAM;
 pub use machine::Machine;
 pub use options::{OptionError, Options};
 pub use ports::{Ports, PortsError};
-pub use program::{advise, main};
+pub use program::{advise, main, read_options, start_real};
 pub use takeover::TakeoverError;
 pub use work_dir::{WorkDirError, create_work_dir};

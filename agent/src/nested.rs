@@ -1,8 +1,6 @@
 //! The actor's part in the calls that launch or kill containers. The core decides, and the thread that serves the
 //! request does the work, so that the output of sessions stays off the actor's thread.
 
-use std::sync::Arc;
-
 use agent_core::nested::{ContainerAction, ContainerCall, ContainerRefusal};
 use agent_core::{CallId, Input};
 use model::ids::ContainerId;
@@ -30,9 +28,9 @@ impl Agent {
     pub(crate) fn nested_input(&mut self, input: Input, context: &mut Context<'_, Self>) {
         let mut effects = Vec::new();
         context.with_env(|env| self.core.handle(input, env, &mut effects));
-        self.published.store(Arc::new(self.core.snapshot()));
+        self.publish_now();
         for effect in effects {
-            self.perform(effect, context);
+            self.carry_out(effect, context);
         }
     }
 

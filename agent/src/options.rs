@@ -18,7 +18,7 @@ use agent_core::{COMMAND_EXECUTOR_PROGRAM, Config, LoginTimeout, Reconfiguration
 use containerizer::{DockerOptions, ImageOptions, IsolationError, LauncherError};
 use daemon::flags::{FlagError, Flags, LocatorError, MasterLocator};
 use daemon::{
-    Address, AddressError, Authentication, AuthenticationError, Authorization, AuthorizationError,
+    Address, AddressError, Authentication, AuthenticationError, AuthorizationError, Common,
     CredentialsFile, VERSION,
 };
 use messages::internal::SlaveCapabilities;
@@ -125,18 +125,12 @@ pub enum OptionError {
 /// The options of an agent.
 #[derive(Debug)]
 pub struct Options {
-    /// Address and hostname of the agent.
-    pub address: Address,
-    /// Settings of the HTTP server.
-    pub http: runtime::http::Settings,
-    /// Access over HTTP that needs credentials.
-    pub authentication: Authentication,
+    /// The options that all daemons have.
+    pub common: Common,
     /// Creates and checks the tokens of executors, if there is a key for them.
     pub executor_tokens: Option<ExecutorTokens>,
     /// Whether executors that use HTTP need their token.
     pub authenticates_executors: bool,
-    /// Decides what HTTP clients may do.
-    pub authorization: Authorization,
     /// The principal and the secret with which the agent logs in to the master.
     pub credential: Option<(String, String)>,
     /// The master, or the ensemble that elects it.
@@ -178,12 +172,13 @@ impl Options {
     ) -> Result<Self, OptionError> {
         let isolators = isolation::read(flags)?;
         let master: String = flags.get("master")?;
-        let address = Address::resolve(flags, Some(&master), &variable)?;
+        let authentication = Authentication::read("mesos-agent", "http_credentials", None, flags)?;
+        let common = Common::read::<OptionError>(flags, authentication, Some(&master), &variable)?;
         let launcher_dir = launcher_dir(flags)?;
         let given_ip = flags
             .get::<Option<String>>("ip")?
             .or_else(|| variable("LIBPROCESS_IP"));
-        let mut core = core(flags, &address, &launcher_dir, given_ip, machine)?;
+        let mut core = core(flags, &common.address, &launcher_dir, given_ip, machine)?;
         let gpus = isolators.gpus.count();
         crate::resources::add_gpus(&mut core.resources, gpus, &default_role(flags)?)?;
         core.cpu_limits = isolators.isolation.limits_cpus();
@@ -194,10 +189,7 @@ impl Options {
         let credential: Option<PathBuf> = flags.get("credential")?;
         let credential = credential.as_deref().map(CredentialsFile::read_one);
         let mut options = Self {
-            http: runtime::http::Settings::from_flags(flags)?,
             credential: credential.transpose().map_err(AuthenticationError::from)?,
-            authentication: Authentication::read("mesos-agent", "http_credentials", None, flags)?,
-            authorization: Authorization::read(flags)?,
             authenticates_executors: authenticates_executors(flags)?,
             executor_tokens: executor_tokens(flags)?,
             docker: docker.transpose()?,
@@ -209,7 +201,7 @@ impl Options {
             deprecated: isolators.isolation.deprecated.clone(),
             containers: containers::read(flags, &core, isolators)?,
             core,
-            address,
+            common,
         };
         options.images = images::read(flags, &options.core, &options.containers)?;
         let isolators = &options.containers.isolators;
@@ -506,7 +498,7 @@ mod tests {
     #[test]
     fn defaults_match_apache_mesos() {
         let options = with(&[]).unwrap();
-        assert_eq!(options.address.listen, ([127, 0, 0, 1], 5051).into());
+        assert_eq!(options.common.address.listen, ([127, 0, 0, 1], 5051).into());
         assert_eq!(options.master.to_string(), "master@127.0.0.1:5050");
         let core = &options.core;
         assert_eq!(core.gc_delay, Duration::from_secs(7 * 24 * 3600));

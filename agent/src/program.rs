@@ -1,13 +1,13 @@
 //! The program `mesos-agent`, also named `mesos-slave`.
 
 use std::collections::BTreeSet;
+use std::error::Error;
 use std::process::ExitCode;
 
 use containerizer::mount;
+use daemon::ExitReason;
 use daemon::flags::Flags;
-use daemon::logging;
-use daemon::{self, ExitReason};
-use runtime::{Limits, World, tls};
+use runtime::{Limits, World};
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{info, warn};
 
@@ -22,34 +22,54 @@ use crate::work_dir::create_work_dir;
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    match daemon::load_flags(&PROGRAM) {
-        Ok(flags) => daemon::main(run(flags)),
-        Err(code) => code,
-    }
+    daemon::run(&PROGRAM, async |flags| {
+        let options = read_options(&flags, |name| std::env::var(name).ok())?;
+        if options.cleans_up {
+            clean_up(&options).await?;
+            return Ok(ExitReason::Asked);
+        }
+        let mut running = start_real(options, &flags).await?;
+        running.watch_acls(&PROGRAM);
+        let node = running.node.clone();
+        let reason = daemon::serve(&node, end(&mut running)).await;
+        if !running.has_ended() {
+            info!("exiting; tasks of frameworks with checkpointing go on (SIGUSR1 would end them)");
+            // The master has told its clients that their last operations are accepted.
+            running.written().await;
+        }
+        Ok(reason)
+    })
 }
 
-async fn run(flags: Flags) -> Result<ExitReason, Box<dyn std::error::Error>> {
-    logging::start(PROGRAM.name, &flags)?;
-    daemon::log_ignored(&flags);
-    let work_dir = options::work_dir(&flags)?;
+/// Creates the work directory, reads the options for this machine, and logs warnings about them. `variable` reads the
+/// environment.
+///
+/// # Errors
+///
+/// If a flag is invalid, or the work directory can't be used.
+pub fn read_options(
+    flags: &Flags,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<Options, Box<dyn Error>> {
+    let work_dir = options::work_dir(flags)?;
     create_work_dir(&work_dir)?;
-    let machine = Machine::probe(&work_dir);
-    let options = Options::read(&flags, |name| std::env::var(name).ok(), &machine)?;
-    advise(&flags, &options);
-    if options.cleans_up {
-        clean_up(&options).await?;
-        return Ok(ExitReason::Asked);
-    }
+    let options = Options::read(flags, variable, &Machine::probe(&work_dir))?;
+    advise(flags, &options);
+    Ok(options)
+}
+
+/// Starts an agent on this machine.
+///
+/// # Errors
+///
+/// If its checkpoints, its containers or its port can't be used.
+pub async fn start_real(options: Options, flags: &Flags) -> Result<Running, Box<dyn Error>> {
     let ports = Ports::real(&options)?;
     let surroundings = Surroundings {
         world: World::Real,
-        limits: Limits::from_flags(&flags)?,
+        limits: Limits::from_flags(flags)?,
     };
-    let running = crate::start(options, ports, surroundings).await?;
-    info!("listening at {}", tls::url(running.node.address()));
-    running.watch_acls(&PROGRAM);
-    daemon::notify_ready();
-    Ok(end(running).await)
+    Ok(crate::start(options, ports, surroundings).await?)
 }
 
 /// Logs warnings about likely problems.
@@ -64,6 +84,7 @@ pub fn advise(flags: &Flags, options: &Options) {
         warn!("--{flag} has no effect without {isolator} in --isolation");
     }
     options
+        .common
         .address
         .warn_if_unreachable(&options.master.to_string());
     options::docker::advise(flags);
@@ -82,7 +103,7 @@ pub fn advise(flags: &Flags, options: &Options) {
 }
 
 /// Kills the tasks of the former process, and forgets the agent's ID. Reservations and volumes stay.
-async fn clean_up(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
+async fn clean_up(options: &Options) -> Result<(), Box<dyn Error>> {
     // Fails if an agent runs.
     let _lock = RealDisk::open(&options.core.work_dir)?;
     let containerizer = containerizer(options)?;
@@ -105,14 +126,9 @@ async fn clean_up(options: &Options) -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// Waits for the agent's end. SIGTERM and SIGINT end it after its next write. Its tasks go on, if their frameworks use
-/// checkpointing. SIGUSR1 lets it end all tasks and leave the cluster first.
-async fn end(mut running: Running) -> ExitReason {
-    let (Ok(mut leave), Ok(mut interrupt), Ok(mut terminate)) = (
-        signal(SignalKind::user_defined1()),
-        signal(SignalKind::interrupt()),
-        signal(SignalKind::terminate()),
-    ) else {
+/// Waits for the agent's end. SIGUSR1 makes it end all tasks and leave the cluster.
+async fn end(running: &mut Running) -> ExitReason {
+    let Ok(mut leave) = signal(SignalKind::user_defined1()) else {
         return reason(running.ended().await);
     };
     loop {
@@ -122,14 +138,8 @@ async fn end(mut running: Running) -> ExitReason {
                 info!("received SIGUSR1: ending all tasks and leaving the cluster");
                 running.leave();
             }
-            _ = interrupt.recv() => break,
-            _ = terminate.recv() => break,
         }
     }
-    info!("exiting; tasks of frameworks with checkpointing go on (SIGUSR1 would end them)");
-    // The master has told its clients that their last operations are accepted.
-    running.written().await;
-    ExitReason::Asked
 }
 
 fn reason(ended: Ended) -> ExitReason {

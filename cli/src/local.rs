@@ -16,7 +16,7 @@ use client::cluster::{Cluster, ClusterError};
 use daemon::flags::{Flags, Loaded, Program};
 use daemon::logging;
 use daemon::{self, ExitReason};
-use runtime::{Limits, World, tls};
+use runtime::tls;
 
 use flags::{Local, PROGRAM, split};
 use masters::Masters;
@@ -168,7 +168,6 @@ async fn start_agent(
     rest: &[String],
 ) -> Result<(agent::Running, String), Problem> {
     let work_dir: PathBuf = local.work_dir.join("agents").join(number.to_string());
-    agent::create_work_dir(&work_dir)?;
     let port = match local.agent_port {
         0 => 0,
         first => first.saturating_add(number - 1),
@@ -190,16 +189,9 @@ async fn start_agent(
         set.push("--image_providers=docker".to_owned());
     }
     let flags = load(&agent::PROGRAM, rest, set)?;
-    let machine = agent::Machine::probe(&work_dir);
-    let options = agent::Options::read(&flags, |_| None, &machine)?;
-    agent::advise(&flags, &options);
+    let options = agent::read_options(&flags, |_| None)?;
     let resources = options.resources();
-    let ports = agent::Ports::real(&options)?;
-    let surroundings = agent::Surroundings {
-        world: World::Real,
-        limits: Limits::from_flags(&flags)?,
-    };
-    Ok((agent::start(options, ports, surroundings).await?, resources))
+    Ok((agent::start_real(options, &flags).await?, resources))
 }
 
 async fn wait_for_agents(master: &str, count: u16) {

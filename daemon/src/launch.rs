@@ -1,10 +1,12 @@
 //! Starting and stopping a daemon's process.
 
+use std::error::Error;
 use std::future::Future;
 use std::os::unix::net::UnixDatagram;
 use std::process::ExitCode;
 
 use crate::flags::{FlagError, Flags, Loaded, Program};
+use runtime::Node;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{info, warn};
 
@@ -15,6 +17,34 @@ pub enum ExitReason {
     Asked,
     /// It could not continue.
     Failed(String),
+}
+
+/// Runs a daemon's process: loads the flags, starts the log, and runs `daemon` to its end. Returns the exit code.
+pub fn run(
+    program: &Program,
+    daemon: impl AsyncFnOnce(Flags) -> Result<ExitReason, Box<dyn Error>>,
+) -> ExitCode {
+    match load_flags(program) {
+        Ok(flags) => main(async {
+            crate::logging::start(program.name, &flags)?;
+            log_ignored(&flags);
+            daemon(flags).await
+        }),
+        Err(code) => code,
+    }
+}
+
+/// Tells the log and systemd that a daemon is ready. Then waits until it has `ended`, or for SIGINT or SIGTERM.
+pub async fn serve(node: &Node, ended: impl Future<Output = ExitReason>) -> ExitReason {
+    info!("listening at {}", runtime::tls::url(node.address()));
+    notify_ready();
+    tokio::select! {
+        () = interrupted() => {
+            info!("received a signal, shutting down");
+            ExitReason::Asked
+        }
+        reason = ended => reason,
+    }
 }
 
 /// Loads a daemon's flags from the process's arguments and environment. Returns an exit code if the

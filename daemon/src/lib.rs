@@ -3,6 +3,7 @@
 mod address;
 mod authentication;
 mod authorization;
+mod batch;
 mod build;
 mod common_flags;
 pub mod cram_md5;
@@ -12,6 +13,7 @@ mod launch;
 pub mod metrics;
 mod modules;
 mod reload;
+mod start;
 pub mod store;
 pub mod unimplemented;
 pub mod v1_api;
@@ -21,6 +23,7 @@ pub use authentication::{
     AUTHENTICATION, Authentication, AuthenticationError, MASTER_AUTHENTICATION,
 };
 pub use authorization::{AUTHORIZATION, Authorization, AuthorizationError, refusal};
+pub use batch::{Batch, BatchActor, SharedSnapshot};
 pub use build::{Build, VERSION};
 pub use common_flags::{COMMON, publish_flags};
 pub use credentials::{Credentials, CredentialsError, CredentialsFile, read_secret};
@@ -30,6 +33,7 @@ pub use daemon_logging as logging;
 #[doc(hidden)]
 pub use former_paths::*;
 pub use launch::{
-    ExitReason, interrupted, load_flags, log_ignored, main, notify_ready, reload_flags,
+    ExitReason, interrupted, load_flags, log_ignored, main, notify_ready, reload_flags, run, serve,
 };
 pub use modules::{MODULES, Module, Modules};
+pub use start::{Chassis, Common, Exemption, Profile, Surroundings, start};

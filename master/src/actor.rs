@@ -1,12 +1,12 @@
 //! The master's actor. It passes events to the core, and after each batch publishes a snapshot and
 //! carries out the core's effects.
 
+use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use arc_swap::ArcSwap;
-use daemon::CredentialsFile;
 use daemon::v1_api::SharedEvent;
+use daemon::{Batch, BatchActor, CredentialsFile};
 use master_core::allocator::messages as allocator;
 use master_core::registry::Registry;
 use master_core::{Effect, Input, Master as Core, Snapshot, Token};
@@ -14,7 +14,7 @@ use messages::internal::FrameworkErrorMessage;
 use messages::protocol::{AgentToMaster, ClientToAuthenticator, FrameworkToMaster};
 use messages::v1;
 use model::acls::Acls;
-use runtime::{Actor, Causes, Context, Declaration, Pid};
+use runtime::{Actor, Context, Declaration, Pid, local_message};
 use tracing::{error, info, warn};
 
 use crate::api::About;
@@ -30,15 +30,17 @@ use crate::streams::Streams;
 const MAX_WAITING_EFFECTS: usize = 1000;
 
 /// The latest snapshot, read by every thread that serves HTTP.
-pub(crate) type SharedSnapshot = Arc<ArcSwap<Snapshot>>;
+pub(crate) type SharedSnapshot = daemon::SharedSnapshot<Snapshot>;
+
+/// The file of `--acls` has new rules.
+pub(crate) struct AclsChanged(pub(crate) Arc<Acls>);
+
+local_message!(AclsChanged = "master.AclsChanged");
 
 /// The actor `master`.
 pub(crate) struct Master {
     core: Core,
-    published: SharedSnapshot,
-    pub(crate) effects: Vec<Effect>,
-    /// The traces to which the effects belong.
-    causes: Causes,
+    batch: Batch<Effect, Snapshot>,
     pub(crate) calls: Calls,
     pub(crate) streams: Streams,
     pub(crate) busy_streams: BusyStreams,
@@ -83,9 +85,7 @@ impl Master {
     ) -> Self {
         Self {
             core,
-            published,
-            effects: Vec::new(),
-            causes: Causes::default(),
+            batch: Batch::new(published),
             calls: Calls::default(),
             streams: Streams::default(),
             busy_streams: BusyStreams::default(),
@@ -128,15 +128,14 @@ impl Master {
         input: Input,
         context: &mut Context<'_, Self>,
     ) {
-        let before = self.effects.len();
         launch_trace::input(&input, &mut context.trace());
-        context.with_env(|env| self.core.handle_from(client, input, env, &mut self.effects));
-        self.causes.add(before..self.effects.len());
+        let added = self.batch.feed(context, |env, effects| {
+            self.core.handle_from(client, input, env, effects);
+        });
         let is_subscription = |effect: &Effect| matches!(effect, Effect::OperatorSubscribed { .. });
-        let added = self.effects.get(before..).unwrap_or_default();
         // An operator's stream starts with the current state, so the batch must end here.
         if added.iter().any(is_subscription) {
-            self.finish_batch(context);
+            self.end_batch(context);
         }
     }
 
@@ -153,28 +152,9 @@ impl Master {
         context: &mut Context<'_, Self>,
     ) {
         self.input_from(client, input, context);
-        if self.effects.len() >= MAX_WAITING_EFFECTS {
+        if self.batch.effects().len() >= MAX_WAITING_EFFECTS {
             self.flush(context);
         }
-    }
-
-    /// Publishes a snapshot and carries out the effects so far. Inputs that result from them belong
-    /// to the next batch.
-    fn finish_batch(&mut self, context: &mut Context<'_, Self>) {
-        let snapshot = Arc::new(self.core.snapshot());
-        self.published.store(Arc::clone(&snapshot));
-        let causes = std::mem::take(&mut self.causes);
-        for (at, effect) in std::mem::take(&mut self.effects).into_iter().enumerate() {
-            causes.within(at, || self.perform(effect, &snapshot, context));
-        }
-        self.operator_event = None;
-    }
-
-    /// Applies other rules for who may do what.
-    pub(crate) fn change_acls(&mut self, acls: Arc<Acls>, context: &mut Context<'_, Self>) {
-        self.input(Input::AclsChanged(acls), context);
-        self.finish_batch(context);
-        info!("the ACLs have changed");
     }
 
     /// Passes an HTTP call to the core, and keeps its responder for the outcome.
@@ -191,7 +171,8 @@ impl Master {
 
     /// Returns the message that is being handled, unless the core refuses its sender.
     fn admit(&mut self, input: Input, context: &Context<'_, Self>) -> Option<Input> {
-        self.core.admit(input, context.peer(), &mut self.effects)
+        let admit = |effects: &mut _| self.core.admit(input, context.peer(), effects);
+        self.batch.collect(admit)
     }
 
     /// Passes a driver's message to the core, after a delay if the framework sends too many.
@@ -256,7 +237,7 @@ impl Actor for Master {
                 |master: &mut Self, _, recovered: Recovered, context| {
                     let registry = Registry::from_proto(*recovered.registry);
                     master.input(Input::Recovered(Box::new(registry)), context);
-                    master.finish_batch(context);
+                    master.end_batch(context);
                     context.trace().offer(launch_trace::TOPIC);
                     info!(id = master.info.id, "elected: the registry is recovered");
                 },
@@ -285,22 +266,61 @@ impl Actor for Master {
                 |master, _, offers: allocator::Offers, context| {
                     master.input(Input::Offers(offers), context);
                 },
+            )
+            .on_local(
+                "The ACLs have changed.",
+                |master, _, AclsChanged(acls), context| {
+                    master.input(Input::AclsChanged(acls), context);
+                    master.end_batch(context);
+                    info!("the ACLs have changed");
+                },
             );
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        crate::api::publish(&self.published, &self.about, context);
+        crate::api::publish(self.batch.published(), &self.about, context);
         self.stand_for_election(context);
     }
 
     fn flush(&mut self, context: &mut Context<'_, Self>) {
-        while !self.effects.is_empty() {
-            self.finish_batch(context);
-        }
+        self.end_all_batches(context);
+        self.operator_event = None;
     }
 
     fn exited(&mut self, peer: &Pid, context: &mut Context<'_, Self>) {
         self.input(Input::Exited(peer.clone()), context);
+    }
+}
+
+impl BatchActor for Master {
+    type Effect = Effect;
+    type Snapshot = Snapshot;
+    /// No batch waits for a write. The core asks the registrar by an effect, and only that change waits for the answer.
+    type Writes = Infallible;
+
+    fn batch(&mut self) -> &mut Batch<Effect, Snapshot> {
+        &mut self.batch
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        self.core.snapshot()
+    }
+
+    fn take_writes(&mut self, _: &mut Context<'_, Self>) -> Option<Infallible> {
+        None
+    }
+
+    fn store(&mut self, writes: Infallible, _: &mut Context<'_, Self>) {
+        match writes {}
+    }
+
+    fn perform(
+        &mut self,
+        effect: Effect,
+        snapshot: &Arc<Snapshot>,
+        context: &mut Context<'_, Self>,
+    ) {
+        self.carry_out(effect, snapshot, context);
     }
 }
 

@@ -1,24 +1,23 @@
 //! Startup of a master: its node, actors and shared state.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use daemon::flags::{Program, ZkUrl};
-use daemon::{Authorization, Build, VERSION, publish_flags};
+use daemon::{Chassis, Profile, Surroundings, VERSION};
 use files::{FileRoots, Files};
 use master_core::{Master as Core, Snapshot};
 use messages::v1;
 use runtime::http::Access;
-use runtime::{Handle, Limits, Node, NodeConfig, NodeError, Placement, SpawnError, World};
+use runtime::{Node, NodeError, Placement, SpawnError};
 use thiserror::Error;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 use zookeeper::election::Candidacy;
 use zookeeper::{self, ZooKeeper};
 
-use crate::actor::{Master, Peers, SharedSnapshot};
+use crate::actor::{AclsChanged, Master, Peers, SharedSnapshot};
 use crate::allocator::Allocator;
 use crate::api::redirect;
 use crate::capabilities::capabilities;
@@ -50,8 +49,7 @@ pub enum StartError {
 pub struct Running {
     /// Its node.
     pub node: Node,
-    authorization: Authorization,
-    master: Handle<Master>,
+    chassis: Chassis,
     published: SharedSnapshot,
     candidacy: Option<Candidacy>,
     /// Resolves with the reason when the master can't continue.
@@ -66,12 +64,9 @@ impl Running {
 
     /// Reads the ACLs again whenever they change. `program` has the flags of this process.
     pub fn watch_acls(&self, program: &'static Program) {
-        let master = self.master.clone();
-        let changed = move |acls| {
-            master.call(|master, context| master.change_acls(acls, context));
-        };
-        let watching = self.authorization.clone();
-        tokio::spawn(watching.watch(program, self.node.clone(), changed));
+        let (node, master) = (self.node.clone(), self.node.pid("master"));
+        let changed = move |acls| node.send_local(&master, &master, AclsChanged(acls));
+        self.chassis.watch_acls(program, changed);
     }
 
     /// Leaves the election, so that another master can lead at once. To be called before the process
@@ -81,17 +76,6 @@ impl Running {
             candidacy.resign().await;
         }
     }
-}
-
-/// The master's settings that are not part of [`Options`].
-#[derive(Debug)]
-pub struct Surroundings {
-    /// The real system or a simulation.
-    pub world: World,
-    /// All flags, without secrets.
-    pub shown: BTreeMap<String, String>,
-    /// Limits on the resources that clients and peers can use.
-    pub limits: Limits,
 }
 
 /// The places where a master stores the registry and stands for election.
@@ -153,28 +137,19 @@ pub async fn start(
     for warning in &options.warnings {
         warn!("{warning}");
     }
-    let mut config = NodeConfig::new(options.address.listen);
-    config.advertise = options.address.advertise;
-    config.hostname = Some(options.address.hostname.clone());
-    config.require_peer_address_match = options.address.require_peer_address_match;
-    config.delegate = Some("master".into());
-    config.world = surroundings.world;
-    config.limits = surroundings.limits;
-    let node = Node::start(config).await?;
-    node.configure_http(options.http.clone());
-    let is_open = options.address.check_access(options.is_open(), &node);
+    let profile = Profile {
+        actor: "master",
+        admits_anybody: options.is_open(),
+        exemption: None,
+    };
+    let shown = surroundings.shown.clone();
+    let chassis = daemon::start(profile, &options.common, surroundings).await?;
+    let node = chassis.node.clone();
     let admits_any_framework =
-        options.authentication.is_open(Access::Client) && !options.logins.frameworks;
+        options.common.authentication.is_open(Access::Client) && !options.logins.frameworks;
     // The former name of `daemon/open_to_all`.
     let open_to_all = node.metrics().gauge("master/open_to_all");
-    open_to_all.set(f64::from(u8::from(is_open)));
-    options
-        .authentication
-        .clone()
-        .protect(options.authorization.clone(), |_, _| false, &node);
-    runtime::publish_version(&node, Build::current());
-    runtime::system::publish(node.metrics());
-    runtime::system::publish_disk(&node, &options.work_dir);
+    open_to_all.set(f64::from(u8::from(chassis.is_open)));
 
     let info = master_info(&options, &node);
     info!(
@@ -185,7 +160,7 @@ pub async fn start(
     );
     let started = node.world().wall_time().into();
     let config = master_core::Config {
-        acls: options.authorization.acls(),
+        acls: options.common.authorization.acls(),
         authenticate_agents: options.logins.agents,
         authenticate_frameworks: options.logins.frameworks,
         // Agents and frameworks need connections, too.
@@ -221,7 +196,7 @@ pub async fn start(
     if let Some(copier) = ports.copier {
         node.spawn("registry-copier", copier, Placement::OwnThread)?;
     }
-    let roots = FileRoots::new(options.authorization.clone());
+    let roots = FileRoots::new(options.common.authorization.clone());
     if let Some(log) = daemon::logging::file() {
         roots.attach_log(log, "/master/log");
     }
@@ -245,10 +220,10 @@ pub async fn start(
     };
     let about = crate::api::About {
         cluster: options.cluster,
-        is_open,
+        is_open: chassis.is_open,
         admits_any_framework,
         trusts_agents: options.logins.agents,
-        flags: surroundings.shown.clone(),
+        flags: shown,
         files: roots,
     };
     let master = Master::new(
@@ -262,18 +237,13 @@ pub async fn start(
     )
     .trusting(options.logins.credentials)
     .throttled(Throttle::new(options.rate_limits, node.metrics()));
-    let master = node.spawn("master", master, Placement::OwnThread)?;
+    let master = chassis.spawn(master, Placement::OwnThread).await?;
     crate::metrics::publish_queues(master.pid().id.clone(), allocator.pid().id.clone(), &node);
-    let flags = publish_flags(surroundings.shown);
     let explain = crate::api::explain::endpoint(allocator);
-    master.call(move |_, context| {
-        context.publish("flags", flags);
-        context.publish("explain", explain);
-    });
+    master.call(move |_, context| context.publish("explain", explain));
     Ok(Running {
         node,
-        authorization: options.authorization,
-        master,
+        chassis,
         published,
         candidacy,
         ended,
@@ -283,7 +253,7 @@ pub async fn start(
 /// Returns the master's description. Its id is new at each start.
 fn master_info(options: &Options, node: &Node) -> v1::MasterInfo {
     let address = node.address();
-    let hostname = options.address.hostname.clone();
+    let hostname = options.common.address.hostname.clone();
     v1::MasterInfo {
         id: node.uuid().to_string(),
         ip: ip_number(address),

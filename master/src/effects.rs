@@ -15,7 +15,7 @@ use crate::logins::check_secret;
 use crate::registrar::messages::Apply;
 
 impl Master {
-    pub(crate) fn perform(
+    pub(crate) fn carry_out(
         &mut self,
         effect: Effect,
         snapshot: &Arc<Snapshot>,

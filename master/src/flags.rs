@@ -6,10 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use daemon::flags::{Flag, FlagError, Flags, LocatorError, MasterLocator, Program, Secret, ZkUrl};
-use daemon::{
-    self, Address, AddressError, Authentication, AuthenticationError, Authorization,
-    AuthorizationError,
-};
+use daemon::{self, AddressError, Authentication, AuthenticationError, AuthorizationError, Common};
 use master_core::allocator;
 use messages::json::{self, JsonError};
 use messages::table::Described;
@@ -287,14 +284,10 @@ pub enum RegistryKind {
 /// The master's options, parsed from its flags.
 #[derive(Debug)]
 pub struct Options {
-    /// The addresses and the host name.
-    pub address: Address,
+    /// The options that all daemons have.
+    pub common: Common,
     /// The rates at which frameworks may send messages.
     pub rate_limits: RateLimits,
-    /// Rules for who may do what.
-    pub authorization: Authorization,
-    /// Access over HTTP that needs credentials.
-    pub authentication: Authentication,
     /// Agents and frameworks that must log in by messages.
     pub logins: RequiredLogins,
     /// The cluster's name.
@@ -303,8 +296,6 @@ pub struct Options {
     pub domain: Option<v1::DomainInfo>,
     /// The file with the hosts whose agents may be offered, if they are limited.
     pub whitelist: Option<PathBuf>,
-    /// The settings of the HTTP server.
-    pub http: runtime::http::Settings,
     /// The core's configuration.
     pub core: master_core::Config,
     /// The allocator's configuration.
@@ -340,22 +331,16 @@ impl Options {
             Some("authenticate_http_frameworks"),
             flags,
         )?;
+        let zk: Option<String> = flags.get("zk")?;
         Ok(Self {
             logins: required_logins(flags, &authentication)?,
-            authentication,
-            authorization: Authorization::read(flags)?,
+            common: Common::read::<OptionError>(flags, authentication, zk.as_deref(), variable)?,
             rate_limits: rate_limits(flags, &mut warnings)?,
-            address: Address::resolve(
-                flags,
-                flags.get::<Option<String>>("zk")?.as_deref(),
-                variable,
-            )?,
             cluster: flags.get("cluster")?,
             core: cores::master(flags, &mut warnings)?,
             allocator: cores::allocator(flags, domain.as_ref(), &mut warnings)?,
             domain,
             whitelist: whitelist(flags)?,
-            http: runtime::http::Settings::from_flags(flags)?,
             registry,
             timeouts: Timeouts {
                 fetch: flags.get("registry_fetch_timeout")?,
@@ -373,7 +358,7 @@ impl Options {
 impl Options {
     /// Returns whether anybody can run tasks without credentials.
     pub(crate) fn is_open(&self) -> bool {
-        let is_open = |access| self.authentication.is_open(access);
+        let is_open = |access| self.common.authentication.is_open(access);
         is_open(Access::Write) || is_open(Access::Client) || !self.logins.frameworks
     }
 }
@@ -516,10 +501,10 @@ mod tests {
         let options = read(&["--work_dir=/tmp/x", "--ip=127.0.0.1"]).unwrap();
         let core = master_core::Config::default();
         assert_eq!(format!("{:?}", options.core), format!("{core:?}"));
-        assert_eq!(options.address.listen, ([127, 0, 0, 1], 5050).into());
-        assert_eq!(options.address.hostname, "localhost");
+        assert_eq!(options.common.address.listen, ([127, 0, 0, 1], 5050).into());
+        assert_eq!(options.common.address.hostname, "localhost");
         assert_eq!(options.allocator.min_allocatable.len(), 2);
-        assert_eq!(options.http, runtime::http::Settings::default());
+        assert_eq!(options.common.http, runtime::http::Settings::default());
     }
 
     #[test]

@@ -23,6 +23,7 @@ mod unimplemented;
 mod usage;
 mod whitelist;
 
-pub use daemon::{Ports, Running, StartError, Surroundings, start};
+pub use ::daemon::Surroundings;
+pub use daemon::{Ports, Running, StartError, start};
 pub use flags::{OptionError, Options, PROGRAM, RegistryKind};
-pub use program::main;
+pub use program::{main, start_real};

@@ -1,10 +1,9 @@
-//! `/state`, `/flags` and `/health`.
+//! `/state` and `/health`.
 
 use std::sync::Arc;
 
 use agent_core::Viewer;
 use agent_core::views::StateView;
-use daemon::publish_flags;
 use runtime::Context;
 use runtime::http::{Access, Help, Published as Endpoint, Response};
 
@@ -12,7 +11,6 @@ use super::About;
 use crate::actor::{Agent, SharedSnapshot};
 
 pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Context<'_, Agent>) {
-    context.publish("flags", publish_flags(about.flags.clone()));
     context.publish(
         "health",
         Endpoint::new(

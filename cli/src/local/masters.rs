@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use runtime::{Limits, World, tls};
+use runtime::tls;
 
 use crate::local::flags::Local;
 use crate::local::several::Several;
@@ -69,12 +69,5 @@ async fn start_one(local: &Local, rest: &[String]) -> Result<master::Running, Pr
         set.push("--registry=in_memory".to_owned());
     }
     let flags = load(&master::PROGRAM, rest, set)?;
-    let options = master::Options::read(&flags, |_| None)?;
-    let ports = master::Ports::real(&options)?;
-    let surroundings = master::Surroundings {
-        world: World::Real,
-        shown: flags.shown(),
-        limits: Limits::from_flags(&flags)?,
-    };
-    Ok(master::start(options, ports, surroundings).await?)
+    master::start_real(&flags, |_| None).await
 }

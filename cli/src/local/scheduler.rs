@@ -3,8 +3,7 @@
 use std::net::{IpAddr, TcpListener};
 use std::time::Duration;
 
-use runtime::{Limits, World};
-use scheduler::server::{self, Options, Ports, Running, Surroundings};
+use scheduler::server::{self, Running};
 use tokio::time::{sleep, timeout};
 
 use super::flags::Local;
@@ -65,14 +64,7 @@ pub(super) async fn start(
         shared.extend(file.map(|file| format!("--http_credentials={file}")));
     }
     let flags = load(&server::PROGRAM, &shared, set)?;
-    let options = Options::read(&flags, |_| None)?;
-    let ports = Ports::real(&options)?;
-    let surroundings = Surroundings {
-        world: World::Real,
-        shown: flags.shown(),
-        limits: Limits::from_flags(&flags)?,
-    };
-    let running = server::start(options, ports, surroundings).await?;
+    let running = server::start_real(&flags, |_| None).await?;
     let subscribed = async {
         while running.backend().info().master_url.is_none() {
             sleep(POLL_INTERVAL).await;

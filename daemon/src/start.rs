@@ -1,0 +1,177 @@
+//! The start of a daemon's node: its addresses, HTTP settings, logins, rules, and the endpoints and metrics that all
+//! daemons have.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use model::acls::Acls;
+use runtime::http::Request;
+use runtime::{Actor, Handle, Limits, Node, NodeConfig, NodeError, Placement, SpawnError, World};
+
+use crate::flags::{FlagError, Flags, Program};
+use crate::{
+    Address, AddressError, Authentication, Authorization, AuthorizationError, Build, publish_flags,
+};
+
+/// The options that all daemons have.
+#[derive(Debug, Clone)]
+pub struct Common {
+    /// The addresses and the host name.
+    pub address: Address,
+    /// The settings of the HTTP server.
+    pub http: runtime::http::Settings,
+    /// Access over HTTP that needs credentials.
+    pub authentication: Authentication,
+    /// Rules for who may do what.
+    pub authorization: Authorization,
+    /// The folder whose file system the disk metrics describe.
+    pub work_dir: Option<PathBuf>,
+}
+
+impl Common {
+    /// Reads the flags. `cluster` is the address of the other daemons, and `variable` reads the environment.
+    ///
+    /// # Errors
+    ///
+    /// If a flag is invalid.
+    pub fn read<E>(
+        flags: &Flags,
+        authentication: Authentication,
+        cluster: Option<&str>,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Self, E>
+    where
+        E: From<FlagError> + From<AddressError> + From<AuthorizationError>,
+    {
+        Ok(Self {
+            address: Address::resolve(flags, cluster, variable)?,
+            http: runtime::http::Settings::from_flags(flags)?,
+            authentication,
+            authorization: Authorization::read(flags)?,
+            work_dir: flags.get("work_dir")?,
+        })
+    }
+}
+
+/// The settings of a daemon that a simulation or a test replaces.
+#[derive(Debug)]
+pub struct Surroundings {
+    /// The real system or a simulation.
+    pub world: World,
+    /// All flags, without secrets.
+    pub shown: BTreeMap<String, String>,
+    /// Limits on the resources that clients and peers can use.
+    pub limits: Limits,
+}
+
+impl Surroundings {
+    /// Returns the surroundings of a daemon on this machine.
+    ///
+    /// # Errors
+    ///
+    /// If the flag of a limit is invalid.
+    pub fn real(flags: &Flags) -> Result<Self, FlagError> {
+        Ok(Self {
+            world: World::Real,
+            shown: flags.shown(),
+            limits: Limits::from_flags(flags)?,
+        })
+    }
+}
+
+/// Returns whether a request to the named endpoint needs no credentials.
+pub type Exemption = Box<dyn Fn(&str, &Request) -> bool + Send + Sync>;
+
+/// The properties in which the starts of the daemons differ.
+pub struct Profile {
+    /// The name of the main actor. Its endpoints are also served without this name in their path.
+    pub actor: &'static str,
+    /// Whether clients without credentials can make the daemon run commands.
+    pub admits_anybody: bool,
+    /// Selects the requests that prove their origin in another way than by a login.
+    pub exemption: Option<Exemption>,
+}
+
+/// A daemon's node, which listens and is guarded.
+#[derive(Debug)]
+pub struct Chassis {
+    /// The node.
+    pub node: Node,
+    /// Whether whoever reaches the daemon can run commands, with neither credentials nor a certificate.
+    pub is_open: bool,
+    actor: &'static str,
+    shown: BTreeMap<String, String>,
+    authorization: Authorization,
+}
+
+/// Starts the node of a daemon. It uses TLS if the environment says so.
+///
+/// # Errors
+///
+/// If the port can't be opened, or the settings of TLS are invalid.
+pub async fn start(
+    profile: Profile,
+    common: &Common,
+    surroundings: Surroundings,
+) -> Result<Chassis, NodeError> {
+    let address = &common.address;
+    let mut config = NodeConfig::new(address.listen);
+    config.advertise = address.advertise;
+    config.hostname = Some(address.hostname.clone());
+    config.require_peer_address_match = address.require_peer_address_match;
+    config.delegate = Some(profile.actor.into());
+    config.world = surroundings.world;
+    config.limits = surroundings.limits;
+    let node = Node::start(config).await?;
+    node.configure_http(common.http.clone());
+    let is_open = address.check_access(profile.admits_anybody, &node);
+    let exemption = profile.exemption;
+    let is_exempt = move |endpoint: &str, request: &Request| {
+        exemption.as_ref().is_some_and(|it| it(endpoint, request))
+    };
+    let authentication = common.authentication.clone();
+    authentication.protect(common.authorization.clone(), is_exempt, &node);
+    runtime::publish_version(&node, Build::current());
+    if let Some(work_dir) = &common.work_dir {
+        runtime::system::publish_disk(&node, work_dir);
+    }
+    Ok(Chassis {
+        node,
+        is_open,
+        actor: profile.actor,
+        shown: surroundings.shown,
+        authorization: common.authorization.clone(),
+    })
+}
+
+impl Chassis {
+    /// Spawns the main actor, adds `/flags` to its endpoints, and waits until they are served.
+    ///
+    /// # Errors
+    ///
+    /// If the node already has an actor of that name.
+    pub async fn spawn<A: Actor>(
+        &self,
+        actor: A,
+        placement: Placement,
+    ) -> Result<Handle<A>, SpawnError> {
+        let actor = self.node.spawn(self.actor, actor, placement)?;
+        let flags = publish_flags(self.shown.clone());
+        actor
+            .ask(|_, context| context.publish("flags", flags))
+            .await;
+        Ok(actor)
+    }
+
+    /// Reads the ACLs again whenever they change, and passes them to `changed`. `program` has the flags of this
+    /// process.
+    pub fn watch_acls(
+        &self,
+        program: &'static Program,
+        changed: impl Fn(Arc<Acls>) + Send + Sync + 'static,
+    ) {
+        let watching = self.authorization.clone();
+        tokio::spawn(watching.watch(program, self.node.clone(), changed));
+    }
+}
