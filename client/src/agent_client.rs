@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, StatusCode};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::{Body, Frame, Incoming};
@@ -18,8 +18,8 @@ use runtime::{Node, World};
 use thiserror::Error;
 use tokio::sync::mpsc;
 
-use crate::http_client::fetch::{self, FetchError};
-use crate::http_client::{Authorization, Endpoint, EndpointError, MAX_RECORD_BYTES};
+use crate::http_client::fetch::FetchError;
+use crate::http_client::{Authorization, Client, Endpoint, EndpointError, MAX_RECORD_BYTES};
 
 const PROTOBUF: HeaderValue = HeaderValue::from_static("application/x-protobuf");
 const RECORDIO: HeaderValue = HeaderValue::from_static("application/recordio");
@@ -57,9 +57,8 @@ pub enum AgentError {
 /// A client of an agent.
 #[derive(Debug, Clone)]
 pub struct AgentClient {
-    node: Node,
+    client: Client,
     endpoint: Endpoint,
-    authorization: Option<Authorization>,
 }
 
 impl AgentClient {
@@ -69,19 +68,19 @@ impl AgentClient {
     ///
     /// If the address is invalid.
     pub fn new(authority: &str, authorization: Option<Authorization>) -> Result<Self, AgentError> {
-        Ok(Self {
-            node: Node::offline(World::Real),
-            endpoint: Endpoint::at(authority, PATH)?,
+        let endpoint = Endpoint::at(authority, PATH)?;
+        Ok(Self::at(
+            Node::offline(World::Real),
+            endpoint,
             authorization,
-        })
+        ))
     }
 
     /// Creates a client for an endpoint that takes the same calls, with the settings for encryption of `node`.
     pub const fn at(node: Node, endpoint: Endpoint, authorization: Option<Authorization>) -> Self {
         Self {
-            node,
+            client: Client::new(node, authorization),
             endpoint,
-            authorization,
         }
     }
 
@@ -91,9 +90,10 @@ impl AgentClient {
     ///
     /// If the agent can't be reached or refuses the call.
     pub async fn call(&self, call: &Call, limit: Duration) -> Result<Response, AgentError> {
-        let request = self.request(binary::encode(call), &PROTOBUF, &PROTOBUF);
-        let (node, endpoint) = (&self.node, &self.endpoint);
-        let response = fetch::fetch(node, endpoint, request, limit, MAX_RESPONSE_BYTES).await?;
+        let request = request(binary::encode(call), &PROTOBUF, &PROTOBUF);
+        let client = self.client.clone().with_timeout(limit);
+        let client = client.with_max_response_bytes(MAX_RESPONSE_BYTES);
+        let response = client.send(&self.endpoint, request).await?;
         let (status, body) = (response.status(), response.into_body());
         match status {
             StatusCode::OK if body.is_empty() => Ok(Response::default()),
@@ -109,9 +109,10 @@ impl AgentClient {
     ///
     /// If the agent can't be reached within `limit`, or refuses the call.
     pub async fn open(&self, call: &Call, limit: Duration) -> Result<Output, AgentError> {
-        let mut request = self.request(binary::encode(call), &PROTOBUF, &RECORDIO);
+        let mut request = request(binary::encode(call), &PROTOBUF, &RECORDIO);
         request.headers_mut().insert(MESSAGE_ACCEPT, PROTOBUF);
-        let response = fetch::open(&self.node, &self.endpoint, request, limit).await?;
+        let client = self.client.clone().with_timeout(limit);
+        let response = client.open(&self.endpoint, request).await?;
         let (status, body) = (response.status(), response.into_body());
         if status != StatusCode::OK {
             let text = Limited::new(body, MAX_RECORD_BYTES).collect().await;
@@ -127,13 +128,13 @@ impl AgentClient {
     pub fn upload(&self) -> mpsc::Sender<Call> {
         let (calls, mut waiting) = mpsc::channel::<Call>(MAX_WAITING);
         let (records, body) = mpsc::channel(MAX_WAITING);
-        let mut request = self.request(Upload(body), &RECORDIO, &PROTOBUF);
+        let mut request = request(Upload(body), &RECORDIO, &PROTOBUF);
         let headers = request.headers_mut();
         headers.insert(MESSAGE_CONTENT_TYPE, PROTOBUF);
-        let (node, endpoint) = (self.node.clone(), self.endpoint.clone());
+        let (client, endpoint) = (self.client.clone(), self.endpoint.clone());
         tokio::task::spawn_local(async move {
             // The command's output tells if this fails.
-            let _ = fetch::send(&node, &endpoint, request).await;
+            let _ = client.upload(&endpoint, request).await;
         });
         tokio::task::spawn_local(async move {
             while let Some(call) = waiting.recv().await {
@@ -145,18 +146,15 @@ impl AgentClient {
         });
         calls
     }
+}
 
-    fn request<B>(&self, body: B, content_type: &HeaderValue, accept: &HeaderValue) -> Request<B> {
-        let mut request = Request::new(body);
-        *request.method_mut() = Method::POST;
-        let headers = request.headers_mut();
-        headers.insert(CONTENT_TYPE, content_type.clone());
-        headers.insert(ACCEPT, accept.clone());
-        if let Some(authorization) = &self.authorization {
-            headers.insert(AUTHORIZATION, authorization.header().clone());
-        }
-        request
-    }
+fn request<B>(body: B, content_type: &HeaderValue, accept: &HeaderValue) -> Request<B> {
+    let mut request = Request::new(body);
+    *request.method_mut() = Method::POST;
+    let headers = request.headers_mut();
+    headers.insert(CONTENT_TYPE, content_type.clone());
+    headers.insert(ACCEPT, accept.clone());
+    request
 }
 
 fn refused(status: StatusCode, text: &[u8]) -> AgentError {

@@ -1,11 +1,11 @@
-//! A client for the master's operator API, for programs that users run.
+//! A client for the master's operator API.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use daemon::flags::{MasterLocator, ZkUrl};
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, LOCATION};
+use http::header::{ACCEPT, CONTENT_TYPE, LOCATION};
 use http::{Method, Request, StatusCode};
 use messages::v1::TaskState;
 use messages::v1::master::response::{GetAgents, GetFrameworks, GetTasks};
@@ -22,15 +22,12 @@ use thiserror::Error;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::http_client::fetch::{self, FetchError};
-use crate::http_client::{Authorization, Endpoint, EndpointError};
+use crate::http_client::fetch::FetchError;
+use crate::http_client::{Authorization, Client, Endpoint, EndpointError};
 use zookeeper::detector::{Detector, detector};
 
 /// Media type of calls and responses.
 const PROTOBUF: &str = "application/x-protobuf";
-
-/// Maximum time for a response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Maximum size of a response in bytes.
 const MAX_RESPONSE_BYTES: usize = 1 << 30;
@@ -97,11 +94,17 @@ impl Cluster {
     /// Creates a client for the cluster of the master at `host:port` or `zk://…`. The port is 5050 by
     /// default.
     pub fn new(master: &str, authorization: Option<Authorization>) -> Self {
+        Self::on(Node::offline(World::Real), master, authorization)
+    }
+
+    /// Creates a client that uses the sockets and the TLS settings of `node`. In a simulation, `master` must be
+    /// `host:port`.
+    pub fn on(node: Node, master: &str, authorization: Option<Authorization>) -> Self {
         if let Ok(locator) = master.parse::<MasterLocator>()
             && let MasterLocator::ZooKeeper(url) = &locator
         {
             return Self {
-                node: Node::offline(World::Real),
+                node,
                 master: locator.to_string(),
                 detector: Some((url.clone(), detector(&locator))),
                 authorization,
@@ -114,11 +117,21 @@ impl Cluster {
         let master = master.trim_end_matches('/');
         let port = if master.contains(':') { "" } else { ":5050" };
         Self {
-            node: Node::offline(World::Real),
+            node,
             master: format!("{scheme}{master}{port}"),
             detector: None,
             authorization,
         }
+    }
+
+    /// Returns a client with the same credentials, for requests to single daemons.
+    pub fn client(&self) -> Client {
+        Client::new(self.node.clone(), self.authorization.clone())
+    }
+
+    /// Returns a client without credentials, for servers that must not see them.
+    pub fn anonymous_client(&self) -> Client {
+        Client::new(self.node.clone(), None)
     }
 
     /// Returns the address of a master, if possible the leading one.
@@ -168,6 +181,7 @@ impl Cluster {
         body: &Bytes,
     ) -> Result<Bytes, ClusterError> {
         let mut endpoint = Endpoint::at(&self.master_address().await?, path)?;
+        let client = self.client().with_max_response_bytes(MAX_RESPONSE_BYTES);
         for _ in 0..MAX_REDIRECTS {
             let mut request = Request::new(body.clone());
             *request.method_mut() = method.clone();
@@ -176,12 +190,7 @@ impl Cluster {
                 request.headers_mut().insert(CONTENT_TYPE, media.clone());
                 request.headers_mut().insert(ACCEPT, media);
             }
-            if let Some(authorization) = &self.authorization {
-                let value = authorization.header().clone();
-                request.headers_mut().insert(AUTHORIZATION, value);
-            }
-            let (time, size) = (RESPONSE_TIMEOUT, MAX_RESPONSE_BYTES);
-            let response = fetch::fetch(&self.node, &endpoint, request, time, size).await?;
+            let response = client.send(&endpoint, request).await?;
             let location = response.headers().get(LOCATION);
             match (response.status(), location.and_then(|it| it.to_str().ok())) {
                 (StatusCode::TEMPORARY_REDIRECT, Some(location)) => {

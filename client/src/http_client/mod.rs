@@ -1,11 +1,12 @@
-//! A client for Mesos' v1 HTTP APIs. It subscribes to a stream of events, and sends calls on a
-//! second, keep-alive connection.
+//! HTTP on the sockets of any world. A [`Client`] makes single requests. A [`Session`] subscribes to a stream of
+//! events of a v1 API, and sends calls on a second, keep-alive connection.
 //!
-//! A [`Session`] runs on its actor's thread, uses the sockets of the node's world, and reports by
+//! A session runs on its actor's thread, uses the sockets of the node's world, and reports by
 //! calling the actor. When a session ends, the actor decides whether to follow a redirect, try
 //! again or give up.
 
 mod authorization;
+mod client;
 mod connection;
 mod content_type;
 mod endpoint;
@@ -15,6 +16,7 @@ mod session_config;
 mod session_end;
 
 pub use authorization::{Authorization, AuthorizationError};
+pub use client::Client;
 pub use content_type::ContentType;
 pub use endpoint::{Endpoint, EndpointError};
 pub use session::{Answer, MAX_CALLS_BYTES, MAX_RECORD_BYTES, Session, SessionEvent, TooManyCalls};

@@ -14,6 +14,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::error::Error;
+use crate::messages::LeaderMailbox;
 use crate::submission::Reply;
 
 /// The result of a route's handler.
@@ -22,6 +23,7 @@ pub(crate) type Handled = Result<Reply, Error>;
 pub(crate) struct Call<'a> {
     pub(crate) request: &'a Request,
     pub(crate) backend: &'a dyn Backend,
+    pub(crate) leader: &'a LeaderMailbox,
     pub(crate) state: &'a State,
     pub(crate) now: Timestamp,
     /// The warnings about the body's syntax, once it is parsed.

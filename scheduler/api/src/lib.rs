@@ -1,7 +1,7 @@
 //! The HTTP routes of `mesos-scheduler`.
 //!
 //! A route reads a snapshot of the state. It either answers from that, or returns a
-//! `Submission`: a request for the scheduler's actor, and how to answer once that is stored.
+//! `Submission`, which sends the leader's actor a [`Submit`] and responds once the change is stored.
 //!
 //! | module | paths | used by |
 //! | --- | --- | --- |
@@ -14,6 +14,7 @@ mod call;
 mod chronos;
 mod error;
 mod marathon;
+mod messages;
 mod native;
 mod pages;
 mod submission;
@@ -23,13 +24,14 @@ use std::sync::Arc;
 
 use runtime::World;
 use runtime::http::{Help, Request, Responder};
-use runtime::metrics::Metrics;
 use scheduler_core::backend::Backend;
 
 use call::{Call, Handled};
 use error::Dialect;
-use marathon::events::Subscribers;
 use submission::Reply;
+
+pub use marathon::events::{EventStreams, StreamId};
+pub use messages::{Abdicate, Follow, LeaderMailbox, Stored, Submit};
 
 /// The endpoints below a path.
 pub struct Route {
@@ -100,28 +102,26 @@ const ROUTES: &[(&str, Handler, &str)] = &[
 
 const DETAILS: &str = "See docs/deploying.md and docs/marathon-and-chronos.md.";
 
-/// Returns all routes.
-pub fn routes(backend: Arc<dyn Backend>) -> Vec<Route> {
-    routes_with_metrics(backend, &Metrics::new())
-}
-
-/// Returns all routes, and publishes their metrics.
-pub fn routes_with_metrics(backend: Arc<dyn Backend>, metrics: &Metrics) -> Vec<Route> {
-    let subscribers = Subscribers::new(Arc::clone(&backend), metrics);
+/// Returns all routes. They read from `backend`, and send changes to `leader`.
+pub fn routes(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Vec<Route> {
+    let mailbox = leader.clone();
     let events = Route {
         path: "v2/events",
         help: Help::new("Streams Marathon's events.", DETAILS),
         is_open: false,
-        serve: Arc::new(move |request, responder| subscribers.add(&request, responder)),
+        serve: Arc::new(move |request, responder| {
+            let kinds = call::parameters(&request, "event_type");
+            mailbox.send(Follow { kinds, responder });
+        }),
     };
     let route = |&(path, handler, summary): &(&'static str, Handler, &'static str)| {
-        let backend = Arc::clone(&backend);
+        let (backend, leader) = (Arc::clone(backend), leader.clone());
         Route {
             path,
             help: Help::new(summary, DETAILS),
             is_open: matches!(path, "assets" | "ping"),
             serve: Arc::new(move |request, responder| {
-                serve(&*backend, path, handler, &request, responder);
+                serve(&*backend, &leader, path, handler, &request, responder);
             }),
         }
     };
@@ -130,6 +130,7 @@ pub fn routes_with_metrics(backend: Arc<dyn Backend>, metrics: &Metrics) -> Vec<
 
 fn serve(
     backend: &dyn Backend,
+    leader: &LeaderMailbox,
     path: &str,
     handler: Handler,
     request: &Request,
@@ -145,6 +146,7 @@ fn serve(
     let call = Call {
         request,
         backend,
+        leader,
         state: &backend.snapshot(),
         now: now(),
         warnings: RefCell::default(),

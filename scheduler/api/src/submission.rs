@@ -4,14 +4,18 @@ use runtime::http::{Responder, Response};
 use scheduler_core::request::{Accepted, Answer, Refusal, Request};
 use scheduler_core::state::State;
 use scheduler_formats::Definitions;
+use tokio::sync::oneshot;
 use tracing::warn;
 
 use crate::call::Call;
 use crate::error::{Dialect, Error};
+use crate::messages::{Stored, Submit};
 
 /// Maximum number of a request's warnings in headers and in the log, and of the characters in each.
 const MAX_WARNINGS: usize = 10;
 const MAX_WARNING_CHARS: usize = 200;
+
+const FAILED: &str = "The scheduler has failed, and may have made the change. See `mesos status`";
 
 /// The form of the response to a request.
 pub(crate) enum Reply {
@@ -21,8 +25,8 @@ pub(crate) enum Reply {
     Later(Box<Submission>),
 }
 
-/// Forms the response to a stored change. Runs on the actor's thread.
-type Respond = Box<dyn FnOnce(&Accepted, &State) -> Response + Send>;
+/// Forms the response to a stored change.
+type Respond = Box<dyn FnOnce(&Accepted, &State) -> Response>;
 
 pub(crate) struct Submission {
     request: Request,
@@ -34,7 +38,7 @@ pub(crate) struct Submission {
 impl Reply {
     pub(crate) fn after(
         request: Request,
-        respond: impl FnOnce(&Accepted, &State) -> Response + Send + 'static,
+        respond: impl FnOnce(&Accepted, &State) -> Response + 'static,
     ) -> Self {
         let (source, respond) = (Definitions::default(), Box::new(respond));
         Self::Later(Box::new(Submission {
@@ -83,33 +87,15 @@ impl Submission {
                 Error::refused(refusal, wrong.map(|it| &it.origins)).response(dialect)
             }
         };
-        let mut owed = OwedResponse(Some(responder), dialect);
-        call.backend.submit(
-            request,
-            Box::new(move |answer, state| owed.send(finish(answer, state))),
-        );
-    }
-}
-
-/// The response to a submitted request. A leader that fails while it stores the request drops it.
-/// A bare responder would then answer 503, after which clients repeat a request.
-struct OwedResponse(Option<Responder>, Dialect);
-
-impl OwedResponse {
-    fn send(&mut self, response: Response) {
-        if let Some(responder) = self.0.take() {
-            responder.answer(response);
-        }
-    }
-}
-
-impl Drop for OwedResponse {
-    fn drop(&mut self) {
-        if self.0.is_some() {
-            let message =
-                "The scheduler has failed, and may have made the change. See `mesos status`";
-            self.send(Error::new(500, message).response(self.1));
-        }
+        let (reply, stored) = oneshot::channel();
+        call.leader.send(Submit { request, reply });
+        tokio::task::spawn_local(async move {
+            responder.answer(match stored.await {
+                Ok(Stored { answer, state }) => finish(answer, &state),
+                // Not a 503, after which clients repeat a request.
+                Err(_) => Error::new(500, FAILED).response(dialect),
+            });
+        });
     }
 }
 

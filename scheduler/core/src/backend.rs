@@ -1,36 +1,17 @@
-//! The interface between the HTTP API and the scheduler's actor.
+//! The view that the HTTP API has of a scheduler. Changes go to its actor as messages.
 
 use std::sync::Arc;
 
-use crate::event::Event;
-use crate::request::{Answer, Request};
 use crate::state::State;
 
-/// The leading scheduler, as the HTTP API sees it. No method blocks.
+/// The data that a scheduler publishes. No method blocks.
 pub trait Backend: Send + Sync + 'static {
     /// Returns the latest stored state.
     fn snapshot(&self) -> Arc<State>;
 
     /// Returns the scheduler's settings and connections.
     fn info(&self) -> Info;
-
-    /// Hands a request to the scheduler. `reply` is called once the change is stored and in the
-    /// snapshot.
-    fn submit(&self, request: Request, reply: Reply);
-
-    /// Adds a listener for all events from now on.
-    fn listen(&self, listener: Listener);
-
-    /// Gives up the leadership. The process exits, and its supervisor starts it again.
-    fn abdicate(&self);
 }
-
-/// Receives an answer, and the snapshot that includes the change. Runs on the actor's thread.
-pub type Reply = Box<dyn FnOnce(Answer, &Arc<State>) + Send>;
-
-/// Receives events, and the snapshot that includes them. Runs on the actor's thread, and is removed
-/// when it returns `false`.
-pub type Listener = Box<dyn FnMut(&[Event], &Arc<State>) -> bool + Send>;
 
 /// The settings and connections of a scheduler.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,42 +1,60 @@
 //! The actor that stands for election, and sends each request to the scheduler that leads.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use messages::v1::MasterInfo;
 use runtime::http::{Access, Help, Published, Request, Responder, Response};
-use runtime::{Actor, Context, Declaration, Node, Placement};
-use scheduler_api::{Route, routes_with_metrics};
+use runtime::{Actor, Context, Declaration, Node, Placement, local_message};
+use scheduler_api::{LeaderMailbox, Route, routes};
 use scheduler_core::backend::Backend;
 use scheduler_core::records::{self, Records};
-use tracing::info;
+use tokio::sync::mpsc;
+use tracing::{error, info};
 use zookeeper::election::{Candidacy, Masters, ZooKeeperDetector};
 
-use super::backend::Shared;
 use super::forward::{forward, unavailable};
-use super::leader::Leader;
-use super::options::authority;
+use super::leader::{self, Leader, Rivals};
+use super::options::{authority, url};
 use super::store::{Store, StoreError};
+use super::view::View;
 use super::{Options, PROGRAM, Ports};
+
+/// An HTTP request that has arrived while this scheduler does not lead.
+struct PassOn(Request, Responder);
+
+/// The reason why the leader's actor can't continue.
+pub(super) struct Failed(pub(super) String);
+
+local_message!(PassOn = "scheduler.PassOn", Failed = "scheduler.Failed");
 
 pub(super) struct Candidate {
     options: Options,
     store: Arc<dyn Store>,
-    shared: Arc<Shared>,
+    view: Arc<View>,
+    /// Receives the reason when the process must end.
+    ended: mpsc::UnboundedSender<String>,
     /// This scheduler as a candidate. The election is that of the masters, in another path.
     own: MasterInfo,
     election: Option<(Candidacy, ZooKeeperDetector)>,
     is_elected: bool,
+    /// Whether other schedulers stand for election.
+    has_rivals: bool,
     /// The `host:port` of the leader, if that is another scheduler.
     other_leader: Option<String>,
 }
 
 impl Candidate {
-    pub(super) fn new(options: Options, ports: Ports, shared: Arc<Shared>, node: &Node) -> Self {
+    pub(super) fn new(
+        options: Options,
+        ports: Ports,
+        view: Arc<View>,
+        ended: mpsc::UnboundedSender<String>,
+        node: &Node,
+    ) -> Self {
         let own = MasterInfo {
             id: node.uuid().to_string(),
             pid: Some(node.pid(PROGRAM.name).to_string()),
-            hostname: Some(options.address.hostname.clone()),
+            hostname: Some(options.common.address.hostname.clone()),
             port: node.address().port().into(),
             ..MasterInfo::default()
         };
@@ -47,10 +65,12 @@ impl Candidate {
         Self {
             options,
             store: ports.store,
-            shared,
+            view,
+            ended,
             own,
             election,
             is_elected: false,
+            has_rivals: false,
             other_leader: None,
         }
     }
@@ -62,12 +82,12 @@ impl Candidate {
     }
 
     fn publish(&self, route: Route, context: &Context<'_, Self>) {
-        let (shared, candidate) = (Arc::clone(&self.shared), context.handle());
+        let view = Arc::clone(&self.view);
+        let (node, me) = (context.node().clone(), context.me().clone());
         let published = Published::later(route.help, move |request, responder| {
-            match shared.leader.get() {
-                Some(_) => (route.serve)(request, responder),
-                None => candidate
-                    .call(|candidate, context| candidate.pass_on(request, responder, context)),
+            match view.is_leading() {
+                true => (route.serve)(request, responder),
+                false => node.send_local(&me, &me, PassOn(request, responder)),
             }
         });
         match route.is_open {
@@ -76,7 +96,7 @@ impl Candidate {
         }
     }
 
-    fn pass_on(&mut self, request: Request, responder: Responder, context: &mut Context<'_, Self>) {
+    fn pass_on(&mut self, PassOn(request, responder): PassOn, context: &mut Context<'_, Self>) {
         let Some(leader) = self.other_leader.clone() else {
             return responder.answer(unavailable("no scheduler leads yet"));
         };
@@ -107,24 +127,35 @@ impl Candidate {
             info!(leader = other, "another scheduler leads");
         }
         self.other_leader = other;
-        (self.shared.has_rivals).store(candidates.count > 1, Ordering::Relaxed);
+        self.has_rivals = candidates.count > 1;
+        self.report_rivals(context);
         match (self.is_elected, is_elected) {
             (false, true) => self.take_over(context),
             (true, false) if self.candidacy().is_some_and(|it| it.is_registered()) => {
-                return self.shared.fail("lost the leadership".to_owned());
+                return self.fail("lost the leadership".to_owned());
             }
             _ => {}
         }
         self.watch(Some(candidates), context);
     }
 
+    fn report_rivals(&self, context: &Context<'_, Self>) {
+        if self.view.is_leading() {
+            context.send_local(&context.node().pid(leader::NAME), Rivals(self.has_rivals));
+        }
+    }
+
+    /// Ends the process.
+    fn fail(&self, reason: String) {
+        error!("{reason}");
+        let _ = self.ended.send(reason);
+    }
+
     fn take_over(&mut self, context: &mut Context<'_, Self>) {
         self.is_elected = true;
         context.run(self.store.take_over(), |candidate, records, context| {
             if let Err(error) = candidate.lead(records, context) {
-                candidate
-                    .shared
-                    .fail(format!("can't take over the state: {error}"));
+                candidate.fail(format!("can't take over the state: {error}"));
             }
         });
     }
@@ -143,17 +174,13 @@ impl Candidate {
             .into());
         }
         info!(workloads = state.workloads.len(), "this scheduler leads");
-        self.shared.snapshot.store(Arc::new(state.clone()));
-        let scheme = if context.node().is_encrypted() {
-            "https"
-        } else {
-            "http"
-        };
-        let url = format!("{scheme}://{}", self.shared.info().leader);
-        let (store, shared) = (Arc::clone(&self.store), Arc::clone(&self.shared));
-        let leader = Leader::new(&self.options, url, state, store, shared, context);
-        let leader = context.spawn("framework", leader, Placement::OwnThread)?;
-        let _ = self.shared.leader.set(leader);
+        self.view.snapshot.store(Arc::new(state.clone()));
+        let url = url(&self.view.info().leader, context.node());
+        let (store, view) = (Arc::clone(&self.store), Arc::clone(&self.view));
+        let leader = Leader::new(&self.options, url, state, store, view, context);
+        context.spawn(leader::NAME, leader, Placement::OwnThread)?;
+        self.view.set_leading();
+        self.report_rivals(context);
         Ok(())
     }
 }
@@ -161,7 +188,17 @@ impl Candidate {
 impl Actor for Candidate {
     const KIND: &'static str = "candidate";
 
-    fn declare(_: &mut Declaration<Self>) {}
+    fn declare(declaration: &mut Declaration<Self>) {
+        declaration
+            .on_local(
+                "A request for the scheduler that leads.",
+                |candidate, _, request: PassOn, context| candidate.pass_on(request, context),
+            )
+            .on_local(
+                "The leader's actor has given up.",
+                |candidate, _, Failed(reason), _| candidate.fail(reason),
+            );
+    }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         let help = Help::new(
@@ -172,7 +209,13 @@ impl Actor for Candidate {
             "health",
             Published::new(help, |_| Response::empty(200)).gives(Access::Open),
         );
-        for route in routes_with_metrics(self.shared.clone(), context.metrics()) {
+        let leader = LeaderMailbox {
+            node: context.node().clone(),
+            from: context.me().clone(),
+            leader: context.node().pid(leader::NAME),
+        };
+        let backend: Arc<dyn Backend> = self.view.clone();
+        for route in routes(&backend, &leader) {
             self.publish(route, context);
         }
         let Some(candidacy) = self.candidacy() else {
@@ -181,9 +224,7 @@ impl Actor for Candidate {
         context.run(
             async move { candidacy.hold().await },
             |candidate, error, _| {
-                candidate
-                    .shared
-                    .fail(format!("can't stand for election: {error}"));
+                candidate.fail(format!("can't stand for election: {error}"));
             },
         );
         self.watch(None, context);

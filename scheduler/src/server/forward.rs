@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use client::http_client::{Endpoint, fetch};
+use client::http_client::fetch::FetchError;
+use client::http_client::{Client, Endpoint};
 use runtime::Node;
 use runtime::http::{Body, Method, Request, Response};
 
+use super::options::url;
+
 /// Maximum time for the leader's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Maximum size of the leader's response.
-const MAX_RESPONSE_BYTES: usize = 256 << 20;
 
 /// Marks a request that was passed on, so that two schedulers can't send it back and forth.
 const FORWARDED: &str = "x-marathon-via";
@@ -38,19 +38,16 @@ pub(super) async fn forward(node: Node, leader: String, request: Request) -> Res
         .header("accept")
         .is_some_and(|it| it.contains("text/html"));
     if *request.method() == Method::Get && (is_page || request.path() == "v2/events") {
-        let scheme = if node.is_encrypted() { "https" } else { "http" };
-        return Response::empty(307).with(
-            "Location",
-            format!("{scheme}://{leader}{}", request.target()),
-        );
+        let location = url(&leader, &node) + request.target();
+        return Response::empty(307).with("Location", location);
     }
-    match ask(&node, &leader, &request).await {
+    match ask(node, &leader, &request).await {
         Ok(response) => response,
         Err(error) => {
             let reason = format!("the leader at {leader} does not respond: {error}");
             let was_sent = !matches!(
-                error.downcast_ref::<fetch::FetchError>(),
-                Some(fetch::FetchError::Unreachable(_))
+                error.downcast_ref::<FetchError>(),
+                Some(FetchError::Unreachable(_))
             );
             if !was_sent || *request.method() == Method::Get {
                 return unavailable(&reason);
@@ -66,7 +63,7 @@ pub(super) async fn forward(node: Node, leader: String, request: Request) -> Res
 }
 
 async fn ask(
-    node: &Node,
+    node: Node,
     leader: &str,
     request: &Request,
 ) -> Result<Response, Box<dyn std::error::Error>> {
@@ -82,8 +79,8 @@ async fn ask(
         Endpoint::at(leader, request.target())?,
         copy.body(request.body().clone())?,
     );
-    let response =
-        fetch::fetch(node, &endpoint, copy, RESPONSE_TIMEOUT, MAX_RESPONSE_BYTES).await?;
+    let client = Client::new(node, None).with_timeout(RESPONSE_TIMEOUT);
+    let response = client.send(&endpoint, copy).await?;
     let mut headers = Vec::new();
     for name in RESPONSE_HEADERS {
         let values = response.headers().get_all(name).into_iter();

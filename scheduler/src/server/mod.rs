@@ -1,39 +1,40 @@
 //! `mesos-scheduler`: a daemon that runs services and jobs. It is an ordinary framework.
 //!
-//! Each process has a `Candidate` actor, which takes part in the election and receives the HTTP
-//! requests. The elected one takes over the [`Store`] and spawns the `Leader` actor, which feeds the
-//! decision core of the crate `scheduler-core`. The others pass requests on to it.
+//! | actor | job | messages |
+//! | --- | --- | --- |
+//! | `Candidate`, in each process | stands for election, publishes the routes, and spawns the leader | `PassOn`, `Failed` |
+//! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals` |
 
-mod agents;
-mod backend;
 mod candidate;
+mod effects;
 mod forward;
 mod leader;
 mod metrics;
 mod options;
 mod probe;
 pub mod store;
+mod view;
 
-use std::collections::BTreeMap;
 use std::error::Error;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use daemon::flags::Flags;
-use daemon::{Build, ExitReason, logging, publish_flags};
+use daemon::{Chassis, ExitReason, Profile};
 use runtime::http::Access;
-use runtime::{Handle, Limits, Node, NodeConfig, Placement, World};
+use runtime::{Node, Placement};
 use scheduler_core::backend::Backend;
 use tokio::sync::mpsc;
-use tracing::{info, warn};
+use tracing::warn;
 use zookeeper::ZooKeeper;
 use zookeeper::election::Candidacy;
 
+pub use daemon::Surroundings;
 pub use options::{Options, PROGRAM};
 
-use backend::Shared;
 use candidate::Candidate;
 use store::{RedbStore, SealedStore, Store, StoreError, ZooKeeperStore};
+use view::View;
 
 /// The places where a scheduler keeps its state and stands for election.
 pub struct Ports {
@@ -74,31 +75,21 @@ impl Ports {
     }
 }
 
-/// A scheduler's settings that are not part of [`Options`].
-#[derive(Debug)]
-pub struct Surroundings {
-    /// The real system or a simulation.
-    pub world: World,
-    /// All flags, without secrets.
-    pub shown: BTreeMap<String, String>,
-    /// Limits on the resources that clients can use.
-    pub limits: Limits,
-}
-
 /// A running scheduler.
 pub struct Running {
     /// Its node.
     pub node: Node,
     /// Yields the reason when it can't continue.
     pub ended: mpsc::UnboundedReceiver<String>,
-    shared: Arc<Shared>,
+    chassis: Chassis,
+    view: Arc<View>,
     candidacy: Option<Candidacy>,
 }
 
 impl Running {
-    /// Returns the interface that the HTTP API uses. It refuses requests unless this scheduler leads.
+    /// Returns the data that the HTTP API reads. The state is empty unless this scheduler leads.
     pub fn backend(&self) -> Arc<dyn Backend> {
-        self.shared.clone()
+        self.view.clone()
     }
 
     /// Leaves the election, so that another scheduler can lead at once. The tasks keep running.
@@ -119,66 +110,49 @@ pub async fn start(
     ports: Ports,
     surroundings: Surroundings,
 ) -> Result<Running, Box<dyn Error>> {
-    let address = &options.address;
-    let mut config = NodeConfig::new(address.listen);
-    config.advertise = address.advertise;
-    config.hostname = Some(address.hostname.clone());
-    config.delegate = Some(PROGRAM.name.into());
-    config.world = surroundings.world;
-    config.limits = surroundings.limits;
-    let node = Node::start(config).await?;
-    node.configure_http(options.http.clone());
-    address.check_access(options.authentication.is_open(Access::Write), &node);
-    let authentication = options.authentication.clone();
-    authentication.protect(options.authorization.clone(), |_, _| false, &node);
-    runtime::publish_version(&node, Build::current());
-    runtime::system::publish(node.metrics());
-
+    let profile = Profile {
+        actor: PROGRAM.name,
+        admits_anybody: options.common.authentication.is_open(Access::Write),
+        exemption: None,
+    };
+    let chassis = daemon::start(profile, &options.common, surroundings).await?;
+    let node = chassis.node.clone();
     let (failed, ended) = mpsc::unbounded_channel();
-    let shared = Shared::new(options.info(node.address().port()), failed, node.metrics());
-    let candidate = Candidate::new(options, ports, Arc::clone(&shared), &node);
+    let view = View::new(options.info(node.address().port()), node.metrics());
+    let candidate = Candidate::new(options, ports, Arc::clone(&view), failed, &node);
     let candidacy = candidate.candidacy();
-    let candidate: Handle<_> = node.spawn(PROGRAM.name, candidate, Placement::Here)?;
-    let flags = publish_flags(surroundings.shown);
-    candidate.call(move |_, context| context.publish("flags", flags));
+    chassis.spawn(candidate, Placement::Here).await?;
     Ok(Running {
         node,
         ended,
-        shared,
+        chassis,
+        view,
         candidacy,
     })
 }
 
-/// Runs the program `mesos-scheduler`.
-pub fn main() -> ExitCode {
-    match daemon::load_flags(&PROGRAM) {
-        Ok(flags) => daemon::main(run(flags)),
-        Err(code) => code,
-    }
+/// Starts a scheduler on this machine. `variable` reads the environment.
+///
+/// # Errors
+///
+/// If a flag is invalid, or the state or the port can't be opened.
+pub async fn start_real(
+    flags: &Flags,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<Running, Box<dyn Error>> {
+    let options = Options::read(flags, variable)?;
+    let ports = Ports::real(&options)?;
+    start(options, ports, Surroundings::real(flags)?).await
 }
 
-async fn run(flags: Flags) -> Result<ExitReason, Box<dyn Error>> {
-    logging::start(PROGRAM.name, &flags)?;
-    daemon::log_ignored(&flags);
-    let options = Options::read(&flags, |name| std::env::var(name).ok())?;
-    let authorization = options.authorization.clone();
-    let ports = Ports::real(&options)?;
-    let surroundings = Surroundings {
-        world: World::Real,
-        shown: flags.shown(),
-        limits: Limits::from_flags(&flags)?,
-    };
-    let mut running = start(options, ports, surroundings).await?;
-    info!("listening at {}", runtime::tls::url(running.node.address()));
-    tokio::spawn(authorization.watch(&PROGRAM, running.node.clone(), |_| {}));
-    daemon::notify_ready();
-    let reason = tokio::select! {
-        () = daemon::interrupted() => {
-            info!("received a signal, shutting down; the tasks keep running");
-            ExitReason::Asked
-        }
-        reason = running.ended.recv() => ExitReason::Failed(reason.unwrap_or_default()),
-    };
-    running.resign().await;
-    Ok(reason)
+/// Runs the program `mesos-scheduler`. Its tasks keep running when it ends.
+pub fn main() -> ExitCode {
+    daemon::run(&PROGRAM, async |flags| {
+        let mut running = start_real(&flags, |name| std::env::var(name).ok()).await?;
+        running.chassis.watch_acls(&PROGRAM, |_| {});
+        let ended = async { ExitReason::Failed(running.ended.recv().await.unwrap_or_default()) };
+        let reason = daemon::serve(&running.node, ended).await;
+        running.resign().await;
+        Ok(reason)
+    })
 }

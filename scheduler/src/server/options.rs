@@ -10,10 +10,11 @@ use actors::scheduler_driver::{Acknowledgements, SchedulerConfig, Transport};
 use client::http_client::ContentType;
 use client::login::Login;
 use daemon::flags::{Flag, Flags, MasterLocator, Program, Secret, ZkUrl};
-use daemon::{Address, Authentication, Authorization, CredentialsFile};
+use daemon::{Authentication, Common, CredentialsFile};
 use messages::v1::framework_info::{Capability, capability::Type};
-use messages::v1::{FrameworkId, FrameworkInfo, Label, Labels};
-use model::Role;
+use messages::v1::{FrameworkInfo, Label, Labels};
+use model::{FrameworkId, Role};
+use runtime::Node;
 use scheduler_core::Config;
 use scheduler_core::backend::Info;
 use zookeeper::detector::{Detector, default_master, detector};
@@ -104,14 +105,9 @@ const FLAGS: &[Flag] = &[
 
 /// The values of the flags.
 pub struct Options {
-    pub(super) address: Address,
-    pub(super) authentication: Authentication,
-    pub(super) authorization: Authorization,
-    pub(super) http: runtime::http::Settings,
+    pub(super) common: Common,
     pub(super) core: Config,
-    login: Login,
-    /// The same credentials, for the master's operator API.
-    pub(super) operator_login: Option<http::HeaderValue>,
+    pub(super) login: Login,
     pub(super) work_dir: Option<PathBuf>,
     pub(super) zk: Option<ZkUrl>,
     pub(super) zk_session_timeout: Duration,
@@ -147,7 +143,6 @@ impl Options {
             .transpose()?;
         let credential =
             credential.or_else(|| variable("MESOS_PRINCIPAL").zip(variable("MESOS_SECRET")));
-        let operator_login = credential.as_ref().and_then(super::agents::basic);
         let (principal, secret) = credential.unzip();
         let login = Login::new(principal, secret)?;
         let zk = flags.get::<Option<String>>("zk")?;
@@ -173,11 +168,9 @@ impl Options {
         let refuse_secrets = (zk.is_some() && secrets_key.is_none()).then(|| {
             "all clients of ZooKeeper could read a secret: start the schedulers with --secrets_key".to_owned()
         });
+        let authentication = Authentication::read(PROGRAM.name, "http_credentials", None, flags)?;
         Ok(Self {
-            address: Address::resolve(flags, Some(&master), variable)?,
-            authentication: Authentication::read(PROGRAM.name, "http_credentials", None, flags)?,
-            authorization: Authorization::read(flags)?,
-            http: runtime::http::Settings::from_flags(flags)?,
+            common: Common::read::<Box<dyn Error>>(flags, authentication, Some(&master), variable)?,
             core: Config {
                 role,
                 principal: login.principal.clone(),
@@ -185,7 +178,6 @@ impl Options {
                 refuse_secrets,
             },
             login,
-            operator_login,
             work_dir: flags.get("work_dir")?,
             zk,
             zk_session_timeout: flags.get("zk_session_timeout")?,
@@ -215,7 +207,7 @@ impl Options {
             name: self.name.clone(),
             role: self.core.role.as_str().to_owned(),
             user: self.user.clone(),
-            leader: authority(&self.address.hostname, port),
+            leader: authority(&self.common.address.hostname, port),
             master: self.master.to_string(),
             master_url: None,
             zk: self.zk.as_ref().map(ToString::to_string),
@@ -225,7 +217,7 @@ impl Options {
     }
 
     /// Returns the settings of the driver, for a scheduler at `url`.
-    pub(super) fn driver(&self, id: Option<String>, url: String) -> SchedulerConfig {
+    pub(super) fn driver(&self, id: Option<&FrameworkId>, url: String) -> SchedulerConfig {
         let capabilities = [
             Type::PartitionAware,
             Type::ReservationRefinement,
@@ -242,12 +234,12 @@ impl Options {
             value: Some("true".to_owned()),
         };
         let framework_info = FrameworkInfo {
-            id: id.map(|value| FrameworkId { value }),
+            id: id.map(FrameworkId::to_proto),
             name: self.name.clone(),
             user: self.user.clone(),
             role: Some(self.core.role.as_str().to_owned()),
             principal: self.login.principal.clone(),
-            hostname: Some(self.address.hostname.clone()),
+            hostname: Some(self.common.address.hostname.clone()),
             webui_url: Some(url),
             failover_timeout: Some(self.failover_timeout.as_secs_f64()),
             checkpoint: Some(true),
@@ -281,4 +273,10 @@ pub(super) fn authority(host: &str, port: impl std::fmt::Display) -> String {
         true => format!("[{host}]:{port}"),
         false => format!("{host}:{port}"),
     }
+}
+
+/// Returns the URL of the daemon at `host:port`, which is encrypted if this one is.
+pub(super) fn url(authority: &str, node: &Node) -> String {
+    let scheme = if node.is_encrypted() { "https" } else { "http" };
+    format!("{scheme}://{authority}")
 }

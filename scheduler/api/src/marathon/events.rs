@@ -1,123 +1,105 @@
 //! `/v2/events`: Marathon's server-sent events.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 
 use bytes::Bytes;
-use runtime::http::{Request, Responder, StreamHead, StreamWriter};
-use runtime::metrics::{Counter, Metrics};
+use runtime::http::{StreamHead, StreamWriter};
+use runtime::metrics::{Counter, Gauge, Metrics};
+use runtime::{Actor, Context};
 use scheduler_core::Name;
-use scheduler_core::backend::Backend;
 use scheduler_core::event::Event;
 use scheduler_core::state::{Deployment, Instance, Outcome, State, Workload};
 use scheduler_formats::marathon;
 use serde_json::{Value, json};
 
 use super::set;
-use crate::call::parameters;
 use crate::error::{Dialect, Error};
+use crate::messages::Follow;
 
 /// Maximum number of streams. The server's limits bound what waits in each.
 const MAX_SUBSCRIBERS: usize = 1000;
 
-/// The open streams. They share one listener, so that each event is encoded once.
-pub(crate) struct Subscribers {
-    backend: Arc<dyn Backend>,
-    listen: Once,
-    next_id: AtomicU64,
-    streams: Arc<Streams>,
+/// The open streams of `/v2/events`. The leader's actor owns them.
+#[derive(Debug)]
+pub struct EventStreams {
+    streams: BTreeMap<StreamId, Stream>,
+    next_id: u64,
+    open: Gauge,
     refused: Counter,
 }
 
-#[derive(Default)]
-struct Streams(Mutex<BTreeMap<u64, Stream>>);
+/// The ID of one of the [`EventStreams`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StreamId(u64);
 
+#[derive(Debug)]
 struct Stream {
     writer: StreamWriter,
     /// The types of events that it wants. Empty means all.
     kinds: Vec<String>,
 }
 
-impl Subscribers {
-    pub(crate) fn new(backend: Arc<dyn Backend>, metrics: &Metrics) -> Self {
-        let streams = Arc::<Streams>::default();
-        let open = Arc::downgrade(&streams);
-        metrics.pull_gauge("scheduler/event_streams", move || {
-            open.upgrade().map_or(0, |it| it.lock().len()) as f64
-        });
+impl EventStreams {
+    /// Creates an empty set of streams, and publishes its metrics.
+    pub fn new(metrics: &Metrics) -> Self {
         Self {
-            backend,
-            listen: Once::new(),
-            next_id: AtomicU64::new(0),
-            streams,
+            streams: BTreeMap::new(),
+            next_id: 0,
+            open: metrics.gauge("scheduler/event_streams"),
             refused: metrics.counter("scheduler/event_streams_refused"),
         }
     }
 
-    pub(crate) fn add(&self, request: &Request, responder: Responder) {
-        if self.streams.lock().len() >= MAX_SUBSCRIBERS {
+    /// Opens a stream, unless too many are open. `closed` is called when its client leaves.
+    pub fn open<A: Actor>(
+        &mut self,
+        Follow { kinds, responder }: Follow,
+        context: &mut Context<'_, A>,
+        closed: fn(&mut A, StreamId),
+    ) {
+        if self.streams.len() >= MAX_SUBSCRIBERS {
             self.refused.increment();
-            let error = Error::new(
-                503,
-                format!("{MAX_SUBSCRIBERS} clients follow the events already"),
-            );
-            return responder.answer(error.response(Dialect::Marathon));
+            let message = format!("{MAX_SUBSCRIBERS} clients follow the events already");
+            return responder.answer(Error::new(503, message).response(Dialect::Marathon));
         }
-        self.listen.call_once(|| {
-            let streams = Arc::clone(&self.streams);
-            self.backend.listen(Box::new(move |events, state| {
-                streams.publish(events, state);
-                true
-            }));
-        });
-        let (id, streams) = (
-            self.next_id.fetch_add(1, Ordering::Relaxed),
-            Arc::clone(&self.streams),
-        );
+        self.next_id += 1;
+        let (id, address) = (StreamId(self.next_id), responder.peer().map(|it| it.ip()));
         let headers = [
             ("Content-Type", "text/event-stream"),
             ("Cache-Control", "no-cache"),
         ];
-        let headers = headers.map(|(name, value)| (name, value.to_owned())).into();
-        let closed = Box::new(move || _ = streams.lock().remove(&id));
-        let writer = responder.stream(
-            StreamHead {
-                status: 200,
-                headers,
-            },
-            closed,
-        );
-        let stream = Stream {
-            writer,
-            kinds: parameters(request, "event_type"),
+        let head = StreamHead {
+            status: 200,
+            headers: headers.map(|(name, value)| (name, value.to_owned())).into(),
         };
-        let (kind, address) = ("event_stream_attached", request.peer().map(|it| it.ip()));
-        // Under the lock, so that a client which has read this line misses no later event.
-        let mut streams = self.streams.lock();
+        let writer = context.stream(responder, head, move |actor, _| closed(actor, id));
+        let (stream, kind) = (Stream { writer, kinds }, "event_stream_attached");
         let first = match stream.wants(kind) {
             true => encode(kind, json!({"remoteAddress": address})),
             false => Bytes::from_static(b"\r\n"),
         };
         if stream.writer.send(first).is_ok() {
-            streams.insert(id, stream);
+            self.streams.insert(id, stream);
+            self.open.set(self.streams.len() as f64);
         }
     }
-}
 
-impl Streams {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Stream>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Forgets a stream whose client has left.
+    pub fn close(&mut self, id: StreamId) {
+        self.streams.remove(&id);
+        self.open.set(self.streams.len() as f64);
     }
 
-    fn publish(&self, events: &[Event], state: &State) {
-        let mut streams = self.lock();
-        if streams.is_empty() {
+    /// Sends an event to the streams that want it. It is encoded once for all of them.
+    pub fn publish(&mut self, event: &Event, state: &State) {
+        if self.streams.is_empty() {
             return;
         }
-        for (kind, data) in events.iter().filter_map(|event| translate(event, state)) {
+        if let Some((kind, data)) = translate(event, state) {
             let record = encode(kind, data);
-            streams.retain(|_, it| !it.wants(kind) || it.writer.send(record.clone()).is_ok());
+            (self.streams)
+                .retain(|_, it| !it.wants(kind) || it.writer.send(record.clone()).is_ok());
+            self.open.set(self.streams.len() as f64);
         }
     }
 }

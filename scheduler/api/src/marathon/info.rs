@@ -5,6 +5,7 @@ use serde_json::json;
 
 use crate::call::{Call, Handled, ok};
 use crate::error::Error;
+use crate::messages::Abdicate;
 use crate::submission::Reply;
 
 /// The version of Marathon whose API this is. Clients choose their requests by it.
@@ -55,7 +56,7 @@ pub(crate) fn leader(call: &Call<'_>, path: &[&str]) -> Handled {
             "This scheduler has no --zk, so no other could take over",
         )),
         ("DELETE", []) => {
-            call.backend.abdicate();
+            call.leader.send(Abdicate);
             ok(&json!({"message": "Leadership abdicated"}))
         }
         _ => call.unknown(),

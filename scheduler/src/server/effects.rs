@@ -1,0 +1,199 @@
+//! Execution of the core's effects, once their batch is stored.
+
+use std::sync::Arc;
+
+use actors::scheduler_driver::CallError;
+use client::cluster::Cluster;
+use messages::v1::master::response::{GetAgents, get_agents};
+use messages::v1::offer::Operation;
+use messages::v1::{AgentId, Filters, OfferId, TaskId, TaskState, TaskStatus};
+use runtime::Context;
+use scheduler_api::Stored;
+use scheduler_core::event::Event;
+use scheduler_core::state::{Outcome, State};
+use scheduler_core::{CheckId, Effect, Input, ProbeRequest, TaskRef};
+use tracing::{info, warn};
+
+use super::leader::Leader;
+use super::probe;
+
+/// Time for which the master holds back what was declined, and the interval of its inverse offers.
+const REFUSE_SECONDS: f64 = 20.0;
+
+impl Leader {
+    pub(super) fn carry_out(
+        &mut self,
+        effect: Effect,
+        state: &Arc<State>,
+        context: &mut Context<'_, Self>,
+    ) -> Result<(), CallError> {
+        match effect {
+            Effect::Answer(number, answer) => {
+                if let Some(reply) = self.replies.remove(&number) {
+                    let state = Arc::clone(state);
+                    // The client may have left.
+                    let _ = reply.send(Stored { answer, state });
+                }
+            }
+            Effect::Publish(event) => {
+                log(&event);
+                self.event_streams.publish(&event, state);
+            }
+            Effect::Accept(offer, operations) => self.accept(offer, operations, context),
+            Effect::Decline(offers) => self.decline(offers),
+            Effect::AnswerInverse(offer, true) => {
+                self.driver.accept_inverse_offers(vec![offer], filters())?;
+            }
+            Effect::AnswerInverse(offer, false) => {
+                self.driver.decline_inverse_offers(vec![offer], filters())?;
+            }
+            Effect::Revive => _ = self.driver.revive(Vec::new())?,
+            Effect::Suppress => _ = self.driver.suppress(Vec::new())?,
+            Effect::Kill(task) => {
+                let (task, agent) = ids(task);
+                self.driver.kill(task, agent, None)?;
+            }
+            Effect::Reconcile(tasks) => {
+                _ = self
+                    .driver
+                    .reconcile(tasks.into_iter().map(ids).collect())?
+            }
+            Effect::Acknowledge(status) => _ = self.driver.acknowledge(&status)?,
+            Effect::ListAgents => self.list_agents(context),
+            Effect::Probe(check, request) => self.probe(check, request, context),
+        }
+        Ok(())
+    }
+
+    fn accept(
+        &mut self,
+        offer: OfferId,
+        operations: Vec<Operation>,
+        context: &mut Context<'_, Self>,
+    ) {
+        let launches = operations.iter().flat_map(|it| &it.launch);
+        let groups = operations.iter().flat_map(|it| &it.launch_group);
+        let tasks: Vec<_> = launches
+            .flat_map(|it| &it.task_infos)
+            .chain(groups.flat_map(|it| &it.task_group.tasks))
+            .map(|it| it.task_id.clone())
+            .collect();
+        // The offer may have been rescinded while its tasks were stored.
+        let Err(error) = self
+            .driver
+            .accept(vec![offer.clone()], operations, filters())
+        else {
+            return;
+        };
+        self.decline(vec![offer]);
+        for task_id in tasks {
+            let (state, message) = (TaskState::TaskDropped.into(), Some(error.to_string()));
+            let status = TaskStatus {
+                task_id,
+                state,
+                message,
+                ..TaskStatus::default()
+            };
+            self.feed(Input::Update(Box::new(status)), context);
+        }
+    }
+
+    fn decline(&mut self, offers: Vec<OfferId>) {
+        // One rescinded offer fails the whole call.
+        if self.driver.decline(offers.clone(), filters()).is_err() {
+            for offer in offers {
+                let _ = self.driver.decline(vec![offer], filters());
+            }
+        }
+    }
+
+    /// Asks the master for its agents. Offers only tell what is free, not what exists.
+    fn list_agents(&mut self, context: &mut Context<'_, Self>) {
+        let (node, master) = (context.node().clone(), self.master().unwrap_or_default());
+        let cluster = Cluster::on(node, &master, self.authorization.clone());
+        let list = async move { cluster.agents().await };
+        context.run(list, |leader, agents, context| {
+            if let (Err(error), true) = (&agents, leader.has_listed_agents) {
+                // Further lines advise users of the commands.
+                let error = error.to_string();
+                warn!(
+                    error = error.lines().next(),
+                    "can't list the agents, so services that can never fit are not reported"
+                );
+            }
+            leader.has_listed_agents = agents.is_ok();
+            leader.feed(Input::Agents(agents.ok().map(all_agents)), context);
+        });
+    }
+
+    fn probe(&self, check: CheckId, request: ProbeRequest, context: &mut Context<'_, Self>) {
+        let (node, probes) = (context.node().clone(), Arc::clone(&self.probes));
+        context.metrics().counter("scheduler/probes").increment();
+        let probe = async move {
+            let _permit = probes.acquire().await;
+            probe::probe(&node, &request).await
+        };
+        context.run(probe, |leader, outcome, context| {
+            let input = match outcome {
+                probe::Outcome::Probed(result) => Input::Probed(check, result),
+                probe::Outcome::NotReached(reason) => Input::NotReached(check, reason),
+            };
+            leader.feed(input, context);
+        });
+    }
+}
+
+/// Lists the agents that have not returned to the master since its election as inactive, after the others.
+fn all_agents(listed: GetAgents) -> Vec<get_agents::Agent> {
+    let inactive = |agent_info| get_agents::Agent {
+        agent_info,
+        ..get_agents::Agent::default()
+    };
+    let recovered = listed.recovered_agents.into_iter().map(inactive);
+    listed.agents.into_iter().chain(recovered).collect()
+}
+
+fn filters() -> Option<Filters> {
+    Some(Filters {
+        refuse_seconds: Some(REFUSE_SECONDS),
+    })
+}
+
+pub(super) fn ids(task: TaskRef) -> (TaskId, Option<AgentId>) {
+    (
+        task.task_id.to_proto(),
+        task.agent_id.map(|id| id.to_proto()),
+    )
+}
+
+fn log(event: &Event) {
+    match event {
+        Event::Defined(name, revision) => info!(%name, version = %revision.version, "new version"),
+        Event::Terminated(name) => info!(%name, "removed"),
+        Event::TaskChanged {
+            instance,
+            state,
+            message,
+            ..
+        } => {
+            let (task, host) = (&instance.task_id, &instance.agent.host);
+            let reason = Some(message).filter(|it| !it.is_empty());
+            info!(%task, host, reason, "{}", state.as_str_name());
+        }
+        Event::KilledUnhealthy(_, instance) => {
+            warn!(task = %instance.task_id, "killing an unhealthy task")
+        }
+        Event::DeploymentEnded(deployment) => match &deployment.end {
+            Some((_, Outcome::Failed { reason, .. })) => {
+                warn!(id = %deployment.id, reason, "a deployment has failed")
+            }
+            end => {
+                info!(id = %deployment.id, outcome = ?end.as_ref().map(|it| &it.1), "a deployment has ended")
+            }
+        },
+        Event::RunEnded(name, run) => {
+            info!(%name, run = run.number, result = ?run.result, "a run has ended")
+        }
+        _ => {}
+    }
+}

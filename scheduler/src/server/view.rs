@@ -1,0 +1,88 @@
+//! The data that the actors publish for the threads that serve HTTP.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use arc_swap::ArcSwapOption;
+use daemon::SharedSnapshot;
+use runtime::metrics::Metrics;
+use scheduler_core::backend::{Backend, Info};
+use scheduler_core::state::State;
+
+/// The scheduler as routes and metrics see it. They read it without waiting for an actor.
+pub(super) struct View {
+    info: Info,
+    /// The latest stored state.
+    pub(super) snapshot: SharedSnapshot<State>,
+    /// The URL of the master, while the framework is subscribed.
+    pub(super) master_url: ArcSwapOption<String>,
+    is_leading: AtomicBool,
+}
+
+impl View {
+    pub(super) fn new(info: Info, metrics: &Metrics) -> Arc<Self> {
+        let view = Arc::new(Self {
+            info,
+            snapshot: SharedSnapshot::default(),
+            master_url: ArcSwapOption::empty(),
+            is_leading: AtomicBool::new(false),
+        });
+        daemon::metrics::describe(metrics, super::metrics::DESCRIPTIONS);
+        // Followers have these too, although only a leader has streams.
+        metrics.gauge("scheduler/event_streams");
+        metrics.counter("scheduler/event_streams_refused");
+        let weak = Arc::downgrade(&view);
+        metrics.pull_many(move || weak.upgrade().map(|it| it.gauges()).unwrap_or_default());
+        view
+    }
+
+    /// Lets the routes serve requests. This scheduler then leads until its process ends.
+    pub(super) fn set_leading(&self) {
+        self.is_leading.store(true, Ordering::Release);
+    }
+
+    pub(super) fn is_leading(&self) -> bool {
+        self.is_leading.load(Ordering::Acquire)
+    }
+
+    fn gauges(&self) -> Vec<(String, f64)> {
+        let state = self.snapshot.load();
+        let workloads = || state.workloads.values();
+        let waiting = workloads().filter_map(|it| it.waiting.as_ref());
+        let holders = workloads().flat_map(|it| it.volume_holders());
+        let counts = [
+            ("elected", usize::from(self.is_leading())),
+            ("subscribed", usize::from(self.master_url.load().is_some())),
+            ("services", state.services().count()),
+            ("jobs", state.jobs().count()),
+            ("groups", state.groups.len()),
+            ("secrets", state.secrets.len()),
+            ("deployments", state.deployments.len()),
+            (
+                "runs_active",
+                workloads().map(|it| it.runs.active.len()).sum(),
+            ),
+            ("tasks", workloads().map(|it| it.tasks().count()).sum()),
+            ("tasks_waiting", waiting.map(|it| it.count as usize).sum()),
+            ("volumes", holders.map(|it| it.volumes.len()).sum::<usize>()),
+            ("volumes_discarded", state.discarded_volumes.len()),
+        ];
+        counts
+            .map(|(name, count)| (format!("scheduler/{name}"), count as f64))
+            .to_vec()
+    }
+}
+
+impl Backend for View {
+    fn snapshot(&self) -> Arc<State> {
+        self.snapshot.load_full()
+    }
+
+    fn info(&self) -> Info {
+        let master_url = self.master_url.load().as_deref().cloned();
+        Info {
+            master_url,
+            ..self.info.clone()
+        }
+    }
+}
