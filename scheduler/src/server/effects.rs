@@ -128,7 +128,7 @@ impl Leader {
 
     fn probe(&self, check: CheckId, request: ProbeRequest, context: &mut Context<'_, Self>) {
         let (node, probes) = (context.node().clone(), Arc::clone(&self.probes));
-        context.metrics().counter("scheduler/probes").increment();
+        self.probes_made.increment();
         let probe = async move {
             let _permit = probes.acquire().await;
             probe::probe(&node, &request).await

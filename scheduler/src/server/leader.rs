@@ -9,6 +9,7 @@ use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
 use client::http_client::Authorization;
 use daemon::{Batch, BatchActor};
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
+use runtime::metrics::Counter;
 use runtime::{Actor, Context, Declaration, Instant, Pid, Timer, local_message};
 use scheduler_api::{Abdicate, EventStreams, Follow, Stored, Submit};
 use scheduler_core::records::Write;
@@ -50,6 +51,7 @@ pub(super) struct Leader {
     store: Arc<dyn Store>,
     /// Start of the latest write that the store has confirmed.
     confirmed: Instant,
+    records_written: Counter,
     view: Arc<View>,
     /// The actor that ends the process if this one fails.
     candidate: Pid,
@@ -64,6 +66,7 @@ pub(super) struct Leader {
     pub(super) event_streams: EventStreams,
     /// The permits for [`MAX_PROBES`] checks.
     pub(super) probes: Arc<Semaphore>,
+    pub(super) probes_made: Counter,
     /// Whether the latest request for the agents has succeeded. Only the first failure is logged.
     pub(super) has_listed_agents: bool,
     tick_timer: Option<Timer>,
@@ -87,6 +90,7 @@ impl Leader {
             batch: Batch::new(Arc::clone(&view.snapshot)),
             store,
             confirmed: context.now(),
+            records_written: context.metrics().counter("scheduler/records_written"),
             view,
             candidate: context.me().clone(),
             has_failed: false,
@@ -96,6 +100,7 @@ impl Leader {
             requests: 0,
             event_streams: EventStreams::new(context.metrics()),
             probes: Arc::new(Semaphore::new(MAX_PROBES)),
+            probes_made: context.metrics().counter("scheduler/probes"),
             has_listed_agents: true,
             tick_timer: None,
             master_timer: None,
@@ -242,8 +247,7 @@ impl BatchActor for Leader {
     }
 
     fn store(&mut self, writes: Vec<Write>, context: &mut Context<'_, Self>) {
-        let written = context.metrics().counter("scheduler/records_written");
-        written.add(writes.len() as u64);
+        self.records_written.add(writes.len() as u64);
         let (started, commit) = (context.now(), self.store.commit(writes));
         let deadline = self.store.lease().map(|lease| self.confirmed + lease);
         let commit = async move {
