@@ -1,9 +1,11 @@
-//! Clients of the HTTP APIs of masters and agents.
+//! The client of the daemons' HTTP APIs, for commands and for the daemons themselves.
 //!
-//! [`cluster`] and [`agent_client`] serve commands that ask once. [`http_client`] has the sessions on
-//! which the drivers of frameworks and executors are built.
+//! [`http_client`] has the [`Client`](http_client::Client) for single requests, and the sessions on which the drivers of
+//! frameworks and executors are built. [`cluster`] and [`agent_client`] are the operator APIs on top of it. [`probe`]
+//! checks the health of tasks, whose responses need not be strict HTTP.
 
 pub mod agent_client;
 pub mod cluster;
 pub mod http_client;
 pub mod login;
+pub mod probe;

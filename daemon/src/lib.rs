@@ -1,4 +1,12 @@
-//! Code that the daemons share: startup and shutdown, flags, logs, credentials and access rules.
+//! The chassis of master, agent and scheduler.
+//!
+//! | part | job |
+//! | --- | --- |
+//! | [`run`], [`serve`] | the process: flags, logging, readiness, signals and the exit code |
+//! | [`start()`] | the node: addresses, HTTP settings, TLS, logins, rules, `/version`, `/flags` and common metrics |
+//! | [`Batch`], [`BatchActor`] | the loop around a core: collect effects, store writes, publish a snapshot, act |
+//!
+//! `src/example.rs` is a whole daemon that uses all three.
 
 mod address;
 mod authentication;
@@ -8,6 +16,8 @@ mod build;
 mod common_flags;
 pub mod cram_md5;
 mod credentials;
+#[cfg(test)]
+mod example;
 mod former_paths;
 mod launch;
 pub mod metrics;

@@ -1,69 +1,88 @@
 //! HTTP and TCP probes. They run in the network of the task and reach any of its addresses.
+//!
+//! Apache Mesos runs `curl -L -k` for an HTTP probe, and tasks rely on the way in which that judges.
 
-mod http;
-mod response;
 mod socket;
-mod tls;
 mod url;
 
-use std::fs::File;
 use std::io;
-use std::os::fd::AsFd as _;
-use std::thread;
+use std::time::Instant;
 
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
-use tokio::sync::oneshot;
+use client::probe::{self, Outcome};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use self::socket::{Deadline, Socket, TOO_LATE, task_addresses};
+use self::socket::{Network, TOO_LATE, host_addresses, task_addresses};
 use self::url::Url;
 use crate::check::{Finding, Probe, ProbeResult, Target};
 use crate::machine::Pending;
 
+/// Maximum number of redirects to follow, as in curl.
+const MAX_REDIRECTS: usize = 50;
+
 /// Runs an HTTP or TCP probe in the network of process `pid`, or in that of this process.
 pub(crate) fn run(probe: &Probe, pid: Option<i64>) -> Pending<ProbeResult> {
-    let (probe, time) = (probe.clone(), probe.timeout);
-    let (sender, receiver) = oneshot::channel();
-    // A thread can enter another network without its process.
-    let started = thread::Builder::new().spawn(move || {
-        let entered = pid.map_or(Ok(()), enter_network);
-        let found = entered.and_then(|()| look(&probe));
-        let _ = sender.send(found.map_err(|error| error.to_string()));
-    });
+    let probe = probe.clone();
     Box::pin(async move {
-        started.map_err(|error| error.to_string())?;
-        match timeout(time, receiver).await {
-            Ok(found) => found.unwrap_or_else(|_| Err("the probe has failed".to_owned())),
+        let deadline = Instant::now() + probe.timeout;
+        match timeout(probe.timeout, look(probe.target, Network { pid, deadline })).await {
+            Ok(found) => found.map_err(|error| error.to_string()),
             Err(_) => Err(TOO_LATE.to_owned()),
         }
     })
 }
 
-fn enter_network(pid: i64) -> io::Result<()> {
-    let network = File::open(format!("/proc/{pid}/ns/net"))?;
-    Ok(move_into_link_name_space(
-        network.as_fd(),
-        Some(LinkNameSpaceType::Network),
-    )?)
-}
-
-fn look(probe: &Probe) -> io::Result<Finding> {
-    let deadline = Deadline::after(probe.timeout);
-    let connect = |port, is_ipv6| Socket::connect(task_addresses(port, is_ipv6), deadline);
-    match &probe.target {
+async fn look(target: Target, network: Network) -> io::Result<Finding> {
+    let connect = |port, is_ipv6| network.connect(move || Ok(task_addresses(port, is_ipv6)));
+    match target {
         Target::Command(_) => Err(io::Error::other("this is not a network probe")),
-        Target::Tcp { port, is_ipv6 } => connect(*port, *is_ipv6).map(|_| Finding::Connected),
+        Target::Tcp { port, is_ipv6 } => connect(port, is_ipv6).await.map(|_| Finding::Connected),
         Target::Http {
             is_encrypted,
             port,
             is_ipv6,
             path,
         } => {
-            let socket = connect(*port, *is_ipv6)?;
-            let url = Url::new(*is_encrypted, socket.peer, path)?;
-            http::get(url, socket).map(Finding::Responded)
+            let (socket, peer) = connect(port, is_ipv6).await?;
+            let url = Url::new(is_encrypted, peer, &path)?;
+            follow(url, socket, network).await.map(Finding::Responded)
         }
     }
+}
+
+/// Requests a URL through a connection to its host, and follows redirects. Returns the last status code.
+async fn follow(mut url: Url, mut socket: TcpStream, network: Network) -> io::Result<u16> {
+    let mut redirects = 0;
+    loop {
+        let location = match get(&url, socket).await? {
+            Outcome::Status(code) => return Ok(code),
+            Outcome::Redirect(location) => location,
+        };
+        redirects += 1;
+        if redirects > MAX_REDIRECTS {
+            let words = format!("the task redirects more than {MAX_REDIRECTS} times");
+            return Err(io::Error::other(words));
+        }
+        let failed = |error| io::Error::other(format!("cannot follow a redirect: {error}"));
+        url = url.join(&location).map_err(failed)?;
+        let (host, port) = (url.host.clone(), url.port);
+        let connected = network.connect(move || host_addresses(&host, port));
+        (socket, _) = connected.await.map_err(failed)?;
+    }
+}
+
+async fn get(url: &Url, socket: TcpStream) -> io::Result<Outcome> {
+    let login = url.credentials.as_ref().map(|it| format!("Basic {it}"));
+    let mut headers = vec![("User-Agent", "mesos"), ("Accept", "*/*")];
+    headers.extend(login.as_deref().map(|login| ("Authorization", login)));
+    let (authority, target) = (url.authority(), url.target());
+    let request = probe::Request {
+        tls_host: url.is_encrypted.then_some(&url.host),
+        authority: &authority,
+        target: &target,
+        headers: &headers,
+    };
+    probe::get(socket, request).await?.finish().await
 }
 
 #[cfg(test)]

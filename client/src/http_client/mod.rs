@@ -6,7 +6,6 @@
 //! again or give up.
 
 mod authorization;
-mod client;
 mod connection;
 mod content_type;
 mod endpoint;
@@ -16,9 +15,9 @@ mod session_config;
 mod session_end;
 
 pub use authorization::{Authorization, AuthorizationError};
-pub use client::Client;
 pub use content_type::ContentType;
 pub use endpoint::{Endpoint, EndpointError};
+pub use fetch::Client;
 pub use session::{Answer, MAX_CALLS_BYTES, MAX_RECORD_BYTES, Session, SessionEvent, TooManyCalls};
 pub use session_config::SessionConfig;
 pub use session_end::SessionEnd;

@@ -1,11 +1,16 @@
 //! Connections of probes, and the addresses that they go to.
 
-use std::io::{self, Read, Write};
+use std::fs::File;
+use std::io::{self, Read};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream};
+use std::os::fd::AsFd as _;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::thread;
+use std::time::Instant;
 
 use nix::ifaddrs::getifaddrs;
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+use tokio::sync::oneshot;
 
 /// Message for a task that takes longer than the probe's timeout.
 pub(super) const TOO_LATE: &str = "the task did not respond in time";
@@ -16,45 +21,43 @@ const LOOPBACK: [IpAddr; 2] = [
     IpAddr::V6(Ipv6Addr::LOCALHOST),
 ];
 
-/// The end of a probe's timeout.
+/// The network of a task, for the time of one probe.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Deadline(Instant);
-
-impl Deadline {
-    pub(super) fn after(time: Duration) -> Self {
-        Self(Instant::now() + time)
-    }
-
-    fn left(self) -> io::Result<Duration> {
-        let left = self.0.saturating_duration_since(Instant::now());
-        match left.is_zero() {
-            true => Err(io::Error::other(TOO_LATE)),
-            false => Ok(left),
-        }
-    }
+pub(super) struct Network {
+    /// A process in that network, or `None` for the network of this process.
+    pub(super) pid: Option<i64>,
+    /// The end of the probe's timeout.
+    pub(super) deadline: Instant,
 }
 
-/// A connection whose reads and writes fail after a deadline.
-#[derive(Debug)]
-pub(super) struct Socket {
-    stream: TcpStream,
-    pub(super) peer: SocketAddr,
-    pub(super) deadline: Deadline,
-}
+impl Network {
+    /// Connects to the first of the `addresses` where somebody listens, and returns that address too. They are listed
+    /// inside the network.
+    pub(super) async fn connect(
+        self,
+        addresses: impl FnOnce() -> io::Result<Vec<SocketAddr>> + Send + 'static,
+    ) -> io::Result<(tokio::net::TcpStream, SocketAddr)> {
+        let (sender, receiver) = oneshot::channel();
+        // A thread can enter another network without its process. The socket stays in that network.
+        thread::Builder::new().spawn(move || {
+            let entered = self.pid.map_or(Ok(()), enter_network);
+            let _ = sender.send(entered.and_then(|()| self.connect_to_first(addresses()?)));
+        })?;
+        let failed = |_| io::Error::other("the probe has failed");
+        let (stream, peer) = receiver.await.map_err(failed)??;
+        stream.set_nonblocking(true)?;
+        Ok((tokio::net::TcpStream::from_std(stream)?, peer))
+    }
 
-impl Socket {
-    /// Connects to the first address where somebody listens.
-    pub(super) fn connect(addresses: Vec<SocketAddr>, deadline: Deadline) -> io::Result<Self> {
+    fn connect_to_first(self, addresses: Vec<SocketAddr>) -> io::Result<(TcpStream, SocketAddr)> {
         let mut refusal = None;
         for peer in addresses {
-            match TcpStream::connect_timeout(&peer, deadline.left()?) {
-                Ok(stream) => {
-                    return Ok(Self {
-                        stream,
-                        peer,
-                        deadline,
-                    });
-                }
+            let left = self.deadline.saturating_duration_since(Instant::now());
+            if left.is_zero() {
+                return Err(io::Error::other(TOO_LATE));
+            }
+            match TcpStream::connect_timeout(&peer, left) {
+                Ok(stream) => return Ok((stream, peer)),
                 Err(error) => {
                     let words = format!("cannot connect to {peer}: {error}");
                     refusal.get_or_insert_with(|| io::Error::other(words));
@@ -65,29 +68,12 @@ impl Socket {
     }
 }
 
-impl Read for Socket {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.stream.set_read_timeout(Some(self.deadline.left()?))?;
-        self.stream.read(buffer).map_err(explain)
-    }
-}
-
-impl Write for Socket {
-    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
-        self.stream.set_write_timeout(Some(self.deadline.left()?))?;
-        self.stream.write(data).map_err(explain)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-fn explain(error: io::Error) -> io::Error {
-    match error.kind() {
-        io::ErrorKind::WouldBlock => io::Error::other(TOO_LATE),
-        _ => error,
-    }
+fn enter_network(pid: i64) -> io::Result<()> {
+    let network = File::open(format!("/proc/{pid}/ns/net"))?;
+    Ok(move_into_link_name_space(
+        network.as_fd(),
+        Some(LinkNameSpaceType::Network),
+    )?)
 }
 
 /// Returns a port at all addresses of this network. The first is the loopback address of the check's protocol.

@@ -4,6 +4,7 @@ use std::io::{BufRead as _, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
+use std::thread;
 use std::time::Duration;
 
 use rustls::crypto::aws_lc_rs;
@@ -68,14 +69,14 @@ impl Server {
         Self::start(response, Behavior::default())
     }
 
-    fn probe(&self, path: &str, timeout: Duration) -> io::Result<Finding> {
+    fn probe(&self, path: &str, timeout: Duration) -> ProbeResult {
         let target = Target::Http {
             is_encrypted: self.is_encrypted,
             port: self.address.port(),
             is_ipv6: self.address.is_ipv6(),
             path: path.to_owned(),
         };
-        look(&Probe { target, timeout })
+        runtime::run(run(&Probe { target, timeout }, None))
     }
 
     fn curl(&self, path: &str) -> Option<u16> {
@@ -249,7 +250,7 @@ fn a_response_ends_before_its_connection() {
         );
     }
     let endless = open("HTTP/1.1 200 OK\r\n\r\n").probe("/d/start", Duration::from_millis(100));
-    assert_eq!(endless.unwrap_err().to_string(), TOO_LATE);
+    assert_eq!(endless.unwrap_err(), TOO_LATE);
 }
 
 #[test]

@@ -14,8 +14,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::error::Error;
-use crate::messages::LeaderMailbox;
-use crate::submission::Reply;
+use crate::submission::{LeaderMailbox, Reply};
 
 /// The result of a route's handler.
 pub(crate) type Handled = Result<Reply, Error>;

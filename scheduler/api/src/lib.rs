@@ -14,7 +14,6 @@ mod call;
 mod chronos;
 mod error;
 mod marathon;
-mod messages;
 mod native;
 mod pages;
 mod submission;
@@ -31,7 +30,7 @@ use error::Dialect;
 use submission::Reply;
 
 pub use marathon::events::{EventStreams, StreamId};
-pub use messages::{Abdicate, Follow, LeaderMailbox, Stored, Submit};
+pub use submission::{Abdicate, Follow, LeaderMailbox, Stored, Submit};
 
 /// The endpoints below a path.
 pub struct Route {

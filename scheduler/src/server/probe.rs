@@ -1,21 +1,15 @@
 //! Health and readiness checks over the network.
 
 use std::io;
-use std::sync::Arc;
 
-use runtime::Node;
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
+use client::probe;
+use runtime::{Node, Socket};
 use scheduler_core::{ProbeRequest, ProbeResult};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
-use tokio_rustls::TlsConnector;
 
 use super::options::authority;
 
-/// Number of bytes of a response that are read. Closing earlier makes many servers log an error.
+/// Number of bytes of a response that are read.
 const MAX_RESPONSE_BYTES: u64 = 64 << 10;
 
 /// The outcome of a probe.
@@ -66,11 +60,7 @@ fn is_refusal(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::ConnectionRefused
 }
 
-async fn connect(
-    node: &Node,
-    host: &str,
-    port: u16,
-) -> io::Result<impl AsyncRead + AsyncWrite + Unpin + use<>> {
+async fn connect(node: &Node, host: &str, port: u16) -> io::Result<Socket> {
     let world = node.world();
     world.connect(world.resolve(host, port).await?).await
 }
@@ -83,87 +73,19 @@ async fn ask(
 ) -> io::Result<()> {
     let socket = connect(node, &request.host, request.port).await?;
     progress.is_connected = true;
-    let status = &mut progress.status;
     let Some(path) = &request.path else {
         return Ok(());
     };
-    let head = format!(
-        "GET {path} HTTP/1.1\r\nHost: {address}\r\nUser-Agent: mesos-scheduler\r\nConnection: close\r\n\r\n"
-    );
-    if !request.tls {
-        return get(socket, &head, status).await;
-    }
-    let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyCertificate))
-        .with_no_client_auth();
-    let name = ServerName::try_from(request.host.clone()).map_err(io::Error::other)?;
-    let socket = TlsConnector::from(Arc::new(config))
-        .connect(name, socket)
-        .await?;
-    get(socket, &head, status).await
-}
-
-async fn get(
-    mut socket: impl AsyncRead + AsyncWrite + Unpin,
-    head: &str,
-    status: &mut Option<u16>,
-) -> io::Result<()> {
-    socket.write_all(head.as_bytes()).await?;
-    socket.flush().await?;
-    let mut start = [0; "HTTP/1.1 200".len()];
-    socket.read_exact(&mut start).await?;
-    let text = str::from_utf8(&start)
-        .ok()
-        .filter(|it| it.starts_with("HTTP/1."));
-    let code = text.and_then(|text| text.split_once(' ')?.1.parse().ok());
-    *status = Some(code.ok_or_else(|| io::Error::other("the response is not HTTP"))?);
-    tokio::io::copy(&mut socket.take(MAX_RESPONSE_BYTES), &mut tokio::io::sink())
-        .await
-        .map(drop)
-}
-
-/// Accepts any server. A probe sends no secrets, and tasks rarely have a certificate for their agent.
-#[derive(Debug)]
-struct AnyCertificate;
-
-impl ServerCertVerifier for AnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        aws_lc_rs::default_provider()
-            .signature_verification_algorithms
-            .supported_schemes()
-    }
+    let get = probe::Request {
+        tls_host: request.tls.then_some(&request.host),
+        authority: address,
+        target: path,
+        headers: &[("User-Agent", "mesos-scheduler"), ("Connection", "close")],
+    };
+    let response = probe::get(socket, get).await?;
+    progress.status = Some(response.status());
+    response.discard(MAX_RESPONSE_BYTES).await;
+    Ok(())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
-use client::http_client::Authorization;
+use client::http_client::{Authorization, Client};
 use master_core::views::MissingAgent;
 use messages::v1::MasterInfo;
 use messages::v1::master::call::Type;
@@ -160,13 +160,17 @@ impl Daemon {
     }
 
     async fn ask(mut self, node: &Node, login: Option<&Authorization>) -> Self {
-        self.answer = probe::ask(node, &self.address, login).await;
+        self.answer = probe::ask(Client::new(node.clone(), login.cloned()), &self.address).await;
         // Redirects to the leader use its host name.
         if matches!(self.kind, Kind::Leader | Kind::Standby)
             && self.answer.is_ok()
             && self.hostname.parse::<std::net::IpAddr>().is_err()
             && let Some((_, port)) = self.address.rsplit_once(':')
-            && let Err(error) = probe::ask(node, &format!("{}:{port}", self.hostname), None).await
+            && let Err(error) = probe::ask(
+                Client::new(node.clone(), None),
+                &format!("{}:{port}", self.hostname),
+            )
+            .await
             && let Ok(answer) = &mut self.answer
         {
             answer.hostname_fault = Some(error);

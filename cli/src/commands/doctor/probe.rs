@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::http_client::fetch::fetch;
-use client::http_client::{Authorization, Endpoint};
-use http::header::{AUTHORIZATION, DATE};
-use http::{Request, StatusCode};
-use runtime::Node;
+use client::http_client::{Client, Endpoint};
+use http::header::DATE;
+use http::{Method, StatusCode};
 use serde::Deserialize;
 use time::{Date, Month};
 
@@ -65,24 +63,12 @@ pub(super) struct Metrics {
 }
 
 /// Asks the daemon at `host:port`. The error is the reason why it gave no usable response.
-pub(super) async fn ask(
-    node: &Node,
-    address: &str,
-    login: Option<&Authorization>,
-) -> Result<Answer, String> {
+pub(super) async fn ask(client: Client, address: &str) -> Result<Answer, String> {
     let endpoint = Endpoint::at(address, "/metrics/snapshot").map_err(|it| it.to_string())?;
-    let mut request = Request::new(Bytes::new());
-    let login = login.map(|it| (AUTHORIZATION, it.header().clone()));
-    request.headers_mut().extend(login);
+    let client = client.with_timeout(RESPONSE_TIMEOUT);
+    let client = client.with_max_response_bytes(MAX_RESPONSE_BYTES);
     let sent = now();
-    let response = fetch(
-        node,
-        &endpoint,
-        request,
-        RESPONSE_TIMEOUT,
-        MAX_RESPONSE_BYTES,
-    )
-    .await;
+    let response = client.request(Method::GET, &endpoint, Bytes::new()).await;
     let (response, received) = (response.map_err(|it| it.to_string())?, now());
     let metrics = match response.status() {
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => None,

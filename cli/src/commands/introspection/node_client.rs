@@ -5,21 +5,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::cluster::Cluster;
-use client::http_client::{Authorization, Endpoint, fetch};
-use http::header::AUTHORIZATION;
-use http::{Method, Request, StatusCode};
+use client::http_client::{Client, Endpoint};
+use http::{Method, StatusCode};
 use messages::v1::master::{Call, call::Type};
-use runtime::{Node, World};
 use serde::de::DeserializeOwned;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 pub(super) struct NodeClient {
     /// The daemon's `host:port`.
     pub(super) address: String,
-    node: Node,
-    authorization: Option<Authorization>,
+    client: Client,
 }
 
 impl NodeClient {
@@ -29,8 +25,7 @@ impl NodeClient {
         let address = address.trim_start_matches("http://").trim_end_matches('/');
         Self {
             address: address.to_owned(),
-            node: Node::offline(World::Real),
-            authorization: cluster.authorization.clone(),
+            client: cluster.client().with_timeout(RESPONSE_TIMEOUT),
         }
     }
 
@@ -90,14 +85,7 @@ impl NodeClient {
         path: &str,
     ) -> Result<Bytes, Box<dyn Error>> {
         let endpoint = Endpoint::at(&self.address, format!("/__actors__/{path}"))?;
-        let mut request = Request::new(Bytes::new());
-        *request.method_mut() = method;
-        if let Some(authorization) = &self.authorization {
-            let value = authorization.header().clone();
-            request.headers_mut().insert(AUTHORIZATION, value);
-        }
-        let (time, size) = (RESPONSE_TIMEOUT, MAX_RESPONSE_BYTES);
-        let response = fetch::fetch(&self.node, &endpoint, request, time, size).await?;
+        let response = self.client.request(method, &endpoint, Bytes::new()).await?;
         let (address, status) = (&self.address, response.status());
         Err(match status {
             StatusCode::OK => return Ok(response.into_body()),

@@ -6,12 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::cluster::{Cluster, ClusterError};
-use client::http_client::fetch::{FetchError, fetch};
+use client::http_client::fetch::FetchError;
 use client::http_client::{Endpoint, EndpointError};
-use http::header::AUTHORIZATION;
-use http::{Method, Request};
+use http::Method;
 use messages::v1::master::response::get_frameworks::Framework;
-use runtime::{Node, World};
 use scheduler_core::Name;
 use scheduler_formats::status::Status;
 use serde::Deserialize;
@@ -22,12 +20,6 @@ use webui::is_scheduler;
 
 /// The variable that selects one of several schedulers.
 const CHOICE: &str = "MESOS_SCHEDULER";
-
-/// Maximum time for a response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Maximum size of a response.
-const MAX_RESPONSE_BYTES: usize = 256 << 20;
 
 /// Time for which a request is repeated, so that another scheduler can take over.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -79,7 +71,6 @@ pub(super) struct Detail {
 
 pub(super) struct Scheduler<'a> {
     pub(super) cluster: &'a Cluster,
-    node: Node,
     /// The leader's URL, until a request to it fails.
     url: RefCell<Option<String>>,
     failover_timeout: Duration,
@@ -89,11 +80,9 @@ pub(super) struct Scheduler<'a> {
 
 impl<'a> Scheduler<'a> {
     pub(super) fn new(cluster: &'a Cluster) -> Self {
-        let (node, url) = (Node::offline(World::Real), RefCell::default());
         Self {
             cluster,
-            node,
-            url,
+            url: RefCell::default(),
             failover_timeout: FAILOVER_TIMEOUT,
             choice: env::var(CHOICE).unwrap_or_default(),
         }
@@ -186,21 +175,12 @@ impl<'a> Scheduler<'a> {
         let address = url.trim_start_matches("http://").trim_end_matches('/');
         let path = path.replace(' ', "%20").replace('#', "%23"); // The name of a job may have them.
         let endpoint = Endpoint::at(address, format!("/v1/{path}"))?;
-        let mut request = Request::new(body);
-        *request.method_mut() = method;
-        // Any framework can claim to be a scheduler, and must not get the secret for that.
-        if let (Some(authorization), true) = (&self.cluster.authorization, self.is_named_by_url()) {
-            request
-                .headers_mut()
-                .insert(AUTHORIZATION, authorization.header().clone());
-        }
-        let response = fetch(
-            &self.node,
-            &endpoint,
-            request,
-            RESPONSE_TIMEOUT,
-            MAX_RESPONSE_BYTES,
-        );
+        let client = match self.is_named_by_url() {
+            true => self.cluster.client(),
+            // Any framework can claim to be a scheduler, and must not get the secret for that.
+            false => self.cluster.anonymous_client(),
+        };
+        let response = client.request(method, &endpoint, body);
         let (head, body) = response.await?.into_parts();
         let status = head.status.as_u16();
         self.url.replace((status != 503).then(|| url.clone()));

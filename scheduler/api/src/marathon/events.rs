@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::set;
 use crate::error::{Dialect, Error};
-use crate::messages::Follow;
+use crate::submission::Follow;
 
 /// Maximum number of streams. The server's limits bound what waits in each.
 const MAX_SUBSCRIBERS: usize = 1000;

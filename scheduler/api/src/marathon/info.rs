@@ -5,8 +5,7 @@ use serde_json::json;
 
 use crate::call::{Call, Handled, ok};
 use crate::error::Error;
-use crate::messages::Abdicate;
-use crate::submission::Reply;
+use crate::submission::{Abdicate, Reply};
 
 /// The version of Marathon whose API this is. Clients choose their requests by it.
 const MARATHON_VERSION: &str = "1.11.0";

@@ -1,5 +1,6 @@
 //! Tests the command-line programs: flags, exit codes, `mesos-execute` and `mesos-local`.
 
+mod chassis;
 mod names;
 mod settings;
 

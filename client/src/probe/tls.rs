@@ -1,18 +1,19 @@
 //! Encryption of HTTP probes.
 
-use std::io::{self, Read, Write};
+use std::io;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, SignatureScheme};
+use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
+use tokio_rustls::TlsConnector;
 
-use super::socket::Socket;
+use super::Stream;
 
-/// Encrypts a connection to `host`. The handshake is part of the first write.
-pub(super) fn encrypt(socket: Socket, host: &str) -> io::Result<impl Read + Write + use<>> {
+/// Encrypts a connection to `host`.
+pub(super) async fn encrypt(stream: Box<dyn Stream>, host: &str) -> io::Result<Box<dyn Stream>> {
     let provider = Arc::new(aws_lc_rs::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
@@ -22,11 +23,11 @@ pub(super) fn encrypt(socket: Socket, host: &str) -> io::Result<impl Read + Writ
         .with_no_client_auth();
     // The server is told a valid name, but no address.
     let name = ServerName::try_from(host.to_owned()).unwrap_or(Ipv4Addr::LOCALHOST.into());
-    let connection = ClientConnection::new(Arc::new(config), name).map_err(io::Error::other)?;
-    Ok(rustls::StreamOwned::new(connection, socket))
+    let connector = TlsConnector::from(Arc::new(config));
+    Ok(Box::new(connector.connect(name, stream).await?))
 }
 
-/// Accepts any certificate. A probe sends no secrets, and tasks rarely have a certificate for a loopback address.
+/// Accepts any certificate. A probe sends no secrets, and tasks rarely have a certificate for the probed address.
 #[derive(Debug)]
 struct AnyCertificate(Arc<CryptoProvider>);
 
