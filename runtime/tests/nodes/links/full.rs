@@ -1,8 +1,6 @@
 //! Tests of peers that stop reading: their messages use a limited amount of memory, and the problem
 //! is reported.
 
-use std::time::Duration;
-
 use runtime::{Limits, Pid};
 use tokio::net::TcpListener;
 
@@ -16,7 +14,6 @@ fn a_peer_that_stops_reading_has_a_limited_queue_and_exits() {
     runtime::run(async {
         let node = node_with(Limits {
             peer: 4 * MEGABYTE,
-            peer_silence: Duration::from_millis(500),
             ..Limits::default()
         })
         .await;
@@ -36,6 +33,8 @@ fn a_peer_that_stops_reading_has_a_limited_queue_and_exits() {
         let dropped = metric(&node, "runtime/messages_dropped_peer_full");
         assert_eq!(sent + dropped, 100.0);
         assert!(dropped > 50.0, "{dropped}");
+        // Resets the connection in the backlog.
+        drop(mute);
         linker.exits_once(&node, &pid).await;
         assert_eq!(metric(&node, "runtime/peer_bytes_waiting"), 0.0);
     });
