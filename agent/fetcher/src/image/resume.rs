@@ -150,14 +150,15 @@ impl Read for Download {
                 Err(error) => error,
             };
             let was_connected = self.connection.take().is_some();
-            match mem::take(&mut self.has_advanced) {
-                // A firewall may have forgotten the connection.
-                true if error.kind() == ErrorKind::TimedOut => {
-                    error = Transient::connection(error.to_string());
-                }
-                // This endpoint answers, but never gets further.
-                false if was_connected => self.place += 1,
-                _ => {}
+            let has_advanced = mem::take(&mut self.has_advanced);
+            let is_at_mirror = was_connected && self.place < self.endpoints.registry_place();
+            // A stall is final only if neither a new connection nor another endpoint is likely to help.
+            if error.kind() == ErrorKind::TimedOut && (has_advanced || is_at_mirror) {
+                error = Transient::connection(error.to_string());
+            }
+            // This endpoint answers, but never gets further.
+            if was_connected && !has_advanced {
+                self.place += 1;
             }
             self.backoff.wait(&self.context, error)?;
         }
