@@ -8,6 +8,15 @@ use serde::de::{DeserializeOwned, Deserializer, Error, MapAccess, SeqAccess, Vis
 
 use super::LineError;
 
+/// Maximum memory of the values of a file once they are parsed.
+const MAX_MEMORY_BYTES: usize = 256 << 20;
+
+/// Approximate memory of a parsed value or name, without its text.
+const VALUE_BYTES: usize = 64;
+
+/// Approximate further memory of a parsed object.
+const OBJECT_BYTES: usize = 768;
+
 /// Replaces comments by spaces, so that errors have the right line and column.
 pub(super) fn without_comments(text: &str) -> Result<String, LineError> {
     let mut kept = String::with_capacity(text.len());
@@ -62,9 +71,36 @@ pub fn check_json(text: &str) -> Result<(), LineError> {
     check::<UniqueNames>(text)
 }
 
-/// Checks that a text is JSON.
+/// Checks that a text is JSON, and that its values fit into memory.
 pub(super) fn check_syntax(text: &str) -> Result<(), LineError> {
+    check_memory(text)?;
     check::<serde_json::Value>(text)
+}
+
+/// Estimates the memory of the values without parsing them. They can take a hundred times as much as the text.
+fn check_memory(text: &str) -> Result<(), LineError> {
+    let mut bytes = 0;
+    for (index, mut rest) in text.lines().enumerate() {
+        while let Some(start) = rest.find(['"', '{', '[', ',', ':']) {
+            rest = rest.split_at(start).1;
+            let (length, memory) = match rest.as_bytes().first() {
+                Some(b'"') => (string_bytes(rest), 0),
+                Some(b'{') => (1, VALUE_BYTES + OBJECT_BYTES),
+                // A list starts with room for four values.
+                Some(b'[') => (1, 2 * VALUE_BYTES),
+                _ => (1, VALUE_BYTES),
+            };
+            (rest, bytes) = (rest.split_at(length).1, bytes + memory);
+            if bytes > MAX_MEMORY_BYTES {
+                let megabytes = MAX_MEMORY_BYTES >> 20;
+                return Err(LineError {
+                    number: index + 1,
+                    cause: format!("the values up to here take more than {megabytes} MB of memory"),
+                });
+            }
+        }
+    }
+    Ok(())
 }
 
 fn check<T: DeserializeOwned>(text: &str) -> Result<(), LineError> {
@@ -155,6 +191,17 @@ mod tests {
         assert_eq!(read(text), Ok(json!([{"a": 2}])));
         let found = super::check_json(text).unwrap_err().to_string();
         assert!(found.starts_with("line 2: 'a' is there twice"), "{found}");
+    }
+
+    #[test]
+    fn values_that_would_take_too_much_memory_are_refused_unparsed() {
+        let objects = "{},".repeat(310_000);
+        let error = read(&format!("[\n{objects}0]")).unwrap_err();
+        assert_eq!(
+            error,
+            "line 2: the values up to here take more than 256 MB of memory"
+        );
+        assert_eq!(read(&format!("[\"{objects}\"]")), Ok(json!([objects])));
     }
 
     #[test]
