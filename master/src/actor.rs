@@ -18,7 +18,7 @@ use runtime::{Actor, Context, Declaration, Pid, local_message};
 use tracing::{error, info, warn};
 
 use crate::api::About;
-use crate::busy_streams::BusyStreams;
+use crate::busy_frameworks::BusyFrameworks;
 use crate::calls::Calls;
 use crate::election::{Election, Leader};
 use crate::launch_trace;
@@ -43,7 +43,7 @@ pub(crate) struct Master {
     batch: Batch<Effect, Snapshot>,
     pub(crate) calls: Calls,
     pub(crate) streams: Streams,
-    pub(crate) busy_streams: BusyStreams,
+    pub(crate) busy: BusyFrameworks,
     /// The last event sent to operators in this batch. Kept so that it is encoded only once.
     pub(crate) operator_event: Option<SharedEvent<v1::master::Event>>,
     pub(crate) allocator: Pid,
@@ -88,7 +88,7 @@ impl Master {
             batch: Batch::new(published),
             calls: Calls::default(),
             streams: Streams::default(),
-            busy_streams: BusyStreams::default(),
+            busy: BusyFrameworks::default(),
             operator_event: None,
             allocator: peers.allocator,
             registrar: peers.registrar,

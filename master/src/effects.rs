@@ -5,6 +5,7 @@ use std::sync::Arc;
 use daemon::v1_api::SharedEvent;
 use master_core::{Connection, Effect, Input, Snapshot, StreamId, ToFramework, Token};
 use messages::v1;
+use messages::v1::task_status::Reason;
 use runtime::Context;
 use runtime::http::StreamHead;
 
@@ -63,10 +64,10 @@ impl Master {
             }
             Effect::Reconcile {
                 framework,
-                stream,
+                connection,
                 rest,
             } => {
-                self.continue_reconciliation(framework, stream, rest, context);
+                self.continue_reconciliation(framework, connection, rest, context);
             }
             Effect::Operator { to, event } => self.tell_operator(to, event, context),
             Effect::OperatorSubscribed { to, principal } => {
@@ -105,14 +106,21 @@ impl Master {
             Connection::Http(stream) => {
                 context.count_sent(launch_trace::SCHEDULERS);
                 match self.streams.send(*stream, &event.event) {
-                    true => self.pause_if_busy(*stream, context),
+                    true => self.pause_if_busy(Connection::Http(*stream), context),
                     false => self.input(Input::StreamClosed(*stream), context),
                 }
             }
             Connection::Pid(pid) => {
                 let pid = pid.clone();
+                let update = event.event.update.as_ref();
+                let is_answer =
+                    update.is_some_and(|it| it.status.reason() == Reason::Reconciliation);
                 if let Some(message) = crate::driver::message_of(event) {
                     context.send_any(&pid, message);
+                }
+                // Other events are not worth a look at the peer's queue.
+                if is_answer {
+                    self.pause_if_busy(Connection::Pid(pid), context);
                 }
             }
         }

@@ -3,7 +3,7 @@
 mod actor;
 mod allocator;
 mod api;
-mod busy_streams;
+mod busy_frameworks;
 mod calls;
 mod capabilities;
 mod daemon;

@@ -34,7 +34,7 @@ impl fmt::Debug for StreamId {
 }
 
 /// The connection of a framework.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Connection {
     /// An event stream of the v1 HTTP API.
     Http(StreamId),

@@ -85,13 +85,13 @@ pub enum Effect {
         after: Duration,
     },
     /// The rest of a large RECONCILE. [`Input::Reconcile`](crate::Input::Reconcile) follows as
-    /// soon as the stream isn't busy. Responses are made in batches, each after the previous one was sent, because all
-    /// responses together need a hundred times the memory of the request.
+    /// soon as the connection isn't busy. Responses are made in batches, each after the previous one
+    /// was sent, because all responses together need a hundred times the memory of the request.
     Reconcile {
         /// The framework.
         framework: FrameworkId,
-        /// Its event stream, unless it is a driver.
-        stream: Option<StreamId>,
+        /// Its present connection.
+        connection: Connection,
         /// The remaining tasks or operations.
         rest: Unanswered,
     },

@@ -106,6 +106,10 @@ pub enum Input {
     StreamBusy(StreamId),
     /// A busy stream that was read or closed.
     StreamReady(StreamId),
+    /// A framework's driver for which many messages wait. Its reconciliation pauses.
+    DriverBusy(Pid),
+    /// A busy driver that has read its messages, or lost its connection.
+    DriverReady(Pid),
     /// A request of an operator that changes the cluster, or subscribes to its events.
     OperatorCall {
         /// The request.

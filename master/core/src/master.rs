@@ -13,7 +13,7 @@ use runtime_core::{Env, Time};
 
 use crate::agents::Agents;
 use crate::config::Config;
-use crate::connection::{Outcome, StreamId};
+use crate::connection::{Connection, Outcome};
 use crate::effect::Effect;
 use crate::frameworks::Frameworks;
 use crate::handle::WaitingChange;
@@ -56,8 +56,8 @@ pub struct Master {
     pub(crate) pings: Pings,
     pub(crate) removals: Removals,
     pub(crate) operators: Operators,
-    /// The streams between [`Input::StreamBusy`] and [`Input::StreamReady`].
-    pub(crate) busy_streams: BTreeSet<StreamId>,
+    /// The connections of frameworks whose reconciliation pauses, as after [`Input::StreamBusy`].
+    pub(crate) busy: BTreeSet<Connection>,
     pub(crate) metrics: Arc<Metrics>,
     ids: Ids,
 }
@@ -94,7 +94,7 @@ impl Master {
             pings: Pings::default(),
             removals: Removals::default(),
             operators: Operators::default(),
-            busy_streams: BTreeSet::new(),
+            busy: BTreeSet::new(),
             metrics: Arc::default(),
             ids: Ids::default(),
             config,
@@ -193,8 +193,10 @@ impl Master {
                 principal,
                 call,
             } => self.operator_call(turn, token, principal, call),
-            Input::StreamBusy(stream) => _ = self.busy_streams.insert(stream),
-            Input::StreamReady(stream) => _ = self.busy_streams.remove(&stream),
+            Input::StreamBusy(stream) => _ = self.busy.insert(Connection::Http(stream)),
+            Input::StreamReady(stream) => _ = self.busy.remove(&Connection::Http(stream)),
+            Input::DriverBusy(pid) => _ = self.busy.insert(Connection::Pid(pid)),
+            Input::DriverReady(pid) => _ = self.busy.remove(&Connection::Pid(pid)),
             Input::OperatorClosed(stream) => self.operators.remove(stream),
         }
     }
@@ -255,6 +257,8 @@ impl Master {
             | Input::StreamClosed(_)
             | Input::StreamBusy(_)
             | Input::StreamReady(_)
+            | Input::DriverBusy(_)
+            | Input::DriverReady(_)
             | Input::Offers(_)
             | Input::Timer(_)
             | Input::Reconcile { .. }

@@ -10,7 +10,6 @@ use messages::v1::{TaskState, TaskStatus};
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
 
-use crate::connection::Connection;
 use crate::effect::Effect;
 use crate::frameworks::Framework;
 use crate::input::Unanswered;
@@ -37,8 +36,8 @@ impl Master {
         self.answer_some(turn, id, asked);
     }
 
-    /// Answers the first part of a request, unless the stream is busy. Schedules the rest as a new input, so that the updates
-    /// for all tasks are never in memory together.
+    /// Answers the first part of a request, unless the connection is busy. Schedules the rest as a
+    /// new input, so that the updates for all tasks are never in memory together.
     pub(crate) fn answer_some(
         &self,
         turn: &mut Turn<'_, '_>,
@@ -48,9 +47,11 @@ impl Master {
         let Some(framework) = self.frameworks.get(id).filter(|it| it.is_connected()) else {
             return;
         };
-        let stream = framework.connection().and_then(Connection::stream);
+        let Some(connection) = framework.connection() else {
+            return;
+        };
         let is_done = match &mut asked {
-            _ if stream.is_some_and(|it| self.busy_streams.contains(&it)) => false,
+            _ if self.busy.contains(connection) => false,
             Unanswered::AllTasks(last) => {
                 self.answer_known(turn, framework, last);
                 last.is_none()
@@ -74,7 +75,7 @@ impl Master {
         if !is_done {
             turn.push(Effect::Reconcile {
                 framework: id.clone(),
-                stream,
+                connection: connection.clone(),
                 rest: asked,
             });
         }

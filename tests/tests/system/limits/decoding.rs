@@ -1,7 +1,7 @@
 //! Tests small requests that would take a lot of memory once decoded, or cause large responses.
 
-use std::io::Write as _;
-use std::net::SocketAddr;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::{SocketAddr, TcpListener};
 use std::time::Instant;
 
 use flate2::Compression;
@@ -138,4 +138,38 @@ fn reconciliation_of_many_tasks_is_answered_as_fast_as_it_is_read() {
     assert_eq!(cluster.metric("runtime/streams_ended_reader_slow"), 0.0);
     let grown = peak.grown("120,000 tasks to reconcile");
     assert!(grown < 200, "grew by {grown} MB");
+}
+
+#[test]
+fn a_driver_gets_its_answers_as_fast_as_it_reads() {
+    const COUNT: usize = 40_000;
+    let cluster = Cluster::master(&["--max_peer_backlog=2MB"]);
+    let driver = TcpListener::bind("127.0.0.1:0").unwrap();
+    let from = format!("scheduler@{}", driver.local_addr().unwrap());
+    let send = |name: &str, body: serde_json::Value| {
+        let (path, body) = (format!("/master/mesos.internal.{name}"), body.to_string());
+        let headers = [("Libprocess-From", from.as_str()), ("Content-Type", JSON)];
+        let answer = call(cluster.address, "POST", &path, &headers, body.as_bytes());
+        assert_eq!(answer.status, 202, "{}", answer.text());
+    };
+    let info = serde_json::json!({"user": "nobody", "name": "asks"});
+    send(
+        "RegisterFrameworkMessage",
+        serde_json::json!({"framework": info}),
+    );
+    cluster.wait_for_metric("master/frameworks_connected", |count| count == 1.0);
+    let id = &cluster.get("/master/state")["frameworks"][0]["id"];
+    let status =
+        serde_json::json!({"task_id": {"value": "t".repeat(200)}, "state": "TASK_RUNNING"});
+    let asked =
+        serde_json::json!({"framework_id": {"value": id}, "statuses": vec![&status; COUNT]});
+    send("ReconcileTasksMessage", asked);
+    cluster.wait_for_metric("runtime/peer_bytes_waiting", |bytes| bytes > 250e3);
+
+    let (socket, _) = driver.accept().unwrap();
+    socket.set_read_timeout(Some(EVENT_TIMEOUT)).unwrap();
+    let lines = BufReader::new(socket).split(b'\n').map(Result::unwrap);
+    let answers = lines.filter(|it| it.ends_with(b".StatusUpdateMessage HTTP/1.1\r"));
+    assert_eq!(answers.take(COUNT).count(), COUNT);
+    assert_eq!(cluster.metric("runtime/messages_dropped_peer_full"), 0.0);
 }
