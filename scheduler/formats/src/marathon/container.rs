@@ -240,7 +240,7 @@ pub(crate) fn fetch(workload: &Field<'_>, of_uri: fn(String) -> Fetch) -> Vec<Fe
         .map(|it| artifact(&it))
         .collect();
     let listed: BTreeSet<_> = files.iter().map(|it| it.uri.clone()).collect();
-    let uris = workload.get("uris").texts().into_iter();
+    let uris = workload.get("uris").items().filter_map(|it| it.text());
     files.extend(uris.filter(|uri| !listed.contains(uri)).map(of_uri));
     files
 }
