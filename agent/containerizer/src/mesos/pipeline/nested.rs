@@ -39,6 +39,10 @@ impl Pipeline {
         container.record.change(|record| {
             (record.is_supervised, record.has_own_limits) = (true, has_own_limits);
         })?;
+        // Before the mounts of its image are chosen, which show these cgroups.
+        if let Some(cgroups) = self.shared.processes.cgroups().filter(|_| has_own_limits) {
+            cgroups.separate(&container.id)?;
+        }
         let (root, owner) = (&container.root_sandbox, self.owner.as_ref());
         self.output = Some(sandbox::create_nested(root, &container.directory, owner)?);
         let ancestors = std::iter::successors(container.parent.as_ref(), |it| it.parent.as_ref());
@@ -92,10 +96,6 @@ impl Pipeline {
     pub(super) async fn join_namespaces(&mut self) -> Result<(), LaunchError> {
         let inherited = self.parent()?.record.get().confinement.clone();
         self.inherit(inherited)?;
-        let has_own_limits = self.container.record.get().has_own_limits;
-        if let Some(cgroups) = self.shared.processes.cgroups().filter(|_| has_own_limits) {
-            cgroups.separate(&self.container.id)?;
-        }
         session::give_terminal(self.input.as_ref(), &self.info).map_err(|error| {
             LaunchError::Start(format!("cannot change the owner of the terminal: {error}"))
         })?;
