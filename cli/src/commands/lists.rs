@@ -20,8 +20,8 @@ use serde::Serialize;
 use webui::format::{ago, amount, megabytes};
 use zookeeper::election;
 
+use crate::commands::backup::SESSION_TIMEOUT;
 use crate::commands::operator::note;
-use crate::commands::registry::SESSION_TIMEOUT;
 use crate::commands::{agents, print, print_text};
 
 /// The option that all lists share.

@@ -54,6 +54,18 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("POST", ["abandon", path @ ..]) => {
             Ok(Reply::empty_after(Request::Abandon(service(state, path)?)))
         }
+        ("GET", ["unknown"]) => {
+            let restored = state.restored.clone().unwrap_or_default();
+            ok(&json!({"tasks": restored.tasks, "volumes": restored.volumes}))
+        }
+        ("POST", ["adopt", path @ ..]) => {
+            let invalid = |error| Error::new(400, format!("Invalid body, {error}"));
+            let adoption = serde_json::from_value(call.body()?).map_err(invalid)?;
+            Ok(Reply::empty_after(Request::Adopt(
+                service(state, path)?,
+                adoption,
+            )))
+        }
         ("GET", ["evacuate", agent]) => ok(&Evacuation::new(state, &(*agent).into(), now)),
         ("POST", ["evacuate", agent]) => Ok(evacuate((*agent).into(), now)),
         ("DELETE", ["evacuate", agent]) => {

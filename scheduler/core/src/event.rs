@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use messages::v1::TaskState;
+use model::TaskId;
 
 use crate::Name;
 use crate::state::{Deployment, FinishedRun, Instance, Revision};
@@ -39,4 +40,6 @@ pub enum Event {
     DeploymentEnded(Arc<Deployment>),
     /// A run of a job has ended.
     RunEnded(Name, FinishedRun),
+    /// The master has reported a task that the restored state doesn't know.
+    UnknownTask(TaskId),
 }

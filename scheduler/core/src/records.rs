@@ -7,6 +7,7 @@
 //! | `workload/NAME@version/VERSION` | a definition |
 //! | `workload/NAME@instance/ID` | an instance |
 //! | `deployment/ID`, `group/NAME`, `volume/ID` | a deployment, a group, a discarded volume |
+//! | `restored` | the tasks and volumes that a restored state doesn't know |
 //! | `secret/NAME` | the time of the change in 8 bytes, then the value |
 //!
 //! All values but those of secrets are JSON.
@@ -23,8 +24,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::state::{
-    Delay, Deployment, DeploymentId, Failure, Instance, Revision, Runs, Secret, Stage, State,
-    Workload,
+    Delay, Deployment, DeploymentId, Failure, Instance, Restored, Revision, Runs, Secret, Stage,
+    State, Workload,
 };
 use crate::{InstanceId, Name, Timestamp, Version};
 
@@ -33,7 +34,10 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
 const FORMAT: u32 = 3;
 
-const HEADER_KEY: &str = "scheduler";
+/// The key of the record with the format.
+pub const HEADER_KEY: &str = "scheduler";
+
+const RESTORED_KEY: &str = "restored";
 
 /// The beginning of the keys whose values must be kept from others.
 pub const SECRET_PREFIX: &str = "secret/";
@@ -155,6 +159,26 @@ pub fn dump(state: &State) -> Records {
     writes.filter_map(|it| Some((it.key, it.value?))).collect()
 }
 
+/// Returns the writes that make an exported state a restored one.
+pub fn restore(exported: &State) -> Vec<Write> {
+    let mut writes = vec![Write::json(
+        RESTORED_KEY.to_owned(),
+        Some(&Restored::default()),
+    )];
+    for (name, workload) in &exported.workloads {
+        // A task that was only launched at the time of the export has probably run since.
+        for instance in workload.instances.values().filter(|it| !it.has_data) {
+            let instance = Instance {
+                has_data: true,
+                ..Instance::clone(instance)
+            };
+            let key = format!("workload/{name}@instance/{}", instance.id);
+            writes.push(Write::json(key, Some(&instance)));
+        }
+    }
+    writes
+}
+
 /// Returns the writes that lead from `old` to `new`, in which only the `touched` workloads differ.
 /// A scheduler's first writes include the header, so that earlier releases refuse its records.
 pub(crate) fn changes(
@@ -186,6 +210,9 @@ pub(crate) fn changes(
             key: format!("{SECRET_PREFIX}{name}"),
             value,
         });
+    }
+    if old.restored != new.restored {
+        writes.push(Write::json(RESTORED_KEY.to_owned(), new.restored.as_ref()));
     }
     if (is_first && !writes.is_empty()) || Header::of(old) != Header::of(new) {
         writes.push(Write::json(HEADER_KEY.to_owned(), Some(&Header::of(new))));
@@ -290,6 +317,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
         let name = |text: &str| text.parse::<Name>().map_err(|error| damaged(key, error));
         match key.split_once('/').unwrap_or((key, "")) {
             (HEADER_KEY, "") => {}
+            (RESTORED_KEY, "") => state.restored = Some(parse(key, value)?),
             ("workload", rest) if rest.contains('@') => {}
             ("workload", rest) => {
                 let workload = load_workload(name(rest)?, key, parse(key, value)?, records)?;

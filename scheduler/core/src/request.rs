@@ -1,8 +1,11 @@
 //! Requests that change the state, and their answers.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::AgentId;
+use messages::v1::{DiscoveryInfo, Resource};
+use model::{AgentId, TaskId};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::spec::{Problem, Spec};
@@ -46,6 +49,8 @@ pub enum Request {
     /// Gives up the instances of a service that wait for their agents, so that others start. Their
     /// volumes stay listed.
     Abandon(Name),
+    /// Gives a service tasks or volumes that a restored state doesn't know.
+    Adopt(Name, Adoption),
     /// Destroys the persistent volume with this ID, and the others of its instance. The instance must
     /// not run.
     DestroyVolume(VolumeId),
@@ -66,6 +71,44 @@ pub enum Request {
     PutSecret(Name, SecretValue),
     /// Removes a secret that no workload uses.
     RemoveSecret(Name),
+}
+
+/// The unknown tasks or volumes that a service gets.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Adoption {
+    /// Each task becomes an instance of the service's version, and keeps running.
+    Tasks(Vec<AdoptedTask>),
+    /// The volumes become those of one instance.
+    Volumes(Vec<VolumeId>),
+}
+
+/// The facts about a task that only the master has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AdoptedTask {
+    /// Its ID.
+    pub id: TaskId,
+    /// The ports in its `DiscoveryInfo`.
+    pub ports: Vec<u32>,
+    /// Its persistent volumes, by their paths.
+    pub volumes: BTreeMap<String, VolumeId>,
+}
+
+impl AdoptedTask {
+    /// Describes a task with these fields.
+    pub fn new(id: TaskId, discovery: Option<&DiscoveryInfo>, resources: &[Resource]) -> Self {
+        let ports = discovery.and_then(|it| it.ports.as_ref());
+        let volume = |resource: &Resource| {
+            let disk = resource.disk.as_ref()?;
+            let id = disk.persistence.as_ref()?.id.as_str().into();
+            Some((disk.volume.as_ref()?.container_path.clone(), id))
+        };
+        Self {
+            id,
+            ports: Vec::from_iter(ports.iter().flat_map(|it| &it.ports).map(|it| it.number)),
+            volumes: resources.iter().filter_map(volume).collect(),
+        }
+    }
 }
 
 /// A change of one workload or group.

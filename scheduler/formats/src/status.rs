@@ -313,6 +313,10 @@ fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
+        Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
+        Obstacle::UnknownVolume(_) => {
+            "may have a volume that the restored state doesn't know".to_owned()
+        }
     }
 }
 
@@ -320,6 +324,24 @@ fn obstacle_summary(obstacle: &Obstacle) -> String {
 fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
     let (name, spec) = (&workload.name, workload.spec());
     let has_volumes = spec.task.has_persistent_volumes();
+    match obstacle {
+        Obstacle::UnknownTask(task) if spec.job().is_some() => {
+            return Some(format!(
+                "It waits for the end of {task}. `mesos kill {task}` ends that task."
+            ));
+        }
+        Obstacle::UnknownTask(task) => {
+            return Some(format!(
+                "`mesos state adopt {name}` keeps them, and `mesos kill {task}` ends one of them."
+            ));
+        }
+        Obstacle::UnknownVolume(id) => {
+            return Some(format!(
+                "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` starts on an empty one."
+            ));
+        }
+        _ => {}
+    }
     let is_endless = has_volumes || spec.service()?.unreachable.is_none();
     let condition = match obstacle {
         Obstacle::AgentAway(host) if is_endless => {

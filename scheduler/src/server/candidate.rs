@@ -9,13 +9,14 @@ use scheduler_api::{LeaderMailbox, Route, routes};
 use scheduler_core::backend::Backend;
 use scheduler_core::records::{self, Records};
 use tokio::sync::mpsc;
-use tracing::{error, info};
+use tracing::{error, info, warn};
 use zookeeper::election::{Candidacy, Masters, ZooKeeperDetector};
 
+use super::empty_start::EmptyStart;
 use super::forward::{forward, unavailable};
 use super::leader::{self, Leader, Rivals};
 use super::options::{authority, url};
-use super::store::{Store, StoreError};
+use super::store::Store;
 use super::view::View;
 use super::{Options, PROGRAM, Ports};
 
@@ -153,7 +154,23 @@ impl Candidate {
 
     fn take_over(&mut self, context: &mut Context<'_, Self>) {
         self.is_elected = true;
-        context.run(self.store.take_over(), |candidate, records, context| {
+        let records = self.store.take_over(&self.own);
+        let empty_start = match self.options.is_fresh_start {
+            true => None,
+            false => Some(EmptyStart::new(&self.options, context.node())),
+        };
+        let records = async move {
+            let records = records.await.map_err(|error| error.to_string())?;
+            match empty_start {
+                Some(empty_start) if records.is_empty() => empty_start.check().await?,
+                Some(_) => {}
+                None => warn!(
+                    "remove --fresh_start once the scheduler runs, or it won't notice a lost state"
+                ),
+            }
+            Ok::<_, String>(records)
+        };
+        context.run(records, |candidate, records, context| {
             if let Err(error) = candidate.lead(records, context) {
                 candidate.fail(format!("can't take over the state: {error}"));
             }
@@ -162,7 +179,7 @@ impl Candidate {
 
     fn lead(
         &self,
-        records: Result<Records, StoreError>,
+        records: Result<Records, String>,
         context: &Context<'_, Self>,
     ) -> Result<(), Box<dyn std::error::Error>> {
         let state = records::load(&records?)?;

@@ -191,6 +191,9 @@ fn log(event: &Event) {
                 info!(id = %deployment.id, outcome = ?end.as_ref().map(|it| &it.1), "a deployment has ended")
             }
         },
+        Event::UnknownTask(task) => {
+            warn!(%task, "the restored state doesn't know this task: see `mesos state unknown`")
+        }
         Event::RunEnded(name, run) => {
             info!(%name, run = run.number, result = ?run.result, "a run has ended")
         }

@@ -7,6 +7,7 @@
 
 mod candidate;
 mod effects;
+mod empty_start;
 mod forward;
 mod leader;
 mod metrics;
@@ -19,10 +20,12 @@ use std::error::Error;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use daemon::flags::Flags;
+use daemon::flags::{Flags, ZkUrl};
+use daemon::store::MemoryStore;
 use daemon::{Chassis, ExitReason, Profile};
+use daemon_log::{Contents as _, Copier, LocalCopy, LogError, ZooKeeperLog};
 use runtime::http::Access;
-use runtime::{Node, Placement};
+use runtime::{Node, Placement, World};
 use scheduler_core::backend::Backend;
 use tokio::sync::mpsc;
 use tracing::warn;
@@ -33,7 +36,7 @@ pub use daemon::Surroundings;
 pub use options::{Options, PROGRAM};
 
 use candidate::Candidate;
-use store::{RedbStore, SealedStore, Store, StoreError, ZooKeeperStore};
+use store::{Export, Keys, LogStore, Store, StoreError};
 use view::View;
 
 /// The places where a scheduler keeps its state and stands for election.
@@ -42,6 +45,8 @@ pub struct Ports {
     pub store: Arc<dyn Store>,
     /// The ensemble that elects the leader, if there are several schedulers.
     pub zookeeper: Option<Arc<dyn ZooKeeper>>,
+    /// Copies a shared state to this machine.
+    pub copier: Option<Copier<Export>>,
 }
 
 impl Ports {
@@ -51,27 +56,50 @@ impl Ports {
     ///
     /// If the file of the state can't be opened.
     pub fn real(options: &Options) -> Result<Self, StoreError> {
-        if options.zk.is_some()
-            && let Some(file) = options
-                .work_dir
-                .as_ref()
-                .map(|it| it.join("scheduler.redb"))
-            && file.exists()
-        {
-            warn!(
-                file = %file.display(),
-                "with --zk this state is not used, and its tasks run on without a scheduler"
-            );
-        }
-        let open = |url| zookeeper::open(url, options.zk_session_timeout);
-        let zookeeper = options.zk.as_ref().map(open);
-        let store: Arc<dyn Store> = match (&zookeeper, &options.work_dir) {
-            (Some(zookeeper), _) => Arc::new(ZooKeeperStore::new(Arc::clone(zookeeper))),
-            (None, Some(folder)) => Arc::new(RedbStore::open(folder)?),
-            (None, None) => return Err(StoreError::NoPlace),
+        let keys = options.keys.clone();
+        let Some(url) = &options.zk else {
+            let folder = options.work_dir.as_ref().ok_or(StoreError::NoPlace)?;
+            return Ok(Self {
+                store: Arc::new(LogStore::in_file(folder, keys)?),
+                zookeeper: None,
+                copier: None,
+            });
         };
-        let store = Arc::new(SealedStore::new(store, options.secrets_key.as_deref()));
-        Ok(Self { store, zookeeper })
+        let copy = match &options.work_dir {
+            Some(folder) => {
+                let file = folder.join(Export::SUBJECT.file);
+                if file.exists() {
+                    warn!(file = %file.display(), "with --zk this state is not used: `mesos state restore` moves it there");
+                }
+                let warn =
+                    |error: &LogError| warn!(%error, "this scheduler keeps no copy of the state");
+                LocalCopy::open(folder).inspect_err(warn).ok()
+            }
+            None => {
+                warn!("without --work_dir, this scheduler keeps no copy of the state in ZooKeeper");
+                None
+            }
+        };
+        let zookeeper = zookeeper::open(&Export::SUBJECT.url(url), options.zk_session_timeout);
+        Ok(Self::shared(zookeeper, url, copy, keys, &World::Real))
+    }
+
+    /// Creates the ports of one of several schedulers with `--zk=url`.
+    pub fn shared(
+        zookeeper: Arc<dyn ZooKeeper>,
+        url: &ZkUrl,
+        copy: Option<LocalCopy<Export>>,
+        keys: Keys,
+        world: &World,
+    ) -> Self {
+        let copier = (copy.clone()).map(|it| Copier::new(Arc::clone(&zookeeper), url.clone(), it));
+        let copy = copy.unwrap_or_else(|| LocalCopy::new(MemoryStore::default(), ""));
+        let log = ZooKeeperLog::new(Arc::clone(&zookeeper), url.clone(), copy);
+        Self {
+            store: Arc::new(LogStore::in_zookeeper(log, keys, world)),
+            zookeeper: Some(zookeeper),
+            copier,
+        }
     }
 }
 
@@ -107,7 +135,7 @@ impl Running {
 /// If its port can't be opened.
 pub async fn start(
     options: Options,
-    ports: Ports,
+    mut ports: Ports,
     surroundings: Surroundings,
 ) -> Result<Running, Box<dyn Error>> {
     let profile = Profile {
@@ -117,6 +145,9 @@ pub async fn start(
     };
     let chassis = daemon::start(profile, &options.common, surroundings).await?;
     let node = chassis.node.clone();
+    if let Some(copier) = ports.copier.take() {
+        node.spawn(Export::SUBJECT.copier, copier, Placement::OwnThread)?;
+    }
     let (failed, ended) = mpsc::unbounded_channel();
     let view = View::new(options.info(node.address().port()), node.metrics());
     let candidate = Candidate::new(options, ports, Arc::clone(&view), failed, &node);

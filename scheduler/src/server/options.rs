@@ -11,6 +11,7 @@ use client::http_client::ContentType;
 use client::login::Login;
 use daemon::flags::{Flag, Flags, MasterLocator, Program, Secret, ZkUrl};
 use daemon::{Authentication, Common, CredentialsFile};
+use daemon_log::Contents as _;
 use messages::v1::framework_info::{Capability, capability::Type};
 use messages::v1::{FrameworkInfo, Label, Labels};
 use model::{FrameworkId, Role};
@@ -19,8 +20,10 @@ use scheduler_core::Config;
 use scheduler_core::backend::Info;
 use zookeeper::detector::{Detector, default_master, detector};
 
-/// Minimum length of the key for secrets.
-const MIN_KEY_BYTES: usize = 32;
+use super::store::{Export, Keys};
+
+/// Key of the label by which commands and pages find the scheduler, whatever its name is.
+const LABEL: &str = "scheduler";
 
 /// `mesos-scheduler` and all its flags.
 pub const PROGRAM: Program = Program {
@@ -54,6 +57,12 @@ const FLAGS: &[Flag] = &[
         "Time for which tasks keep running without a scheduler.",
     )
     .default("1weeks"),
+    Flag::bool(
+        "fresh_start",
+        "Whether to start with an empty state although the cluster has tasks or\n\
+         volumes of this scheduler. Remove it afterwards.",
+    )
+    .default("false"),
     Flag::path(
         "http_credentials",
         "File with the principals and secrets of HTTP clients.",
@@ -66,6 +75,10 @@ const FLAGS: &[Flag] = &[
     .secret(Secret::Credentials),
     Flag::text("name", "Name of the framework.").default("mesos-scheduler"),
     Flag::integer("port", "Port to listen on.").default("8080"),
+    Flag::path(
+        "previous_secrets_key",
+        "File with the former --secrets_key. The leader encrypts its secrets anew.",
+    ),
     Flag::text(
         "role",
         "Role whose resources to use. Persistent volumes need one other than '*'.",
@@ -87,7 +100,7 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::path(
         "work_dir",
-        "Directory for the state. Required unless --zk is set.",
+        "Directory for the state. With --zk it is optional, and keeps a copy.",
     ),
     Flag::text(
         "zk",
@@ -111,10 +124,12 @@ pub struct Options {
     pub(super) work_dir: Option<PathBuf>,
     pub(super) zk: Option<ZkUrl>,
     pub(super) zk_session_timeout: Duration,
-    pub(super) secrets_key: Option<String>,
+    pub(super) keys: Keys,
+    /// Whether to start with an empty state without asking the master.
+    pub(super) is_fresh_start: bool,
     master: MasterLocator,
     detector: Option<Arc<dyn Detector>>,
-    name: String,
+    pub(super) name: String,
     user: String,
     failover_timeout: Duration,
     default_network: Option<String>,
@@ -146,26 +161,11 @@ impl Options {
         let (principal, secret) = credential.unzip();
         let login = Login::new(principal, secret)?;
         let zk = flags.get::<Option<String>>("zk")?;
-        let mut zk = zk.map(|url| url.parse::<ZkUrl>()).transpose()?;
-        if let Some(url) = &mut zk {
-            // In the masters' own path, a scheduler's node would count as a master.
-            url.path = format!("{}/scheduler", url.path.trim_end_matches('/'));
-        }
-        let secrets_key = flags.get::<Option<PathBuf>>("secrets_key")?;
-        let secrets_key = secrets_key
-            .as_deref()
-            .map(daemon::read_secret)
-            .transpose()?;
-        if secrets_key
-            .as_ref()
-            .is_some_and(|key| key.len() < MIN_KEY_BYTES)
-        {
-            return Err(
-                "--secrets_key is too short: create it with `head -c 32 /dev/urandom | base64`"
-                    .into(),
-            );
-        }
-        let refuse_secrets = (zk.is_some() && secrets_key.is_none()).then(|| {
+        let zk = zk.map(|url| url.parse::<ZkUrl>()).transpose()?;
+        let key = flags.get::<Option<PathBuf>>("secrets_key")?;
+        let previous_key = flags.get::<Option<PathBuf>>("previous_secrets_key")?;
+        let keys = Keys::read(key.as_deref(), previous_key.as_deref())?;
+        let refuse_secrets = (zk.is_some() && !keys.encrypts()).then(|| {
             "all clients of ZooKeeper could read a secret: start the schedulers with --secrets_key".to_owned()
         });
         let authentication = Authentication::read(PROGRAM.name, "http_credentials", None, flags)?;
@@ -181,7 +181,8 @@ impl Options {
             work_dir: flags.get("work_dir")?,
             zk,
             zk_session_timeout: flags.get("zk_session_timeout")?,
-            secrets_key,
+            keys,
+            is_fresh_start: flags.get("fresh_start")?,
             master: master.parse()?,
             detector: None,
             name: flags.get("name")?,
@@ -201,6 +202,11 @@ impl Options {
         self
     }
 
+    pub(super) fn detector(&self) -> Arc<dyn Detector> {
+        let own = self.detector.clone();
+        own.unwrap_or_else(|| detector(&self.master))
+    }
+
     /// Returns what the HTTP API shows of the settings.
     pub(super) fn info(&self, port: u16) -> Info {
         Info {
@@ -210,7 +216,10 @@ impl Options {
             leader: authority(&self.common.address.hostname, port),
             master: self.master.to_string(),
             master_url: None,
-            zk: self.zk.as_ref().map(ToString::to_string),
+            zk: self
+                .zk
+                .as_ref()
+                .map(|url| Export::SUBJECT.url(url).to_string()),
             failover_seconds: self.failover_timeout.as_secs(),
             default_network: self.default_network.clone().unwrap_or_default(),
         }
@@ -224,9 +233,8 @@ impl Options {
             Type::TaskKillingState,
             Type::GpuResources,
         ];
-        // Commands and pages find the scheduler by this label, whatever its name is.
         let label = Label {
-            key: "scheduler".to_owned(),
+            key: LABEL.to_owned(),
             value: Some(PROGRAM.name.to_owned()),
         };
         let abilities = Label {
@@ -253,8 +261,6 @@ impl Options {
             }),
             ..FrameworkInfo::default()
         };
-        let master = self.detector.clone();
-        let master = master.unwrap_or_else(|| detector(&self.master));
         SchedulerConfig {
             transport: Transport::Http {
                 content_type: ContentType::Protobuf,
@@ -262,9 +268,15 @@ impl Options {
             },
             // An update is acknowledged once its consequences are stored.
             acknowledgements: Acknowledgements::Explicit,
-            ..SchedulerConfig::new(master, framework_info)
+            ..SchedulerConfig::new(self.detector(), framework_info)
         }
     }
+}
+
+/// Returns whether a framework is a `mesos-scheduler`.
+pub(super) fn is_scheduler(framework: &FrameworkInfo) -> bool {
+    let mut labels = framework.labels.iter().flat_map(|it| &it.labels);
+    labels.any(|it| it.key == LABEL && it.value() == PROGRAM.name)
 }
 
 /// Returns `host:port`, with brackets around an IPv6 address.

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::commands::registry::SESSION_TIMEOUT;
+use crate::commands::backup::SESSION_TIMEOUT;
 
 /// Maximum time for a server's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);

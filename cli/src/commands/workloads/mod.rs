@@ -7,6 +7,7 @@ pub(super) mod evacuate;
 mod rollout;
 mod scheduler;
 mod secret;
+mod state;
 mod status;
 pub(super) mod volumes;
 
@@ -37,6 +38,9 @@ pub(super) enum Command {
     Trigger(change::Trigger),
     /// Lists, sets or removes the secrets that services and jobs use.
     Secret(secret::Secret),
+    /// Shows, exports or restores the scheduler's state, which has all services, jobs and secrets.
+    #[command(subcommand)]
+    State(state::Command),
 }
 
 impl Command {
@@ -52,6 +56,7 @@ impl Command {
             Self::Abandon(command) => command.run(scheduler).await,
             Self::Trigger(command) => command.run(scheduler).await,
             Self::Secret(command) => command.run(scheduler).await,
+            Self::State(command) => command.run(scheduler).await,
         }
     }
 }

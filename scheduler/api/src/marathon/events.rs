@@ -189,7 +189,7 @@ fn translate(event: &Event, state: &State) -> Option<(&'static str, Value)> {
             Some((_, Outcome::Succeeded)) => ("deployment_success", progress(deployment, state)),
             _ => ("deployment_failed", progress(deployment, state)),
         },
-        Event::TaskChanged { .. } | Event::RunEnded(..) => return None,
+        Event::TaskChanged { .. } | Event::RunEnded(..) | Event::UnknownTask(_) => return None,
     })
 }
 

@@ -16,6 +16,7 @@ pub(crate) use pod::task_group;
 pub(crate) use room::{Allotment, Room, amounts, shortage};
 pub(crate) use spread::{Candidates, Placing, Rank, Reputation};
 pub(crate) use task_info::{TaskParts, inner_port, task_info};
+pub use volumes::reserved_for;
 pub(crate) use volumes::{disk_of, volume_of};
 
 use std::collections::BTreeMap;

@@ -25,7 +25,8 @@ pub(crate) fn volume_of(resource: &Resource) -> Option<&str> {
     resource.persistence_id().or_else(|| reserved_for(resource))
 }
 
-fn reserved_for(resource: &Resource) -> Option<&str> {
+/// Returns the ID of the volume for which a scheduler has reserved a resource.
+pub fn reserved_for(resource: &Resource) -> Option<&str> {
     let labels = &resource.reservations().last()?.labels.as_ref()?.labels;
     let label = labels.iter().find(|label| label.key == VOLUME_LABEL)?;
     label.value.as_deref()

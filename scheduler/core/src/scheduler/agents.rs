@@ -176,6 +176,7 @@ impl Scheduler {
         let is_useful = !self.drains.is_empty() || !self.volumes.undescribed.is_empty();
         let is_needed = !self.demands.is_empty()
             || !self.agents.held.is_empty()
+            || self.state.restored.is_some()
             || self.watches_agents()
             || (is_useful && self.agents.is_listed != Some(false));
         if self.agents.is_listing || !(is_needed || self.agents.lacks_ports) {
@@ -248,6 +249,7 @@ impl Scheduler {
             self.fill_in_ports();
         }
         self.volumes_listed(turn);
+        self.note_unknown_volumes(turn.now);
     }
 
     fn fill_in_ports(&mut self) {

@@ -218,6 +218,7 @@ impl Scheduler {
         instance: &Instance,
         turn: &mut Turn<'_, '_>,
     ) {
+        self.edit_restored(|it| it.given_up.extend(instance.task_ids().cloned()));
         let message = format!("the agent on {} is unreachable", instance.agent.host);
         let ending = Ending::new(TaskState::TaskUnreachable, message);
         self.task_ended(workload, instance, ending, turn);

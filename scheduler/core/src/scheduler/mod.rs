@@ -22,6 +22,7 @@ mod pods;
 mod probes;
 mod reconcile;
 mod requests;
+mod restored;
 mod service_ports;
 mod updates;
 mod volumes;
@@ -263,7 +264,10 @@ impl Scheduler {
                 let answer = self.request(request, turn);
                 turn.effects.push(Effect::Answer(number, answer));
             }
-            Input::Subscribed(id) => self.subscribed(id, turn.now),
+            Input::Subscribed(id) => {
+                self.subscribed(id, turn.now);
+                self.look_for_unknown(turn);
+            }
             Input::Disconnected => self.disconnected(),
             Input::FrameworkRemoved => self.framework_removed(turn),
             Input::Offers(offers) => self.offered(&offers, turn),

@@ -332,6 +332,6 @@ fn best_rank<'a>(
 }
 
 /// Returns a name as it appears in task IDs, which can't have slashes.
-fn id_prefix(name: &Name) -> String {
+pub(super) fn id_prefix(name: &Name) -> String {
     name.as_str().replace('/', "_")
 }

@@ -52,7 +52,8 @@ impl Scheduler {
                 Stage::Started(time) if workload.deployment.is_some() => Some(time),
                 _ => None,
             },
-            is_confirmed: self.unconfirmed.is_empty() || workload.tasks().all(is_confirmed),
+            is_confirmed: (self.unconfirmed.is_empty() || workload.tasks().all(is_confirmed))
+                && !self.may_have_unknown_tasks(name, turn.now),
             agents: target
                 .as_deref()
                 .and_then(|it| self.count_agents(&workload, it)),
@@ -61,6 +62,7 @@ impl Scheduler {
             now: turn.now,
         };
         let mut plan = plan(&workload, &situation);
+        let unknown = self.hold_back_launches(&workload, &mut plan, turn.now);
         let held = self.hold_back_stops(&workload, target.as_deref(), &mut plan);
         self.end_tasks(&workload, &plan, turn);
         if let Some(spares) = plan.spares.take()
@@ -84,6 +86,7 @@ impl Scheduler {
         );
         let at_volumes = self.watch_volumes(&workload, &plan);
         plan.obstacle = (dependency.map(Obstacle::Dependency))
+            .or(unknown)
             .or(at_volumes)
             .or(plan.obstacle);
         self.set_waiting(&workload, target.as_deref(), &plan, held, turn.now);

@@ -33,6 +33,8 @@ impl Scheduler {
             Request::Kill { ids, then, force } => return self.kill(&ids, then, force, turn),
             Request::Evacuate(agent) => self.evacuate(&agent, turn.now),
             Request::EndEvacuation(agent) => self.end_drain(&agent, DrainCause::Request),
+            Request::Adopt(name, adoption) => self.adopt_unknown(&name, adoption, turn)?,
+            Request::Abandon(name) if self.abandon_unknown(&name) => {}
             Request::Abandon(name) => self.abandon_waiting(&name, turn)?,
             Request::DestroyVolume(id) => self.destroy_volume(&id, turn)?,
             Request::ResetDelay(name) => self.reset_delay(&name)?,

@@ -50,6 +50,7 @@ impl Scheduler {
                 let service = workload.spec_of(&instance).service();
                 self.health_reported(service.and_then(Service::agent_check), &status, turn);
             }
+            None if self.note_unknown_task(&status, turn) => {}
             // It was given up while its agent was unreachable.
             None if !has_ended
                 && !matches!(state, TaskState::TaskKilling | TaskState::TaskUnreachable) =>

@@ -2,6 +2,7 @@
 
 mod deployment;
 mod instance;
+mod restored;
 mod runs;
 mod workload;
 
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
+pub use restored::{Restored, UnknownVolume};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use workload::{
     Counts, Delay, Failure, Obstacle, Revision, Shortage, Stage, Waiting, Workload,
@@ -41,6 +43,8 @@ pub struct State {
     pub secrets: OrdMap<Name, Secret>,
     /// The persistent volumes that are yet to be destroyed, by their IDs.
     pub discarded_volumes: OrdMap<VolumeId, DiscardedVolume>,
+    /// Set by a restore, until no task or volume from after the export is left or expected.
+    pub restored: Option<Arc<Restored>>,
 }
 
 /// A persistent volume whose instance was wiped. No other volume is ever destroyed.

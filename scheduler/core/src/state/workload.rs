@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{DeploymentId, Instance, Phase, Runs};
 use crate::spec::{Count, Service, Spec};
-use crate::{InstanceId, Name, Timestamp, Version};
+use crate::{InstanceId, Name, Timestamp, Version, VolumeId};
 
 /// A service or a job.
 #[derive(Debug, Clone, PartialEq)]
@@ -84,6 +84,10 @@ pub enum Obstacle {
     Ending(String),
     /// Most instances fail their health checks, so they are replaced one at a time.
     MostFailing,
+    /// This task was launched after the export from which the state was restored.
+    UnknownTask(TaskId),
+    /// This volume was created after that export, and may have the service's data.
+    UnknownVolume(VolumeId),
 }
 
 /// An immutable version of a workload.

@@ -432,6 +432,13 @@ impl Cluster {
                 self.wants_offers = true;
                 self.filtered.clear();
             }
+            Effect::Reconcile(tasks) if tasks.is_empty() => {
+                for (id, task) in self.running.clone() {
+                    if self.is_present(&task.agent_id.value) {
+                        self.answer_for(&id, &task.agent_id.value);
+                    }
+                }
+            }
             Effect::Reconcile(tasks) => {
                 for task in tasks {
                     self.answer_for(task.task_id.as_str(), task.agent_id.unwrap().as_str());

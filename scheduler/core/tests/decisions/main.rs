@@ -10,6 +10,7 @@ mod placement;
 mod pods;
 mod ports;
 mod records;
+mod restored;
 mod rollouts;
 mod spreading;
 mod triggers;

@@ -1,19 +1,22 @@
-//! The places where a scheduler keeps its records.
+//! The scheduler's records, in the log of the chassis.
 
-mod redb;
-mod sealed;
-mod zookeeper;
+mod entry;
+mod export;
+mod former;
+mod keys;
+mod log_store;
 
 use std::pin::Pin;
 use std::time::Duration;
 
-use ::zookeeper::ZkError;
-use scheduler_core::records::{Records, Write};
+use daemon_log::LogError;
+use messages::v1::MasterInfo;
+use scheduler_core::records::{RecordError, Records, Write};
 use thiserror::Error;
 
-pub use self::redb::RedbStore;
-pub use self::sealed::SealedStore;
-pub use self::zookeeper::ZooKeeperStore;
+pub use self::export::Export;
+pub use self::keys::Keys;
+pub use self::log_store::LogStore;
 
 /// A pending request to a store.
 pub type Pending<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>>;
@@ -21,7 +24,7 @@ pub type Pending<T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send>
 /// Keeps records by key.
 pub trait Store: Send + Sync {
     /// Makes all later commits of other schedulers fail, and returns the records.
-    fn take_over(&self) -> Pending<Records>;
+    fn take_over(&self, leader: &MasterInfo) -> Pending<Records>;
 
     /// Stores all of the writes or none. Even without writes, it fails if another scheduler has
     /// taken over. One commit runs at a time, and none follows a failed one.
@@ -39,29 +42,20 @@ pub enum StoreError {
     /// Neither a folder nor ZooKeeper is set.
     #[error("--work_dir or --zk is required: the place for the scheduler's state")]
     NoPlace,
-    /// The file can't be used.
-    #[error("{path}: {reason}")]
-    File {
-        /// Its path.
-        path: String,
-        /// The error.
-        reason: String,
-    },
-    /// A request to ZooKeeper has failed.
-    #[error("ZooKeeper: {0}")]
-    ZooKeeper(#[from] ZkError),
-    /// The nodes in ZooKeeper can't be read.
-    #[error("the nodes in ZooKeeper are damaged, or of a newer version: {0}")]
-    Damaged(String),
-    /// Another scheduler has taken over.
-    #[error("another scheduler has taken over")]
-    Deposed,
+    /// The log can't be read or written, or another scheduler has taken it over.
+    #[error(transparent)]
+    Log(#[from] LogError),
+    /// The records are damaged, or of a newer version.
+    #[error(transparent)]
+    Records(#[from] RecordError),
     /// No commit was confirmed in time.
     #[error(
         "ZooKeeper has not confirmed a write in time, so another scheduler may lead. Check that most of its servers run"
     )]
     LeaseExpired,
     /// A secret can't be encrypted or decrypted.
-    #[error("'{0}' needs the --secrets_key with which it was stored")]
+    #[error(
+        "'{0}' needs the --secrets_key with which it was stored. To change the key, give that one as --previous_secrets_key"
+    )]
     Key(String),
 }

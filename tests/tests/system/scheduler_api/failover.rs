@@ -296,10 +296,8 @@ fn a_secret_survives_the_leader_and_is_encrypted_in_zookeeper() {
     site.mesos("trigger a", "");
     assert_eq!(site.lines("seen"), ["hunter2"]);
 
-    let stored = site.nodes("/scheduler/state").concat();
-    let stored = String::from_utf8_lossy(&stored);
-    assert_has(&stored, "secret/token");
-    assert!(!stored.contains("hunter2"));
+    let show = format!("state show --zk={}", site.zookeeper.url("/mesos"));
+    assert_has(&site.mesos(&show, ""), "1 (0 not encrypted)");
     for scheduler in &site.schedulers {
         assert!(!scheduler.printed().contains("hunter2"));
     }

@@ -1,5 +1,6 @@
 //! `mesos-scheduler` as users meet it: commands, routes and pages, and published clients.
 
+mod backup;
 mod clients;
 mod commands;
 mod containers;

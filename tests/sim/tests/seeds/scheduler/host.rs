@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use scheduler::server::store::{Store, ZooKeeperStore};
+use scheduler::server::store::Keys;
 use scheduler::server::{self, Options, Ports, Surroundings};
 
 use super::site::Site;
@@ -20,17 +20,21 @@ pub async fn run(number: usize, disk: Disk, site: Site, scene: Scene) -> turmoil
     args.extend(["--master=master-0:5050", "--user=sim"].map(str::to_owned));
     let flags = load(&server::PROGRAM, &args);
     let options = Options::read(&flags, |_| None)?.with_detector(scene.detector(&host));
-    let zookeeper = scene.zookeeper(&host, "/scheduler");
-    let store: Arc<dyn Store> = match &zookeeper {
-        Some(zookeeper) => Arc::new(ZooKeeperStore::new(Arc::clone(zookeeper))),
-        None => Arc::new(disk.clone()),
+    let world = scene.world(&host);
+    let mut ports = match scene.zookeeper(&host, "/scheduler") {
+        Some(zookeeper) => {
+            let url = "zk://zookeeper:2181/mesos".parse()?;
+            Ports::shared(zookeeper, &url, None, Keys::default(), &world)
+        }
+        None => Ports {
+            store: Arc::new(disk.clone()),
+            zookeeper: None,
+            copier: None,
+        },
     };
-    let ports = Ports {
-        store: Arc::new(disk.with_faults(store)),
-        zookeeper,
-    };
+    ports.store = Arc::new(disk.with_faults(ports.store));
     let surroundings = Surroundings {
-        world: scene.world(&host),
+        world,
         shown: flags.shown(),
         limits: limits(),
     };

@@ -4,6 +4,7 @@ use std::future::ready;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use messages::v1::MasterInfo;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use scheduler::server::store::{Pending, Store, StoreError};
@@ -83,7 +84,7 @@ impl Disk {
 }
 
 impl Store for Disk {
-    fn take_over(&self) -> Pending<Records> {
+    fn take_over(&self, _: &MasterInfo) -> Pending<Records> {
         Box::pin(ready(Ok(self.contents().records.clone())))
     }
 
@@ -101,8 +102,8 @@ impl Store for Disk {
 }
 
 impl Store for FaultyStore {
-    fn take_over(&self) -> Pending<Records> {
-        self.0.take_over()
+    fn take_over(&self, leader: &MasterInfo) -> Pending<Records> {
+        self.0.take_over(leader)
     }
 
     fn commit(&self, mut writes: Vec<Write>) -> Pending<()> {

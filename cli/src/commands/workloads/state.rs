@@ -1,0 +1,258 @@
+//! `mesos state`.
+
+use std::collections::BTreeSet;
+use std::error::Error;
+use std::fmt::Write as _;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use ::scheduler::server::store::{Export, Keys};
+use clap::Subcommand;
+use client::cluster::Cluster;
+use daemon_log::Contents as _;
+use http::Method;
+use messages::v1::Task;
+use model::{AgentId, FrameworkId, Resources, TaskId};
+use scheduler_core::Name;
+use scheduler_core::request::{AdoptedTask, Adoption};
+use scheduler_core::state::{Restored, State, UnknownVolume};
+use tokio::time::timeout;
+use webui::is_scheduler;
+
+use super::scheduler::Scheduler;
+use super::status::headline;
+use crate::commands::operator::note;
+use crate::commands::{backup, print_text};
+use crate::find::is_active;
+
+/// Maximum time for which a restore waits for the master. It also works without one.
+const MASTER_TIMEOUT: Duration = Duration::from_secs(15);
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Summarizes a state.
+    Show(backup::Source),
+    /// Writes a state as JSON, also while its scheduler runs.
+    Export(backup::Export),
+    /// Writes a state back after it was lost, or moves that of a single scheduler to ZooKeeper.
+    Restore {
+        #[command(flatten)]
+        restore: backup::Restore,
+        /// The scheduler's key. The secrets are checked against it, and encrypted if they are not.
+        #[arg(long = "secrets_key", alias = "secrets-key", value_name = "FILE")]
+        key: Option<PathBuf>,
+        /// The key of the export, if it has another one.
+        #[arg(
+            long = "previous_secrets_key",
+            alias = "previous-secrets-key",
+            value_name = "FILE"
+        )]
+        previous_key: Option<PathBuf>,
+    },
+    /// Lists the tasks and volumes that a restored state doesn't know.
+    Unknown,
+    /// Makes a service's unknown tasks its instances, without a restart.
+    Adopt {
+        /// The service. Its definition should be the one that the tasks run.
+        name: Name,
+        /// Gives it an instance on this unknown volume instead. Repeat it for each of its paths.
+        #[arg(long = "volume", value_name = "ID")]
+        volumes: Vec<String>,
+    },
+}
+
+impl Command {
+    pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
+        match self {
+            Self::Show(source) => show(&source.read().await?),
+            Self::Export(command) => {
+                let export: Export = command.source.read().await?;
+                export.state()?;
+                if export.plain_secrets() > 0 {
+                    note(
+                        "The export has secrets that are not encrypted, since the scheduler has no --secrets_key.",
+                    );
+                }
+                command.write(&export)
+            }
+            Self::Restore {
+                restore: command,
+                key,
+                previous_key,
+            } => {
+                let keys = Keys::read(key.as_deref(), previous_key.as_deref())?;
+                restore(command, &keys, scheduler.cluster).await
+            }
+            Self::Unknown => print_unknown(&scheduler.get("unknown").await?),
+            Self::Adopt { name, volumes } => adopt(name, volumes, scheduler).await,
+        }
+    }
+}
+
+fn show(export: &Export) -> Result<(), Box<dyn Error>> {
+    let (state, stamp) = (export.state()?, export.stamp());
+    let tasks = state.workloads.values().flat_map(|it| it.tasks());
+    let secrets = format!(
+        "{} ({} not encrypted)",
+        state.secrets.len(),
+        export.plain_secrets()
+    );
+    let framework = state
+        .framework_id
+        .as_ref()
+        .map_or("none", FrameworkId::as_str);
+    let rows = [
+        ("Framework", framework.to_owned()),
+        ("Epoch", stamp.epoch.to_string()),
+        ("Services", state.services().count().to_string()),
+        ("Jobs", state.jobs().count().to_string()),
+        ("Instances", tasks.count().to_string()),
+        ("Volumes", state.known_volumes().len().to_string()),
+        ("Secrets", secrets),
+    ];
+    backup::show(&rows, export.size(), stamp.saved)
+}
+
+async fn restore(
+    command: &backup::Restore,
+    keys: &Keys,
+    cluster: &Cluster,
+) -> Result<(), Box<dyn Error>> {
+    let (export, state) = command.read::<Export>()?.for_restore(keys)?;
+    if command.zk.is_some() && export.plain_secrets() > 0 {
+        return Err(
+            "All clients of ZooKeeper could read the secrets in this state. Add the \
+                    --secrets_key of the schedulers to encrypt them"
+                .into(),
+        );
+    }
+    let comparison = timeout(MASTER_TIMEOUT, compare(&state, cluster)).await;
+    let comparison = comparison.ok().and_then(Result::ok);
+    if let Some((_, Some(objection))) = comparison.as_ref().filter(|_| !command.force) {
+        return Err(objection.as_str().into());
+    }
+    command.write(export).await?;
+    match comparison {
+        Some((unknown, _)) => print_unknown(&unknown),
+        None => print_text(
+            "The master can't be asked for tasks and volumes that are newer than the export. The scheduler \
+             leaves them alone, and `mesos state unknown` lists them once it runs.\n",
+        ),
+    }
+}
+
+/// Returns the tasks and volumes that a state doesn't know, and any reason not to restore it.
+async fn compare(
+    state: &State,
+    cluster: &Cluster,
+) -> Result<(Restored, Option<String>), Box<dyn Error>> {
+    let frameworks = cluster.frameworks().await?.frameworks;
+    let id = state.framework_id.as_ref().map(FrameworkId::to_proto);
+    let own = frameworks
+        .iter()
+        .find(|it| id.is_some() && it.framework_info.id == id);
+    let mut others = frameworks.iter().map(|it| &it.framework_info);
+    let objection = match (own, others.find(|it| is_scheduler(it))) {
+        (Some(own), _) => own.connected.then(|| {
+            let url = own.framework_info.webui_url();
+            format!("The scheduler of this state leads at {url}. Stop it first. If it is dead, add --force")
+        }),
+        (None, other) => other.map(|other| {
+            format!(
+                "This is the state of a framework that the master doesn't have, and the master has the \
+                 scheduler '{}'. Check the export and --master, or add --force",
+                other.name
+            )
+        }),
+    };
+
+    let mut unknown = Restored::default();
+    let instances = state.workloads.values().flat_map(|it| it.tasks());
+    let known = BTreeSet::from_iter(instances.flat_map(|it| it.task_ids()));
+    let own_tasks = active_tasks(cluster).await?.into_iter();
+    for task in own_tasks.filter(|it| Some(&it.framework_id) == id.as_ref()) {
+        unknown
+            .tasks
+            .insert(task.task_id.into(), task.agent_id.into());
+    }
+    unknown.tasks.retain(|id, _| !known.contains(id));
+
+    let (role, known) = (
+        own.map(|it| it.framework_info.role()),
+        state.known_volumes(),
+    );
+    for agent in cluster.agents().await?.agents {
+        let (info, resources) = (
+            &agent.agent_info,
+            Resources::from_proto_lossy(&agent.total_resources),
+        );
+        let agent = info.id.as_ref().map(AgentId::from).unwrap_or_default();
+        let own = resources
+            .iter()
+            .filter(|it| it.reservation_role().map(|it| it.as_str()) == role);
+        let volumes = own.filter_map(|it| UnknownVolume::of(it, &agent, &info.hostname));
+        unknown
+            .volumes
+            .extend(volumes.filter(|(id, _)| !known.contains(id)));
+    }
+    Ok((unknown, objection))
+}
+
+async fn active_tasks(cluster: &Cluster) -> Result<Vec<Task>, Box<dyn Error>> {
+    let all = cluster.tasks().await?;
+    let active = all.tasks.into_iter().filter(is_active);
+    Ok(active.chain(all.unreachable_tasks).collect())
+}
+
+fn print_unknown(unknown: &Restored) -> Result<(), Box<dyn Error>> {
+    if unknown.tasks.is_empty() && unknown.volumes.is_empty() {
+        return print_text("The state knows all tasks and volumes.\n");
+    }
+    let mut text = "The state doesn't know these. The scheduler leaves them alone:\n".to_owned();
+    for id in unknown.tasks.keys() {
+        writeln!(text, "  task {id}")?;
+    }
+    for (id, UnknownVolume { host, path, .. }) in &unknown.volumes {
+        writeln!(text, "  volume {id} ('{path}' on {host})")?;
+    }
+    text.push_str(
+        "To keep them, deploy the service's latest definition with `mesos deploy --no-wait FILE`. Then\n  \
+         mesos state adopt NAME              adopts its tasks with their volumes\n  \
+         mesos state adopt NAME --volume=ID  adopts a volume that no task uses\n\
+         To end them:\n  \
+         mesos kill TASK\n  \
+         mesos volumes destroy ID            deletes the volume's data\n",
+    );
+    print_text(&text)
+}
+
+async fn adopt(
+    name: &Name,
+    volumes: &[String],
+    scheduler: &Scheduler<'_>,
+) -> Result<(), Box<dyn Error>> {
+    let adoption = if volumes.is_empty() {
+        let unknown: Restored = scheduler.get("unknown").await?;
+        let own = BTreeSet::from_iter(unknown.tasks_of(name).map(|(id, _)| id));
+        let describe = |it: &Task| {
+            AdoptedTask::new(
+                TaskId::from(&it.task_id),
+                it.discovery.as_ref(),
+                &it.resources,
+            )
+        };
+        let tasks = active_tasks(scheduler.cluster).await?;
+        Adoption::Tasks(
+            tasks
+                .iter()
+                .map(describe)
+                .filter(|it| own.contains(&it.id))
+                .collect(),
+        )
+    } else {
+        Adoption::Volumes(volumes.iter().map(|id| id.as_str().into()).collect())
+    };
+    let (path, body) = (format!("adopt/{name}"), serde_json::to_vec(&adoption)?);
+    let () = scheduler.call(Method::POST, &path, body.into()).await?;
+    print_text(&headline(&scheduler.status(name).await?))
+}

@@ -1,0 +1,82 @@
+//! The differences between a restored state and its cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::resources::Resource;
+use model::{AgentId, TaskId};
+use serde::{Deserialize, Serialize};
+
+use super::State;
+use crate::{Name, Timestamp, VolumeId};
+
+/// The tasks and volumes that were created after the export from which a state was restored. The
+/// scheduler leaves them alone, and starts nothing in their place.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Restored {
+    /// End of the time in which they are looked for. `None` before the first subscription.
+    pub until: Option<Timestamp>,
+    /// The agent of each unknown task.
+    pub tasks: BTreeMap<TaskId, AgentId>,
+    /// The unknown volumes.
+    pub volumes: BTreeMap<VolumeId, UnknownVolume>,
+    /// The tasks that were given up since the restore. They are killed if they return.
+    pub given_up: BTreeSet<TaskId>,
+    /// The services that may start instances beside unknown tasks and volumes.
+    pub abandoned: BTreeSet<Name>,
+}
+
+/// A persistent volume that no instance has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnknownVolume {
+    /// The ID of its agent.
+    pub agent: AgentId,
+    /// The host name of its agent.
+    pub host: String,
+    /// Its path in a task's sandbox.
+    pub path: String,
+}
+
+impl Restored {
+    /// Returns whether further unknown tasks and volumes are expected.
+    pub fn is_looking(&self, now: Timestamp) -> bool {
+        self.until.is_none_or(|until| now < until)
+    }
+
+    /// Iterates over the unknown tasks whose IDs say that they belong to a service or job.
+    pub fn tasks_of(&self, name: &Name) -> impl Iterator<Item = (&TaskId, &AgentId)> + use<'_> {
+        let starting_with = |prefix: String| {
+            let from = self.tasks.range(TaskId::from(prefix.as_str())..);
+            from.take_while(move |(id, _)| id.as_str().starts_with(&prefix))
+        };
+        let job = name.as_str().replace('/', ":");
+        let is_attempt = move |(id, _): &(&TaskId, &AgentId)| {
+            let rest = id.as_str().splitn(4, ':').nth(3);
+            rest.and_then(|it| it.rsplit_once(':'))
+                .is_some_and(|it| it.0 == job)
+        };
+        let instances = starting_with(format!("{}.instance-", name.as_str().replace('/', "_")));
+        instances.chain(starting_with("ct:".to_owned()).filter(is_attempt))
+    }
+}
+
+impl UnknownVolume {
+    /// Describes a resource of an agent, if it is a persistent volume.
+    pub fn of(resource: &Resource, agent: &AgentId, host: &str) -> Option<(VolumeId, Self)> {
+        let volume = Self {
+            agent: agent.clone(),
+            host: host.to_owned(),
+            path: resource.disk()?.volume.as_ref()?.container_path.clone(),
+        };
+        Some((resource.persistence_id()?.into(), volume))
+    }
+}
+
+impl State {
+    /// Returns the IDs of the volumes that instances have, or that are to be destroyed.
+    pub fn known_volumes(&self) -> BTreeSet<&VolumeId> {
+        let instances = self.workloads.values().flat_map(|it| it.instances.values());
+        let used = instances.flat_map(|it| it.volumes.values());
+        used.chain(self.discarded_volumes.keys()).collect()
+    }
+}

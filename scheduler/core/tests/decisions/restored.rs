@@ -1,0 +1,138 @@
+//! A state that is restored from an export which is older than the cluster's tasks and volumes.
+
+use std::time::Duration;
+
+use messages::v1::TaskState;
+use scheduler_core::records::{self, Records};
+use scheduler_core::request::{AdoptedTask, Adoption, Answer, Change, Request};
+use scheduler_core::state::{Obstacle, Outcome};
+
+use crate::cluster::{Cluster, name, put, service};
+use crate::volumes::database;
+
+/// Restores an export, lets time pass, and asserts that no task has started or ended.
+fn restore(cluster: &mut Cluster, export: Records) {
+    let before = (cluster.running.clone(), cluster.volumes());
+    cluster.records = export;
+    for write in records::restore(&records::load(&cluster.records).unwrap()) {
+        write.apply_to(&mut cluster.records);
+    }
+    // The second leader must know what the first one has found.
+    for _ in 0..2 {
+        cluster.restart_after(Duration::from_secs(60));
+        cluster.pass(700);
+        assert_eq!((cluster.running.clone(), cluster.volumes()), before);
+    }
+}
+
+fn adopt_tasks(cluster: &mut Cluster, service: &str) -> Answer {
+    let running = cluster.running.iter();
+    let tasks = running
+        .map(|(id, it)| AdoptedTask::new(id.as_str().into(), it.discovery.as_ref(), &it.resources));
+    let adoption = Adoption::Tasks(tasks.collect());
+    cluster.request(Request::Adopt(name(service), adoption))
+}
+
+fn unknown(cluster: &Cluster) -> (usize, usize) {
+    let restored = cluster.scheduler.state().restored.as_ref().unwrap();
+    (restored.tasks.len(), restored.volumes.len())
+}
+
+#[test]
+fn later_tasks_keep_running_and_are_adopted() {
+    let mut cluster = Cluster::new(3);
+    cluster.deploy(put("web", service("web", 2, |_| {})));
+    cluster.deploy(put("db", database("db", 1)));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Restart(name("web")));
+    cluster.deploy(Change::Scale(name("web"), 3));
+    cluster.deploy(Change::Restart(name("db")));
+    cluster.deploy(put("new", database("new", 1)));
+    restore(&mut cluster, export);
+    assert_eq!(unknown(&cluster), (5, 1));
+    assert!(matches!(
+        cluster.workload("db").obstacle,
+        Some(Obstacle::UnknownTask(_))
+    ));
+
+    let running = cluster.running.clone();
+    adopt_tasks(&mut cluster, "db").unwrap();
+    let refusal = adopt_tasks(&mut cluster, "web").unwrap_err().to_string();
+    assert!(refusal.contains("mesos scale --no-wait web 3"), "{refusal}");
+    for (change, service) in [
+        (Change::Scale(name("web"), 3), "web"),
+        (put("new", database("new", 1)), "new"),
+    ] {
+        let deployment = cluster.start(change);
+        cluster.pass(30);
+        adopt_tasks(&mut cluster, service).unwrap();
+        assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
+    }
+    assert_eq!((unknown(&cluster), &cluster.running), ((0, 0), &running));
+
+    let volumes = cluster.volumes().len();
+    cluster.deploy(Change::Restart(name("new")));
+    assert_eq!(cluster.volumes().len(), volumes);
+    cluster.restart_after(Duration::from_secs(24 * 3600));
+    cluster.pass(10);
+    assert_eq!(cluster.scheduler.state().restored, None);
+}
+
+#[test]
+fn a_later_task_that_ends_is_replaced_on_its_volume() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("db", database("db", 1)));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Restart(name("db")));
+    restore(&mut cluster, export);
+    let task = cluster.running.keys().next().unwrap().clone();
+    cluster.end(&task, TaskState::TaskKilled);
+    cluster.pass(10);
+    assert_eq!((cluster.count("db"), cluster.volumes().len()), (1, 1));
+    assert_eq!(
+        (unknown(&cluster), &cluster.workload("db").obstacle),
+        ((0, 0), &None)
+    );
+}
+
+#[test]
+fn a_later_volume_is_adopted_or_abandoned_before_another_is_created() {
+    for (adopts, volumes) in [(true, 1), (false, 2)] {
+        let mut cluster = Cluster::new(2);
+        let export = cluster.records.clone();
+        cluster.deploy(put("db", database("db", 1)));
+        cluster.deploy(Change::Scale(name("db"), 0));
+        restore(&mut cluster, export);
+        let deployment = cluster.start(put("db", database("db", 1)));
+        cluster.pass(30);
+        let Some(Obstacle::UnknownVolume(id)) = cluster.workload("db").obstacle.clone() else {
+            panic!("{:?}", cluster.workload("db"));
+        };
+        assert!(cluster.running.is_empty());
+        let request = match adopts {
+            true => Request::Adopt(name("db"), Adoption::Volumes(vec![id])),
+            false => Request::Abandon(name("db")),
+        };
+        cluster.request(request).unwrap();
+        assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
+        assert_eq!((cluster.count("db"), cluster.volumes().len()), (1, volumes));
+    }
+}
+
+#[test]
+fn a_task_that_is_given_up_after_the_restore_is_killed_when_it_returns() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    let export = cluster.records.clone();
+    restore(&mut cluster, export);
+    let (task, agent) = (
+        cluster.launched[0].task_id.value.clone(),
+        cluster.agents()[0].to_owned(),
+    );
+    cluster.cut_off(&agent);
+    cluster.deploy(Change::Scale(name("web"), 0));
+    cluster.heal();
+    cluster.report(&task, TaskState::TaskRunning);
+    cluster.pass(1);
+    assert_eq!((cluster.count("web"), unknown(&cluster)), (0, (0, 0)));
+}

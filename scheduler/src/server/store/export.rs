@@ -1,0 +1,182 @@
+//! The scheduler's state as the contents of a log, and as `mesos state export` writes it.
+
+use std::collections::BTreeMap;
+
+use aws_lc_rs::digest::{self, SHA256};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use daemon_log::{Contents, LogError, Stamp, Subject};
+use redb::{ReadTransaction, WriteTransaction};
+use scheduler_core::records::{self, Records, SECRET_PREFIX};
+use scheduler_core::state::State;
+use serde::{Deserialize, Serialize};
+
+use super::keys::is_encrypted;
+use super::{Keys, StoreError, entry, former};
+
+/// An exported state. Each scheduler that uses ZooKeeper keeps a copy of the state in this form.
+#[derive(Serialize, Deserialize)]
+pub struct Export {
+    format: u32,
+    cluster: String,
+    epoch: u64,
+    saved: u64,
+    /// The SHA-256 of the records, in Base64.
+    checksum: String,
+    /// The text of each record. That of a secret is its stored form in Base64.
+    records: BTreeMap<String, String>,
+}
+
+impl Export {
+    /// Returns the state. Its secrets have their stored form in place of their values.
+    ///
+    /// # Errors
+    ///
+    /// If the export is damaged, or its records are of a newer version.
+    pub fn state(&self) -> Result<State, StoreError> {
+        if self.checksum != checksum(&self.records) {
+            let reason = "the export is damaged: its records don't match their checksum";
+            return Err(LogError::Refused(reason.to_owned()).into());
+        }
+        let record = |(key, text): (&String, &String)| (key.clone(), text.clone().into_bytes());
+        Ok(records::load(&Records::from_iter(
+            self.records.iter().map(record),
+        ))?)
+    }
+
+    /// Returns the size of its records in bytes.
+    pub fn size(&self) -> usize {
+        let sizes = self
+            .records
+            .iter()
+            .map(|(key, text)| key.len() + text.len());
+        sizes.sum()
+    }
+
+    /// Returns the number of secrets that are not encrypted.
+    pub fn plain_secrets(&self) -> usize {
+        let secrets = self
+            .records
+            .iter()
+            .filter(|it| it.0.starts_with(SECRET_PREFIX));
+        let is_plain = |text: &String| STANDARD.decode(text).is_ok_and(|it| !is_encrypted(&it));
+        secrets.filter(|(_, text)| is_plain(text)).count()
+    }
+
+    /// Returns the export as a restore stores it, and its state. The scheduler then expects tasks and volumes that it
+    /// doesn't know. If there is a current key, all secrets are put under it.
+    ///
+    /// # Errors
+    ///
+    /// If the export is damaged or newer, or the keys don't fit.
+    pub fn for_restore(mut self, keys: &Keys) -> Result<(Self, State), StoreError> {
+        let state = self.state()?;
+        for write in records::restore(&state) {
+            match write.value {
+                Some(value) => {
+                    let text = to_text(&write.key, &value)?;
+                    self.records.insert(write.key, text)
+                }
+                None => self.records.remove(&write.key),
+            };
+        }
+        let all = self.records.iter_mut();
+        for (key, text) in all.filter(|it| keys.encrypts() && it.0.starts_with(SECRET_PREFIX)) {
+            if let Some(sealed) = keys.reseal(key, &to_bytes(key, text)?)? {
+                *text = to_text(key, &sealed)?;
+            }
+        }
+        self.checksum = checksum(&self.records);
+        Ok((self, state))
+    }
+}
+
+impl Contents for Export {
+    const SUBJECT: &'static Subject = &Subject {
+        name: "state",
+        daemon: "scheduler",
+        command: "mesos state",
+        export_format: 1,
+        file: "scheduler.redb",
+        allows_readers: true,
+        copy: "state_copy",
+        compresses_copy: true,
+        copier: "state-copier",
+        // In the masters' own path, a scheduler's node would count as a master.
+        folder: "/scheduler",
+        head: "/state",
+        node_format: 2,
+        former_head: former::parse_head,
+        predecessor: None,
+    };
+
+    fn replay(stamp: Stamp, entries: &[Vec<u8>]) -> Result<Self, LogError> {
+        let mut records = BTreeMap::new();
+        for (key, value) in entry::merge(entries)? {
+            records.insert(key.to_owned(), to_text(key, value)?);
+        }
+        Ok(Self {
+            format: Self::SUBJECT.export_format,
+            cluster: stamp.cluster,
+            epoch: stamp.epoch,
+            saved: stamp.saved,
+            checksum: checksum(&records),
+            records,
+        })
+    }
+
+    fn stamp(&self) -> Stamp {
+        Stamp {
+            cluster: self.cluster.clone(),
+            epoch: self.epoch,
+            saved: self.saved,
+        }
+    }
+
+    fn into_snapshot(self) -> Result<Vec<u8>, LogError> {
+        let mut snapshot = Vec::new();
+        for (key, text) in self.records {
+            entry::encode(&key, Some(&to_bytes(&key, &text)?), &mut snapshot);
+        }
+        Ok(snapshot)
+    }
+
+    fn is_blank(&self) -> bool {
+        self.records.is_empty()
+    }
+
+    fn read_former_file(file: &ReadTransaction) -> Result<Option<Vec<u8>>, redb::Error> {
+        former::read_file(file)
+    }
+
+    fn mark_file(file: &WriteTransaction) -> Result<(), redb::Error> {
+        former::mark_file(file)
+    }
+}
+
+fn to_text(key: &str, value: &[u8]) -> Result<String, LogError> {
+    match key.starts_with(SECRET_PREFIX) {
+        true => Ok(STANDARD.encode(value)),
+        false => String::from_utf8(value.to_vec()).map_err(|_| damaged(key)),
+    }
+}
+
+fn to_bytes(key: &str, text: &str) -> Result<Vec<u8>, LogError> {
+    match key.starts_with(SECRET_PREFIX) {
+        true => STANDARD.decode(text).map_err(|_| damaged(key)),
+        false => Ok(text.as_bytes().to_vec()),
+    }
+}
+
+fn damaged(key: &str) -> LogError {
+    LogError::Storage(format!("the record '{key}' is damaged"))
+}
+
+fn checksum(records: &BTreeMap<String, String>) -> String {
+    let mut hash = digest::Context::new(&SHA256);
+    for text in records.iter().flat_map(|(key, text)| [key, text]) {
+        hash.update(&(text.len() as u64).to_be_bytes());
+        hash.update(text.as_bytes());
+    }
+    STANDARD.encode(hash.finish())
+}

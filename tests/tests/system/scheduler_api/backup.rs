@@ -1,0 +1,154 @@
+//! A scheduler that loses its state while its tasks run, and gets it back from an export.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use tests::process::Process;
+use tests::zookeeper::ZooKeeperServer;
+
+use super::volumes::database;
+use super::{QUICK, Site, assert_has, eventually, start_scheduler, subscribed};
+
+impl Site {
+    fn path(&self, name: &str) -> String {
+        self.cluster.folder.path().join(name).display().to_string()
+    }
+
+    /// Returns the IDs of the tasks that the master has seen, each with its state.
+    fn all_tasks(&self) -> BTreeSet<String> {
+        let tasks = self.cluster.get("/tasks")["tasks"].take();
+        let describe = |it: &serde_json::Value| format!("{} {}", it["id"], it["state"]);
+        tasks.as_array().unwrap().iter().map(describe).collect()
+    }
+
+    /// Stops the scheduler, and waits until the master has noticed.
+    fn stop_scheduler(&mut self) {
+        self.scheduler.terminate();
+        eventually("the framework is disconnected", || {
+            self.cluster.get("/frameworks")["frameworks"][0]["connected"] == false
+        });
+    }
+
+    fn replace_scheduler(&mut self, folder: &str, flags: &[&str]) {
+        self.scheduler = start_scheduler(&self.cluster, folder, flags);
+        self.address = subscribed(&self.scheduler);
+    }
+}
+
+/// Waits until a scheduler has refused to start, and returns its log.
+fn refusal(mut scheduler: Process) -> String {
+    scheduler.wait_for_line("can't take over the state");
+    assert!(!scheduler.wait().success());
+    scheduler.printed()
+}
+
+#[test]
+fn a_lost_state_is_noticed_and_an_older_export_kills_nothing() {
+    let mut site = Site::start(31_700);
+    let (folder, export) = (site.path("scheduler"), site.path("state.json"));
+    let restore = format!("state restore {export} --work_dir={folder}");
+    let web = format!("service: web\ninstances: 2\ncommand: exec sleep 600\n{QUICK}");
+    site.deploy(0, &database(10));
+    site.mesos(0, &format!("state export {folder} --output={export}"), "");
+    assert_has(
+        &site.mesos(0, &format!("state show {export}"), ""),
+        "Volumes      1",
+    );
+    assert_has(&site.mesos(1, &restore, ""), "Stop it first");
+    assert_has(
+        &site.mesos(1, &format!("{restore} --force"), ""),
+        "a running scheduler uses it",
+    );
+    assert_has(
+        &site.mesos(1, &format!("registry show {export}"), ""),
+        "not an export of a master's",
+    );
+    site.mesos(0, "restart shop/db", "");
+    site.deploy(0, &web);
+    let (tasks, addresses) = (
+        site.all_tasks(),
+        site.get("/v1/workloads/web")["instances"][0]["addresses"].take(),
+    );
+
+    site.stop_scheduler();
+    fs::remove_dir_all(&folder).unwrap();
+    let log = refusal(start_scheduler(&site.cluster, "scheduler", &[]));
+    assert_has(&log, "3 task(s) and 1 volume(s)");
+    assert_has(
+        &log,
+        &format!("mesos state restore PATH --work_dir={folder}"),
+    );
+
+    assert_eq!(site.mesos(0, &restore, "").matches("  task ").count(), 3);
+    site.replace_scheduler("scheduler", &[]);
+    eventually("the scheduler lists the newer tasks", || {
+        site.mesos(0, "state unknown", "")
+            .matches("  task ")
+            .count()
+            == 3
+    });
+    eventually("the status names the way out", || {
+        let status = site.get("/v1/workloads/shop/db").to_string();
+        status.contains("mesos state adopt shop/db")
+    });
+    site.mesos(0, "deploy --no-wait -", &web);
+    site.mesos(0, "state adopt shop/db", "");
+    site.mesos(0, "state adopt web", "");
+    site.wait_for_deployments();
+    assert_has(
+        &site.mesos(0, "state unknown", ""),
+        "knows all tasks and volumes",
+    );
+    assert_eq!(site.all_tasks(), tasks);
+    assert_eq!(
+        site.get("/v1/workloads/web")["instances"][0]["addresses"],
+        addresses
+    );
+
+    site.stop_scheduler();
+    site.replace_scheduler("empty", &["--fresh_start"]);
+    assert_eq!(site.all_tasks(), tasks);
+}
+
+#[test]
+fn a_state_moves_to_zookeeper_and_returns_from_its_local_copy() {
+    let Some(zookeeper) = ZooKeeperServer::start() else {
+        return;
+    };
+    let mut site = Site::start(31_800);
+    site.mesos(0, "secret set token", "hunter2");
+    site.deploy(0, &database(10));
+    let tasks = site.all_tasks();
+    site.stop_scheduler();
+    fs::write(site.path("key"), "k".repeat(32)).unwrap();
+    fs::set_permissions(site.path("key"), fs::Permissions::from_mode(0o600)).unwrap();
+    let key = format!("--secrets_key={}", site.path("key"));
+    let [first, second] = ["/first", "/second"].map(|path| format!("--zk={}", zookeeper.url(path)));
+
+    let log = refusal(start_scheduler(&site.cluster, "shared", &[&first, &key]));
+    assert_has(&log, &format!("mesos state restore PATH {first}"));
+    let restore = format!("state restore {} {first}", site.path("scheduler"));
+    assert_has(&site.mesos(1, &restore, ""), "Add the --secrets_key");
+    site.mesos(0, &format!("{restore} {key}"), "");
+    site.replace_scheduler("shared", &[&first, &key]);
+    site.scheduler
+        .wait_for_line("the state is copied to this machine");
+    assert_has(
+        &site.mesos(1, &format!("{restore} {key} --force"), ""),
+        "Stop all schedulers",
+    );
+
+    // The other path is as empty as an ensemble that has lost its data.
+    site.stop_scheduler();
+    let restore = format!("state restore {} {second}", site.path("shared/state_copy"));
+    assert_has(
+        &refusal(start_scheduler(&site.cluster, "shared", &[&second, &key])),
+        &restore,
+    );
+    site.mesos(0, &restore, "");
+    site.replace_scheduler("shared", &[&second, &key]);
+    assert_has(&site.mesos(0, "secret list", ""), "token");
+    assert_eq!(site.get("/v1/workloads/shop/db")["summary"], "1/1, running");
+    assert_eq!(site.all_tasks(), tasks);
+}
