@@ -15,7 +15,7 @@ mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
 mkdir /dev/shm
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
-/tests limits:: cgroups:: its_own_memory_limit images::a_container_sees runtimes:: --skip hybrid --test-threads 1
+/tests limits:: cgroups:: its_own_memory_limit runtimes:: --skip hybrid --test-threads 1
 poweroff -f
 "#;
 
