@@ -13,11 +13,8 @@ use jni::vm::JavaVM;
 use tracing::error;
 
 use crate::convert::Argument;
-use crate::life::Life;
+use crate::life::{CALLBACK_THREAD, Life};
 use crate::object::{CallError, DriverObject, Method};
-
-/// Name of the threads.
-pub(crate) const THREAD: &str = "mesos-callbacks";
 
 /// Maximum number of callbacks that wait for the user's object.
 const MAX_CALLBACKS: usize = 10_000;
@@ -53,7 +50,7 @@ impl Callbacks {
         let (queue, callbacks) = sync_channel(MAX_CALLBACKS);
         let driver = Arc::clone(&life);
         thread::Builder::new()
-            .name(THREAD.to_owned())
+            .name(CALLBACK_THREAD.to_owned())
             .spawn(move || {
                 while let Ok(first) = callbacks.recv() {
                     let run = || run(&object, &driver, first, &callbacks, &failed);
@@ -116,11 +113,6 @@ impl Callbacks {
             thread::sleep(FULL_QUEUE_POLL_INTERVAL);
         }
     }
-}
-
-/// Returns whether a method of the user's object runs on the present thread.
-pub(crate) fn is_own_thread() -> bool {
-    thread::current().name() == Some(THREAD)
 }
 
 /// Makes a callback and all that wait behind it. In between the thread is not attached, because it would

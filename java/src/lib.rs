@@ -16,6 +16,7 @@
 
 mod callbacks;
 mod convert;
+mod driver_methods;
 mod executor;
 mod host;
 mod library;

@@ -6,8 +6,10 @@ use jni::errors::Result;
 use jni::objects::JObject;
 use jni::{Env, JValue, jni_sig, jni_str};
 
-use crate::callbacks;
 use crate::library::class;
+
+/// Name of the threads that call the user's object.
+pub(crate) const CALLBACK_THREAD: &str = "mesos-callbacks";
 
 /// The status of a driver, with the numbers of the Java enum `Protos.Status`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,7 +132,7 @@ impl Life {
     pub(crate) fn join(&self) -> Status {
         let state = self.lock();
         // The user's `error` method may call this.
-        let awaits_error = !callbacks::is_own_thread();
+        let awaits_error = !is_in_callback();
         let is_active = |state: &mut State| {
             let is_failing = awaits_error && state.is_failing;
             state.status == Status::Running || state.is_leaving || is_failing
@@ -138,6 +140,11 @@ impl Life {
         let state = self.changed.wait_while(state, is_active);
         state.unwrap_or_else(PoisonError::into_inner).status
     }
+}
+
+/// Returns whether a method of the user's object runs on the present thread.
+fn is_in_callback() -> bool {
+    std::thread::current().name() == Some(CALLBACK_THREAD)
 }
 
 #[cfg(test)]
@@ -176,7 +183,7 @@ mod tests {
         assert!(life.fail());
         assert!(!life.fail());
         thread::scope(|scope| {
-            let callbacks = thread::Builder::new().name(callbacks::THREAD.to_owned());
+            let callbacks = thread::Builder::new().name(CALLBACK_THREAD.to_owned());
             let error = || {
                 assert_eq!(life.join(), Status::Aborted);
                 life.failed();

@@ -9,6 +9,7 @@ use jni::{EnvUnowned, jni_mangle, jni_sig, jni_str};
 
 use super::Driver;
 use crate::convert::message;
+use crate::driver_methods::driver_methods;
 use crate::object::{DriverObject, NativeField, initialize as initialize_object};
 
 /// The native part of the Java class.
@@ -30,49 +31,27 @@ pub fn finalize<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
     DRIVER.finalize(env, &this, Driver::finalize);
 }
 
-#[jni_mangle("org.apache.mesos.MesosExecutorDriver")]
-pub fn start<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| Ok(driver.start(env)))
-}
+driver_methods! {
+    "org.apache.mesos.MesosExecutorDriver", DRIVER;
 
-#[jni_mangle("org.apache.mesos.MesosExecutorDriver")]
-pub fn stop<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |_, driver| Ok(driver.stop()))
-}
+    fn start(env, driver) { driver.start(env) }
 
-#[jni_mangle("org.apache.mesos.MesosExecutorDriver")]
-pub fn abort<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |_, driver| {
+    fn stop(_, driver) { driver.stop() }
+
+    fn abort(_, driver) {
         driver.life.abort();
-        Ok(driver.life.status())
-    })
-}
+        driver.life.status()
+    }
 
-#[jni_mangle("org.apache.mesos.MesosExecutorDriver")]
-pub fn join<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |_, driver| Ok(driver.life.join()))
-}
+    fn join(_, driver) { driver.life.join() }
 
-#[jni_mangle("org.apache.mesos.MesosExecutorDriver", "sendStatusUpdate")]
-pub fn send_status_update<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    status: JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    fn send_status_update(env, driver, status: JObject<'_>) {
         let status = message(env, &status)?;
-        Ok(driver.post(move |executor, context| executor.send_update(status, context)))
-    })
-}
+        driver.post(move |executor, context| executor.send_update(status, context))
+    }
 
-#[jni_mangle("org.apache.mesos.MesosExecutorDriver", "sendFrameworkMessage")]
-pub fn send_framework_message<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    data: JByteArray<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    fn send_framework_message(env, driver, data: JByteArray<'_>) {
         let data = env.convert_byte_array(data)?.into();
-        Ok(driver.post(move |executor, context| executor.send_message(data, context)))
-    })
+        driver.post(move |executor, context| executor.send_message(data, context))
+    }
 }

@@ -8,12 +8,14 @@ use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
 use actors::framework::current_user;
-use actors::scheduler_driver::{Acknowledgements, Backoff, SchedulerConfig, Transport};
+use actors::scheduler_driver::{
+    Acknowledgements, Backoff, CallError, CallId, SchedulerConfig, SchedulerDriver, Transport,
+};
 use client::http_client::{Authorization, ContentType};
 use daemon::cram_md5::ClientLogin;
 use daemon::flags::MasterLocator;
 use jni::Env;
-use messages::v1::{Credential, FrameworkInfo};
+use messages::v1::{Credential, Filters, FrameworkInfo, OfferId, offer};
 use runtime::{Context, Handle, Placement};
 use zookeeper::detector::detector;
 
@@ -167,6 +169,25 @@ impl Driver {
             framework.call(call);
         }
         status
+    }
+
+    /// Posts a call of the kit's driver. `name` is the Java method's, for the log.
+    fn call(
+        &self,
+        name: &'static str,
+        call: impl FnOnce(&mut SchedulerDriver) -> Result<CallId, CallError> + Send + 'static,
+    ) -> Status {
+        self.post(move |framework, _| framework.call(name, call))
+    }
+
+    /// Posts the use of offers.
+    fn accept(
+        &self,
+        offers: Vec<OfferId>,
+        operations: Vec<offer::Operation>,
+        filters: Option<Filters>,
+    ) -> Status {
+        self.post(move |it, context| it.accept(offers, operations, filters, context))
     }
 
     /// Ends the actor, because the Java object is no longer in use.

@@ -13,6 +13,8 @@ use messages::v1::{TaskInfo, TaskStatus, offer};
 
 use super::{Driver, Fields};
 use crate::convert::{message, messages, optional, strings};
+use crate::driver_methods::driver_methods;
+use crate::life::Status;
 use crate::object::{DriverObject, NativeField, initialize as initialize_object, newer_field};
 
 /// The native part of the Java class.
@@ -74,288 +76,137 @@ pub fn finalize<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
     DRIVER.finalize(env, &this, Driver::finalize);
 }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver")]
-pub fn start<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| Ok(driver.start(env)))
-}
+driver_methods! {
+    "org.apache.mesos.MesosSchedulerDriver", DRIVER;
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver")]
-pub fn stop<'l>(env: EnvUnowned<'l>, this: JObject<'l>, failover: jboolean) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |_, driver| Ok(driver.stop(failover)))
-}
+    fn start(env, driver) { driver.start(env) }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver")]
-pub fn abort<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |_, driver| Ok(driver.abort()))
-}
+    fn stop(_, driver, failover: jboolean) { driver.stop(failover) }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver")]
-pub fn join<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |_, driver| Ok(driver.life.join()))
-}
+    fn abort(_, driver) { driver.abort() }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "requestResources")]
-pub fn request_resources<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    requests: JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    fn join(_, driver) { driver.life.join() }
+
+    fn request_resources(env, driver, requests: JObject<'_>) {
         let request = Call {
             r#type: Some(call::Type::Request.into()),
-            request: Some(call::Request {
-                requests: messages(env, &requests)?,
-            }),
+            request: Some(call::Request { requests: messages(env, &requests)? }),
             ..Call::default()
         };
-        Ok(driver.post(move |framework, _| {
-            framework.call("requestResources", |kit| kit.call(request));
-        }))
-    })
-}
-
-fn launch(task_infos: Vec<TaskInfo>) -> offer::Operation {
-    offer::Operation {
-        r#type: Some(offer::operation::Type::Launch.into()),
-        launch: Some(offer::operation::Launch { task_infos }),
-        ..offer::Operation::default()
+        driver.call("requestResources", |kit| kit.call(request))
     }
-}
 
-#[jni_mangle(
-    "org.apache.mesos.MesosSchedulerDriver",
-    "launchTasks",
-    "(Lorg/apache/mesos/Protos$OfferID;Ljava/util/Collection;Lorg/apache/mesos/Protos$Filters;)V"
-)]
-pub fn launch_tasks_on_one<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    offer: JObject<'l>,
-    tasks: JObject<'l>,
-    filters: JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    #[java("launchTasks", "(Lorg/apache/mesos/Protos$OfferID;Ljava/util/Collection;Lorg/apache/mesos/Protos$Filters;)")]
+    fn launch_tasks_on_one(env, driver, offer: JObject<'_>, tasks: JObject<'_>, filters: JObject<'_>) {
         let offers = vec![message(env, &offer)?];
-        let operations = vec![launch(messages(env, &tasks)?)];
-        let filters = optional(env, &filters)?;
-        Ok(driver.post(move |it, context| it.accept(offers, operations, filters, context)))
-    })
-}
+        driver.accept(offers, launch(messages(env, &tasks)?), optional(env, &filters)?)
+    }
 
-#[jni_mangle(
-    "org.apache.mesos.MesosSchedulerDriver",
-    "launchTasks",
-    "(Ljava/util/Collection;Ljava/util/Collection;Lorg/apache/mesos/Protos$Filters;)V"
-)]
-pub fn launch_tasks<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    offers: JObject<'l>,
-    tasks: JObject<'l>,
-    filters: JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    #[java("launchTasks", "(Ljava/util/Collection;Ljava/util/Collection;Lorg/apache/mesos/Protos$Filters;)")]
+    fn launch_tasks(env, driver, offers: JObject<'_>, tasks: JObject<'_>, filters: JObject<'_>) {
         let offers = messages(env, &offers)?;
-        let operations = vec![launch(messages(env, &tasks)?)];
-        let filters = optional(env, &filters)?;
-        Ok(driver.post(move |it, context| it.accept(offers, operations, filters, context)))
-    })
-}
+        driver.accept(offers, launch(messages(env, &tasks)?), optional(env, &filters)?)
+    }
 
-#[jni_mangle(
-    "org.apache.mesos.MesosSchedulerDriver",
-    "acceptOffers",
-    "(Ljava/util/Collection;Ljava/util/Collection;Lorg/apache/mesos/Protos$Filters;)V"
-)]
-pub fn accept_offers<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    offers: JObject<'l>,
-    operations: JObject<'l>,
-    filters: JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    #[java("acceptOffers", "(Ljava/util/Collection;Ljava/util/Collection;Lorg/apache/mesos/Protos$Filters;)")]
+    fn accept_offers(env, driver, offers: JObject<'_>, operations: JObject<'_>, filters: JObject<'_>) {
         let offers = messages(env, &offers)?;
-        let operations = messages(env, &operations)?;
-        let filters = optional(env, &filters)?;
-        Ok(driver.post(move |it, context| it.accept(offers, operations, filters, context)))
-    })
-}
+        driver.accept(offers, messages(env, &operations)?, optional(env, &filters)?)
+    }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "declineOffer")]
-pub fn decline_offer<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    offer: JObject<'l>,
-    filters: JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
-        let offers = vec![message(env, &offer)?];
-        let filters = optional(env, &filters)?;
-        Ok(driver.post(move |framework, _| {
-            framework.call("declineOffer", |kit| kit.decline(offers, filters));
-        }))
-    })
-}
+    fn decline_offer(env, driver, offer: JObject<'_>, filters: JObject<'_>) {
+        let (offers, filters) = (vec![message(env, &offer)?], optional(env, &filters)?);
+        driver.call("declineOffer", |kit| kit.decline(offers, filters))
+    }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "killTask")]
-pub fn kill_task<'l>(env: EnvUnowned<'l>, this: JObject<'l>, task: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    fn kill_task(env, driver, task: JObject<'_>) {
         let task = message(env, &task)?;
-        Ok(driver.post(move |framework, _| {
-            framework.call("killTask", |kit| kit.kill(task, None, None));
-        }))
-    })
-}
+        driver.call("killTask", |kit| kit.kill(task, None, None))
+    }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "reviveOffers", "()V")]
-pub fn revive_offers<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |_, driver| {
-        Ok(driver.post(move |framework, _| {
-            framework.call("reviveOffers", |kit| kit.revive(Vec::new()));
-        }))
-    })
-}
+    #[java("reviveOffers", "()")]
+    fn revive_offers(_, driver) {
+        driver.call("reviveOffers", |kit| kit.revive(Vec::new()))
+    }
 
-#[jni_mangle(
-    "org.apache.mesos.MesosSchedulerDriver",
-    "reviveOffers",
-    "(Ljava/util/Collection;)V"
-)]
-pub fn revive_roles<'l>(env: EnvUnowned<'l>, this: JObject<'l>, roles: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
-        let roles = strings(env, &roles)?;
-        Ok(driver.post(move |framework, _| {
+    #[java("reviveOffers", "(Ljava/util/Collection;)")]
+    fn revive_roles(env, driver, roles: JObject<'_>) {
+        match strings(env, &roles)? {
             // An empty list would mean all roles.
-            if !roles.is_empty() {
-                framework.call("reviveOffers", |kit| kit.revive(roles));
-            }
-        }))
-    })
-}
+            roles if roles.is_empty() => driver.life.status(),
+            roles => driver.call("reviveOffers", |kit| kit.revive(roles)),
+        }
+    }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "suppressOffers", "()V")]
-pub fn suppress_offers<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |_, driver| {
-        Ok(driver.post(move |framework, _| {
-            framework.call("suppressOffers", |kit| kit.suppress(Vec::new()));
-        }))
-    })
-}
+    #[java("suppressOffers", "()")]
+    fn suppress_offers(_, driver) {
+        driver.call("suppressOffers", |kit| kit.suppress(Vec::new()))
+    }
 
-#[jni_mangle(
-    "org.apache.mesos.MesosSchedulerDriver",
-    "suppressOffers",
-    "(Ljava/util/Collection;)V"
-)]
-pub fn suppress_roles<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    roles: JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
-        let roles = strings(env, &roles)?;
-        Ok(driver.post(move |framework, _| {
-            // An empty list would mean all roles.
-            if !roles.is_empty() {
-                framework.call("suppressOffers", |kit| kit.suppress(roles));
-            }
-        }))
-    })
-}
+    #[java("suppressOffers", "(Ljava/util/Collection;)")]
+    fn suppress_roles(env, driver, roles: JObject<'_>) {
+        match strings(env, &roles)? {
+            roles if roles.is_empty() => driver.life.status(),
+            roles => driver.call("suppressOffers", |kit| kit.suppress(roles)),
+        }
+    }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "acknowledgeStatusUpdate")]
-pub fn acknowledge<'l>(env: EnvUnowned<'l>, this: JObject<'l>, status: JObject<'l>) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    fn acknowledge_status_update(env, driver, status: JObject<'_>) {
         let status: TaskStatus = message(env, &status)?;
         if driver.fields.implicit_acknowledgements {
             tracing::warn!("acknowledgeStatusUpdate has no effect: the driver does it by itself");
-            return Ok(driver.life.status());
-        }
-        Ok(driver.post(move |framework, _| {
+            driver.life.status()
+        } else if status.uuid.is_none() {
             // Updates that the master made need none.
-            if status.uuid.is_some() {
-                framework.call("acknowledgeStatusUpdate", |kit| kit.acknowledge(&status));
-            }
-        }))
-    })
-}
+            driver.life.status()
+        } else {
+            driver.call("acknowledgeStatusUpdate", move |kit| kit.acknowledge(&status))
+        }
+    }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "sendFrameworkMessage")]
-pub fn send_framework_message<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    executor: JObject<'l>,
-    agent: JObject<'l>,
-    data: JByteArray<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
-        let executor = message(env, &executor)?;
-        let agent = message(env, &agent)?;
+    fn send_framework_message(env, driver, executor: JObject<'_>, agent: JObject<'_>, data: JByteArray<'_>) {
+        let (executor, agent) = (message(env, &executor)?, message(env, &agent)?);
         let data = env.convert_byte_array(data)?.into();
-        Ok(driver.post(move |framework, _| {
-            framework.call("sendFrameworkMessage", |kit| {
-                kit.message(agent, executor, data)
-            });
-        }))
-    })
-}
+        driver.call("sendFrameworkMessage", |kit| kit.message(agent, executor, data))
+    }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "reconcileTasks")]
-pub fn reconcile_tasks<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    tasks: JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, &this, |env, driver| {
+    fn reconcile_tasks(env, driver, tasks: JObject<'_>) {
         let statuses: Vec<TaskStatus> = messages(env, &tasks)?;
-        let tasks = statuses.into_iter().map(|it| (it.task_id, it.agent_id));
-        let tasks = tasks.collect();
-        Ok(driver.post(move |framework, _| {
-            framework.call("reconcileTasks", |kit| kit.reconcile(tasks));
-        }))
-    })
+        let tasks = statuses.into_iter().map(|it| (it.task_id, it.agent_id)).collect();
+        driver.call("reconcileTasks", |kit| kit.reconcile(tasks))
+    }
+
+    fn update_framework(env, driver, framework: JObject<'_>, roles: JObject<'_>) {
+        update(env, driver, &framework, &roles, &JObject::null())?
+    }
+
+    fn update_framework_with_constraints(
+        env, driver, framework: JObject<'_>, roles: JObject<'_>, constraints: JObject<'_>
+    ) {
+        update(env, driver, &framework, &roles, &constraints)?
+    }
 }
 
-#[jni_mangle("org.apache.mesos.MesosSchedulerDriver", "updateFramework")]
-pub fn update_framework<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    framework: JObject<'l>,
-    roles: JObject<'l>,
-) -> JObject<'l> {
-    update(env, &this, &framework, &roles, &JObject::null())
+/// Returns the operations that launch these tasks.
+fn launch(task_infos: Vec<TaskInfo>) -> Vec<offer::Operation> {
+    vec![offer::Operation {
+        r#type: Some(offer::operation::Type::Launch.into()),
+        launch: Some(offer::operation::Launch { task_infos }),
+        ..offer::Operation::default()
+    }]
 }
 
-#[jni_mangle(
-    "org.apache.mesos.MesosSchedulerDriver",
-    "updateFrameworkWithConstraints"
-)]
-pub fn update_framework_with_constraints<'l>(
-    env: EnvUnowned<'l>,
-    this: JObject<'l>,
-    framework: JObject<'l>,
-    roles: JObject<'l>,
-    constraints: JObject<'l>,
-) -> JObject<'l> {
-    update(env, &this, &framework, &roles, &constraints)
-}
-
-fn update<'l>(
-    env: EnvUnowned<'l>,
-    this: &JObject<'l>,
-    framework: &JObject<'l>,
-    roles: &JObject<'l>,
-    constraints: &JObject<'l>,
-) -> JObject<'l> {
-    DRIVER.run_for_status(env, this, |env, driver| {
-        let update = call::UpdateFramework {
-            framework_info: message(env, framework)?,
-            suppressed_roles: strings(env, roles)?,
-            offer_constraints: optional(env, constraints)?,
-        };
-        Ok(driver.post(move |framework, _| {
-            framework.call("updateFramework", |kit| kit.update_framework(update));
-        }))
-    })
+fn update(
+    env: &mut Env<'_>,
+    driver: &Driver,
+    framework: &JObject<'_>,
+    roles: &JObject<'_>,
+    constraints: &JObject<'_>,
+) -> Result<Status> {
+    let update = call::UpdateFramework {
+        framework_info: message(env, framework)?,
+        suppressed_roles: strings(env, roles)?,
+        offer_constraints: optional(env, constraints)?,
+    };
+    Ok(driver.call("updateFramework", |kit| kit.update_framework(update)))
 }
