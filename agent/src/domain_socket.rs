@@ -4,12 +4,9 @@ use std::io;
 use std::path::PathBuf;
 
 use agent_core::DomainSocket;
-use daemon::flags::Flags;
 use runtime::Node;
 use thiserror::Error;
 use tracing::{info, warn};
-
-use crate::options::{OptionError, work_dir};
 
 /// The paths of the executor API. The socket serves nothing else.
 const ENDPOINTS: &[&str] = &[
@@ -24,18 +21,6 @@ const ENDPOINTS: &[&str] = &[
 pub struct DomainSocketError {
     path: PathBuf,
     reason: io::Error,
-}
-
-/// Parses the flags of the socket. Returns `None` if it is turned off.
-pub(crate) fn read(flags: &Flags) -> Result<Option<DomainSocket>, OptionError> {
-    let is_wanted: Option<bool> = flags.get("http_executor_domain_sockets")?;
-    if is_wanted == Some(false) {
-        return Ok(None);
-    }
-    Ok(Some(DomainSocket {
-        path: work_dir(flags)?.join(flags.get::<PathBuf>("domain_socket_location")?),
-        is_for_all_executors: is_wanted == Some(true),
-    }))
 }
 
 /// Listens on the socket. Returns `None` if the agent goes on without it.

@@ -7,7 +7,6 @@
 mod actor;
 mod api;
 mod checkpoints;
-mod container_settings;
 mod containers;
 mod daemon;
 mod disk;

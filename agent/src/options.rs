@@ -1,5 +1,6 @@
 //! The agent's options, parsed from its flags.
 
+mod container_settings;
 pub(crate) mod containers;
 pub(crate) mod docker;
 pub(crate) mod images;
@@ -33,7 +34,7 @@ use runtime::units::DurationText;
 use serde_json::Value;
 use thiserror::Error;
 
-use crate::container_settings::container_settings;
+use self::container_settings::container_settings;
 use crate::executor_tokens::ExecutorTokens;
 use crate::machine::Machine;
 use crate::resources::{resources, warn_of_attributes};
@@ -239,6 +240,18 @@ pub(crate) fn work_dir(flags: &Flags) -> Result<PathBuf, OptionError> {
     std::path::absolute(flags.get::<PathBuf>("work_dir")?).map_err(OptionError::WorkDir)
 }
 
+/// Parses the flags of the executors' socket. Returns `None` if it is turned off.
+fn domain_socket(flags: &Flags) -> Result<Option<agent_core::DomainSocket>, OptionError> {
+    let is_wanted: Option<bool> = flags.get("http_executor_domain_sockets")?;
+    if is_wanted == Some(false) {
+        return Ok(None);
+    }
+    Ok(Some(agent_core::DomainSocket {
+        path: work_dir(flags)?.join(flags.get::<PathBuf>("domain_socket_location")?),
+        is_for_all_executors: is_wanted == Some(true),
+    }))
+}
+
 fn unfit<T>(flag: &'static str, value: String, expected: &'static str) -> Result<T, OptionError> {
     Err(OptionError::Unfit {
         flag,
@@ -292,7 +305,7 @@ fn core(
         domain: message(flags, "domain")?,
         default_container_info: message(flags, "default_container_info")?,
         executor_environment: executor_environment(flags)?,
-        domain_socket: crate::domain_socket::read(flags)?,
+        domain_socket: domain_socket(flags)?,
         executor_encryption: tls::executor_variables()?,
         libprocess_ip,
         switch_user: flags.get("switch_user")?,
@@ -575,9 +588,9 @@ mod tests {
     fn the_modules_for_revocable_resources_take_their_parameters() {
         let with_parameters = |resources: &str, threshold: &str| {
             let modules = serde_json::json!({"libraries": [{"file": "/lib/any.so", "modules": [
-                {"name": oversubscription::FIXED_ESTIMATOR,
+                {"name": modules::FIXED_ESTIMATOR,
                  "parameters": [{"key": "resources", "value": resources}]},
-                {"name": oversubscription::LOAD_CONTROLLER,
+                {"name": modules::LOAD_CONTROLLER,
                  "parameters": [{"key": "load_threshold_5min", "value": threshold}]},
             ]}]});
             with(&[

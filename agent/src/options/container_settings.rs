@@ -3,8 +3,8 @@
 use agent_core::ContainerSetting;
 use daemon::flags::Flags;
 
+use super::Options;
 use crate::executor_tokens::ExecutorTokens;
-use crate::options::Options;
 
 const FOR_ALL: &str = "this applies to running containers, too";
 const FOR_NEW: &str = "this applies only to new containers";
@@ -54,7 +54,7 @@ const ACCEPTED: &[(&str, &str)] = &[
 ];
 
 /// Returns the settings that a restarted agent compares with its former ones.
-pub(crate) fn container_settings(flags: &Flags, options: &Options) -> Vec<ContainerSetting> {
+pub(super) fn container_settings(flags: &Flags, options: &Options) -> Vec<ContainerSetting> {
     let or_none = |value: Option<String>| value.unwrap_or_else(|| "none".to_owned());
     let key = options.executor_tokens.as_ref();
     let mut settings = vec![

@@ -6,7 +6,9 @@ use daemon::{Module, Modules};
 use tracing::warn;
 
 use super::OptionError;
-use super::oversubscription::{FIXED_ESTIMATOR, LOAD_CONTROLLER};
+
+pub(super) const FIXED_ESTIMATOR: &str = "org_apache_mesos_FixedResourceEstimator";
+pub(super) const LOAD_CONTROLLER: &str = "org_apache_mesos_LoadQoSController";
 
 pub(crate) const FLAGS: &[Flag] = &[Flag::text(
     "container_logger",

@@ -5,10 +5,8 @@ use daemon::Module;
 use daemon::flags::{Flag, Flags};
 use model::{Resources, Role};
 
+use super::modules::{FIXED_ESTIMATOR, LOAD_CONTROLLER};
 use super::{OptionError, modules};
-
-pub(super) const FIXED_ESTIMATOR: &str = "org_apache_mesos_FixedResourceEstimator";
-pub(super) const LOAD_CONTROLLER: &str = "org_apache_mesos_LoadQoSController";
 
 pub(crate) const FLAGS: &[Flag] = &[
     Flag::duration(
