@@ -1,11 +1,13 @@
 //! `mesos`: inspects and operates a cluster.
 
 mod access;
+mod agent_name;
 mod agents;
 mod backup;
 mod doctor;
 mod drain;
 mod exec;
+mod explain_task;
 mod inspect;
 mod introspection;
 mod inventory;
@@ -32,12 +34,15 @@ use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command as Process, ExitCode};
+use std::time::{SystemTime, UNIX_EPOCH};
 use std::{env, fs};
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 use clap_complete::Shell;
 use client::cluster::Cluster;
 use client::login::Login;
+use messages::json;
+use serde::Serialize;
 use zookeeper::detector::default_master;
 
 use crate::suggest::did_you_mean;
@@ -245,6 +250,19 @@ fn print(text: &[u8]) -> Result<(), Box<dyn Error>> {
 /// Writes a text that may contain names and messages of tasks.
 fn print_text(text: &str) -> Result<(), Box<dyn Error>> {
     print(printable(text).as_bytes())
+}
+
+/// Writes a value as a line of JSON.
+fn print_json<T: Serialize>(value: &T) -> Result<(), Box<dyn Error>> {
+    let mut text = json::to_json(value)?;
+    text.push(b'\n');
+    print(&text)
+}
+
+/// Returns the time in seconds since 1970.
+fn now() -> f64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH);
+    now.unwrap_or_default().as_secs_f64()
 }
 
 /// Replaces control characters, which could change what the terminal shows.

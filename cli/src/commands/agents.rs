@@ -4,16 +4,15 @@ use std::error::Error;
 use std::fmt::Write as _;
 
 use clap::Args;
-use client::cluster::{Cluster, ClusterError};
+use client::cluster::Cluster;
 use master_core::views::{Absence, MissingAgent};
 use messages::v1::master::response::get_agents::Agent;
 use model::Resources;
-use serde::Deserialize;
 use webui::format::{ago, amount, megabytes};
 
-use crate::commands::lists::{now, print_json};
-use crate::commands::operator::{id_of, some_of};
-use crate::commands::{drain, print, print_text};
+use crate::commands::agent_name::{describe, id_of, missing};
+use crate::commands::operator::some_of;
+use crate::commands::{drain, now, print, print_json, print_text};
 use crate::table::table;
 
 /// Maximum number of missing agents that are explained below the list.
@@ -61,47 +60,6 @@ impl Agents {
         let titles = ["HOST", "STATE", "FOR", "CPUS USED", "MEMORY USED", "ID"];
         print_text(&(table(titles, &rows) + &explain(cluster, &missing).await?))
     }
-}
-
-/// Returns the agents that are missing and may return, the latest first. A master of Apache Mesos
-/// names none.
-pub(super) async fn missing(cluster: &Cluster) -> Result<Vec<MissingAgent>, ClusterError> {
-    #[derive(Deserialize)]
-    struct Response {
-        agents: Vec<MissingAgent>,
-    }
-    let mut agents = match cluster.json::<Response>("/master/missing-agents").await {
-        Err(ClusterError::Refused { status: 404, .. }) => Vec::new(),
-        response => response?.agents,
-    };
-    agents.retain(|it| it.state != Absence::Gone);
-    let since = |agent: &MissingAgent| agent.since.unwrap_or(f64::INFINITY);
-    agents.sort_by(|a, b| since(b).total_cmp(&since(a)));
-    Ok(agents)
-}
-
-/// Returns the host name of a missing agent, or its ID if that is all that the master knows.
-pub(super) fn name_of(agent: &MissingAgent) -> &str {
-    agent.hostname.as_deref().unwrap_or(agent.id.as_str())
-}
-
-/// Returns a sentence such as `node1 is unreachable: health check timed out.`
-fn describe(agent: &MissingAgent) -> String {
-    let address = agent.address.map(|it| format!(" at {it}"));
-    let (name, address) = (name_of(agent), address.unwrap_or_default());
-    format!(
-        "{name}{address} is {}: {}.",
-        agent.state.name(),
-        agent.reason
-    )
-}
-
-/// Describes the missing agent with this host name or ID, if there is one.
-pub(super) async fn absence(cluster: &Cluster, name: &str) -> Option<String> {
-    let missing = missing(cluster).await.ok()?;
-    let is_named =
-        |it: &&MissingAgent| it.id.as_str() == name || name_of(it).eq_ignore_ascii_case(name);
-    missing.iter().find(is_named).map(describe)
 }
 
 fn host_of(agent: &MissingAgent) -> &str {

@@ -14,7 +14,8 @@ use runtime_core::percent;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use super::operator::{POLL_INTERVAL, call, find_agent, id_of, note, send, some_of};
+use super::agent_name::{find_agent, id_of};
+use super::operator::{POLL_INTERVAL, call, note, send, some_of};
 use super::print_text;
 use super::workloads::evacuate::{Evacuate, Evacuated};
 use crate::find;

@@ -14,11 +14,11 @@ use serde::Deserialize;
 use webui::format::ago;
 
 use crate::ask_agents::address_of;
-use crate::commands::lists::{now, print_json, state_word};
-use crate::commands::operator::{id_of, is_named};
+use crate::commands::agent_name::id_of;
+use crate::commands::lists::state_word;
 use crate::commands::usage::{self, Measure, agent_query, task_query};
 use crate::commands::workloads::by_name;
-use crate::commands::{agents, drain, print_text};
+use crate::commands::{agent_name, drain, now, print_json, print_text};
 use crate::suggest::did_you_mean;
 use crate::table::table;
 
@@ -45,21 +45,17 @@ impl Inspect {
             Err(error) => error,
         };
         let name = &self.task.task;
-        let named = agents.iter().filter(|it| is_named(it, name));
-        match Vec::from_iter(named)[..] {
-            [] => {
+        match agent_name::select(&agents, name)? {
+            None => {
                 let hosts = agents.iter().map(|it| it.agent_info.hostname.as_str());
                 let unknown = || format!("{error}{}", did_you_mean(name, hosts));
-                Err(agents::absence(cluster, name)
+                Err(agent_name::absence(cluster, name)
                     .await
                     .unwrap_or_else(unknown)
                     .into())
             }
-            [agent] if self.json => print_json(agent),
-            [agent] => print_text(&show_agent(cluster, agent).await?),
-            _ => Err(
-                "That names several agents. Give one of the IDs that `mesos agents` lists".into(),
-            ),
+            Some(agent) if self.json => print_json(agent),
+            Some(agent) => print_text(&show_agent(cluster, agent).await?),
         }
     }
 }
@@ -73,7 +69,7 @@ async fn show_task(
     let agent = agents.iter().find(|it| id_of(it) == task.agent_id.value);
     let host = match agent {
         Some(agent) => agent.agent_info.hostname.clone(),
-        None => (agents::absence(cluster, &task.agent_id.value).await)
+        None => (agent_name::absence(cluster, &task.agent_id.value).await)
             .unwrap_or_else(|| "(its agent is not registered)".to_owned()),
     };
     let resources = Resources::from_proto_lossy(&task.resources).unallocated();

@@ -1,8 +1,7 @@
 //! `mesos ps`, `mesos masters` and `mesos frameworks`.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::error::Error;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::ask_agents::inherited;
 use crate::find::{self, last_time};
@@ -11,18 +10,16 @@ use crate::table::table;
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
 use daemon::flags::MasterLocator;
-use messages::json;
 use messages::v1::master::response::GetAgents;
 use messages::v1::{Task, TaskState};
 use model::Resources;
 use model::task_state::TaskStateExt as _;
-use serde::Serialize;
 use webui::format::{ago, amount, megabytes};
 use zookeeper::election;
 
 use crate::commands::backup::SESSION_TIMEOUT;
 use crate::commands::operator::note;
-use crate::commands::{agents, print, print_text};
+use crate::commands::{agent_name, now, print_json, print_text};
 
 /// The option that all lists share.
 #[derive(Debug, Args)]
@@ -41,7 +38,7 @@ pub(crate) struct Tasks {
     /// Only tasks of this framework: its name or ID.
     #[arg(long)]
     framework: Option<String>,
-    /// Only tasks on this host.
+    /// Only tasks on this agent: its host name, IP address or ID.
     #[arg(long)]
     host: Option<String>,
     /// Only tasks in this state, such as `running` or `failed`. Implies --all.
@@ -57,7 +54,7 @@ impl Tasks {
         let frameworks = cluster.frameworks().await?;
         let missing = match tasks.unreachable_tasks.is_empty() {
             true => Vec::new(),
-            false => agents::missing(cluster).await?,
+            false => agent_name::missing(cluster).await?,
         };
         let hosts: HashMap<_, _> = agents
             .agents
@@ -67,7 +64,7 @@ impl Tasks {
             .chain(
                 missing
                     .iter()
-                    .map(|it| (it.id.as_str(), agents::name_of(it))),
+                    .map(|it| (it.id.as_str(), agent_name::name_of(it))),
             )
             .collect();
         let names: HashMap<_, _> = frameworks
@@ -95,11 +92,17 @@ impl Tasks {
         if let Some(framework) = &self.framework {
             find::named_framework(&frameworks, framework)?;
         }
+        let known = agents.agents.iter().map(agent_name::names);
+        let known = known.chain(missing.iter().map(agent_name::names_of_missing));
+        let named = known.filter(|it| self.host.as_ref().is_some_and(|host| it.contains(host)));
+        let named: HashSet<_> = named.map(|it| it.id).collect();
         if let Some(host) = &self.host
-            && !hosts.values().any(|it| it == host)
+            && named.is_empty()
         {
             let suggestion = did_you_mean(host, hosts.values().copied());
-            note(&format!("No agent has the host name '{host}'.{suggestion}"));
+            note(&format!(
+                "No agent has the host name or ID '{host}'.{suggestion}"
+            ));
         }
         let includes_ended = self.all || self.state.is_some();
         if let Some(gap) = incompleteness(cluster, &agents, includes_ended).await? {
@@ -116,10 +119,10 @@ impl Tasks {
             .chain(ended)
             .filter(|task| {
                 let state = self.state.as_ref();
-                let by_host = self.host.as_ref();
+                let (by_host, agent) = (self.host.as_ref(), task.agent_id.value.as_str());
                 let by_framework = self.framework.as_ref();
                 state.is_none_or(|state| state_word(task) == plain_state(state))
-                    && by_host.is_none_or(|wanted| host(task) == *wanted)
+                    && by_host.is_none_or(|wanted| named.contains(agent) || agent == wanted)
                     && by_framework.is_none_or(|wanted| {
                         framework(task) == *wanted || task.framework_id.value.ends_with(wanted)
                     })
@@ -203,18 +206,6 @@ fn state_and_health(task: &Task) -> String {
 pub(crate) fn state_word(task: &Task) -> String {
     let name = task.state().name();
     name.strip_prefix("TASK_").unwrap_or(name).to_lowercase()
-}
-
-/// Returns the time in seconds since 1970.
-pub(crate) fn now() -> f64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.unwrap_or_default().as_secs_f64()
-}
-
-pub(crate) fn print_json<T: Serialize>(value: &T) -> Result<(), Box<dyn Error>> {
-    let mut text = json::to_json(value)?;
-    text.push(b'\n');
-    print(&text)
 }
 
 /// Lists the masters that `locator` finds in ZooKeeper.

@@ -14,15 +14,14 @@ use messages::v1::master::call::{
 };
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{DurationInfo, MachineId, TimeInfo, Unavailability};
+use model::agent_name::AgentNames;
 use runtime::units::parse_duration;
 use webui::format::{ago, utc};
 
-use super::lists::{now, print_json};
-use super::operator::{
-    ONLY_LISTS_HAVE_JSON, call, id_of, ip_of, is_named, no_agent, send, some_of,
-};
-use super::print_text;
+use super::agent_name::{id_of, ip_of, names, no_agent};
+use super::operator::{ONLY_LISTS_HAVE_JSON, call, send, some_of};
 use super::workloads::evacuate::Evacuate;
+use super::{now, print_json, print_text};
 use crate::table::table;
 
 const NANOS_PER_SECOND: f64 = 1e9;
@@ -89,13 +88,13 @@ impl Maintenance {
             None => return list(cluster, &schedule).await,
             Some(Change::Schedule(plan)) => return plan.run(cluster, schedule).await,
             Some(Change::Cancel(hosts)) => {
-                let machines = hosts.scheduled(&schedule)?;
+                let machines = hosts.scheduled(&schedule, &cluster.agents().await?.agents)?;
                 let call = update(without(schedule, &machines));
                 (call, hosts, "Cancelled the maintenance of")
             }
             Some(Change::Down { hosts, evacuate }) => {
-                let machines = hosts.scheduled(&schedule)?;
                 let mut agents = cluster.agents().await?.agents;
+                let machines = hosts.scheduled(&schedule, &agents)?;
                 agents.retain(|agent| machines.iter().any(|it| is_same(it, &machine_of(agent))));
                 let ids = agents.iter().map(|it| id_of(it).to_owned()).collect();
                 evacuate.run(cluster, ids, false).await?;
@@ -106,7 +105,7 @@ impl Maintenance {
                 (call, hosts, "Started the maintenance of")
             }
             Some(Change::Up(hosts)) => {
-                let machines = hosts.scheduled(&schedule)?;
+                let machines = hosts.scheduled(&schedule, &[])?;
                 let call = Call {
                     stop_maintenance: Some(StopMaintenance { machines }),
                     ..call(Type::StopMaintenance)
@@ -120,15 +119,20 @@ impl Maintenance {
 }
 
 impl Hosts {
-    /// Returns the machines with these names among `known`, or else the first unknown name.
-    fn select(&self, known: &[MachineId]) -> Result<Vec<MachineId>, &str> {
+    /// Returns the machines with these names among `known`, or else the first unknown name. An agent's
+    /// name counts as that of its machine.
+    fn select(&self, known: &[MachineId], agents: &[Agent]) -> Result<Vec<MachineId>, &str> {
         let mut selected = BTreeSet::new();
         for host in &self.hosts {
-            let has_name = |it: &&MachineId| {
-                it.hostname
-                    .as_ref()
-                    .is_some_and(|it| it.eq_ignore_ascii_case(host))
-                    || it.ip.as_ref() == Some(host)
+            let named = agents.iter().filter(|it| names(it).contains(host));
+            let of_agents = Vec::from_iter(named.map(machine_of));
+            let has_name = |machine: &&MachineId| {
+                let own = AgentNames {
+                    id: "",
+                    hostname: machine.hostname(),
+                    ip: machine.ip().parse().ok(),
+                };
+                own.contains(host) || of_agents.iter().any(|it| is_same(it, machine))
             };
             let mut found = known.iter().filter(has_name).peekable();
             found.peek().ok_or(host.as_str())?;
@@ -139,9 +143,9 @@ impl Hosts {
     }
 
     /// Finds the machines in the schedule. Those that are down have no agent.
-    fn scheduled(&self, schedule: &Schedule) -> Result<Vec<MachineId>, String> {
+    fn scheduled(&self, schedule: &Schedule, agents: &[Agent]) -> Result<Vec<MachineId>, String> {
         let machines = schedule.windows.iter().flat_map(|it| &it.machine_ids);
-        self.select(&Vec::from_iter(machines.cloned()))
+        self.select(&Vec::from_iter(machines.cloned()), agents)
             .map_err(|host| {
                 format!(
                     "'{host}' is not in the schedule. `mesos maintenance schedule` adds a machine"
@@ -156,11 +160,11 @@ impl Plan {
         let hosts = &self.hosts.hosts;
         let chosen = agents
             .iter()
-            .filter(|it| hosts.iter().any(|host| is_named(it, host)));
+            .filter(|it| hosts.iter().any(|host| names(it).contains(host)));
         let known = chosen.map(machine_of);
         let machine_ids = self
             .hosts
-            .select(&Vec::from_iter(known))
+            .select(&Vec::from_iter(known), &agents)
             .map_err(|name| no_agent(name, &agents))?;
         let start = match self.at {
             Some(seconds) => Duration::from_secs(seconds.into()),

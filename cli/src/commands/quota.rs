@@ -13,10 +13,9 @@ use model::resources::advice;
 use model::{Quantities, Role};
 use webui::format::amounts;
 
-use super::lists::print_json;
 use super::operator::{ONLY_LISTS_HAVE_JSON, call, send};
-use super::print_text;
 use super::roles::{self, RoleState, cell};
+use super::{print_json, print_text};
 use crate::table::table;
 
 /// Guarantees or limits, by resource name.

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use model::usage::{Amounts, ClusterUsage};
 use runtime_core::percent::encode;
 
-use crate::commands::operator::{find_agent, id_of};
+use crate::commands::agent_name::{find_agent, id_of};
 use crate::commands::usage::{self, Measure, agent_query, task_query};
 use crate::commands::{print, print_text};
 use crate::find;

@@ -16,12 +16,12 @@ use runtime::units::Bytes;
 use scheduler_formats::status::VolumeStatus;
 use webui::format::megabytes;
 
+use super::agent_name::names;
 use super::inventory::{Inventory, describe, disk_root, is_on_disk, principal, take};
-use super::lists::print_json;
-use super::operator::{ONLY_LISTS_HAVE_JSON, call, is_named, note, some_of};
-use super::print_text;
+use super::operator::{ONLY_LISTS_HAVE_JSON, call, note, some_of};
 use super::reserve::parse_role;
 use super::workloads::volumes::ServiceVolumes;
+use super::{print_json, print_text};
 use crate::find;
 use crate::table::table;
 
@@ -179,7 +179,7 @@ impl VolumeName {
             if self
                 .host
                 .as_ref()
-                .is_some_and(|host| !is_named(&agent, host))
+                .is_some_and(|host| !names(&agent).contains(host))
             {
                 continue;
             }

@@ -12,13 +12,13 @@ use http::{HeaderValue, StatusCode};
 use http_body_util::BodyExt as _;
 use master_core::Snapshot;
 use model::acls::Action;
-use model::ids::{AgentId, FrameworkId};
+use model::ids::FrameworkId;
 use runtime::http::{Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Node};
 use runtime_core::percent;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::About;
+use super::{About, agent_name};
 use crate::actor::{Master, SharedSnapshot};
 
 /// Maximum number of requests to agents at the same time, for each endpoint. So downloads that nobody
@@ -114,7 +114,8 @@ fn address(
         None => acls.authorize_unknown(principal, action),
     };
     authorized.map_err(|error| refusal(&error))?;
-    let agent = snapshot.agents.get(&AgentId::from(agent)).ok_or_else(|| {
+    let id = agent_name::resolve(&snapshot, agent)?;
+    let agent = snapshot.agents.get(&id).ok_or_else(|| {
         let reason = format!("Agent '{agent}' is not registered, so its files can't be read.\n");
         Response::text(404, reason)
     })?;

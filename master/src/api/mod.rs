@@ -2,6 +2,7 @@
 //! master's mailbox. They also decode calls before passing them to the master.
 
 mod agent_files;
+mod agent_name;
 mod body;
 pub(crate) mod explain;
 mod operator;

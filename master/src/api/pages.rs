@@ -46,7 +46,7 @@ const PAGES: [(&str, &str, Render); 9] = [
     ),
     (
         "agent",
-        "`/agent/ID`: an agent and its tasks.",
+        "`/agent/NAME`: an agent and its tasks.",
         details::agent,
     ),
     (
@@ -113,6 +113,11 @@ impl Site {
         request: Request,
         responder: Responder,
     ) {
+        if kind == "agent"
+            && let Err(refusal) = super::agent_name::resolve(&self.published.load(), ids(&request))
+        {
+            return responder.answer(*refusal);
+        }
         let reports = self.usage.reports(REPORTS_TIMEOUT).await;
         // The page decides whether the client may see the history.
         let mut history = None;

@@ -11,9 +11,9 @@ use runtime::http::{Help, Published as Endpoint, Request, Response};
 use runtime::{Context, Pid};
 use webui::{ListedAgent as _, ListedTask as _};
 
-use super::About;
 use super::reads::not_leading;
 use super::seen::{Seen, SeenAgent, SeenTask};
+use super::{About, agent_name};
 use crate::actor::{Master, SharedSnapshot};
 use crate::usage::{TaskKey, Usage};
 
@@ -115,7 +115,7 @@ pub(super) fn requested_task<'a>(
 /// Returns the agent that has the requested history, and the task if it is that of a task.
 fn subject(seen: &Seen, request: &Request) -> Result<(Pid, Option<TaskKey>), Box<Response>> {
     let (agent, task) = match (request.query("agent_id"), request.query("task_id")) {
-        (Some(agent), None) => (AgentId::from(agent), None),
+        (Some(agent), None) => (agent_name::resolve(&seen.snapshot, agent)?, None),
         _ => {
             let task = requested_task(seen, request, &[Action::ViewContainers])?.task;
             let key = (task.framework().clone(), task.id().clone());
@@ -150,6 +150,10 @@ fn top(seen: &Seen, request: &Request) -> Result<Response, Box<Response>> {
         .ok_or_else(invalid)?;
     let [framework, agent, id] =
         ["framework_id", "agent_id", "task_id"].map(|it| request.query(it));
+    let agent = agent
+        .map(|it| agent_name::resolve(&seen.snapshot, it))
+        .transpose()?;
+    let agent = agent.as_ref().map(AgentId::as_str);
     let is_wanted = |only: Option<&str>, id: &str| only.is_none_or(|only| only == id);
     let tasks: Vec<_> = seen
         .tasks()

@@ -5,6 +5,7 @@
 
 pub mod abilities;
 pub mod acls;
+pub mod agent_name;
 pub mod attributes;
 pub mod capabilities;
 pub mod docker_variables;

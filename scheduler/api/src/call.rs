@@ -3,6 +3,8 @@
 use std::cell::RefCell;
 use std::str::FromStr;
 
+use model::AgentId;
+use model::agent_name::{self, AgentNames};
 use runtime::http::{Request, Response};
 use runtime_core::percent;
 use scheduler_core::backend::Backend;
@@ -62,6 +64,20 @@ impl Call<'_> {
             .map_err(|error| Error::new(400, format!("Invalid body, {error}")))?;
         self.warnings.replace(document.warnings);
         Ok(document.value)
+    }
+
+    /// Returns the ID of the agent with this name. The state has only the agents of its tasks, and
+    /// not their addresses. Any other name is taken for an ID.
+    pub(crate) fn agent(&self, name: &str) -> Result<AgentId, Error> {
+        let tasks = self.state.workloads.values().flat_map(|it| it.tasks());
+        let agents = tasks.map(|it| AgentNames {
+            id: it.agent.id.as_str(),
+            hostname: &it.agent.host,
+            ip: None,
+        });
+        let found =
+            agent_name::find(name, agents).map_err(|error| Error::new(400, error.to_string()))?;
+        Ok(found.unwrap_or_else(|| name.into()))
     }
 
     /// Returns the settings with which definitions are read.

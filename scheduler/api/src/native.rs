@@ -66,11 +66,11 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
                 adoption,
             )))
         }
-        ("GET", ["evacuate", agent]) => ok(&Evacuation::new(state, &(*agent).into(), now)),
-        ("POST", ["evacuate", agent]) => Ok(evacuate((*agent).into(), now)),
-        ("DELETE", ["evacuate", agent]) => {
-            Ok(Reply::empty_after(Request::EndEvacuation((*agent).into())))
-        }
+        ("GET", ["evacuate", agent]) => ok(&Evacuation::new(state, &call.agent(agent)?, now)),
+        ("POST", ["evacuate", agent]) => Ok(evacuate(call.agent(agent)?, now)),
+        ("DELETE", ["evacuate", agent]) => Ok(Reply::empty_after(Request::EndEvacuation(
+            call.agent(agent)?,
+        ))),
         ("GET", ["volumes"]) => ok(&Vec::from_iter(
             state.workloads.values().flat_map(|it| VolumeStatus::of(it)),
         )),

@@ -1,7 +1,7 @@
 //! The pages. They share the master's style and its script that keeps a page up to date.
 
 use askama::Template;
-use model::{AgentId, FrameworkId};
+use model::FrameworkId;
 use runtime::http::Response;
 use scheduler_core::state::Outcome;
 use scheduler_formats::status::{DeploymentStatus, Evacuation, Status};
@@ -125,7 +125,7 @@ pub(crate) fn evacuation(call: &Call<'_>, path: &[&str]) -> Handled {
     let ("GET", [agent]) = (call.method(), path) else {
         return call.unknown();
     };
-    let id = AgentId::from(*agent);
+    let id = call.agent(agent)?;
     let it = Evacuation::new(call.state, &id, call.now);
     let mut tasks = call.state.workloads.values().flat_map(|it| it.tasks());
     let task = tasks.find(|it| it.agent.id == id);
@@ -135,7 +135,7 @@ pub(crate) fn evacuation(call: &Call<'_>, path: &[&str]) -> Handled {
         .chain(it.framework_id.as_ref().map(FrameworkId::as_str));
     page(&EvacuationPage {
         frame: Frame::new(call),
-        agent: agent.to_string(),
+        agent: id.to_string(),
         host: task.map_or(*agent, |it| &it.agent.host).to_owned(),
         visited: Vec::from_iter(visited).join(","),
         it,

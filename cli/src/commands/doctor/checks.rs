@@ -12,7 +12,7 @@ use super::facts::{Daemon, Facts, HOARDING_SECS, Kind};
 use super::probe::Metrics;
 use super::zookeeper::Ensemble;
 use super::{Finding, Level};
-use crate::commands::agents::name_of;
+use crate::commands::agent_name::name_of;
 use crate::commands::operator::some_of;
 
 /// Difference between two clocks from which they are reported.

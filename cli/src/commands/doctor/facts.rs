@@ -16,8 +16,8 @@ use tokio::time::sleep;
 use super::probe::{self, Answer};
 use super::zookeeper::Ensemble;
 use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
-use crate::commands::agents;
-use crate::commands::operator::{call, id_of};
+use crate::commands::agent_name::{self, id_of};
+use crate::commands::operator::call;
 
 /// Maximum time for asking all daemons.
 const PROBES_TIMEOUT: Duration = Duration::from_secs(20);
@@ -74,7 +74,7 @@ impl Facts {
         let leader = leader.ok_or(ClusterError::NoLeader)?;
         let (agents, missing) = (
             cluster.agents().await?.agents,
-            agents::missing(cluster).await?,
+            agent_name::missing(cluster).await?,
         );
         let (flags, frameworks) = (master_flags(cluster).await, cluster.frameworks().await?);
         let frameworks = frameworks.frameworks;

@@ -9,7 +9,7 @@ use http::{Method, StatusCode};
 use serde::Deserialize;
 use time::{Date, Month};
 
-use crate::commands::lists::now;
+use crate::commands::now;
 
 /// Maximum time for a daemon's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);

@@ -10,6 +10,8 @@ use http::{Method, StatusCode};
 use messages::v1::master::{Call, call::Type};
 use serde::de::DeserializeOwned;
 
+use crate::commands::agent_name::find_agent;
+
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct NodeClient {
@@ -43,25 +45,9 @@ impl NodeClient {
         ))
     }
 
-    /// Creates a client of the agent with this host name or ID.
+    /// Creates a client of the agent with this name.
     pub(super) async fn agent(name: &str, cluster: &Cluster) -> Result<Self, Box<dyn Error>> {
-        let agents = cluster.agents().await?.agents;
-        let found = agents.iter().filter(|agent| {
-            let info = &agent.agent_info;
-            info.hostname == name || info.id.as_ref().is_some_and(|id| id.value == name)
-        });
-        let pids: Vec<_> = found.filter_map(|agent| agent.pid.as_deref()).collect();
-        match pids[..] {
-            [pid] => Ok(Self::at(pid, cluster)),
-            [] => {
-                Err(format!("'{name}' is neither HOST:PORT nor an agent. See mesos agents").into())
-            }
-            _ => Err(format!(
-                "'{name}' has several agents. Give one of {}",
-                pids.join(", ")
-            )
-            .into()),
-        }
+        Ok(Self::at(find_agent(cluster, name).await?.pid(), cluster))
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Box<dyn Error>> {

@@ -11,8 +11,8 @@ use scheduler_formats::status::{FailureStatus, Status};
 use super::scheduler::Scheduler;
 use super::status::details;
 use crate::ask_agents::ended_tasks;
+use crate::commands::explain_task::explain_task;
 use crate::commands::operator::note;
-use crate::commands::why::explain_task;
 use crate::find::{self, TaskArguments, is_active};
 
 /// Returns the service or job with this name, if a scheduler answers and has one.

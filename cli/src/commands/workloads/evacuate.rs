@@ -16,7 +16,8 @@ use scheduler_formats::status::Evacuation;
 use tokio::time::{Instant, sleep};
 
 use super::scheduler::{Scheduler, SchedulerError, id};
-use crate::commands::operator::{id_of, note, some_of};
+use crate::commands::agent_name::id_of;
+use crate::commands::operator::{note, some_of};
 use crate::commands::print_text;
 use crate::find::is_active;
 

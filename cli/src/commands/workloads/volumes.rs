@@ -15,7 +15,7 @@ use scheduler_formats::status::VolumeStatus;
 
 use super::scheduler::Scheduler;
 use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
-use crate::commands::operator::id_of;
+use crate::commands::agent_name::id_of;
 
 /// Maximum time for asking agents for their folders.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(2);

@@ -7,7 +7,7 @@ use master_core::agents::Agent;
 use master_core::frameworks::Framework;
 use messages::v1::TaskState;
 use model::acls::Action;
-use model::ids::{AgentId, FrameworkId, TaskId};
+use model::ids::{FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
 use model::usage::History;
 use model::{sandbox, task_reason};
@@ -20,7 +20,7 @@ use webui::{
 
 use super::lists::framework_row;
 use super::{Visit, ids};
-use crate::api::shell;
+use crate::api::{agent_name, shell};
 use crate::usage::TaskKey;
 
 /// An agent, and one of its tasks or `None` for its machine.
@@ -29,7 +29,7 @@ type Measured = (Arc<Agent>, Option<TaskKey>);
 /// Returns the subject of a page's graphs, if it has any and their agent is connected.
 pub(super) fn measured(snapshot: &Snapshot, kind: &str, ids: &str) -> Option<Measured> {
     let (agent, task) = match (kind, ids.split_once('/')) {
-        ("agent", None) => (AgentId::from(ids), None),
+        ("agent", None) => (agent_name::resolve(snapshot, ids).ok()?, None),
         ("task", Some((framework, id))) => {
             let (framework, id) = (FrameworkId::from(framework), TaskId::from(id));
             let found = snapshot.all_frameworks().find(|it| *it.id() == framework)?;
@@ -52,8 +52,8 @@ fn graphs(visit: &Visit<'_>, draw: impl FnOnce(&History) -> Graphs) -> Graphs {
 }
 
 pub(super) fn agent(visit: &Visit<'_>) -> Option<String> {
-    let id = ids(visit.request);
-    let agent = visit.seen.agents().find(|it| it.id.as_str() == id)?;
+    let id = agent_name::resolve(&visit.seen.snapshot, ids(visit.request)).ok()?;
+    let agent = visit.seen.agents().find(|it| *it.id == id)?;
     let since = agent
         .since()
         .map(|it| format!("{} ago", ago(visit.now - it)));
@@ -82,7 +82,7 @@ pub(super) fn agent(visit: &Visit<'_>) -> Option<String> {
     Some(webui::render(&AgentView {
         scheduler: scheduler.map(|it| framework_row(&visit.seen.snapshot, it)),
         visited: visited.to_owned(),
-        id: id.to_owned(),
+        id: id.to_string(),
         hostname: agent.agent()[1].to_owned(),
         state: agent.state().to_owned(),
         absence: agent.absence(),

@@ -87,6 +87,15 @@ fn an_agent_can_be_drained_for_good() {
         assert_eq!(answer.status, 400, "{kind}: {}", answer.text());
     }
     assert_eq!(mesos(&cluster, "agents").matches("node1 active").count(), 2);
+    // Other commands, pages and routes take the same names.
+    assert_refused(&cluster, &[("actors NODE1", "names several agents")]);
+    assert_prints(&cluster, "maintenance schedule S1 --in=1hrs", "Scheduled");
+    assert_prints(&cluster, "maintenance cancel S1", "Cancelled");
+    let status = |path| tests::http::get(cluster.address, path).status;
+    assert_eq!(status("/master/agent/S1"), 200);
+    assert_eq!(status("/master/agent/node1"), 400);
+    assert_eq!(status("/master/agent/node2"), 404);
+    assert_eq!(cluster.get("/master/usage?agent_id=S1")["agents_total"], 1);
 
     assert_prints(
         &cluster,
