@@ -209,13 +209,12 @@ impl<T: Send + Sync> NativeField<T> {
     }
 }
 
-/// Runs a native method that initializes an object. Errors and panics become Java exceptions.
-pub(crate) fn initialize<'l>(
+/// Runs a native method. Errors and panics become Java exceptions.
+pub(crate) fn guarded<'l, T: Default>(
     mut env: EnvUnowned<'l>,
-    initialize: impl FnOnce(&mut Env<'l>) -> Result<()>,
-) {
-    env.with_env(initialize)
-        .resolve::<ThrowRuntimeExAndDefault>();
+    method: impl FnOnce(&mut Env<'l>) -> Result<T>,
+) -> T {
+    env.with_env(method).resolve::<ThrowRuntimeExAndDefault>()
 }
 
 /// Returns an object from a field that older classes don't have.

@@ -10,7 +10,7 @@ use jni::{EnvUnowned, jni_mangle, jni_sig, jni_str};
 use super::Driver;
 use crate::convert::message;
 use crate::driver_methods::driver_methods;
-use crate::object::{DriverObject, NativeField, initialize as initialize_object};
+use crate::object::{DriverObject, NativeField, guarded};
 
 /// The native part of the Java class.
 // SAFETY: nobody else writes the field.
@@ -19,7 +19,7 @@ const DRIVER: NativeField<Driver> = unsafe { NativeField::new(jni_str!("__driver
 
 #[jni_mangle("org.apache.mesos.MesosExecutorDriver")]
 pub fn initialize<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
-    initialize_object(env, |env| {
+    guarded(env, |env| {
         let signature = jni_sig!("Lorg/apache/mesos/Executor;");
         let object = DriverObject::new(env, &this, jni_str!("executor"), signature)?;
         DRIVER.set(env, &this, Arc::new(Driver::new(object)))

@@ -15,7 +15,7 @@ use super::{Driver, Fields};
 use crate::convert::{message, messages, optional, strings};
 use crate::driver_methods::driver_methods;
 use crate::life::Status;
-use crate::object::{DriverObject, NativeField, initialize as initialize_object, newer_field};
+use crate::object::{DriverObject, NativeField, guarded, newer_field};
 
 /// The native part of the Java class.
 // SAFETY: nobody else writes the field.
@@ -63,7 +63,7 @@ fn fields(env: &mut Env<'_>, this: &JObject<'_>) -> Result<Fields> {
 
 #[jni_mangle("org.apache.mesos.MesosSchedulerDriver")]
 pub fn initialize<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
-    initialize_object(env, |env| {
+    guarded(env, |env| {
         let fields = fields(env, &this)?;
         let signature = jni_sig!("Lorg/apache/mesos/Scheduler;");
         let object = DriverObject::new(env, &this, jni_str!("scheduler"), signature)?;
@@ -116,7 +116,7 @@ driver_methods! {
 
     fn decline_offer(env, driver, offer: JObject<'_>, filters: JObject<'_>) {
         let (offers, filters) = (vec![message(env, &offer)?], optional(env, &filters)?);
-        driver.call("declineOffer", |kit| kit.decline(offers, filters))
+        driver.call("declineOffer", move |kit| kit.decline(offers, filters))
     }
 
     fn kill_task(env, driver, task: JObject<'_>) {

@@ -18,7 +18,7 @@ use super::future::Handle;
 use super::{OpenError, Operation, State, url};
 use crate::convert::throw;
 use crate::library::class;
-use crate::object::{NativeField, initialize};
+use crate::object::{NativeField, guarded};
 
 /// The native part of `AbstractState`.
 // SAFETY: nobody else writes the field.
@@ -107,7 +107,7 @@ pub fn initialize_with_login<'l>(
     scheme: JString<'l>,
     credentials: JByteArray<'l>,
 ) {
-    initialize(env, |env| {
+    guarded(env, |env| {
         let (servers, znode) = (servers.try_to_string(env)?, znode.try_to_string(env)?);
         let timeout = duration(env, timeout, &unit)?;
         let login = match scheme.is_null() || credentials.is_null() {
@@ -129,7 +129,7 @@ pub fn initialize_with_login<'l>(
 }
 
 fn refuse(env: EnvUnowned<'_>, state: &str) {
-    initialize(env, |env| {
+    guarded::<()>(env, |env| {
         let class = jni_str!("java/lang/UnsupportedOperationException");
         let message = format!("This libmesos.so has no {state}. Use ZooKeeperState");
         Err(throw_new(env, class, &message))

@@ -10,7 +10,7 @@ use jni::{Env, EnvUnowned, jni_mangle, jni_sig, jni_str};
 
 use super::Mesos;
 use crate::convert::{encoded, optional, throw};
-use crate::object::{DriverObject, NativeField, initialize};
+use crate::object::{DriverObject, NativeField, guarded};
 
 /// The native part of both Java classes.
 // SAFETY: nobody else writes the field.
@@ -45,7 +45,7 @@ fn send_call<'l>(env: EnvUnowned<'l>, this: &JObject<'l>, call: &JObject<'l>) {
 
 #[jni_mangle("org.apache.mesos.v1.scheduler.V1Mesos", "initialize")]
 pub fn initialize_v1<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
-    initialize(env, |env| start(env, &this));
+    guarded(env, |env| start(env, &this));
 }
 
 #[jni_mangle("org.apache.mesos.v1.scheduler.V1Mesos", "finalize")]
@@ -68,7 +68,7 @@ pub fn reconnect<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
 
 #[jni_mangle("org.apache.mesos.v1.scheduler.V0Mesos", "initialize")]
 pub fn initialize_v0<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
-    initialize(env, |env| start(env, &this));
+    guarded(env, |env| start(env, &this));
 }
 
 #[jni_mangle("org.apache.mesos.v1.scheduler.V0Mesos", "finalize")]

@@ -5,13 +5,14 @@
 
 use std::time::Duration;
 
-use jni::errors::{Result, ThrowRuntimeExAndDefault};
+use jni::errors::Result;
 use jni::objects::JObject;
 use jni::sys::{jboolean, jlong};
 use jni::{Env, EnvUnowned, JValue, jni_mangle, jni_sig, jni_str};
 
 use super::{duration, new_variable, throw_new};
 use crate::convert::Argument;
+use crate::object::guarded;
 use crate::state::Outcome;
 use crate::state::future::{self, Handle};
 
@@ -19,13 +20,6 @@ use crate::state::future::{self, Handle};
 fn handle_of(env: &mut Env<'_>, future: &JObject<'_>) -> Result<Handle> {
     env.get_field(future, jni_str!("future"), jni_sig!("J"))?
         .j()
-}
-
-fn run<'l, T: Default>(
-    mut env: EnvUnowned<'l>,
-    method: impl FnOnce(&mut Env<'l>) -> Result<T>,
-) -> T {
-    env.with_env(method).resolve::<ThrowRuntimeExAndDefault>()
 }
 
 fn has_result(handle: Handle) -> bool {
@@ -94,12 +88,12 @@ macro_rules! export_futures {
 
             #[jni_mangle($class, "isDone")]
             pub fn is_done<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> jboolean {
-                run(env, |env| handle_of(env, &this).map(has_result))
+                guarded(env, |env| handle_of(env, &this).map(has_result))
             }
 
             #[jni_mangle($class, "get", "()")]
             pub fn get<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> JObject<'l> {
-                run(env, |env| {
+                guarded(env, |env| {
                     let handle = handle_of(env, &this)?;
                     wait(env, handle, Duration::MAX)
                 })
@@ -112,7 +106,7 @@ macro_rules! export_futures {
                 timeout: jlong,
                 unit: JObject<'l>,
             ) -> JObject<'l> {
-                run(env, |env| {
+                guarded(env, |env| {
                     let (handle, timeout) =
                         (handle_of(env, &this)?, duration(env, timeout, &unit)?);
                     wait(env, handle, timeout)
@@ -121,7 +115,7 @@ macro_rules! export_futures {
 
             #[jni_mangle($class, "finalize")]
             pub fn finalize<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
-                run(env, |env| handle_of(env, &this).map(future::remove));
+                guarded(env, |env| handle_of(env, &this).map(future::remove));
             }
 
             #[jni_mangle("org.apache.mesos.state.AbstractState", $cancel)]
@@ -141,7 +135,7 @@ macro_rules! export_futures {
 
             #[jni_mangle("org.apache.mesos.state.AbstractState", $get)]
             pub fn old_get<'l>(env: EnvUnowned<'l>, _: JObject<'l>, handle: Handle) -> JObject<'l> {
-                run(env, |env| wait(env, handle, Duration::MAX))
+                guarded(env, |env| wait(env, handle, Duration::MAX))
             }
 
             #[jni_mangle("org.apache.mesos.state.AbstractState", $get_timeout)]
@@ -152,7 +146,7 @@ macro_rules! export_futures {
                 timeout: jlong,
                 unit: JObject<'l>,
             ) -> JObject<'l> {
-                run(env, |env| {
+                guarded(env, |env| {
                     let timeout = duration(env, timeout, &unit)?;
                     wait(env, handle, timeout)
                 })
