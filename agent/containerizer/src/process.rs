@@ -17,13 +17,13 @@ use rustix::process::{
     Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, WaitOptions, getpid, kill_process, pidfd_open,
     pidfd_send_signal, waitid, waitpid,
 };
-use serde::{Deserialize, Serialize};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 
 use crate::process_table::Entry;
+pub(crate) use crate::process_table::ProcessId;
 
 /// Maximum time to wait for killed processes. One that is stuck in the kernel, for example on a dead file
 /// server, only ends when the kernel lets it.
@@ -44,14 +44,6 @@ pub enum KillError {
     /// Some still run.
     #[error("processes {0:?} did not end after SIGKILL")]
     Stuck(Vec<i32>),
-}
-
-/// A process of this machine. Numbers of processes are reused, but not with the same start time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ProcessId {
-    pub(crate) pid: i32,
-    /// Start time in clock ticks since boot.
-    pub(crate) start: u64,
 }
 
 /// The first process of a container.

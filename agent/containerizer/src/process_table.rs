@@ -8,8 +8,15 @@ use std::path::Path;
 use procfs::process::Stat;
 use procfs::{FromRead as _, ProcError};
 use rustix::io::Errno;
+use serde::{Deserialize, Serialize};
 
-use crate::process::ProcessId;
+/// A process of this machine. Numbers of processes are reused, but not with the same start time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ProcessId {
+    pub(crate) pid: i32,
+    /// Start time in clock ticks since boot.
+    pub(crate) start: u64,
+}
 
 /// A process at the time when the table was read.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,8 +4,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::given::Given;
-use super::load::Names;
+use super::given::{Given, Names};
 use super::{Flag, FlagError, file};
 
 /// The flag that names the folders. Programs with this flag in their table read them.

@@ -1,9 +1,12 @@
 //! Flags as they are given, before their values are parsed.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::load::Names;
 use super::{Flag, FlagError, Kind};
+
+/// Flags by all their names.
+pub(super) type Names = BTreeMap<&'static str, &'static Flag>;
 
 /// A flag as given on the command line, in a configuration folder or in the environment.
 pub(super) struct Given {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::entry::Entry;
-use super::given::Given;
+use super::given::{Given, Names};
 use super::refusal::{Problem, Refusal};
 use super::usage::usage;
 use super::{CONFIG_DIR, Flag, FlagError, Flags, folder};
@@ -42,9 +42,6 @@ pub enum Loaded {
     /// Print this text and exit with status 0, because of `--help` or `--version`.
     Print(String),
 }
-
-/// Flags by all their names.
-pub(super) type Names = BTreeMap<&'static str, &'static Flag>;
 
 /// The flags that one place sets, by their own names.
 type Source = BTreeMap<&'static str, Given>;

@@ -22,7 +22,6 @@ use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use super::description::{Bind, ContainerVariables, Description, is_private};
-use super::pull::{Pull, stalled};
 use crate::command::Variables;
 
 /// Maximum length of the client's messages that is kept.
@@ -81,7 +80,9 @@ impl<'a> Client<'a> {
     /// Pulls an image with the credentials of a helper. `name` is unique on this machine.
     pub(super) async fn pull(
         &self,
-        pull: &Pull<'_>,
+        image: &str,
+        platform: Option<&str>,
+        stall_timeout: Duration,
         helper: &Helper,
         name: &str,
     ) -> Result<(), String> {
@@ -95,22 +96,27 @@ impl<'a> Client<'a> {
         command.env("PATH", self.agent.search_path());
         command.envs(helper.home.iter().map(|home| ("HOME", home)));
         command.arg("--config").arg(&config.0).arg("pull");
-        command.args(pull.platform.map(|it| format!("--platform={it}")));
-        command.args(["--", pull.image]).stdout(terminal);
+        command.args(platform.map(|it| format!("--platform={it}")));
+        command.args(["--", image]).stdout(terminal);
         let stalling = async {
             let mut buffer = [0; 4096];
-            while let Ok(read) = timeout(pull.stall_timeout, progress.read(&mut buffer)).await {
+            while let Ok(read) = timeout(stall_timeout, progress.read(&mut buffer)).await {
                 if !matches!(read, Ok(1..)) {
                     // The client has closed the terminal, and is about to end.
-                    return sleep(pull.stall_timeout).await;
+                    return sleep(stall_timeout).await;
                 }
             }
         };
         tokio::select! {
             ended = run(command, b"") => ended,
-            () = stalling => Err(stalled(pull.stall_timeout)),
+            () = stalling => Err(stalled(stall_timeout)),
         }
     }
+}
+
+/// Returns the message about a pull that has made no progress for `time`.
+pub(super) fn stalled(time: Duration) -> String {
+    format!("no data for {} s", time.as_secs())
 }
 
 /// Returns the option `--mount`, whose value is a line of CSV.

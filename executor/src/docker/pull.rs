@@ -11,7 +11,7 @@ use futures_util::StreamExt as _;
 use tokio::time::timeout;
 use tracing::warn;
 
-use super::client::Client;
+use super::client::{Client, stalled};
 use super::description::{Description, PullPolicy};
 use super::{Options, credentials};
 
@@ -19,12 +19,12 @@ use super::{Options, credentials};
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A pull of one image.
-pub(super) struct Pull<'a> {
-    pub(super) image: &'a str,
+struct Pull<'a> {
+    image: &'a str,
     /// The task's parameter `platform`.
-    pub(super) platform: Option<&'a str>,
+    platform: Option<&'a str>,
     /// Time after which the pull fails if nothing arrives.
-    pub(super) stall_timeout: Duration,
+    stall_timeout: Duration,
 }
 
 /// Pulls a container's image if its policy asks for that.
@@ -80,7 +80,15 @@ impl Pull<'_> {
                     "Pulling '{}' with the credentials of {program}",
                     self.image
                 ));
-                return client.pull(self, &helper, &setting.name).await;
+                return client
+                    .pull(
+                        self.image,
+                        self.platform,
+                        self.stall_timeout,
+                        &helper,
+                        &setting.name,
+                    )
+                    .await;
             }
             Some(_) => format!("the credential helper {program} is not in the agent's PATH"),
             None => format!(
@@ -123,11 +131,6 @@ impl Pull<'_> {
             }
         }
     }
-}
-
-/// Returns the message about a pull that has made no progress for `time`.
-pub(super) fn stalled(time: Duration) -> String {
-    format!("no data for {} s", time.as_secs())
 }
 
 /// Prints a line to the task's log.

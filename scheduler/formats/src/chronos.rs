@@ -101,7 +101,7 @@ pub(crate) fn add_job(job: &Field<'_>, found: &mut Definitions) {
         kind: Kind::Job(settings),
         notes: notes.collect(),
     };
-    found.add(job, name, spec);
+    found.add(job, name, spec, definition);
 }
 
 /// Returns a repeat of ISO 8601 if the expression looks like one, and else a cron schedule.

@@ -8,11 +8,8 @@ use scheduler_core::state::{Runs, State};
 use scheduler_core::{Name, Timestamp};
 use serde_json::Value;
 
-use crate::field::{Field, MAX_FINDINGS, Reader};
-use crate::written;
-
-/// Maximum number of services and jobs in a document. A scheduler holds no more.
-pub(crate) const MAX_DEFINITIONS: usize = 20_000;
+use crate::field::{Field, MAX_DEFINITIONS, MAX_FINDINGS, Reader};
+use crate::{Finding, Origins, written};
 
 const NOT_PLAIN: &str = "must have no space and no '#': only the names of jobs may";
 
@@ -22,15 +19,6 @@ pub struct Settings {
     /// The name of the network for tasks that ask for one without naming it. `None` if it is not known
     /// here, and empty if the scheduler has none.
     pub default_network: Option<String>,
-}
-
-/// A remark about one field of a document.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
-    /// The field, in Marathon's form: `/healthChecks(0)/port`. Empty for the whole document.
-    pub path: String,
-    /// The expected value, or why the field has no effect.
-    pub message: String,
 }
 
 /// The services, jobs and groups of a document.
@@ -66,31 +54,6 @@ pub struct Definition {
     pub spec: Spec,
     /// Their places in the document.
     pub origins: Origins,
-}
-
-/// The path in the document for each path in the model.
-#[derive(Debug, Clone, Default)]
-pub struct Origins(pub(crate) BTreeMap<String, String>);
-
-impl Origins {
-    /// Translates a problem of the model into the document's terms.
-    pub fn locate(&self, problem: &Problem) -> Finding {
-        let parts: Vec<_> = problem.path.split('/').collect();
-        let known = (0..=parts.len()).rev().find_map(|length| {
-            let (head, rest) = parts.split_at(length);
-            Some((self.0.get(&head.join("/"))?.clone(), rest))
-        });
-        let (mut path, mut rest) = known.unwrap_or((String::new(), &parts[..]));
-        if let [index, tail @ ..] = rest
-            && index.parse::<usize>().is_ok()
-        {
-            path = format!("{path}({index})");
-            rest = tail;
-        }
-        let message = format!("{} {}", rest.join(" "), problem.message);
-        let message = message.trim_start().to_owned();
-        Finding { path, message }
-    }
 }
 
 impl Settings {
@@ -152,9 +115,15 @@ fn problem(path: &str, message: &str) -> Problem {
 }
 
 impl Definitions {
-    /// Adds the workload that was read from `field`.
-    pub(crate) fn add(&mut self, field: &Field<'_>, name: Option<Name>, mut spec: Spec) {
-        written::note(&mut spec, field.take_echoes());
+    /// Adds the workload that was read from `field`. `write` is the writer of its format.
+    pub(crate) fn add(
+        &mut self,
+        field: &Field<'_>,
+        name: Option<Name>,
+        mut spec: Spec,
+        write: fn(&Spec) -> Value,
+    ) {
+        written::note(&mut spec, field.take_echoes(), write);
         let origins = field.take_origins();
         if self.workloads.len() >= MAX_DEFINITIONS {
             field.skip_all();

@@ -12,8 +12,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::budget::{Budget, ITEM_BYTES, TEXT_BYTES, json_bytes};
-use crate::definitions::MAX_DEFINITIONS;
 use crate::{Finding, Origins};
+
+/// Maximum number of services and jobs in a document. A scheduler holds no more.
+pub(crate) const MAX_DEFINITIONS: usize = 20_000;
 
 /// Maximum number of mistakes, and of warnings, that are reported.
 pub(crate) const MAX_FINDINGS: usize = 100;

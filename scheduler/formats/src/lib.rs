@@ -13,6 +13,7 @@ mod definitions;
 mod difference;
 mod document;
 mod field;
+mod finding;
 pub mod marathon;
 mod short;
 pub mod status;
@@ -20,9 +21,10 @@ pub mod status;
 mod tests;
 mod written;
 
-pub use definitions::{Definition, Definitions, Finding, GroupKeys, Origins, Settings};
+pub use definitions::{Definition, Definitions, GroupKeys, Settings};
 pub use difference::differences;
 pub use document::{Document, MAX_DOCUMENT_BYTES, SyntaxError};
+pub use finding::{Finding, Origins};
 
 use field::Field;
 use scheduler_core::Name;

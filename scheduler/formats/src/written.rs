@@ -9,22 +9,17 @@ use std::collections::BTreeMap;
 use scheduler_core::spec::Spec;
 use serde_json::Value;
 
-use crate::{chronos, marathon};
-
 /// Returns whether the key of a note is the path of a field.
 pub(crate) fn is_field(key: &str) -> bool {
     key.starts_with('/')
 }
 
-/// Adds notes for those fields that a writer would not produce by itself.
-pub(crate) fn note(spec: &mut Spec, fields: BTreeMap<String, Value>) {
+/// Adds notes for those fields that `write` would not produce by itself.
+pub(crate) fn note(spec: &mut Spec, fields: BTreeMap<String, Value>, write: fn(&Spec) -> Value) {
     if fields.is_empty() {
         return;
     }
-    let mut shown = match spec.job() {
-        Some(_) => chronos::definition(spec),
-        None => marathon::definition(spec),
-    };
+    let mut shown = write(spec);
     for (path, value) in fields {
         let text = value.to_string();
         if replace(&mut shown, &path, value) == Some(true) {

@@ -9,8 +9,8 @@ use tokio::time::{sleep, timeout};
 
 use super::Ensemble;
 use super::servers::{Request, Servers};
-use super::sessions::{Answer, Sent, SessionId};
-use super::tree::Tree;
+use super::sessions::{Answer, Sent};
+use super::tree::{SessionId, Tree};
 use crate::{Change, NodeKind, Pending, Session, Version, ZkError, ZooKeeper};
 
 /// Interval at which a client looks for a response.

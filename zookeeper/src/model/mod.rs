@@ -18,6 +18,7 @@
 //! ```
 
 mod client;
+mod exchange;
 mod servers;
 mod sessions;
 mod tree;

@@ -8,8 +8,8 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::sessions::{Sent, SessionId, SessionState};
-use super::tree::Tree;
+use super::sessions::{Sent, SessionState};
+use super::tree::{SessionId, Tree};
 use super::{Loss, Settings};
 
 /// A request. It stores its own response.

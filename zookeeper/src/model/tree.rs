@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::sessions::SessionId;
 use crate::{NodeKind, Version, ZkError};
 
 /// Maximum size of a node's data. Servers refuse larger requests (`jute.maxbuffer`).
@@ -11,6 +10,10 @@ const MAX_DATA_BYTES: usize = 1_000_000;
 
 /// The version that fits every node.
 const ANY_VERSION: Version = Version(-1);
+
+/// Identifies a session, which may own nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SessionId(pub(super) u64);
 
 /// All nodes after a number of changes.
 #[derive(Debug, Clone)]

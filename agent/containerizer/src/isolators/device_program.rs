@@ -10,7 +10,7 @@ use std::io;
 use std::os::fd::{AsRawFd as _, FromRawFd as _, OwnedFd, RawFd};
 use std::path::Path;
 
-use super::devices::{Access, Kind, Rule};
+use super::device_rule::{Access, Kind, Rule};
 
 // Operations of instructions, with their names in `linux/bpf.h`. `BY` means a constant operand.
 const LOAD: u8 = 0x61; // BPF_LDX | BPF_MEM | BPF_W

@@ -7,6 +7,7 @@ mod cni;
 mod config_file;
 mod cpu;
 mod device_program;
+mod device_rule;
 mod devices;
 mod disk;
 mod docker_volume;

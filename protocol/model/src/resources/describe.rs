@@ -7,7 +7,7 @@ use messages::v1::{
     resource::{ReservationInfo, disk_info, reservation_info},
 };
 
-use super::{Resource, Resources, Scalar, format};
+use super::Scalar;
 
 /// Formats a resource in a protobuf message, even an invalid one.
 pub struct Described<'a>(pub &'a v1::Resource);
@@ -147,41 +147,6 @@ pub(super) fn source_type_name(kind: disk_info::source::Type) -> &'static str {
         Type::Mount => "MOUNT",
         Type::Block => "BLOCK",
         Type::Raw => "RAW",
-    }
-}
-
-impl Display for Resource {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if self.allocation.is_none() && self.details.is_none() {
-            return write!(f, "{}:{}", self.name(), self.value());
-        }
-        Described(&format::to_proto(self)).fmt(f)
-    }
-}
-
-/// Maximum number of amounts, ranges and set items to show. Error messages may repeat the text for
-/// each task.
-const MAX_SHOWN: usize = 1000;
-
-/// Formats resources as `cpus:4; mem:1024`, or `{}` if there are none. Shared resources include
-/// their number of users. Shows only total amounts if there are more than `MAX_SHOWN` parts.
-impl Display for Resources {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if self.is_empty() {
-            return f.write_str("{}");
-        }
-        let parts = self.parts();
-        if parts > MAX_SHOWN {
-            return write!(f, "{} in {parts} parts", self.quantities());
-        }
-        for (i, resource) in self.iter().enumerate() {
-            let separator = if i == 0 { "" } else { "; " };
-            write!(f, "{separator}{resource}")?;
-            if resource.is_shared() {
-                write!(f, "<{}>", resource.copies())?;
-            }
-        }
-        Ok(())
     }
 }
 

@@ -5,6 +5,7 @@
 //! is `*`. The new one ("post-reservation-refinement") has a stack of `reservations` and no `role`.
 //! Both are accepted; the one to send depends on the peer's capabilities.
 
+use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
 use messages::v1::{
@@ -306,5 +307,40 @@ fn add_old_form(resource: &mut v1::Resource) {
                 });
         }
         _ => {}
+    }
+}
+
+impl Display for Resource {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if self.allocation.is_none() && self.details.is_none() {
+            return write!(f, "{}:{}", self.name(), self.value());
+        }
+        Described(&to_proto(self)).fmt(f)
+    }
+}
+
+/// Maximum number of amounts, ranges and set items to show. Error messages may repeat the text for
+/// each task.
+const MAX_SHOWN: usize = 1000;
+
+/// Formats resources as `cpus:4; mem:1024`, or `{}` if there are none. Shared resources include
+/// their number of users. Shows only total amounts if there are more than `MAX_SHOWN` parts.
+impl Display for Resources {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if self.is_empty() {
+            return f.write_str("{}");
+        }
+        let parts = self.parts();
+        if parts > MAX_SHOWN {
+            return write!(f, "{} in {parts} parts", self.quantities());
+        }
+        for (i, resource) in self.iter().enumerate() {
+            let separator = if i == 0 { "" } else { "; " };
+            write!(f, "{separator}{resource}")?;
+            if resource.is_shared() {
+                write!(f, "<{}>", resource.copies())?;
+            }
+        }
+        Ok(())
     }
 }

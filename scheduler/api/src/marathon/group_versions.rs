@@ -10,7 +10,7 @@ use scheduler_core::request::Change;
 use scheduler_core::state::{ActionKind, Deployment, Revision, State, Workload};
 use scheduler_core::{MAX_PAST_DEPLOYMENTS, MAX_REVISIONS, Name, Version};
 
-use super::groups::{below, left_out, services_in};
+use super::group_members::{below, left_out, services_in};
 use crate::error::Error;
 
 /// Returns the versions of the group at `path` that can be shown and restored.

@@ -11,6 +11,7 @@ use scheduler_formats::Definitions;
 use scheduler_formats::marathon;
 use serde_json::{Value, json};
 
+use super::group_members::{below, left_out, services_in};
 use super::{AppView, deployed, group_versions, has_only, is_app, pods, set};
 use crate::call::{Call, Handled, ok};
 use crate::error::Error;
@@ -49,35 +50,8 @@ pub(crate) fn serve(call: &Call<'_>, segments: &[&str]) -> Handled {
     }
 }
 
-/// Returns the rest of a name that is below the group at `path`. The root's path is empty.
-pub(super) fn below<'a>(name: &'a Name, path: &str) -> Option<&'a str> {
-    match path {
-        "" => Some(name.as_str()),
-        _ => name.as_str().strip_prefix(path)?.strip_prefix('/'),
-    }
-}
-
 fn is_child(name: &Name, path: &str) -> bool {
     below(name, path).is_some_and(|rest| !rest.contains('/'))
-}
-
-/// Iterates over the services below a group, at any depth.
-pub(super) fn services_in<'a>(
-    state: &'a State,
-    path: &'a str,
-) -> impl Iterator<Item = &'a Workload> {
-    // Names with the same beginning are neighbours, so the others are not visited.
-    let first = path
-        .parse::<Name>()
-        .map_or(Bound::Unbounded, Bound::Included);
-    let near = state
-        .workloads
-        .range((first, Bound::Unbounded))
-        .map(|(_, it)| &**it);
-    let near = near.take_while(move |it| it.name.as_str().starts_with(path));
-    near.filter(move |it| {
-        !it.is_removed && it.spec().service().is_some() && below(&it.name, path).is_some()
-    })
 }
 
 fn all_groups(state: &State) -> BTreeSet<Name> {
@@ -225,11 +199,6 @@ fn removals(state: &State, path: &str, found: &Definitions) -> Vec<Change> {
     let groups = groups.filter(|it| is_dropped(it) || goes_with_group(it));
     let groups = groups.cloned().map(Change::RemoveGroup);
     services.map(left_out).chain(groups).collect()
-}
-
-/// Returns the removal of a service that an update or a rollback of its group leaves out. Its volumes stay.
-pub(super) fn left_out(service: &Workload) -> Change {
-    Change::Retire(service.name.clone())
 }
 
 fn scale(call: &Call<'_>, path: &str, body: &Value) -> Handled {

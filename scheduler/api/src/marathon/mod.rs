@@ -3,6 +3,7 @@
 pub(crate) mod apps;
 pub(crate) mod deployments;
 pub(crate) mod events;
+mod group_members;
 mod group_versions;
 pub(crate) mod groups;
 pub(crate) mod info;

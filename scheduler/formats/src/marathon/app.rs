@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use scheduler_core::Name;
 use scheduler_core::spec::{
     Backoff, Command, Count, Engine, EnvValue, KillOrder, Kind, Resources, Rollout, Service, Spec,
     Task, Unreachable, VolumeSource,
 };
 use serde_json::json;
 
+use super::secrets::{Secrets, secret, secrets};
 use super::{
     NO_PODS, checks, container, dependencies, network, resolve, within_limit, without_nulls,
 };
@@ -54,7 +54,7 @@ pub(crate) fn add_app(app: &Field<'_>, base: &str, found: &mut Definitions) {
         kind: Kind::Service(service),
         notes: BTreeMap::new(),
     };
-    found.add(app, name, spec);
+    found.add(app, name, spec, super::definition);
 }
 
 fn report_unsupported(app: &Field<'_>) {
@@ -167,24 +167,6 @@ pub(crate) fn limits(field: &Field<'_>) -> BTreeMap<String, Option<f64>> {
         Some((key, limit.parse("a number or 'unlimited'", parse)?))
     };
     field.entries().filter_map(read).collect()
-}
-
-/// The scheduler's secret for each name that an app uses.
-pub(crate) type Secrets = BTreeMap<String, Name>;
-
-pub(super) fn secrets(app: &Field<'_>) -> Secrets {
-    let secrets = app.get("secrets").gives("secrets");
-    let read = |(key, it): (_, Field<'_>)| Some((key, it.get("source").required().name()?));
-    let written =
-        |(key, it): (String, Field<'_>)| (key, json!({"source": it.get("source").text()}));
-    secrets.echo(Some(BTreeMap::from_iter(secrets.entries().map(written))));
-    secrets.entries().filter_map(read).collect()
-}
-
-/// Reads a reference to one of the app's `secrets`.
-pub(super) fn secret(reference: &Field<'_>, secrets: &Secrets) -> Option<Name> {
-    reference.echo(reference.text());
-    reference.parse("a key of 'secrets'", |key| secrets.get(key).cloned())
 }
 
 pub(super) fn env(env: &Field<'_>, secrets: &Secrets) -> BTreeMap<String, EnvValue> {

@@ -8,7 +8,7 @@ use scheduler_core::spec::{
     VolumeSource,
 };
 
-use super::app::{Secrets, secret};
+use super::secrets::{Secrets, secret};
 use crate::constraints;
 use crate::field::Field;
 

@@ -5,6 +5,7 @@ mod checks;
 pub(crate) mod container;
 pub(crate) mod network;
 mod pod;
+mod secrets;
 mod update;
 pub(crate) mod write_app;
 mod write_pod;

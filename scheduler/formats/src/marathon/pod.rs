@@ -7,9 +7,9 @@ use scheduler_core::spec::{
     PodContainer, Port, PortRef, Probe, Resources, Service, Spec, Task, Volume, VolumeSource,
 };
 
-use super::app::{self, Secrets};
 use super::container::Disks;
-use super::{checks, container, network, resolve};
+use super::secrets::{self, Secrets};
+use super::{app, checks, container, network, resolve};
 use crate::field::Field;
 use crate::{Definitions, constraints};
 
@@ -45,7 +45,7 @@ pub(crate) fn add_pod(pod: &Field<'_>, base: &str, found: &mut Definitions) {
     app::report_role(pod);
     let (networked, mut disks) = (network::listed(pod).unwrap_or_default(), Disks::new());
     let mut shared = Shared {
-        secrets: app::secrets(pod),
+        secrets: secrets::secrets(pod),
         network: networked.network.clone(),
         ports: Vec::new(),
         health_checks: Vec::new(),
@@ -96,7 +96,7 @@ pub(crate) fn add_pod(pod: &Field<'_>, base: &str, found: &mut Definitions) {
         kind: Kind::Service(service),
         notes: BTreeMap::new(),
     };
-    found.add(pod, name, spec);
+    found.add(pod, name, spec, super::definition);
 }
 
 fn in_mesos() -> Container {
@@ -134,7 +134,7 @@ fn volume(field: &Field<'_>, secrets: &Secrets, disks: &mut Disks) -> Option<Vol
         [None, None, None] => VolumeSource::Host(format!("{EPHEMERAL_FOLDER}/{}", name.as_ref()?)),
         [Some(host), None, None] => VolumeSource::Host(host.text()?),
         [None, Some(disk), None] => container::persistent(disk, name.clone()?, disks)?,
-        [None, None, Some(key)] => VolumeSource::Secret(app::secret(key, secrets)?),
+        [None, None, Some(key)] => VolumeSource::Secret(secrets::secret(key, secrets)?),
         _ => {
             field.refuse("may have only one of host, persistent and secret");
             return None;

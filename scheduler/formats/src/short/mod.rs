@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use scheduler_core::spec::{Job, Kind, Spec, Trigger};
 
 use crate::field::Field;
-use crate::{Definitions, chronos};
+use crate::{Definitions, chronos, marathon};
 
 pub(crate) fn read(field: &Field<'_>, found: &mut Definitions) {
     field.strictly(|| {
@@ -22,7 +22,12 @@ pub(crate) fn read(field: &Field<'_>, found: &mut Definitions) {
         };
         let description = field.get("description").filled();
         let notes = BTreeMap::from_iter(description.map(|it| ("description".to_owned(), it)));
-        found.add(field, name, Spec { task, kind, notes });
+        let spec = Spec { task, kind, notes };
+        let write = match spec.job() {
+            Some(_) => chronos::definition,
+            None => marathon::definition,
+        };
+        found.add(field, name, spec, write);
     });
 }
 
