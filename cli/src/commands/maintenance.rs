@@ -18,7 +18,7 @@ use model::agent_name::AgentNames;
 use runtime::units::parse_duration;
 use webui::format::{ago, utc};
 
-use super::agent_name::{id_of, ip_of, names, no_agent};
+use super::agent_name::{self, id_of, ip_of, names, no_agent};
 use super::operator::{ONLY_LISTS_HAVE_JSON, call, send, some_of};
 use super::workloads::evacuate::Evacuate;
 use super::{now, print_json, print_text};
@@ -119,20 +119,23 @@ impl Maintenance {
 }
 
 impl Hosts {
-    /// Returns the machines with these names among `known`, or else the first unknown name. An agent's
-    /// name counts as that of its machine.
+    /// Returns the machines with these names among `known`, or else the first unknown name. A name of
+    /// a single agent counts as that of its machine.
     fn select(&self, known: &[MachineId], agents: &[Agent]) -> Result<Vec<MachineId>, &str> {
         let mut selected = BTreeSet::new();
         for host in &self.hosts {
-            let named = agents.iter().filter(|it| names(it).contains(host));
-            let of_agents = Vec::from_iter(named.map(machine_of));
+            // Agents on different machines can share the last part of their IDs.
+            let of_agent = agent_name::select(agents, host)
+                .ok()
+                .flatten()
+                .map(machine_of);
             let has_name = |machine: &&MachineId| {
                 let own = AgentNames {
                     id: "",
                     hostname: machine.hostname(),
                     ip: machine.ip().parse().ok(),
                 };
-                own.contains(host) || of_agents.iter().any(|it| is_same(it, machine))
+                own.contains(host) || of_agent.as_ref().is_some_and(|it| is_same(it, machine))
             };
             let mut found = known.iter().filter(has_name).peekable();
             found.peek().ok_or(host.as_str())?;
