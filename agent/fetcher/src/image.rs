@@ -2,11 +2,13 @@
 //!
 //! [`images::protocol`] describes the exchange with the store.
 
+mod address;
 mod certificates;
 mod challenge;
 mod context;
 mod endpoint;
 mod files;
+mod full_disk;
 #[doc(hidden)]
 pub mod fuzzing;
 mod http;
@@ -16,6 +18,7 @@ mod login;
 mod manifest;
 mod merge;
 mod mirrors;
+mod origin;
 mod pull;
 mod registry;
 mod resume;
@@ -36,7 +39,7 @@ use std::thread;
 use images::protocol::{self, Order, Report};
 use rustix::process::{Signal, getpid, kill_process_group};
 
-use crate::program::without_credentials;
+use crate::redact::without_credentials;
 
 /// Maximum length of an error or a warning. It may quote a registry or an archive, and ends up in a task's status.
 const MAX_ERROR_CHARS: usize = 2000;

@@ -14,6 +14,7 @@ mod fetch;
 mod hadoop;
 mod image;
 mod program;
+mod redact;
 mod sandbox;
 mod tool;
 mod uri;

@@ -12,8 +12,8 @@ use reqwest::Url;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+use super::address::address;
 use super::context::PullContext;
-use super::http::address;
 use crate::download::tls::Certificates;
 
 /// Returns the certificates for a request to `url` that `registry` has led to.

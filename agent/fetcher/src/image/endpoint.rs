@@ -11,6 +11,7 @@ use std::time::Instant;
 use images::{Location, Registry};
 use reqwest::{StatusCode, Url};
 
+use super::address::address;
 use super::challenge::Challenge;
 use super::context::PullContext;
 use super::http::{self, ANY_TYPE, Client, Request, Response};
@@ -161,7 +162,7 @@ impl Endpoint {
             return login::find(&server, order).map(|login| (server, login));
         }
         let server = Registry {
-            address: http::address(url),
+            address: address(url),
             has_tls: url.scheme() == "https",
         };
         // A redirect must not make a password travel without the TLS that its registry has otherwise.

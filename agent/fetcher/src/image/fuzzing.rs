@@ -8,7 +8,7 @@ use images::whiteouts::Format;
 
 use super::challenge::Challenge;
 use super::manifest::{self, Manifest};
-use super::pull::Origin as _;
+use super::origin::Origin as _;
 use super::saved::SavedImage;
 use crate::budget::Budget;
 

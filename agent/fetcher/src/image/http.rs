@@ -13,6 +13,7 @@ use reqwest::{StatusCode, Url};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
+use super::address::address;
 use super::certificates;
 use super::challenge::Challenge;
 use super::context::PullContext;
@@ -235,11 +236,4 @@ fn explain(url: &Url, error: reqwest::Error, has_answered: bool) -> io::Error {
 /// Returns the scheme, host and port of a URL.
 pub(super) fn server(url: &Url) -> String {
     url.origin().ascii_serialization()
-}
-
-/// Returns the host of a URL, with its port unless that is the scheme's own.
-pub(super) fn address(url: &Url) -> String {
-    let host = url.host_str().unwrap_or_default();
-    url.port()
-        .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
 }

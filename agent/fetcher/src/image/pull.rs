@@ -2,18 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, Read};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
 use images::protocol::{Order, PullOrder, Report};
-use images::{Digest, Image, Progress, Source};
+use images::{Digest, Progress, Source};
 
 use super::context::PullContext;
 use super::files::Losses;
+use super::full_disk::{advise, is_disk_full};
 use super::manifest::{self, Blob, Resolved};
+use super::origin::{Attempt, Origin};
 use super::registry::Repository;
 use super::retry::retrying;
 use super::saved::SavedImage;
@@ -25,28 +27,6 @@ use crate::budget::Budget;
 const PARALLEL_LAYERS: usize = 3;
 /// Time between two reports of progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
-
-/// A place that has one image.
-pub(super) trait Origin: Sync {
-    /// Finds the image for this machine's platform.
-    fn resolve(&self) -> io::Result<Resolved>;
-
-    /// Finds an image by its ID, whatever its name means today. Returns `None` if that isn't possible here.
-    fn find(&self, _id: &Digest) -> io::Result<Option<Image>> {
-        Ok(None)
-    }
-
-    /// Begins to read a layer.
-    fn open(&self, blob: &Blob, attempt: Attempt) -> io::Result<Box<dyn Read>>;
-}
-
-/// The reason for reading a layer from its start.
-#[derive(Clone, Copy)]
-pub(super) enum Attempt {
-    First,
-    /// A mirror may have a damaged copy, or a server may have resumed at the wrong byte.
-    AfterWrongBytes,
-}
 
 /// Pulls an image.
 pub(super) fn run(
@@ -222,22 +202,5 @@ impl<R: Read> Read for Counted<R> {
         let read = self.stream.read(buffer)?;
         lock(&self.context.progress).bytes += read as u64;
         Ok(read)
-    }
-}
-
-fn is_disk_full(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        ErrorKind::StorageFull | ErrorKind::QuotaExceeded
-    )
-}
-
-/// Adds the remedy to the error of a full disk.
-pub(super) fn advise(error: io::Error) -> io::Error {
-    match is_disk_full(&error) {
-        true => io::Error::other(format!(
-            "{error}; make room in the agent's --docker_store_dir, or set --image_gc_config"
-        )),
-        false => error,
     }
 }

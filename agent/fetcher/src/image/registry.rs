@@ -15,7 +15,7 @@ use super::endpoint::Endpoint;
 use super::http::ANY_TYPE;
 use super::manifest::{self, Blob, Document, MEDIA_TYPES, Manifest, Resolved};
 use super::mirrors::Endpoints;
-use super::pull::{Attempt, Origin};
+use super::origin::{Attempt, Origin};
 use super::resume::Download;
 
 /// Maximum number of tags that the error about a missing one lists.

@@ -15,8 +15,9 @@ use serde::Deserialize;
 
 use super::about;
 use super::files::normalize;
+use super::full_disk::advise;
 use super::manifest::{self, Blob, ConfigFile, MAX_LAYERS, Manifest, Resolved};
-use super::pull::{Attempt, Origin, advise};
+use super::origin::{Attempt, Origin};
 use super::tap::Tap;
 use crate::budget::Budget;
 use crate::extract::entry::Kind;
