@@ -65,7 +65,10 @@ impl Site<'_> {
     fn call(&self, method: &str, path: &str, body: &str) -> Value {
         let answer = http::call(self.scheduler, method, path, &[], body.as_bytes());
         assert!(answer.status < 300, "{path}: {body}: {}", answer.text());
-        answer.json()
+        match answer.status {
+            204 => Value::Null,
+            _ => answer.json(),
+        }
     }
 
     /// Runs a case, and stops it if it prints `ready`. Returns its output with its end, and the scheduler's words.
@@ -166,7 +169,8 @@ fn images_behave_alike_with_docker_and_without() {
     let work = || {
         while let Some((case, containerizer, expected)) = next() {
             let (found, message) = site.run(case, containerizer);
-            if found != expected {
+            let start = expected.strip_suffix('*');
+            if !start.map_or(found == expected, |it| found.starts_with(it)) {
                 let name = case.name;
                 let line =
                     format!("{name} in {containerizer}: '{found}', not '{expected}'. {message}");

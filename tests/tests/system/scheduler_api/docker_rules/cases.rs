@@ -10,7 +10,8 @@ pub(super) struct Case {
     pub(super) image: Value,
     /// Further keys of the definition. `HOST` stands for a folder of the agent that has a `file`.
     pub(super) keys: &'static str,
-    /// The words of the output, the task's last state, and an exit status other than 0.
+    /// The words of the output, the task's last state, and an exit status other than 0. `*` stands for a status
+    /// that depends on Docker's version.
     pub(super) expected: &'static str,
     /// The other result of the Mesos containerizer, and its row in `docs/images.md`.
     pub(super) difference: Option<(&'static str, &'static str)>,
@@ -93,7 +94,7 @@ pub(super) fn cases() -> Vec<Case> {
         case("nothing-to-run", json!({}), "", "-> failed"),
         case("missing-program", json!({"Cmd": ["missing"]}), "", "-> failed"),
         case("path-of-image", json!({"Cmd": ["tool"], "Env": ["PATH=/opt"]}), "", "tool -> finished"),
-        case("no-interpreter", json!({"Cmd": ["/no-interpreter"]}), "", "-> failed 255")
+        case("no-interpreter", json!({"Cmd": ["/no-interpreter"]}), "", "-> failed *")
             .but("script -> finished", "a script without `#!`"),
 
         // The working directory.
