@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use messages::v1::scheduler::{Call, Event, call};
 use messages::v1::{self, TaskState};
+use model::image_rules::ImageRules;
 use prost::Message as _;
 
 use crate::Result;
@@ -30,6 +31,8 @@ pub struct Scheduler {
     pub offers: Vec<v1::Offer>,
     /// The container of the tasks that it launches.
     pub container: Option<v1::ContainerInfo>,
+    /// The rules for its image.
+    pub rules: ImageRules,
     launched: usize,
     last_update: Instant,
 }
@@ -61,6 +64,7 @@ impl Scheduler {
             calls,
             offers: Vec::new(),
             container: None,
+            rules: ImageRules::default(),
             launched: 0,
             last_update: Instant::now(),
         })
@@ -120,7 +124,9 @@ impl Scheduler {
             }),
             ..Default::default()
         });
-        self.calls.launch(offer.id, tasks.collect(), 0.0)?;
+        let mut tasks: Vec<_> = tasks.collect();
+        tasks.iter_mut().for_each(|task| self.rules.mark(task));
+        self.calls.launch(offer.id, tasks, 0.0)?;
         self.launched += count;
         Ok(count)
     }

@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::Instant;
 
 use messages::v1::TaskState;
+use model::image_rules::ImageRules;
 use serde_json::json;
 use tests::images::TestImage;
 use tests::process::Process;
@@ -49,6 +50,7 @@ fn own(side: Side<'_>, registry: &Path) -> Result<f64> {
     let image = json!({"type": "DOCKER", "docker": {"name": IMAGE}});
     let container = json!({"type": "MESOS", "mesos": {"image": image}});
     scheduler.container = Some(messages::json::from_value(&container)?);
+    scheduler.rules = ImageRules::Docker;
     median(|| {
         let offer = loop {
             match scheduler.offers.pop() {
