@@ -37,6 +37,7 @@ pub(crate) struct Export {
 }
 
 #[derive(Debug, Args)]
+#[group(skip)]
 pub(crate) struct Restore {
     /// An export, or the work directory of a daemon.
     path: PathBuf,
