@@ -81,6 +81,7 @@ pub(crate) fn revision(version: Version, spec: Spec) -> Arc<Revision> {
         version,
         config,
         spec,
+        author: None,
     })
 }
 

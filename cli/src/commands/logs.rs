@@ -1,5 +1,6 @@
 //! `mesos logs`.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
 
@@ -75,8 +76,18 @@ impl Logs {
                 tasks.len()
             ));
         }
+        let owner = |task: &Task| {
+            task.task_id
+                .value
+                .split_once(".instance-")
+                .map_or(task.name.clone(), |it| it.0.to_owned())
+        };
+        let is_group = tasks.iter().map(owner).collect::<BTreeSet<_>>().len() > 1;
         let results = join_all(tasks.iter().take(MAX_MERGED).map(async |task| {
             let mut output = Output::new(task, true);
+            if is_group {
+                output = output.named(task);
+            }
             let result = self
                 .print(cluster, task, &mut output)
                 .await

@@ -37,6 +37,16 @@ impl Output {
         }
     }
 
+    /// Returns it with the task's name before each line, among the output of several services.
+    pub(super) fn named(mut self, task: &Task) -> Self {
+        let is_instance = |mark: &String| *mark != task.task_id.value;
+        self.mark = self.mark.map(|mark| match is_instance(&mark) {
+            true => format!("{} {mark}", task.name),
+            false => task.name.clone(),
+        });
+        self
+    }
+
     pub(super) fn write(&mut self, text: &str) -> Result<(), Box<dyn Error>> {
         if self.mark.is_none() {
             return print(text.as_bytes());

@@ -83,7 +83,10 @@ impl Call<'_> {
     /// Returns the settings with which definitions are read.
     pub(crate) fn settings(&self) -> Settings {
         let default_network = Some(self.backend.info().default_network);
-        Settings { default_network }
+        Settings {
+            default_network,
+            state: self.state.clone(),
+        }
     }
 
     /// Returns the request that makes these changes, with the caller's `force`.

@@ -51,6 +51,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("PUT", ["job", path @ ..]) => {
             let arguments = call.parameter("arguments")?;
             Ok(Reply::empty_after(Request::Trigger {
+                env: Default::default(),
                 name: name(path)?,
                 arguments,
             }))

@@ -8,9 +8,11 @@ use runtime::http::Response;
 use scheduler_core::request::{Change, Expect, Request};
 use scheduler_core::spec::{Kind, Service, Spec};
 use scheduler_core::state::{Outcome, Revision, State, Workload};
-use scheduler_core::{Name, Timestamp, Version};
-use scheduler_formats::status::{DeploymentStatus, Evacuation, Receipt, Status, VolumeStatus};
-use scheduler_formats::{Definition, differences, similar_name};
+use scheduler_core::{Name, Timestamp, Version, join_arguments};
+use scheduler_formats::status::{
+    DeploymentStatus, Evacuation, Receipt, RunInputs, Status, VersionStatus, VolumeStatus,
+};
+use scheduler_formats::{Definition, Shown, differences, similar_name};
 use serde_json::json;
 
 use crate::call::{Call, Handled, name, ok};
@@ -26,6 +28,16 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         )),
         ("GET", ["workloads", path @ ..]) => ok(&Status::full(find(state, path)?, now)),
         ("POST", ["workloads"]) => deploy(call),
+        ("GET", ["definitions", path @ ..]) => definition(call, find(state, path)?),
+        ("GET", ["history", path @ ..]) => ok(&VersionStatus::all(find(state, path)?, state)),
+        ("DELETE", ["groups", path @ ..]) => change_group(call, path, |it| {
+            let has_remains = !it.is_removed || it.volume_holders().next().is_some();
+            has_remains.then(|| Change::Remove(it.name.clone()))
+        }),
+        ("POST", ["restart-group", path @ ..]) => change_group(call, path, |it| {
+            let is_service = !it.is_removed && it.spec().service().is_some();
+            is_service.then(|| Change::Restart(it.name.clone()))
+        }),
         ("DELETE", ["workloads", path @ ..]) => change(Change::Remove(existing(state, path)?)),
         ("POST", ["scale", path @ ..]) => {
             let missing = || Error::new(400, "the parameter 'instances' is required");
@@ -41,13 +53,10 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             };
             change(Change::Revert(workload.name.clone(), Some(version)))
         }
-        ("POST", ["trigger", path @ ..]) => Ok(receipt(
-            Request::Trigger {
-                name: job(state, path)?,
-                arguments: None,
-            },
-            Vec::new(),
-        )),
+        ("POST", ["promote", path @ ..]) => {
+            Ok(receipt(Request::Promote(service(state, path)?), Vec::new()))
+        }
+        ("POST", ["trigger", path @ ..]) => trigger(call, job(state, path)?),
         ("POST", ["kill", path @ ..]) => {
             Ok(Reply::empty_after(Request::KillRuns(job(state, path)?)))
         }
@@ -200,6 +209,47 @@ fn receipt(request: Request, changes: Vec<String>) -> Reply {
     })
 }
 
+/// Changes the workloads of a group in one deployment.
+fn change_group(
+    call: &Call<'_>,
+    path: &[&str],
+    change: fn(&Workload) -> Option<Change>,
+) -> Handled {
+    let group = name(path)?;
+    let all = call.state.workloads.values();
+    let members = all.filter(|it| it.name.is_within(&group));
+    match Vec::from_iter(members.filter_map(|it| change(it))) {
+        none if none.is_empty() => Err(Error::new(404, format!("'{group}' has no services"))),
+        changes => Ok(receipt(call.deploy(changes)?, Vec::new())),
+    }
+}
+
+fn definition(call: &Call<'_>, workload: &Workload) -> Handled {
+    let version = call
+        .parameter("version")?
+        .unwrap_or(workload.current.version);
+    let unknown = || Error::new(404, format!("'{}' has no such version", workload.name));
+    let revision = workload.revisions.get(&version).ok_or_else(unknown)?;
+    ok(&Shown::new(workload, revision))
+}
+
+fn trigger(call: &Call<'_>, name: Name) -> Handled {
+    let RunInputs { arguments, env } = match call.request.body().is_empty() {
+        true => RunInputs::default(),
+        false => serde_json::from_value(call.body()?)
+            .map_err(|error| Error::new(400, format!("Invalid body, {error}")))?,
+    };
+    let arguments = Some(join_arguments(&arguments));
+    Ok(receipt(
+        Request::Trigger {
+            name,
+            arguments,
+            env,
+        },
+        Vec::new(),
+    ))
+}
+
 fn evacuate(agent: AgentId, now: Timestamp) -> Reply {
     Reply::after(Request::Evacuate(agent.clone()), move |_, state| {
         Response::json(&Evacuation::new(state, &agent, now))
@@ -208,8 +258,8 @@ fn evacuate(agent: AgentId, now: Timestamp) -> Reply {
 
 fn deploy(call: &Call<'_>) -> Handled {
     let found = call.settings().read(&call.body()?)?;
-    // The command finds all other warnings by itself.
-    let warnings = found.unknown_dependencies(call.state).into_iter();
+    let unknown = found.unknown_dependencies(call.state);
+    let warnings = found.warnings.iter().chain(&unknown);
     let warnings = warnings.map(|it| format!("warning: {} {}", it.path, it.message));
     let changes = found.workloads.iter().map(|it| describe(it, call.state));
     let changes = warnings.chain(changes).collect();

@@ -24,15 +24,16 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::state::{
-    Delay, Deployment, DeploymentId, Failure, Instance, Restored, Revision, Runs, Secret, Stage,
-    State, Workload,
+    Delay, Deployment, DeploymentId, Failure, Gates, Instance, Restored, Revision, Runs, Secret,
+    Stage, State, Workload,
 };
 use crate::{InstanceId, Name, Timestamp, Version};
 
 /// Version of the records. Increase it with each change that an older scheduler would misread.
 /// Format 2 has added pods, logins for registries and the choice of either containerizer. Format 3
 /// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
-const FORMAT: u32 = 3;
+/// Format 4 has added canaries, jobs before a rollout, the variables of a run, and authors.
+const FORMAT: u32 = 4;
 
 /// The key of the record with the format.
 pub const HEADER_KEY: &str = "scheduler";
@@ -88,6 +89,8 @@ struct WorkloadRecord {
     /// `None` before format 3.
     #[serde(default)]
     stage: Option<Stage>,
+    #[serde(default, skip_serializing_if = "Gates::is_empty")]
+    gates: Gates,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     spares: Vec<InstanceId>,
     stable: Option<Version>,
@@ -142,6 +145,7 @@ impl WorkloadRecord {
             is_removed: workload.is_removed,
             deployment: workload.deployment.clone(),
             stage: Some(workload.stage),
+            gates: workload.gates.clone(),
             spares: workload.spares.clone(),
             stable: workload.stable,
             rollout_failures: workload.rollout_failures,
@@ -387,6 +391,7 @@ fn load_workload(
         is_removed: record.is_removed,
         deployment: record.deployment,
         stage: record.stage.unwrap_or(Stage::Done),
+        gates: record.gates,
         stable: record.stable,
         rollout_failures: record.rollout_failures,
         delay: record.delay,

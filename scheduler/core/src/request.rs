@@ -54,14 +54,18 @@ pub enum Request {
     /// Destroys the persistent volume with this ID, and the others of its instance. The instance must
     /// not run.
     DestroyVolume(VolumeId),
+    /// Lets the version of a service's canaries replace the old one.
+    Promote(Name),
     /// Ends the backoff of a service.
     ResetDelay(Name),
     /// Makes a run of a job due now.
     Trigger {
         /// The job.
         name: Name,
-        /// Text to append to its command.
+        /// Words to append to its command, as [`join_arguments`](crate::join_arguments) writes them.
         arguments: Option<String>,
+        /// Variables for this run.
+        env: BTreeMap<String, String>,
     },
     /// Counts a success of a job without running it, which starts the jobs after it.
     MarkSuccess(Name),
@@ -151,6 +155,8 @@ pub enum Expect {
     Absent,
     /// The workload has this version, from which the new definition was derived.
     Version(Version),
+    /// The service has this number of instances, which the new definition has taken over.
+    Count(u32),
 }
 
 /// The next step after a task was killed on request.
@@ -211,7 +217,8 @@ pub enum Refusal {
     /// The name is taken, against [`Expect::Absent`] or by a workload of the other kind.
     #[error("'{0}' exists already")]
     Exists(Name),
-    /// The workload does not have the version of [`Expect::Version`].
+    /// The workload does not have the version of [`Expect::Version`], or the number of
+    /// [`Expect::Count`].
     #[error("'{0}' was changed in the meantime: try again")]
     Stale(Name),
     /// Deployments in progress lock a service.

@@ -19,6 +19,8 @@ pub struct Settings {
     /// The name of the network for tasks that ask for one without naming it. `None` if it is not known
     /// here, and empty if the scheduler has none.
     pub default_network: Option<String>,
+    /// Its workloads, to which definitions may refer, and whose numbers of instances they may keep.
+    pub state: State,
 }
 
 /// The services, jobs and groups of a document.
@@ -30,6 +32,8 @@ pub struct Definitions {
     pub groups: Vec<(Name, Vec<Name>)>,
     /// The keys that each of Marathon's groups has, by its path. The root's is empty.
     pub group_keys: BTreeMap<String, GroupKeys>,
+    /// The numbers of instances that services have taken over from their present definitions.
+    pub(crate) kept_counts: BTreeMap<Name, u32>,
     /// The fields that have no effect.
     pub warnings: Vec<Finding>,
 }
@@ -172,7 +176,7 @@ impl Definitions {
         let unknown = |names: &[Name]| {
             let unknown = names.iter().filter(|it| !known.contains(*it));
             Vec::from_iter(
-                unknown.map(|it| format!("names '{it}', which is not a service or group")),
+                unknown.map(|it| format!("names '{it}', which is not a service, job or group")),
             )
         };
         let mut warnings = Vec::new();
@@ -223,7 +227,7 @@ impl Definitions {
         let workloads = self.workloads.iter().map(|it| Change::Put {
             name: it.name.clone(),
             spec: Box::new(it.spec.clone()),
-            expect,
+            expect: (self.kept_counts.get(&it.name)).map_or(expect, |it| Expect::Count(*it)),
         });
         groups.chain(workloads).collect()
     }

@@ -1,4 +1,4 @@
-//! The differences between two definitions, for `mesos deploy --dry-run`.
+//! The differences between two definitions, for `mesos deploy` and `mesos history`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,10 +6,55 @@ use std::time::Duration;
 use scheduler_core::spec::{Checker, Count, Kind, Service, Spec};
 use serde_json::{Value, json};
 
-use crate::written;
+use crate::{chronos, marathon, short, written};
 
-/// Returns a line such as `resources.mem: 32.0 -> 64.0` for each setting that differs.
+/// Maximum number of characters that are shown of a value.
+const MAX_SHOWN_CHARS: usize = 200;
+
+/// Returns a line such as `mem: 32 -> 64` for each setting that differs. The keys are those of the
+/// short form if that can express both definitions, and else those of Marathon or Chronos.
 pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
+    let new = &as_successor(old, new);
+    if old == new {
+        return Vec::new();
+    }
+    let of_model = compare(old, new, settings);
+    let of_users = match is_short_form(old) && is_short_form(new) {
+        _ if of_model.is_empty() => return of_model,
+        true => compare(old, new, |it| flat(&unnamed_short_form(it))),
+        false => compare(old, new, |it| flat(&foreign_form(it))),
+    };
+    // Marathon's JSON lacks some settings of the short form.
+    if of_users.is_empty() {
+        of_model
+    } else {
+        of_users
+    }
+}
+
+/// Returns whether deploying `new` in the place of `old` changes nothing.
+pub(crate) fn is_same(old: &Spec, new: &Spec) -> bool {
+    settings(old) == settings(&as_successor(old, new))
+}
+
+/// Returns whether the short form can express a definition.
+pub(crate) fn is_short_form(spec: &Spec) -> bool {
+    short::read_back(&unnamed_short_form(spec), spec).is_some_and(|read| is_same(spec, &read))
+}
+
+fn unnamed_short_form(spec: &Spec) -> Value {
+    ("any".parse()).map_or(Value::Null, |name| short::write(&name, spec))
+}
+
+fn foreign_form(spec: &Spec) -> Value {
+    match spec.job() {
+        Some(_) => chronos::definition(spec),
+        None => marathon::definition(spec),
+    }
+}
+
+/// Returns `new` with all that it takes over from `old` when it is deployed.
+fn as_successor(old: &Spec, new: &Spec) -> Spec {
     let mut new = new.clone();
     new.task.keep_service_ports(&old.task);
     new.keep_image_rules(old);
@@ -28,17 +73,34 @@ pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
             new.rollout.min_healthy = before.rollout.min_healthy;
         }
     }
-    let (old, new) = (settings(old), settings(&new));
+    new
+}
+
+fn compare(old: &Spec, new: &Spec, flat: impl Fn(&Spec) -> Flat) -> Vec<String> {
+    let (old, new) = (flat(old), flat(new));
     let paths: BTreeSet<_> = old.keys().chain(new.keys()).collect();
     let changed = paths.into_iter().filter(|it| old.get(*it) != new.get(*it));
     let line = |path: &String| {
         let [old, new] = [&old, &new].map(|it| it.get(path).map_or("none", String::as_str));
-        format!("{path}: {old} -> {new}")
+        match old.chars().count().max(new.chars().count()) > MAX_SHOWN_CHARS {
+            true => format!("{path}: changed"),
+            false => format!("{path}: {old} -> {new}"),
+        }
     };
     changed.map(line).collect()
 }
 
-fn settings(spec: &Spec) -> BTreeMap<String, String> {
+/// The value of each setting, by its path.
+type Flat = BTreeMap<String, String>;
+
+fn flat(value: &Value) -> Flat {
+    let mut settings = Flat::new();
+    flatten("", value, &mut settings);
+    settings
+}
+
+/// Returns the settings under the names of the model.
+fn settings(spec: &Spec) -> Flat {
     let mut settings = BTreeMap::new();
     let notes = spec.notes.iter().filter(|it| !written::is_field(it.0));
     for part in [
@@ -53,7 +115,7 @@ fn settings(spec: &Spec) -> BTreeMap<String, String> {
     settings
 }
 
-fn flatten(path: &str, value: &Value, settings: &mut BTreeMap<String, String>) {
+fn flatten(path: &str, value: &Value, settings: &mut Flat) {
     let below = |key: &str| match (path, key) {
         ("", _) => key.to_owned(),
         // The variants of enums that mean nothing to users.

@@ -12,6 +12,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::budget::{Budget, ITEM_BYTES, TEXT_BYTES, json_bytes};
+use crate::variables::is_extension;
 use crate::{Finding, Origins};
 
 /// Maximum number of services and jobs in a document. A scheduler holds no more.
@@ -145,7 +146,10 @@ impl<'a> Field<'a> {
         if let Some(object) = self.expect("an object of keys and values", Value::as_object) {
             let mut objects = self.reader.objects.borrow_mut();
             let keys = objects.entry(self.path.clone()).or_insert_with(|| {
-                let set = object.iter().filter(|(_, value)| !value.is_null());
+                let is_own = |key: &str| self.reader.is_strict.get() && is_extension(key);
+                let set = object
+                    .iter()
+                    .filter(|(key, it)| !it.is_null() && !is_own(key));
                 Keys {
                     unread: set.map(|(key, _)| key.clone()).collect(),
                     known: BTreeSet::new(),

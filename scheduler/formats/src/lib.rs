@@ -4,6 +4,7 @@
 //! `scheduler-core`. Each field takes effect, or is reported as a [`Finding`] with its path.
 //!
 //! - [`marathon`] and [`chronos`] read and write the JSON of these two schedulers.
+//! - [`Variables`] are replaced before a file is read, and [`Shown`] writes a definition as a file.
 //! - [`status`] has the summaries that `mesos status` and the pages show.
 
 mod budget;
@@ -15,19 +16,25 @@ mod document;
 mod field;
 mod finding;
 pub mod marathon;
+mod scope;
 mod short;
+mod shown;
 pub mod status;
 #[cfg(test)]
 mod tests;
+mod variables;
 mod written;
 
 pub use definitions::{Definition, Definitions, GroupKeys, Settings};
 pub use difference::differences;
 pub use document::{Document, MAX_DOCUMENT_BYTES, SyntaxError};
 pub use finding::{Finding, Origins};
+pub use shown::Shown;
+pub use variables::{Expanded, Variables};
 
 use field::Field;
 use scheduler_core::Name;
+use scope::Scope;
 use serde_json::Value;
 
 /// Reads a file in any of the three formats: one definition, a list of them, or an export of
@@ -47,10 +54,13 @@ impl Settings {
     ///
     /// Returns the mistakes.
     pub fn read(&self, value: &Value) -> Result<Definitions, Vec<Finding>> {
+        let scope = Scope::new(value, &self.state);
         self.collect(value, |root, found| {
             match value.is_array() {
-                true => root.definitions().for_each(|item| read_one(&item, found)),
-                false => read_one(root, found),
+                true => root
+                    .definitions()
+                    .for_each(|item| read_one(&item, &scope, found)),
+                false => read_one(root, &scope, found),
             }
             if found.workloads.is_empty() && found.groups.is_empty() && !root.has_mistakes() {
                 root.refuse("defines no service and no job");
@@ -66,10 +76,14 @@ pub fn similar_name<'a>(unknown: &Name, known: impl Iterator<Item = &'a Name>) -
     Some(similar.max_by(|a, b| a.0.total_cmp(&b.0))?.1)
 }
 
-fn read_one(field: &Field<'_>, found: &mut Definitions) {
+fn read_one(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions) {
     let has = |keys: &[&str]| keys.iter().any(|key| field.has(key));
     if has(&["service", "job"]) {
-        short::read(field, found);
+        short::read(field, scope, found);
+    } else if variables::is_preamble(field.value) {
+        if field.has("vars") {
+            field.refuse("has 'vars', which only `mesos deploy` replaces");
+        }
     } else if has(&["app"]) {
         marathon::add_app(&field.get("app"), "", found);
     } else if has(&["apps", "groups", "pods"]) {

@@ -1,20 +1,23 @@
 //! Summaries for people. The scheduler's own API sends them, and commands and pages show them.
 
 mod evacuation;
+mod history;
 mod volumes;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::TaskId;
 use scheduler_core::spec::{Command, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
     ContainerTask, Deployment, Failure, FinishedRun, Instance, Obstacle, Outcome, Phase, RunResult,
-    Shortage, State, Waiting, Workload,
+    Shortage, Stage, State, Waiting, Workload,
 };
 use scheduler_core::{DeploymentId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 pub use evacuation::Evacuation;
+pub use history::VersionStatus;
 pub use volumes::VolumeStatus;
 
 use crate::chronos::schedule_of;
@@ -127,6 +130,9 @@ pub struct DeploymentStatus {
     pub services: Vec<Status>,
     /// A task of its version that has failed.
     pub failure: Option<FailureStatus>,
+    /// The services whose canaries are available, once nothing else is left to do without a user.
+    #[serde(default)]
+    pub canaries: Vec<String>,
     /// The outcome. `None` while it is in progress.
     pub outcome: Option<Outcome>,
 }
@@ -141,6 +147,16 @@ pub struct Receipt {
     pub run: Option<u64>,
     /// Its changes, as lines of text.
     pub changes: Vec<String>,
+}
+
+/// The arguments and variables of a run on request.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RunInputs {
+    /// Words that follow the job's command.
+    pub arguments: Vec<String>,
+    /// Variables, which override the job's.
+    pub env: BTreeMap<String, String>,
 }
 
 /// Formats a duration in one unit, such as `8 s` or `3 h`.
@@ -173,7 +189,9 @@ impl Status {
             name: workload.name.to_string(),
             is_job: spec.job().is_some(),
             summary: summary.join(", "),
-            is_troubled: is_failing || never_fits.is_some() || advice.is_some(),
+            is_troubled: is_failing
+                || never_fits.is_some()
+                || advice.is_some() && !awaits_promotion(workload),
             never_fits,
             advice,
             deployment: workload.deployment.clone(),
@@ -209,6 +227,10 @@ impl Status {
     }
 }
 
+fn awaits_promotion(workload: &Workload) -> bool {
+    workload.obstacle == Some(Obstacle::Promotion)
+}
+
 /// Describes a task's image and command, or those of a pod's containers.
 fn command(task: &Task) -> String {
     if task.pod.is_some() {
@@ -237,21 +259,31 @@ fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
         let is_healthy = it.health.is_empty() || it.is_healthy() == Some(true);
         it.phase == Phase::Running && is_healthy && it.ready.iter().all(|ready| *ready)
     };
-    let is_current = |it: &&Instance| it.config == workload.current.config;
+    let is_canary = |it: &&Instance| workload.canary().is_some_and(|of| of.config == it.config);
+    let serving = workload.canary().and(workload.target());
+    let is_current = |it: &&Instance| it.config == serving.unwrap_or(&workload.current).config;
     let (up, wanted) = (
         workload.tasks().filter(is_up).filter(is_current).count(),
         workload.count(),
     );
-    let old = workload.tasks().filter(|it| !is_current(it)).count();
+    let old = workload
+        .tasks()
+        .filter(|it| !is_current(it) && !is_canary(it))
+        .count();
     let (counts, is_short) = (workload.counts(), up < wanted as usize);
     let mut parts = vec![format!("{up}/{wanted}")];
+    if let Some(canary) = workload.canary().and_then(|it| it.spec.service()) {
+        let up = workload.tasks().filter(is_up).filter(is_canary).count();
+        parts.push(format!("canary {up}/{}", canary.rollout.canary.min(wanted)));
+    }
     if old > 0 {
         parts.push(format!("{old} of an older version"));
     }
     if counts.unhealthy > 0 {
         parts.push(format!("{} unhealthy", counts.unhealthy));
     }
-    let delay = workload.delay.filter(|_| is_short);
+    let delay =
+        (workload.delay).filter(|_| is_short || serving.is_some() && !awaits_promotion(workload));
     let is_away = matches!(workload.obstacle, Some(Obstacle::AgentAway(_)));
     let word = match delay {
         _ if is_short && is_away => "unreachable",
@@ -307,6 +339,7 @@ fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Vec<String>, 
 fn obstacle_summary(obstacle: &Obstacle) -> String {
     match obstacle {
         Obstacle::Dependency(name) => format!("waiting for {name}"),
+        Obstacle::Promotion => "waiting for promotion".to_owned(),
         Obstacle::Unconfirmed => "waiting for the master to report its tasks".to_owned(),
         Obstacle::AgentAway(host) => format!("waiting for the agent on {host}"),
         Obstacle::AgentDeactivated(host) => format!("its volumes are on {host}, which is drained"),
@@ -346,6 +379,11 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
     let condition = match obstacle {
         Obstacle::AgentAway(host) if is_endless => {
             format!("If the agent on {host} will not return and runs nothing")
+        }
+        Obstacle::Promotion => {
+            return Some(format!(
+                "`mesos promote {name}` rolls the new version out. `mesos rollback {name}` stops it."
+            ));
         }
         Obstacle::AgentDeactivated(host) => {
             return Some(format!("`mesos reactivate {host}` lets it start again."));
@@ -501,6 +539,17 @@ impl DeploymentStatus {
         let open = deployment.steps.iter().skip(deployment.step).flatten();
         let open = open.filter(|_| deployment.end.is_none());
         let services = open.filter_map(|it| state.workloads.get(&it.name));
+        let is_at_rest = |it: &Workload| match &it.obstacle {
+            Some(Obstacle::Promotion) => true,
+            Some(Obstacle::Dependency(other)) => {
+                (state.workload(other)).is_some_and(|it| it.spec().service().is_some())
+            }
+            _ => it.stage == Stage::Done,
+        };
+        let is_paused = services.clone().all(|it| is_at_rest(it));
+        let canaries = services
+            .clone()
+            .filter(|it| is_paused && awaits_promotion(it));
         let all = deployment
             .actions()
             .filter_map(|it| state.workloads.get(&it.name));
@@ -512,6 +561,7 @@ impl DeploymentStatus {
             id: deployment.id.clone(),
             version: deployment.version.to_string(),
             names: deployment.actions().map(|it| it.name.to_string()).collect(),
+            canaries: canaries.map(|it| it.name.to_string()).collect(),
             services: services.map(|it| Status::brief(it, now)).collect(),
             outcome: deployment.end.as_ref().map(|(_, outcome)| outcome.clone()),
         }

@@ -1,3 +1,4 @@
+mod applications;
 mod apps;
 mod jobs;
 mod pods;
@@ -84,6 +85,7 @@ fn first_workload(mut found: Definitions) -> Workload {
             version,
             config,
             spec,
+            author: None,
         }),
     )
 }
@@ -148,7 +150,11 @@ fn an_update_changes_only_what_it_names() {
         let new = marathon::read_update(&old, &json!({"instances": 7, "args": null})).unwrap();
         assert_eq!(new.warnings, []);
         let changed = differences(old.spec(), &new.workloads[0].spec);
-        assert_eq!(changed, [format!("count: {} -> 7", old.count())], "{text}");
+        assert_eq!(
+            changed,
+            [format!("instances: {} -> 7", old.count())],
+            "{text}"
+        );
     }
     let old = workload("service: a\ncommand: x\ninstances: per-agent");
     let new = marathon::read_update(&old, &json!({"args": ["y"], "ports": [5]})).unwrap();

@@ -8,7 +8,7 @@ use messages::v1::{Task, TaskState};
 use model::TaskId;
 use scheduler_formats::status::{FailureStatus, Status};
 
-use super::scheduler::Scheduler;
+use super::scheduler::{Scheduler, Selection};
 use super::status::details;
 use crate::ask_agents::ended_tasks;
 use crate::commands::explain_task::explain_task;
@@ -23,30 +23,55 @@ async fn status(cluster: &Cluster, name: &str) -> Option<Status> {
         .ok()
 }
 
+/// Returns the services and jobs of the group with this name, or the one that has it.
+async fn select(cluster: &Cluster, name: &str) -> Option<Vec<Status>> {
+    let scheduler = Scheduler::optional(cluster);
+    let members = match scheduler.select(&name.parse().ok()?).await.ok()? {
+        Selection::One(status) => return Some(vec![*status]),
+        Selection::Group(members) => members,
+    };
+    let mut all = Vec::new();
+    for member in members {
+        all.extend(scheduler.status(&member.name.parse().ok()?).await);
+    }
+    Some(all)
+}
+
+/// Returns the active tasks of a workload, or else its latest one.
+fn task_ids(status: &Status) -> Vec<&TaskId> {
+    let active = status.instances.iter().filter(|it| it.state != "stopped");
+    let mut ids = Vec::from_iter(active.map(|it| &it.task_id));
+    if ids.is_empty() {
+        let last_run = status.runs.iter().find_map(|it| it.task_id.as_ref());
+        let last_failure = status.last_failure.as_ref().map(|it| &it.task_id);
+        let stopped = status.instances.first().map(|it| &it.task_id);
+        ids.extend(last_run.or(stopped).or(last_failure));
+    }
+    ids
+}
+
 /// Finds the tasks of a service or job, or its latest one if none is active. Any other name must
-/// identify one task.
+/// identify one task, or else a group.
 pub(crate) async fn tasks(
     cluster: &Cluster,
     arguments: &TaskArguments,
 ) -> Result<Vec<Task>, Box<dyn Error>> {
-    let status = match arguments.has_framework() {
+    let name = &arguments.task;
+    let selected = match arguments.has_framework() {
         true => None,
-        false => status(cluster, &arguments.task).await,
+        false => select(cluster, name).await,
     };
-    let Some(status) = status else {
+    let Some(selected) = selected else {
         return Ok(vec![arguments.find(cluster).await?]);
     };
-    let active = status.instances.iter().filter(|it| it.state != "stopped");
-    let mut ids: HashSet<_> = active.map(|it| &it.task_id).collect();
-    if ids.is_empty() {
-        let last_run = status.runs.iter().find_map(|it| it.task_id.as_ref());
-        let last_failure = status.last_failure.as_ref().map(|it| &it.task_id);
-        ids.extend(
-            last_run
-                .or(status.instances.first().map(|it| &it.task_id))
-                .or(last_failure),
-        );
+    let is_group = selected.iter().all(|it| it.name != name.trim_matches('/'));
+    if is_group
+        && let Ok(task) = arguments.find(cluster).await
+        && [&task.name, &task.task_id.value].contains(&name)
+    {
+        return Ok(vec![task]);
     }
+    let ids: HashSet<_> = selected.iter().flat_map(task_ids).collect();
     let all = cluster.tasks().await?;
     let all = all.tasks.into_iter().chain(all.completed_tasks);
     let mut tasks: Vec<_> = all
@@ -57,9 +82,9 @@ pub(crate) async fn tasks(
         tasks.retain(|it| ids.contains(&TaskId::from(&it.task_id)));
     }
     tasks.sort_by(|a, b| a.task_id.value.cmp(&b.task_id.value));
-    match tasks.is_empty() {
-        true => Err(format!("'{}' has no task: {}", status.name, status.summary).into()),
-        false => Ok(tasks),
+    match selected.first().filter(|_| tasks.is_empty()) {
+        Some(it) => Err(format!("'{}' has no task: {}", it.name, it.summary).into()),
+        None => Ok(tasks),
     }
 }
 

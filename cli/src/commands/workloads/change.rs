@@ -1,4 +1,4 @@
-//! `mesos scale`, `restart`, `rollback`, `remove`, `abandon` and `trigger`.
+//! `mesos scale`, `restart`, `promote`, `rollback`, `remove`, `abandon` and `trigger`.
 
 use std::error::Error;
 
@@ -6,12 +6,13 @@ use bytes::Bytes;
 use clap::Args;
 use http::Method;
 use scheduler_core::{Name, Version};
-use scheduler_formats::status::Receipt;
+use scheduler_formats::status::{Receipt, RunInputs};
 use tokio::time::sleep;
 
 use super::rollout::Watch;
-use super::scheduler::Scheduler;
-use super::status::headline;
+use super::scheduler::{Scheduler, Selection};
+use super::sources::assignment;
+use super::status::{headline, overview};
 use crate::commands::operator::POLL_INTERVAL;
 use crate::commands::print_text;
 
@@ -27,6 +28,14 @@ pub(crate) struct Scale {
 
 #[derive(Debug, Args)]
 pub(crate) struct Restart {
+    /// The service or group.
+    name: Name,
+    #[command(flatten)]
+    watch: Watch,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Promote {
     /// The service.
     name: Name,
     #[command(flatten)]
@@ -37,7 +46,7 @@ pub(crate) struct Restart {
 pub(crate) struct Rollback {
     /// The service or job.
     name: Name,
-    /// One of the versions that `mesos status NAME` lists. By default the latest one that differs in
+    /// One of the versions that `mesos history NAME` lists. By default the latest one that differs in
     /// more than the number of instances. That number stays as it is.
     #[arg(id = "to", value_name = "VERSION")]
     version: Option<Version>,
@@ -47,7 +56,7 @@ pub(crate) struct Rollback {
 
 #[derive(Debug, Args)]
 pub(crate) struct Remove {
-    /// The service or job.
+    /// The service, job or group.
     name: Name,
     /// Confirms that the data in its persistent volumes is destroyed.
     #[arg(long)]
@@ -69,6 +78,12 @@ pub(crate) struct Trigger {
     /// Returns once the run is due.
     #[arg(long)]
     no_wait: bool,
+    /// Sets a variable for this run.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    env: Vec<(String, String)>,
+    /// Words that follow the job's command. No shell expands them.
+    #[arg(last = true)]
+    arguments: Vec<String>,
 }
 
 /// Makes a change that replaces any deployment in its way, and follows it.
@@ -82,7 +97,10 @@ async fn change(
     let path = format!("{verb}/{name}?force=true&{query}");
     let receipt: Receipt = scheduler.call(Method::POST, &path, Bytes::new()).await?;
     watch.follow(scheduler, receipt.deployment).await?;
-    print_text(&headline(&scheduler.status(name).await?))
+    print_text(&match scheduler.select(name).await? {
+        Selection::One(status) => headline(&status),
+        Selection::Group(members) => overview(members),
+    })
 }
 
 impl Scale {
@@ -94,7 +112,17 @@ impl Scale {
 
 impl Restart {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        change(scheduler, "restart", &self.name, "", &self.watch).await
+        let verb = match scheduler.select(&self.name).await? {
+            Selection::One(_) => "restart",
+            Selection::Group(_) => "restart-group",
+        };
+        change(scheduler, verb, &self.name, "", &self.watch).await
+    }
+}
+
+impl Promote {
+    pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
+        change(scheduler, "promote", &self.name, "", &self.watch).await
     }
 }
 
@@ -110,18 +138,25 @@ impl Rollback {
 
 impl Remove {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let name = &self.name;
-        if scheduler.status(name).await?.has_volumes && !self.destroy_volumes {
+        let (route, all) = match scheduler.select(&self.name).await? {
+            Selection::One(status) => ("workloads", vec![*status]),
+            Selection::Group(members) => ("groups", members),
+        };
+        if let Some(status) = all
+            .iter()
+            .find(|it| it.has_volumes && !self.destroy_volumes)
+        {
+            let name = &status.name;
             return Err(format!(
                 "Removing '{name}' destroys the data in its persistent volumes: add --destroy-volumes. \
                  `mesos scale {name} 0` stops it and keeps the data."
             )
             .into());
         }
-        let path = format!("workloads/{name}?force=true");
+        let path = format!("{route}/{}?force=true", self.name);
         let receipt: Receipt = scheduler.call(Method::DELETE, &path, Bytes::new()).await?;
         self.watch.follow(scheduler, receipt.deployment).await?;
-        print_text(&format!("Removed {name}\n"))
+        (all.iter()).try_for_each(|it| print_text(&format!("Removed {}\n", it.name)))
     }
 }
 
@@ -136,8 +171,13 @@ impl Abandon {
 impl Trigger {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         let name = &self.name;
+        let inputs = RunInputs {
+            arguments: self.arguments.clone(),
+            env: self.env.iter().cloned().collect(),
+        };
+        let body = serde_json::to_vec(&inputs)?.into();
         let receipt: Receipt = scheduler
-            .call(Method::POST, &format!("trigger/{name}"), Bytes::new())
+            .call(Method::POST, &format!("trigger/{name}"), body)
             .await?;
         let number = receipt.run.unwrap_or_default();
         print_text(&format!("Run {number} of {name} is due.\n"))?;

@@ -7,8 +7,10 @@ pub(super) mod evacuate;
 mod rollout;
 mod scheduler;
 mod secret;
+mod sources;
 mod state;
 mod status;
+mod versions;
 pub(super) mod volumes;
 
 use std::error::Error;
@@ -20,17 +22,23 @@ use scheduler::Scheduler;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Creates or changes the services and jobs in a file, and follows the rollout.
+    /// Creates or changes the services and jobs in files, and follows the rollout.
     Deploy(deploy::Deploy),
-    /// Lists services and jobs, or shows one.
+    /// Lists services and jobs, or shows one, or those of a group.
     Status(status::Show),
+    /// Prints the definition of a service or job, as a file for `mesos deploy`.
+    Show(versions::Show),
+    /// Lists the versions of a service or job, with their authors, outcomes and differences.
+    History(versions::History),
     /// Sets the number of instances of a service.
     Scale(change::Scale),
-    /// Replaces the instances of a service by new ones.
+    /// Replaces the instances of a service, or of a group's services, by new ones.
     Restart(change::Restart),
+    /// Rolls out the version of a service's canaries.
+    Promote(change::Promote),
     /// Returns a service or job to an earlier version.
     Rollback(change::Rollback),
-    /// Removes a service or job, and kills its tasks.
+    /// Removes a service, a job or a group, and kills its tasks.
     Remove(change::Remove),
     /// Gives up a service's instances whose agents are away, so that others start. Deletes no data.
     Abandon(change::Abandon),
@@ -49,6 +57,9 @@ impl Command {
         match self {
             Self::Deploy(command) => command.run(scheduler).await,
             Self::Status(command) => command.run(scheduler).await,
+            Self::Show(command) => command.run(scheduler).await,
+            Self::History(command) => command.run(scheduler).await,
+            Self::Promote(command) => command.run(scheduler).await,
             Self::Scale(command) => command.run(scheduler).await,
             Self::Restart(command) => command.run(scheduler).await,
             Self::Rollback(command) => command.run(scheduler).await,

@@ -27,7 +27,8 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Prints the progress of a deployment, if there is one. Returns an error unless it succeeds.
+    /// Prints the progress of a deployment, if there is one. Returns an error unless it succeeds, or
+    /// only waits for the promotion of its canaries.
     pub(super) async fn follow(
         &self,
         scheduler: &Scheduler<'_>,
@@ -46,14 +47,14 @@ impl Watch {
 
 async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Box<dyn Error>> {
     let (reason, reverted_by) = match wait(scheduler, id).await? {
-        Outcome::Succeeded => return Ok(()),
-        Outcome::Cancelled => {
+        None | Some(Outcome::Succeeded) => return Ok(()),
+        Some(Outcome::Cancelled) => {
             return Err("The deployment was cancelled, or a newer one replaced it.".into());
         }
-        Outcome::Failed {
+        Some(Outcome::Failed {
             reason,
             reverted_by,
-        } => (reason, reverted_by),
+        }) => (reason, reverted_by),
     };
     note(&format!("The deployment has failed: {reason}"));
     let Some(revert) = reverted_by else {
@@ -62,13 +63,17 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Bo
         );
     };
     match wait(scheduler, &revert).await? {
-        Outcome::Succeeded => Err("It was reverted.".into()),
+        Some(Outcome::Succeeded) => Err("It was reverted.".into()),
         _ => Err("Reverting it has not succeeded either. See `mesos status`.".into()),
     }
 }
 
 /// Prints each new state of a deployment's services, and explains the first task that fails.
-async fn wait(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<Outcome, Box<dyn Error>> {
+/// Returns `None` once it only waits for a promotion.
+async fn wait(
+    scheduler: &Scheduler<'_>,
+    id: &DeploymentId,
+) -> Result<Option<Outcome>, Box<dyn Error>> {
     let (mut summaries, mut is_explained) = (HashMap::new(), false);
     loop {
         let deployment: DeploymentStatus = scheduler.get(&format!("deployments/{id}")).await?;
@@ -76,8 +81,8 @@ async fn wait(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<Outcome, B
             print_text(&explain_failure(scheduler.cluster, &failure).await)?;
             is_explained = true;
         }
-        if let Some(outcome) = deployment.outcome {
-            return Ok(outcome);
+        if deployment.outcome.is_some() || !deployment.canaries.is_empty() {
+            return Ok(deployment.outcome);
         }
         for service in deployment.services {
             let name = service.name;

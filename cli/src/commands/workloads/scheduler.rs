@@ -69,6 +69,14 @@ pub(super) struct Detail {
     pub(super) errors: Vec<String>,
 }
 
+/// The workloads that a name stands for.
+pub(super) enum Selection {
+    /// A service or job, with its lists.
+    One(Box<Status>),
+    /// The services and jobs of a group, without their lists.
+    Group(Vec<Status>),
+}
+
 pub(super) struct Scheduler<'a> {
     pub(super) cluster: &'a Cluster,
     /// The leader's URL, until a request to it fails.
@@ -133,6 +141,23 @@ impl<'a> Scheduler<'a> {
 
     pub(super) async fn status(&self, name: &Name) -> Result<Status, SchedulerError> {
         self.get(&format!("workloads/{name}")).await
+    }
+
+    /// Finds the service or job with this name, or else those in the group with this name.
+    pub(super) async fn select(&self, name: &Name) -> Result<Selection, SchedulerError> {
+        let unknown = match self.status(name).await {
+            Err(unknown @ SchedulerError::Refused { status: 404, .. }) => unknown,
+            result => return result.map(|it| Selection::One(Box::new(it))),
+        };
+        let (mut members, prefix) = (
+            self.get::<Vec<Status>>("workloads").await?,
+            format!("{name}/"),
+        );
+        members.retain(|it| it.name.starts_with(&prefix));
+        match members.is_empty() {
+            true => Err(unknown),
+            false => Ok(Selection::Group(members)),
+        }
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, SchedulerError> {

@@ -8,7 +8,7 @@ use scheduler_core::Name;
 use scheduler_formats::status::{InstanceStatus, RunStatus, Status, VolumeStatus};
 use webui::format::megabytes;
 
-use super::scheduler::Scheduler;
+use super::scheduler::{Scheduler, Selection};
 use super::volumes::resolve_folders;
 use crate::commands::operator::some_of;
 use crate::commands::print_text;
@@ -19,7 +19,7 @@ const MAX_HISTORY: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {
-    /// A service or job. Without one, lists all.
+    /// A service, a job or a group. Without one, lists all.
     name: Option<Name>,
     /// Prints JSON.
     #[arg(long)]
@@ -28,28 +28,33 @@ pub(crate) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let text = match &self.name {
-            Some(name) => {
-                let mut status = scheduler.status(name).await?;
-                resolve_folders(scheduler.cluster, &mut status.volumes).await;
-                match self.json {
-                    true => format!("{:#}\n", serde_json::json!(status)),
-                    false => details(&status),
+        let all = match &self.name {
+            None => scheduler.get("workloads").await?,
+            Some(name) => match scheduler.select(name).await? {
+                Selection::Group(members) => members,
+                Selection::One(mut status) => {
+                    resolve_folders(scheduler.cluster, &mut status.volumes).await;
+                    return print_text(&match self.json {
+                        true => format!("{:#}\n", serde_json::json!(status)),
+                        false => details(&status),
+                    });
                 }
-            }
-            None => match scheduler.get::<Vec<Status>>("workloads").await? {
-                all if self.json => format!("{:#}\n", serde_json::json!(all)),
-                all if all.is_empty() => {
-                    "There are no services or jobs. `mesos deploy FILE` creates them.\n".to_owned()
-                }
-                all => table(
-                    ["NAME", "KIND", "STATE"],
-                    &Vec::from_iter(all.into_iter().map(row)),
-                ),
             },
         };
-        print_text(&text)
+        print_text(&match all {
+            all if self.json => format!("{:#}\n", serde_json::json!(all)),
+            all if all.is_empty() => {
+                "There are no services or jobs. `mesos deploy FILE` creates them.\n".to_owned()
+            }
+            all => overview(all),
+        })
     }
+}
+
+/// Returns a table with a row for each workload.
+pub(super) fn overview(all: Vec<Status>) -> String {
+    let rows = Vec::from_iter(all.into_iter().map(row));
+    table(["NAME", "KIND", "STATE"], &rows)
 }
 
 fn row(status: Status) -> [String; 3] {

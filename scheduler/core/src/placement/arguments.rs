@@ -24,6 +24,12 @@ pub(super) fn split(text: &str) -> Vec<String> {
     words
 }
 
+/// Returns the text of a run's arguments that its job gets as exactly these words.
+pub fn join_arguments(words: &[String]) -> String {
+    let quote = |word: &String| format!("\"{}\"", word.replace('\\', r"\\").replace('"', "\\\""));
+    Vec::from_iter(words.iter().map(quote)).join(" ")
+}
+
 /// Returns a script whose last command gets these words as further arguments.
 pub(super) fn with_words(script: &str, words: &[String]) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./=:,@%+".contains(&byte);

@@ -154,6 +154,8 @@ impl TaskParts<'_> {
             .map(|(name, text)| (name, EnvValue::Text(text)))
             .collect();
         all.extend(task.env.clone());
+        let of_run = self.run.into_iter().flat_map(|run| run.env.clone());
+        all.extend(of_run.map(|(name, text)| (name, EnvValue::Text(text))));
         let variable = |(name, value)| match value {
             EnvValue::Text(text) => Variable {
                 name,

@@ -4,6 +4,7 @@
 //! of the instances. It has no memory: after a failover, the same state gives the same plan.
 
 mod backoff;
+mod canary;
 mod members;
 pub mod runs;
 mod service;
@@ -48,6 +49,8 @@ pub struct Plan {
     pub wanted: u32,
     /// The tasks to launch, once the workload's delay has passed.
     pub launch: Vec<Launch>,
+    /// Whether those tasks are canaries, which don't have the target's version.
+    pub launches_canaries: bool,
     /// The instances to stop.
     pub stop: Vec<InstanceId>,
     /// The instances to stop for their health checks, with the reasons.
@@ -90,6 +93,9 @@ pub enum Progress {
 /// Decides what has to change about a workload.
 pub fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     match situation.target.map(|target| (target, &target.spec.kind)) {
+        Some((old, Kind::Service(service))) if workload.canary().is_some() => {
+            canary::plan(workload, old, service, situation)
+        }
         Some((target, Kind::Service(service))) => {
             service::plan(workload, target, service, situation)
         }

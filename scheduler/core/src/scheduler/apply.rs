@@ -9,13 +9,13 @@ use super::{Scheduler, Turn};
 use crate::Name;
 use crate::event::Event;
 use crate::spec::{Kind, Spec, Trigger};
-use crate::state::{Goal, Group, Revision, Stage, Workload};
+use crate::state::{Gates, Goal, Group, Revision, Stage, Workload};
 
 /// Number of versions that are kept of a workload, besides those in use.
 pub const MAX_REVISIONS: usize = 50;
 
 impl Scheduler {
-    pub(super) fn apply(&mut self, edits: Edits, turn: &mut Turn<'_, '_>) {
+    pub(super) fn apply(&mut self, mut edits: Edits, turn: &mut Turn<'_, '_>) {
         let version = edits.version;
         self.state.version = version;
         for (name, dependencies) in edits.groups {
@@ -33,7 +33,11 @@ impl Scheduler {
         let names = Vec::from_iter(edits.workloads.keys().cloned());
         for (name, next) in edits.workloads {
             match next {
-                Some(revision) => self.define(name, Arc::new(revision), turn),
+                Some(mut revision) => {
+                    revision.author.clone_from(&turn.author);
+                    let gates = edits.gates.remove(&name);
+                    self.define(name, Arc::new(revision), gates, turn);
+                }
                 None => self.remove(&name, edits.wiped.contains(&name), turn),
             }
         }
@@ -53,7 +57,13 @@ impl Scheduler {
         }
     }
 
-    fn define(&mut self, name: Name, revision: Arc<Revision>, turn: &mut Turn<'_, '_>) {
+    fn define(
+        &mut self,
+        name: Name,
+        revision: Arc<Revision>,
+        gates: Option<Gates>,
+        turn: &mut Turn<'_, '_>,
+    ) {
         let old = self.state.workloads.get(&name).cloned();
         self.index_definition(&name, old.as_deref().map(Workload::spec), &revision.spec);
         let mut workload = old
@@ -69,7 +79,11 @@ impl Scheduler {
         }
         let running = old.as_ref().and_then(|it| Some(it.target()?.version));
         // A change that waits goes on waiting, unless this one undoes it.
-        let is_undone = (workload.target()).is_some_and(|it| it.config == revision.config);
+        let is_undone = (old.as_ref().and_then(|it| it.target()))
+            .is_some_and(|it| it.config == revision.config);
+        if let Some(gates) = is_undone.then(Gates::default).or(gates) {
+            workload.gates = gates;
+        }
         workload.stage = match (&revision.spec.kind, workload.stage) {
             (Kind::Job(_), _) => Stage::Done,
             (_, waiting @ Stage::Waiting { .. }) if !is_undone => waiting,
@@ -109,6 +123,7 @@ impl Scheduler {
         };
         workload.is_removed = true;
         workload.stage = Stage::Started(turn.now);
+        workload.gates = Gates::default();
         workload.runs.active.clear();
         let workload = workload.clone();
         for instance in workload.instances.values() {

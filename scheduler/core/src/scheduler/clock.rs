@@ -117,7 +117,7 @@ impl Scheduler {
 fn shift_workload(workload: &mut Workload, shift: Shift) {
     let current = Arc::clone(&workload.current);
     let service = current.spec.service();
-    if let Stage::Started(time) = &mut workload.stage {
+    if let Stage::Started(time) | Stage::Canary { since: time, .. } = &mut workload.stage {
         shift.past(time);
     }
     if let Some((delay, service)) = workload.delay.as_mut().zip(service) {

@@ -5,17 +5,26 @@ use std::ops::Bound;
 
 use super::Scheduler;
 use super::deploy::Edits;
+use super::gates::Wait;
 use crate::state::{Stage, Workload};
 use crate::{Name, Timestamp, Version};
 
 /// The services that wait, and what for.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Waits {
-    /// The services that wait for each service's rollout.
+    /// The services that wait for each service's rollout, or for a job's run.
     dependents: BTreeMap<Name, BTreeSet<Name>>,
     /// The latest result of [`Scheduler::unfinished_within`] for each group and change. Many services
     /// may wait for the same large group.
     found: BTreeMap<(Name, Version), Option<Name>>,
+}
+
+impl Waits {
+    /// Records that `service` waits for `other`.
+    pub(super) fn add(&mut self, other: &Name, service: &Name) {
+        let dependents = self.dependents.entry(other.clone()).or_default();
+        dependents.insert(service.clone());
+    }
 }
 
 impl Scheduler {
@@ -40,21 +49,39 @@ impl Scheduler {
         all
     }
 
-    /// Begins the rollout of a service that waits, or returns a service that it still waits for.
-    pub(super) fn start_unless_waiting(&mut self, name: &Name, now: Timestamp) -> Option<Name> {
-        let Stage::Waiting { since, .. } = self.state.workloads.get(name)?.stage else {
+    /// Begins the rollout of a service that waits, or returns why it can't begin.
+    pub(super) fn start_unless_waiting(&mut self, name: &Name, now: Timestamp) -> Option<Wait> {
+        let Stage::Waiting { before, since } = self.state.workloads.get(name)?.stage else {
             return None;
         };
+        // Another service may have started the runs, and their results are not kept for ever.
+        if let Some(failed @ Wait::Failed(_)) = self.review_runs(name) {
+            return Some(failed);
+        }
         let dependencies = self.dependencies(&Edits::default(), name);
         let mut unfinished = dependencies.iter();
-        let Some(other) = unfinished.find_map(|it| self.unfinished_within(it, name, since)) else {
-            let workload = self.edit_quietly(name)?;
-            (workload.stage, workload.delay) = (Stage::Started(now), None);
-            return None;
+        if let Some(other) = unfinished.find_map(|it| self.unfinished_within(it, name, since)) {
+            self.waits.add(&other, name);
+            return Some(Wait::For(other));
+        }
+        let workload = self.state.workloads.get(name).cloned()?;
+        if let Some(wait) = self.start_jobs(&workload, now) {
+            return Some(wait);
+        }
+        let workload = self.edit_quietly(name)?;
+        workload.delay = None;
+        let service = workload.current.spec.service();
+        workload.gates.needs_promotion &=
+            before.is_some() && service.is_some_and(|it| it.rollout.canary > 0);
+        workload.stage = match before.filter(|_| workload.gates.needs_promotion) {
+            Some(before) => Stage::Canary {
+                before,
+                since: now,
+                is_proven: false,
+            },
+            None => Stage::Started(now),
         };
-        let dependents = self.waits.dependents.entry(other.clone()).or_default();
-        dependents.insert(name.clone());
-        Some(other)
+        None
     }
 
     /// Returns a service in `group`, other than `own`, that has changed at or after `since` and is not
@@ -91,16 +118,31 @@ impl Scheduler {
         names.filter(waits).cloned().collect()
     }
 
-    /// Records that a workload has all that its target asks for.
+    /// Records that a workload has all that its stage asks for.
     pub(super) fn rolled_out(&mut self, name: &Name) {
-        let stage = self.state.workloads.get(name).map(|it| it.stage);
-        if matches!(stage, Some(Stage::Started(_)))
-            && let Some(workload) = self.edit_quietly(name)
-        {
-            workload.stage = Stage::Done;
-            let dependents = self.waits.dependents.remove(name);
-            self.unplanned.extend(dependents.into_iter().flatten());
+        let next = match self.state.workloads.get(name).map(|it| it.stage) {
+            Some(Stage::Started(_)) => Stage::Done,
+            Some(Stage::Canary {
+                before,
+                since,
+                is_proven: false,
+            }) => Stage::Canary {
+                before,
+                since,
+                is_proven: true,
+            },
+            _ => return,
+        };
+        if let Some(workload) = self.edit_quietly(name) {
+            workload.stage = next;
         }
+        self.wake_dependents_of(name);
+    }
+
+    /// Has the services that wait for this service or job look at it again.
+    pub(super) fn wake_dependents_of(&mut self, name: &Name) {
+        let dependents = self.waits.dependents.remove(name);
+        self.unplanned.extend(dependents.into_iter().flatten());
     }
 
     /// Has all services that wait look at their dependencies again.

@@ -8,7 +8,7 @@ use super::{Scheduler, Turn};
 use crate::name::MAX_NAME_BYTES;
 use crate::request::{Accepted, Answer, Change, Expect, Refusal};
 use crate::spec::{Count, DiskKind, Kind, Problem, Spec, Task};
-use crate::state::{Revision, Stage, Workload};
+use crate::state::{Gates, Revision, Stage, Workload};
 use crate::{Name, Timestamp, Version};
 
 /// Maximum number of services and jobs together, and of groups.
@@ -20,6 +20,8 @@ pub(super) struct Edits {
     pub(super) version: Version,
     /// The next version of each workload that changes, or `None` if it is removed.
     pub(super) workloads: BTreeMap<Name, Option<Revision>>,
+    /// The gates of the services that get a new definition or an earlier one. The others keep theirs.
+    pub(super) gates: BTreeMap<Name, Gates>,
     /// The removed workloads whose volumes are destroyed.
     pub(super) wiped: BTreeSet<Name>,
     /// The dependencies of each group that changes, or `None` if it is removed.
@@ -40,6 +42,11 @@ pub(super) fn invalid(name: &Name, path: &str, message: impl Into<String>) -> Re
 /// Returns whether both are jobs, pods, or other services.
 fn is_same_kind(one: &Spec, other: &Spec) -> bool {
     one.job().is_some() == other.job().is_some() && one.is_pod() == other.is_pod()
+}
+
+/// Returns whether the deployment of a service has ended before its rollout.
+fn has_failed(workload: &Workload) -> bool {
+    workload.deployment.is_none() && workload.stage != Stage::Done
 }
 
 /// Gives an earlier definition the present number of instances, or the present state of a job.
@@ -108,6 +115,11 @@ impl Scheduler {
                 Change::Put { name, spec, expect } => {
                     self.check_sizes(&name, &spec)?;
                     let next = self.check_put(&name, *spec, expect, &mut edits)?;
+                    let old = self.state.workload(&name);
+                    if old.is_none_or(|it| it.current.config != next.config || has_failed(it)) {
+                        let gates = self.gates_of(&name, &next.spec);
+                        edits.gates.insert(name.clone(), gates);
+                    }
                     (name, Some(next))
                 }
                 Change::Scale(name, count) => {
@@ -122,6 +134,7 @@ impl Scheduler {
                             version,
                             config: version,
                             spec,
+                            author: None,
                         }),
                     )
                 }
@@ -158,9 +171,7 @@ impl Scheduler {
                 .zip(next.as_ref())
                 .is_some_and(|(old, next)| old.spec == next.spec && old.config == next.config);
             // Deploying a version again that has failed is a new attempt, for which others wait.
-            let has_failed = (self.state.workload(&name))
-                .is_some_and(|it| it.deployment.is_none() && it.stage != Stage::Done);
-            if !is_same || has_failed {
+            if !is_same || self.state.workload(&name).is_some_and(has_failed) {
                 edits.workloads.insert(name, next);
             }
         }
@@ -211,6 +222,9 @@ impl Scheduler {
             Expect::Version(version) if present.is_none_or(|it| it.current.version != version) => {
                 return Err(Refusal::Stale(name.clone()));
             }
+            Expect::Count(count) if present.is_none_or(|it| it.count() != count) => {
+                return Err(Refusal::Stale(name.clone()));
+            }
             _ => {}
         }
         let mut problems = spec.problems();
@@ -247,6 +261,7 @@ impl Scheduler {
             version: edits.version,
             config,
             spec,
+            author: None,
         })
     }
 
@@ -362,6 +377,7 @@ impl Scheduler {
         let mut spec = revision.spec.clone();
         keep(&mut spec, workload.spec());
         let next = self.check_put(name, spec, Expect::Anything, edits)?;
+        edits.gates.insert(name.clone(), Gates::default());
         // After a restart, two configurations have the same definition.
         let still_runs = workload.tasks().any(|it| it.config == revision.config);
         Ok(Revision {

@@ -290,6 +290,12 @@ impl Scheduler {
             .get(id)
             .cloned()
             .ok_or_else(unknown)?;
+        // A version whose jobs have not succeeded must not start.
+        let mut services = deployment.actions();
+        let revert = revert
+            || services.any(|action| {
+                (self.state.workload(&action.name)).is_some_and(|it| !it.gates.jobs.is_empty())
+            });
         let changes = deployment.actions().map(undo).collect();
         let revert = revert
             .then(|| self.prepare_revert(&deployment, changes, turn))

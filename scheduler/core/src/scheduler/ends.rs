@@ -156,7 +156,8 @@ impl Scheduler {
         match &workload.spec().kind {
             Kind::Service(_) if !matches!(end, End::Finished | End::Failed) => {}
             Kind::Service(_) => {
-                let target = workload.target().filter(|it| it.config == instance.config);
+                let mut wanted = workload.target().into_iter().chain(workload.canary());
+                let target = wanted.find(|it| it.config == instance.config);
                 if let Some(service) = target.and_then(|it| it.spec.service()) {
                     let uptime = uptime(instance, turn.now);
                     edited.delay = delay_after_end(edited.delay, service.backoff, uptime, turn.now);
@@ -233,6 +234,7 @@ impl Scheduler {
             RunResult::Killed | RunResult::Skipped => false,
         };
         turn.publish(Event::RunEnded(name.clone(), run));
+        self.wake_dependents_of(name);
         for child in self.children_of(name).iter().filter(|_| starts_children) {
             if let Some(child) = self.edit(&child.name) {
                 child.runs.finished_parents.insert(name.clone());

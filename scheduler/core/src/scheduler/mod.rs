@@ -15,6 +15,7 @@ mod ends;
 mod external;
 mod failures;
 mod fit;
+mod gates;
 mod launch;
 mod offers;
 mod parents;
@@ -203,6 +204,8 @@ struct Turn<'a, 'e> {
     now: Timestamp,
     env: &'a mut Env<'e>,
     effects: &'a mut Vec<Effect>,
+    /// The user whose request is handled, if that is known.
+    author: Option<String>,
 }
 
 impl Turn<'_, '_> {
@@ -257,6 +260,7 @@ impl Scheduler {
             now: env.time.into(),
             env,
             effects,
+            author: None,
         };
         self.read_clocks(turn);
         match input {

@@ -45,6 +45,7 @@ impl Scheduler {
                 version: edits.version,
                 config: child.current.config,
                 spec,
+                author: None,
             };
             edits
                 .workloads

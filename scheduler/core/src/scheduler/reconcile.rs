@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use messages::v1::TaskState;
 
+use super::gates::Wait;
 use super::{Demand, Effect, Scheduler, TaskRef, Timer, Turn};
 use crate::event::Event;
 use crate::plan::{Plan, Progress, Situation, plan};
@@ -40,7 +41,7 @@ impl Scheduler {
     fn plan_one(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
         self.advance_runs(name, turn);
         self.discard_wiped(name, turn.now);
-        let dependency = self.start_unless_waiting(name, turn.now);
+        let wait = self.start_unless_waiting(name, turn.now);
         let Some(workload) = self.state.workloads.get(name).cloned() else {
             return;
         };
@@ -49,7 +50,11 @@ impl Scheduler {
         let situation = Situation {
             target: target.as_deref(),
             rollout_started: match workload.stage {
-                Stage::Started(time) if workload.deployment.is_some() => Some(time),
+                Stage::Started(time) | Stage::Canary { since: time, .. }
+                    if workload.deployment.is_some() =>
+                {
+                    Some(time)
+                }
                 _ => None,
             },
             is_confirmed: (self.unconfirmed.is_empty() || workload.tasks().all(is_confirmed))
@@ -65,6 +70,12 @@ impl Scheduler {
         let unknown = self.hold_back_launches(&workload, &mut plan, turn.now);
         let held = self.hold_back_stops(&workload, target.as_deref(), &mut plan);
         self.end_tasks(&workload, &plan, turn);
+        let mut dependency = None;
+        match wait {
+            Some(Wait::For(other)) => dependency = Some(other),
+            Some(Wait::Failed(reason)) => plan.progress = Progress::Failed(reason),
+            None => {}
+        }
         if let Some(spares) = plan.spares.take()
             && let Some(workload) = self.edit_quietly(name)
         {
@@ -89,8 +100,12 @@ impl Scheduler {
             .or(unknown)
             .or(at_volumes)
             .or(plan.obstacle);
-        self.set_waiting(&workload, target.as_deref(), &plan, held, turn.now);
-        let demand = target.filter(|_| delay.is_none() && !plan.launch.is_empty());
+        let launched = match plan.launches_canaries {
+            true => workload.canary().cloned(),
+            false => target,
+        };
+        self.set_waiting(&workload, launched.as_deref(), &plan, held, turn.now);
+        let demand = launched.filter(|_| delay.is_none() && !plan.launch.is_empty());
         self.set_demand(
             name,
             demand.map(|revision| Demand {

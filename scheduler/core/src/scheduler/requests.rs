@@ -12,7 +12,7 @@ use crate::plan::runs::MAX_ACTIVE_RUNS;
 use crate::request::{Accepted, AfterKill, Answer, Change, Refusal, Request};
 use crate::state::{Goal, Instance, Phase, RunResult, Secret, SecretValue, Workload};
 
-/// Maximum size of a secret, and of the arguments of a run. Linux limits a variable to 128 kB.
+/// Maximum size of a secret, and of the arguments or the variables of a run. Linux limits a variable to 128 kB.
 const MAX_VALUE_BYTES: usize = 64 << 10;
 
 /// Maximum number of secrets.
@@ -37,12 +37,15 @@ impl Scheduler {
             Request::Abandon(name) if self.abandon_unknown(&name) => {}
             Request::Abandon(name) => self.abandon_waiting(&name, turn)?,
             Request::DestroyVolume(id) => self.destroy_volume(&id, turn)?,
+            Request::Promote(name) => return self.promote(&name, turn),
             Request::ResetDelay(name) => self.reset_delay(&name)?,
-            Request::Trigger { name, arguments } => {
-                run = Some(self.trigger(&name, arguments, turn)?)
-            }
+            Request::Trigger {
+                name,
+                arguments,
+                env,
+            } => run = Some(self.trigger(&name, arguments, env, turn)?),
             Request::MarkSuccess(name) => {
-                let number = self.trigger(&name, None, turn)?;
+                let number = self.trigger(&name, None, BTreeMap::new(), turn)?;
                 self.end_run(&name, number, RunResult::Succeeded, turn);
             }
             Request::KillRuns(name) => self.kill_runs(&name, turn)?,
@@ -136,7 +139,7 @@ impl Scheduler {
         Ok(())
     }
 
-    fn job(&mut self, name: &Name) -> Result<&mut Workload, Refusal> {
+    pub(super) fn job(&mut self, name: &Name) -> Result<&mut Workload, Refusal> {
         let unknown = || Refusal::UnknownWorkload(name.clone());
         self.existing(name)?.spec().job().ok_or_else(unknown)?;
         self.edit(name).ok_or_else(unknown)
@@ -146,6 +149,7 @@ impl Scheduler {
         &mut self,
         name: &Name,
         arguments: Option<String>,
+        env: BTreeMap<String, String>,
         turn: &Turn<'_, '_>,
     ) -> Result<u64, Refusal> {
         if arguments
@@ -158,13 +162,18 @@ impl Scheduler {
                 format!("must be at most {MAX_VALUE_BYTES} bytes"),
             ));
         }
+        check_variables(name, &env)?;
         let runs = &mut self.job(name)?.runs;
         if runs.active.len() >= MAX_ACTIVE_RUNS {
             return Err(Refusal::Limit(format!(
                 "'{name}' has {MAX_ACTIVE_RUNS} unfinished runs already"
             )));
         }
-        Ok(runs.add(turn.now, arguments.filter(|it| !it.is_empty())))
+        let number = runs.add(turn.now, arguments.filter(|it| !it.is_empty()));
+        if let Some(run) = runs.active.last_mut() {
+            run.env = env;
+        }
+        Ok(number)
     }
 
     fn kill_runs(&mut self, name: &Name, turn: &mut Turn<'_, '_>) -> Result<(), Refusal> {
@@ -245,5 +254,25 @@ impl Scheduler {
             .remove(&secret)
             .map(drop)
             .ok_or(Refusal::UnknownSecret(secret))
+    }
+}
+
+/// Checks the variables of a run.
+fn check_variables(job: &Name, env: &BTreeMap<String, String>) -> Result<(), Refusal> {
+    let mut bytes = 0;
+    for (name, value) in env {
+        if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
+            let message = format!("{name:?} needs a name without '=', and no zero byte");
+            return Err(invalid(job, "env", message));
+        }
+        bytes += name.len() + value.len();
+    }
+    match bytes > MAX_VALUE_BYTES {
+        true => Err(invalid(
+            job,
+            "env",
+            format!("must be at most {MAX_VALUE_BYTES} bytes"),
+        )),
+        false => Ok(()),
     }
 }

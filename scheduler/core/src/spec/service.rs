@@ -28,6 +28,9 @@ pub struct Service {
     pub kill_order: KillOrder,
     /// Services or groups that a deployment finishes before it starts on this one.
     pub dependencies: Vec<Name>,
+    /// Jobs that run once, and must succeed, before a new definition is rolled out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub jobs: Vec<Name>,
 }
 
 /// The number of instances of a service.
@@ -57,6 +60,9 @@ pub struct Rollout {
     pub progress_timeout: Option<Duration>,
     /// Whether a failed deployment returns to the latest version that was deployed successfully.
     pub auto_revert: bool,
+    /// Number of new instances that run beside the old ones until a user promotes them.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub canary: u32,
 }
 
 /// The delay before a launch. It grows with each instance that ends unasked.
@@ -89,6 +95,10 @@ pub enum KillOrder {
     OldestFirst,
 }
 
+fn is_zero(count: &u32) -> bool {
+    *count == 0
+}
+
 impl Service {
     /// Returns whether no more tasks than its count may ever run. Marathon has no field for that, but
     /// these three settings.
@@ -118,6 +128,7 @@ impl Default for Service {
             unreachable: Some(Unreachable::default()),
             kill_order: KillOrder::default(),
             dependencies: Vec::new(),
+            jobs: Vec::new(),
         }
     }
 }
@@ -132,6 +143,7 @@ impl Default for Rollout {
             max_failures: Some(3),
             progress_timeout: Some(Duration::from_secs(600)),
             auto_revert: true,
+            canary: 0,
         }
     }
 }

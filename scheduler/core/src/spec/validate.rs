@@ -330,6 +330,13 @@ impl Problems {
             "rollout/max_failures",
             "must be 1 or more",
         );
+        let can_overlap =
+            !has_volumes && !service.is_singleton() && service.count != Count::PerAgent;
+        self.require(
+            rollout.canary == 0 || can_overlap,
+            "rollout/canary",
+            "can't run beside a singleton, persistent volumes, or an instance on each agent",
+        );
         let factor = service.backoff.factor;
         self.require(
             factor.is_finite() && factor >= 1.0,

@@ -1,6 +1,7 @@
 //! The scheduler's workloads, instances and deployments. Cloning a [`State`] is cheap, so a clone serves as the snapshot for reads.
 
 mod deployment;
+mod gates;
 mod instance;
 mod restored;
 mod runs;
@@ -14,6 +15,7 @@ use model::{AgentId, FrameworkId};
 use serde::{Deserialize, Serialize};
 
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
+pub use gates::Gates;
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
 pub use restored::{Restored, UnknownVolume};
 pub use runs::{FinishedRun, Run, RunResult, Runs};

@@ -1,6 +1,6 @@
 //! The runs of a job.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use model::TaskId;
 use serde::{Deserialize, Serialize};
@@ -47,6 +47,9 @@ pub struct Run {
     pub due: Timestamp,
     /// Text that a request has appended to the command.
     pub arguments: Option<String>,
+    /// Variables that a request has set. They override the job's.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
     /// Number of failed attempts.
     pub failures: u32,
     /// Number of launches, including those that were lost.

@@ -9,7 +9,7 @@ use model::abilities::Ability;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{DeploymentId, Instance, Phase, Runs};
+use super::{DeploymentId, Gates, Instance, Phase, Runs};
 use crate::spec::{Count, Service, Spec};
 use crate::{InstanceId, Name, Timestamp, Version, VolumeId};
 
@@ -33,6 +33,8 @@ pub struct Workload {
     pub deployment: Option<DeploymentId>,
     /// The progress of its current version.
     pub stage: Stage,
+    /// The conditions for the rollout of its current version.
+    pub gates: Gates,
     /// The latest version whose deployment has succeeded.
     pub stable: Option<Version>,
     /// Number of instances of the current version that have failed since its deployment began.
@@ -54,12 +56,21 @@ pub struct Workload {
 /// The progress of a workload's current version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
-    /// It waits for its dependencies.
+    /// It waits for its dependencies and jobs.
     Waiting {
         /// The version that runs meanwhile. `None` for a new service.
         before: Option<Version>,
         /// The change that began the wait. Changes of dependencies count from this one on.
         since: Version,
+    },
+    /// Its canaries run beside an earlier version, until a user promotes it.
+    Canary {
+        /// The version that serves meanwhile.
+        before: Version,
+        /// Time when this stage began.
+        since: Timestamp,
+        /// Whether all canaries have been available.
+        is_proven: bool,
     },
     /// Its rollout began at this time, and has not been completed.
     Started(Timestamp),
@@ -70,8 +81,10 @@ pub enum Stage {
 /// The reason why a service makes no progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
-    /// This service has to be rolled out first.
+    /// This service has to be rolled out first, or this job has to succeed.
     Dependency(Name),
+    /// Its canaries are available, and wait for a user's decision.
+    Promotion,
     /// The master has not confirmed all tasks since the scheduler has subscribed.
     Unconfirmed,
     /// An instance can't be replaced while the agent on this host is away.
@@ -100,6 +113,9 @@ pub struct Revision {
     pub config: Version,
     /// The definition.
     pub spec: Spec,
+    /// The user who has asked for it, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
 }
 
 /// The backoff of a service.
@@ -215,6 +231,7 @@ impl Workload {
             is_removed: false,
             deployment: None,
             stage: Stage::Done,
+            gates: Gates::default(),
             stable: None,
             rollout_failures: 0,
             delay: None,
@@ -232,12 +249,18 @@ impl Workload {
     }
 
     /// Returns the version that should run now: the current one, or an earlier one while it waits for
-    /// its dependencies. `None` if nothing should run.
+    /// its dependencies or its promotion. `None` if nothing should run.
     pub fn target(&self) -> Option<&Arc<Revision>> {
         match self.stage {
             Stage::Waiting { before, .. } => self.revisions.get(&before?),
+            Stage::Canary { before, .. } => self.revisions.get(&before),
             _ => Some(&self.current).filter(|_| !self.is_removed),
         }
+    }
+
+    /// Returns the version of its canaries, while it has any.
+    pub fn canary(&self) -> Option<&Arc<Revision>> {
+        matches!(self.stage, Stage::Canary { .. }).then_some(&self.current)
     }
 
     /// Returns the number of instances in its definition, or else the number that should run now.

@@ -30,7 +30,11 @@ fn singleton(command: &str) -> Spec {
 fn trigger(cluster: &mut Cluster, job: &str) {
     let (name, arguments) = (name(job), None);
     cluster
-        .request(Request::Trigger { name, arguments })
+        .request(Request::Trigger {
+            name,
+            arguments,
+            env: Default::default(),
+        })
         .unwrap();
 }
 

@@ -125,6 +125,7 @@ fn triggered_runs_wait_for_each_other_and_can_be_killed() {
                 .request(Request::Trigger {
                     name: name("a"),
                     arguments: Some(arguments.to_owned()),
+                    env: Default::default(),
                 })
                 .unwrap();
         }

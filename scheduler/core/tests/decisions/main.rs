@@ -5,6 +5,7 @@
 mod cluster;
 mod disks;
 mod doubt;
+mod gates;
 mod jobs;
 mod placement;
 mod pods;

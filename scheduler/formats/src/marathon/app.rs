@@ -183,6 +183,7 @@ pub(super) fn env(env: &Field<'_>, secrets: &Secrets) -> BTreeMap<String, EnvVal
 fn service(app: &Field<'_>, path: &str, task: &Task) -> Service {
     let delays = ["backoffSeconds", "backoffFactor", "maxLaunchDelaySeconds"];
     Service {
+        jobs: Vec::new(),
         count: Count::Fixed(app.get("instances").gives("count").whole().unwrap_or(1)),
         health_checks: checks::health_checks(app),
         readiness_checks: checks::readiness_checks(app, task),

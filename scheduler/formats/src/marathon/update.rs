@@ -94,6 +94,7 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
         max_over: new.rollout.max_over,
         ..before.rollout
     };
+    new.jobs.clone_from(&before.jobs);
     if is_same("instances") {
         new.count = before.count;
     }

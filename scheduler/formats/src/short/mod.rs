@@ -2,23 +2,30 @@
 
 mod service;
 mod task;
+mod write;
 
 use std::collections::BTreeMap;
 
-use scheduler_core::spec::{Job, Kind, Spec, Trigger};
+use scheduler_core::Name;
+use scheduler_core::spec::{Count, Job, Kind, Spec, Trigger};
+
+pub(crate) use write::{KEY_ORDER, read_back, write};
 
 use crate::field::Field;
+use crate::scope::Scope;
 use crate::{Definitions, chronos, marathon};
 
-pub(crate) fn read(field: &Field<'_>, found: &mut Definitions) {
+pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions) {
     field.strictly(|| {
         let is_service = field.has("service");
         let name = field.get(if is_service { "service" } else { "job" });
         let name = name.gives("name").name();
         let task = task::read(field, is_service);
+        let kept = name.as_ref().and_then(|it| kept_count(field, it, scope));
+        found.kept_counts.extend(name.clone().zip(kept));
         let kind = match is_service {
-            true => Kind::Service(service::read(field, &task)),
-            false => Kind::Job(job(field)),
+            true => Kind::Service(service::read(field, name.as_ref(), &task, kept, scope)),
+            false => Kind::Job(job(field, name.as_ref(), scope)),
         };
         let description = field.get("description").filled();
         let notes = BTreeMap::from_iter(description.map(|it| ("description".to_owned(), it)));
@@ -31,7 +38,15 @@ pub(crate) fn read(field: &Field<'_>, found: &mut Definitions) {
     });
 }
 
-fn job(job: &Field<'_>) -> Job {
+/// Returns the present number of instances of a service whose file doesn't set one.
+fn kept_count(field: &Field<'_>, name: &Name, scope: &Scope<'_>) -> Option<u32> {
+    match scope.state.workload(name)?.spec().service()?.count {
+        Count::Fixed(count) if !field.has("instances") => Some(count),
+        _ => None,
+    }
+}
+
+fn job(job: &Field<'_>, name: Option<&Name>, scope: &Scope<'_>) -> Job {
     let (schedule, after) = (job.get("schedule").gives("trigger"), job.get("after"));
     let zone = job.get("timezone");
     let trigger = match schedule.text() {
@@ -47,7 +62,9 @@ fn job(job: &Field<'_>) -> Job {
         None if after.is_blank() => Trigger::Manual,
         None => {
             let parents = after.gives("trigger").one_or_more();
-            Trigger::Parents(parents.iter().filter_map(Field::name).collect())
+            let is_job = |it: &Name| scope.is_job(it);
+            let find = |it: &Field<'_>| Scope::after(name, it, is_job, is_job);
+            Trigger::Parents(parents.iter().filter_map(find).collect())
         }
     };
     if !schedule.is_set() {

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use scheduler_core::Name;
 use scheduler_core::spec::{
     Backoff, Checker, Count, HealthCheck, HostPort, PortRef, Probe, ReadinessCheck, Rollout,
     Service, Task,
 };
 
 use crate::field::Field;
+use crate::scope::Scope;
 
 /// Default time between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -21,13 +23,19 @@ const CHECK_GRACE: Duration = Duration::from_secs(60);
 /// Default number of consecutive failed health checks at which an instance is replaced.
 const CHECK_FAILURES: u32 = 5;
 
-pub(super) fn read(field: &Field<'_>, task: &Task) -> Service {
+/// Reads a service. `kept` is its number of instances if it sets none.
+pub(super) fn read(
+    field: &Field<'_>,
+    name: Option<&Name>,
+    task: &Task,
+    kept: Option<u32>,
+    scope: &Scope<'_>,
+) -> Service {
     let instances = field.get("instances").gives("count");
     let count = instances.parse("a whole number or 'per-agent'", |text| match text {
         "per-agent" => Some(Count::PerAgent),
         text => text.parse().ok().map(Count::Fixed),
     });
-    let count = count.unwrap_or(Count::Fixed(1));
     let health = field.get("health").gives("health_checks").one_or_more();
     let ready = field.get("ready").gives("readiness_checks").one_or_more();
     let after = field.get("after").gives("dependencies").one_or_more();
@@ -38,9 +46,15 @@ pub(super) fn read(field: &Field<'_>, task: &Task) -> Service {
     }
     let singleton = field.get("singleton");
     let is_singleton = singleton.is_on();
+    let most = if is_singleton { 1 } else { u32::MAX };
+    let count = count.unwrap_or(Count::Fixed(kept.unwrap_or(1).min(most)));
     if is_singleton && !matches!(count, Count::Fixed(0 | 1)) {
         singleton.forbid("needs 'instances' of 0 or 1");
     }
+    let has_services = |it: &Name| scope.has_services(it);
+    let exists = |it: &Name| has_services(it) || scope.is_job(it);
+    let after = (after.iter()).filter_map(|it| Scope::after(name, it, exists, has_services));
+    let (jobs, dependencies) = after.partition(|it| scope.is_job(it) && !has_services(it));
     let usual = Service::default();
     Service {
         count,
@@ -49,7 +63,8 @@ pub(super) fn read(field: &Field<'_>, task: &Task) -> Service {
         rollout: rollout(&field.get("rollout"), task, count, is_singleton),
         unreachable: usual.unreachable.filter(|_| !is_singleton),
         backoff: backoff(&field.get("backoff")),
-        dependencies: after.iter().filter_map(Field::name).collect(),
+        dependencies,
+        jobs,
         ..usual
     }
 }
@@ -158,6 +173,7 @@ fn rollout(field: &Field<'_>, task: &Task, count: Count, is_singleton: bool) -> 
         max_failures: get("max_failures").whole().or(usual.max_failures),
         progress_timeout: get("timeout").duration().or(usual.progress_timeout),
         auto_revert: get("revert").flag().unwrap_or(usual.auto_revert),
+        canary: get("canary").whole().unwrap_or(usual.canary),
     }
 }
 

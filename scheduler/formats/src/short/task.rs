@@ -182,7 +182,7 @@ fn volumes(list: &Field<'_>) -> Vec<Volume> {
     for volume in &mut volumes {
         if matches!(volume.source, VolumeSource::Persistent { .. }) && volume.path.starts_with('/')
         {
-            let folder = volume.path.trim_matches('/').replace('/', "-");
+            let folder = folder_for(&volume.path);
             let source = VolumeSource::Host(folder.clone());
             mounts.push(Volume {
                 source,
@@ -193,6 +193,11 @@ fn volumes(list: &Field<'_>) -> Vec<Volume> {
     }
     volumes.extend(mounts);
     volumes
+}
+
+/// Returns the folder in the sandbox for a persistent volume at an absolute path.
+pub(super) fn folder_for(path: &str) -> String {
+    path.trim_matches('/').replace('/', "-")
 }
 
 fn volume(field: &Field<'_>) -> Option<Volume> {

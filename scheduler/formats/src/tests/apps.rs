@@ -114,7 +114,11 @@ fn ports_outside_the_hosts_network_have_marathons_defaults() {
 fn a_network_without_a_name_is_the_default_one() {
     let read = |name: &str, fields: &Value| {
         let default_network = Some(name.to_owned());
-        let found = Settings { default_network }.read_app(&app(fields.clone()));
+        let found = Settings {
+            default_network,
+            ..Settings::default()
+        }
+        .read_app(&app(fields.clone()));
         found.map(|it| it.workloads[0].spec.task.network.clone())
     };
     let (listed, address) = (

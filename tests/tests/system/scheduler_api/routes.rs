@@ -38,7 +38,7 @@ fn errors_and_warnings_have_marathons_form() {
     let repeated = http::call(site.address, "POST", "/v2/apps", &[], repeated);
     assert_has(repeated.header("warning").unwrap(), "/cmd is set twice");
     let printed = site.deploy(0, "service: cache\ncommand: x\ninstances: 0\nafter: bd");
-    assert_has(&printed, "warning: /after names 'bd'");
+    assert_has(&printed, "after names 'bd'");
     assert_has(&site.mesos(1, "status cahce", ""), "Did you mean 'cache'?");
 
     let mut events = http::Connection::open(site.address);

@@ -1,0 +1,183 @@
+//! The files of one `mesos deploy`, as one list of definitions.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use scheduler_formats::{Document, Finding, MAX_DOCUMENT_BYTES, Variables};
+use serde_json::Value;
+
+/// The endings of the files that are taken from a folder.
+const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
+
+/// The arguments that name definitions.
+#[derive(Debug, Args)]
+pub(crate) struct SourceArguments {
+    /// Files in the short form (YAML or JSON), or with Marathon's or Chronos' JSON, or folders of
+    /// them. `-` is standard input.
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Sets a variable, which the files use as `${{ NAME }}`. Overrides `--var-file`.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    var: Vec<(String, String)>,
+    /// A file with a line `NAME: VALUE` for each variable. A later file overrides an earlier one.
+    #[arg(long, value_name = "FILE")]
+    var_file: Vec<PathBuf>,
+}
+
+/// Parses `NAME=VALUE`.
+pub(super) fn assignment(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("must be NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+/// The definitions of all files, with their variables replaced.
+pub(super) struct Sources {
+    /// The list of definitions.
+    pub(super) definitions: Value,
+    pub(super) warnings: Vec<String>,
+    files: Vec<Source>,
+    /// The index of each definition's file, and its path in that file.
+    places: Vec<(usize, String)>,
+}
+
+struct Source {
+    path: PathBuf,
+    document: Document,
+}
+
+impl SourceArguments {
+    /// Reads the files, or returns their mistakes.
+    pub(super) fn read(&self) -> Result<Sources, Vec<String>> {
+        let files = self.read_files().map_err(|mistake| vec![mistake])?;
+        let mut variables = self.variables(&files).map_err(|mistake| vec![mistake])?;
+        let (mut definitions, mut places) = (Vec::new(), Vec::new());
+        let (mut mistakes, mut warnings) = (Vec::new(), Vec::new());
+        for (index, file) in files.iter().enumerate() {
+            match variables.expand(&file.document.value) {
+                Ok(expanded) => {
+                    let all = file.document.warnings.iter().chain(&expanded.warnings);
+                    warnings.extend(all.map(|it| file.describe(it)));
+                    for (path, definition) in expanded.definitions {
+                        places.push((index, path));
+                        definitions.push(definition);
+                    }
+                }
+                Err(all) => mistakes.extend(all.iter().map(|it| file.describe(it))),
+            }
+        }
+        let unused = variables.unused();
+        warnings.extend(unused.map(|name| format!("no file uses the variable '{name}'")));
+        match mistakes.is_empty() {
+            true => Ok(Sources {
+                definitions: Value::Array(definitions),
+                warnings,
+                files,
+                places,
+            }),
+            false => Err(mistakes),
+        }
+    }
+
+    fn read_files(&self) -> Result<Vec<Source>, String> {
+        let mut paths = Vec::new();
+        for path in &self.files {
+            match path.is_dir() {
+                true => paths.extend(self.files_in(path)?),
+                false => paths.push(path.clone()),
+            }
+        }
+        let mut room = MAX_DOCUMENT_BYTES;
+        paths.iter().map(|it| Source::read(it, &mut room)).collect()
+    }
+
+    /// Lists the files of definitions in a folder, by name.
+    fn files_in(&self, folder: &Path) -> Result<Vec<PathBuf>, String> {
+        let all = fs::read_dir(folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+        let all = all.map_err(|error| format!("Can't read {}: {error}", folder.display()))?;
+        let others = Vec::from_iter(self.var_file.iter().flat_map(fs::canonicalize));
+        let is_visible = |it: &fs::DirEntry| !it.file_name().to_string_lossy().starts_with('.');
+        let has_definitions = |it: &PathBuf| {
+            (it.extension()).is_some_and(|ending| ENDINGS.iter().any(|known| ending == *known))
+                && !fs::canonicalize(it).is_ok_and(|it| others.contains(&it))
+        };
+        let visible = all.into_iter().filter(is_visible).map(|it| it.path());
+        let mut paths = Vec::from_iter(visible.filter(has_definitions));
+        paths.sort();
+        match paths.is_empty() {
+            true => Err(format!(
+                "{} has no .yaml, .yml or .json file",
+                folder.display()
+            )),
+            false => Ok(paths),
+        }
+    }
+
+    fn variables(&self, files: &[Source]) -> Result<Variables, String> {
+        let (mut variables, mut room) = (Variables::default(), MAX_DOCUMENT_BYTES);
+        for path in &self.var_file {
+            let file = Source::read(path, &mut room)?;
+            (variables.set_all(&file.document.value)).map_err(|it| file.describe(&it))?;
+        }
+        for (name, value) in &self.var {
+            (variables.set(name, value)).map_err(|reason| format!("--var {name:?} {reason}"))?;
+        }
+        for file in files {
+            (variables.add_defaults(&file.document.value)).map_err(|it| file.describe(&it))?;
+        }
+        Ok(variables)
+    }
+}
+
+impl Sources {
+    /// Describes a remark about the field at `path` in the list, with its file and line.
+    pub(super) fn describe(&self, path: &str, message: &str) -> String {
+        let locate = || {
+            let (index, rest) = path.trim_start_matches(['/', '(']).split_once(')')?;
+            let (file, start) = self.places.get(index.parse::<usize>().ok()?)?;
+            Some((self.files.get(*file)?, format!("{start}{rest}")))
+        };
+        let only = || {
+            Some((
+                self.files.first().filter(|_| self.files.len() == 1)?,
+                String::new(),
+            ))
+        };
+        let message = message.to_owned();
+        match locate().or_else(only) {
+            Some((file, path)) => file.describe(&Finding { path, message }),
+            None => format!("The list of files {message}"),
+        }
+    }
+}
+
+impl Source {
+    /// Reads a file, and takes its size from `room`.
+    fn read(path: &Path, room: &mut usize) -> Result<Self, String> {
+        let (name, mut bytes) = (path.display(), Vec::new());
+        let input: io::Result<Box<dyn Read>> = match path.to_str() {
+            Some("-") => Ok(Box::new(io::stdin())),
+            _ => File::open(path).map(|file| Box::new(file) as _),
+        };
+        let read = input.and_then(|it| {
+            it.take(MAX_DOCUMENT_BYTES as u64 + 1)
+                .read_to_end(&mut bytes)
+        });
+        read.map_err(|error| format!("Can't read {name}: {error}"))?;
+        let document = Document::parse(&bytes);
+        let document = document.map_err(|it| format!("{name}:{}: {}", it.line, it.message))?;
+        *room = room.checked_sub(bytes.len()).ok_or_else(|| {
+            format!("The files are larger than {MAX_DOCUMENT_BYTES} bytes: deploy fewer at a time")
+        })?;
+        let path = path.to_owned();
+        Ok(Self { path, document })
+    }
+
+    fn describe(&self, Finding { path, message }: &Finding) -> String {
+        let line = self.document.line(path).map(|it| format!(":{it}"));
+        let text = format!("{path} {message}");
+        let (name, text) = (self.path.display(), text.trim_start_matches(['/', ' ']));
+        format!("{name}{}: {text}", line.unwrap_or_default())
+    }
+}

@@ -1,0 +1,56 @@
+//! The plan of a service with canaries. It is planned as two services: the old version with all its
+//! instances, and the new one with only the canaries.
+
+use super::{Plan, Progress, Situation, service};
+use crate::spec::{Count, Service};
+use crate::state::{Obstacle, Phase, Revision, Stage, Workload};
+
+pub(super) fn plan(
+    workload: &Workload,
+    old: &Revision,
+    settings: &Service,
+    situation: &Situation<'_>,
+) -> Plan {
+    let (new, count) = (&*workload.current, workload.count());
+    let part = |has_canaries: bool| {
+        let all = workload.instances.clone().into_iter();
+        let own = all.filter(|(_, it)| (it.config == new.config) == has_canaries);
+        Workload {
+            instances: own.collect(),
+            ..workload.clone()
+        }
+    };
+    let (serving, on_trial) = (part(false), part(true));
+
+    let mut settings = settings.clone();
+    settings.count = Count::Fixed(count);
+    let at_rest = Situation {
+        rollout_started: None,
+        ..*situation
+    };
+    let mut plan = service::plan(&serving, old, &settings, &at_rest);
+
+    let mut settings = new.spec.service().cloned().unwrap_or(settings);
+    settings.count = Count::Fixed(settings.rollout.canary.min(count));
+    // Canaries may wait for days, and one that moves then is no lack of progress.
+    if matches!(workload.stage, Stage::Canary { is_proven, .. } if is_proven) {
+        settings.rollout.progress_timeout = None;
+    }
+    let canaries = service::plan(&on_trial, new, &settings, situation);
+
+    // One version is launched at a time. The old one goes first, unless none of it runs anyway.
+    let is_serving = serving.tasks().any(|it| it.phase == Phase::Running);
+    if !canaries.launch.is_empty() && (plan.launch.is_empty() || !is_serving) {
+        (plan.launch, plan.launches_canaries) = (canaries.launch, true);
+    }
+    plan.stop.extend(canaries.stop);
+    plan.fail.extend(canaries.fail);
+    plan.give_up.extend(canaries.give_up);
+    plan.wake = plan.wake.into_iter().chain(canaries.wake).min();
+    plan.obstacle = match canaries.progress {
+        Progress::Done => Some(Obstacle::Promotion),
+        _ => canaries.obstacle.or(plan.obstacle),
+    };
+    plan.progress = canaries.progress;
+    plan
+}

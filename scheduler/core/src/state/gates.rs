@@ -1,0 +1,34 @@
+//! The conditions that a new version must pass before it replaces the old one.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Name;
+use crate::spec::Service;
+
+/// The gates that a service's current version has not passed yet. Only a new definition has gates: a
+/// rollback runs no job and starts no canary.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Gates {
+    /// The jobs that must succeed first, each with the number of its run once that is due.
+    pub jobs: BTreeMap<Name, Option<u64>>,
+    /// Whether a user must promote it.
+    pub needs_promotion: bool,
+}
+
+impl Gates {
+    /// Returns the gates of a new definition. A canary needs a version that serves beside it.
+    pub(crate) fn of(service: &Service, has_served: bool) -> Self {
+        Self {
+            jobs: service.jobs.iter().map(|job| (job.clone(), None)).collect(),
+            needs_promotion: service.rollout.canary > 0 && has_served,
+        }
+    }
+
+    /// Returns whether all are passed.
+    pub fn is_empty(&self) -> bool {
+        self.jobs.is_empty() && !self.needs_promotion
+    }
+}
