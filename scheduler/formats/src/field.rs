@@ -12,7 +12,6 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::budget::{Budget, ITEM_BYTES, TEXT_BYTES, json_bytes};
-use crate::variables::is_extension;
 use crate::{Finding, Origins};
 
 /// Maximum number of services and jobs in a document. A scheduler holds no more.
@@ -64,6 +63,11 @@ impl Keys {
         };
         format!("is not known here: {advice}")
     }
+}
+
+/// Returns whether a key is the user's own, such as one that holds an anchor.
+pub(crate) fn is_extension(key: &str) -> bool {
+    key.starts_with("x-")
 }
 
 fn record(findings: &RefCell<Vec<Finding>>, path: &str, message: String) {

@@ -358,6 +358,11 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
     let (name, spec) = (&workload.name, workload.spec());
     let has_volumes = spec.task.has_persistent_volumes();
     match obstacle {
+        Obstacle::Promotion => {
+            return Some(format!(
+                "`mesos promote {name}` rolls the new version out. `mesos rollback {name}` stops it."
+            ));
+        }
         Obstacle::UnknownTask(task) if spec.job().is_some() => {
             return Some(format!(
                 "It waits for the end of {task}. `mesos kill {task}` ends that task."
@@ -379,11 +384,6 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
     let condition = match obstacle {
         Obstacle::AgentAway(host) if is_endless => {
             format!("If the agent on {host} will not return and runs nothing")
-        }
-        Obstacle::Promotion => {
-            return Some(format!(
-                "`mesos promote {name}` rolls the new version out. `mesos rollback {name}` stops it."
-            ));
         }
         Obstacle::AgentDeactivated(host) => {
             return Some(format!("`mesos reactivate {host}` lets it start again."));

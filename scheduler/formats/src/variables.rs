@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use crate::field::MAX_FINDINGS;
+use crate::field::{MAX_FINDINGS, is_extension};
 use crate::{Finding, MAX_DOCUMENT_BYTES};
 
 const OPEN: &str = "${{";
@@ -183,11 +183,6 @@ pub(crate) fn escaped(mut definition: Value) -> Vec<Value> {
         preamble = Some(Value::from_iter([(DEFAULTS_KEY, Map::new())]));
     });
     preamble.into_iter().chain([definition]).collect()
-}
-
-/// Returns whether a key is the user's own, such as one that holds an anchor.
-pub(crate) fn is_extension(key: &str) -> bool {
-    key.starts_with("x-")
 }
 
 /// Returns whether a document only has defaults and anchors for the others.
