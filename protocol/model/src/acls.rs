@@ -67,6 +67,15 @@ pub enum Action {
     ViewTasks,
     WaitNestedContainers,
     WaitStandaloneContainers,
+    // The actions of `mesos-scheduler`, which Apache Mesos doesn't have.
+    ChangeGroups,
+    DeployAsUsers,
+    DeployPrivileged,
+    OperateSchedulers,
+    UseHostPaths,
+    UseSecrets,
+    UseServices,
+    ViewGroups,
 }
 
 impl Action {
@@ -101,7 +110,13 @@ impl Action {
             | Self::ViewResourceProviders => "resource_providers",
             Self::AccessMesosLogs => "logs",
             Self::DestroyVolumes => "creator_principals",
-            Self::GetEndpoints => "paths",
+            Self::ChangeGroups
+            | Self::DeployPrivileged
+            | Self::UseSecrets
+            | Self::UseServices
+            | Self::ViewGroups => "groups",
+            Self::GetEndpoints | Self::UseHostPaths => "paths",
+            Self::OperateSchedulers => "schedulers",
             Self::PruneImages => "images",
             Self::SetLogLevel => "level",
             Self::TeardownFrameworks => "framework_principals",
@@ -113,7 +128,10 @@ impl Action {
 
     /// Returns whether rules can be for some of the objects, and not only for all or none.
     fn has_named_objects(self) -> bool {
-        !matches!(self.objects(), "agents" | "flags" | "level" | "logs")
+        !matches!(
+            self.objects(),
+            "agents" | "flags" | "level" | "logs" | "schedulers"
+        )
     }
 }
 
@@ -267,7 +285,25 @@ impl Acls {
 
     /// Returns whether there are rules for an action, or what no rule allows is refused.
     pub fn restricts(&self, action: Action) -> bool {
-        !self.is_permissive || self.rules.contains_key(&action)
+        !self.is_permissive || self.names(action)
+    }
+
+    /// Returns whether the file has a list of rules for an action, even an empty one.
+    pub fn names(&self, action: Action) -> bool {
+        self.rules.contains_key(&action)
+    }
+
+    /// Returns whether the rules refuse an action to a principal, whatever its object is.
+    pub fn refuses_all(&self, principal: Option<&str>, action: Action) -> bool {
+        for (_, rule) in self.rules_for(principal, action) {
+            if rule.allows() {
+                return false;
+            }
+            if rule.objects.matches(None) {
+                return true;
+            }
+        }
+        !self.is_permissive
     }
 
     /// Returns whether a principal may do something to every object.
