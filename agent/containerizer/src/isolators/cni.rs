@@ -172,6 +172,12 @@ impl Cni {
         let attaching = blocking::spawn(async move {
             let _is_busy: oneshot::Sender<()> = is_busy;
             namespace::create(&folder)?;
+            if networks
+                .iter()
+                .any(|it| shared.default_dir(&it.name).is_some())
+            {
+                default_bridge::admit_mapped_ports(&shared.plugins, &folder).await;
+            }
             let mut attachments = Attachments::new(id, folder, &shared.options.plugin_dirs);
             attachments.add(&shared.plugins, networks).await
         });

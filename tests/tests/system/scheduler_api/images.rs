@@ -176,6 +176,15 @@ fn one_flag_gives_commands_services_and_pods_images_volumes_secrets_and_a_bridge
     let config = json!({"Cmd": ["echo", "default"]});
     image().config(config).save(machine.folder.path(), "site");
     let _agent = machine.add_agent(5051, &[PROVIDER]);
+    // As on a machine with Docker.
+    let mut iptables = machine.network.hosts[0].command("iptables");
+    assert!(
+        iptables
+            .args(["-P", "FORWARD", "DROP"])
+            .status()
+            .unwrap()
+            .success()
+    );
     let mesos = |arguments: &str, input: &str| machine.mesos(0, arguments, input);
     for (command, output) in [
         (" cat /index.html", "from the image"),

@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::{failed, plugin};
+use super::failed;
+use super::plugin::{self, Plugins};
+use super::port_mapper::Iptables;
 use crate::isolator::IsolatorError;
 
 /// The name by which Marathon and our scheduler ask for a bridge.
@@ -74,6 +76,21 @@ pub(super) fn configure(folder: &Path, plugin_dirs: &[PathBuf]) -> Result<(), Is
         ),
     }
     Ok(())
+}
+
+/// Lets other machines reach mapped ports although Docker makes this one drop forwarded packets. The plugin `firewall`
+/// only lets containers connect outwards. `folder` is that of a container which joins the network.
+pub(super) async fn admit_mapped_ports(plugins: &Plugins, folder: &Path) {
+    let iptables = Iptables {
+        plugins,
+        folder,
+        table: "filter",
+    };
+    let rule = format!("FORWARD -o {INTERFACE} -m conntrack --ctstate DNAT -j ACCEPT");
+    let words: Vec<_> = rule.split(' ').collect();
+    if let Err(error) = iptables.ensure(&words).await {
+        tracing::warn!("other machines may not reach the mapped ports of '{NAME}': {error}");
+    }
 }
 
 /// Returns the subnet that the bridge has already, or else the first into which no route of `/proc/net/route` leads.

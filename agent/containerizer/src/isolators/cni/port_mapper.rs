@@ -133,16 +133,21 @@ impl Rules {
         if self.rules.is_empty() {
             return Ok(());
         }
-        let (iptables, chain) = (Iptables { plugins, folder }, self.chain.as_str());
+        let (iptables, chain) = (
+            Iptables {
+                plugins,
+                folder,
+                table: "nat",
+            },
+            self.chain.as_str(),
+        );
         let turn = CHAINS.lock().await;
         if !iptables.finds("-S", &[chain, "1"]).await? {
             iptables.run("-N", &[chain]).await?;
         }
         for jump in JUMPS {
             let jump: Vec<_> = jump.split(' ').chain([chain]).collect();
-            if !iptables.finds("-C", &jump).await? {
-                iptables.run("-A", &jump).await?;
-            }
+            iptables.ensure(&jump).await?;
         }
         drop(turn);
         for rule in self.arguments() {
@@ -154,7 +159,11 @@ impl Rules {
 
     /// Removes the rules that exist. The chain stays for other containers.
     pub(super) async fn delete(&self, plugins: &Plugins, folder: &Path) -> Result<(), PluginError> {
-        let iptables = Iptables { plugins, folder };
+        let iptables = Iptables {
+            plugins,
+            folder,
+            table: "nat",
+        };
         for rule in self.arguments() {
             if iptables.finds("-C", &rule).await? {
                 iptables.run("-D", &rule).await?;
@@ -181,12 +190,22 @@ impl Rules {
     }
 }
 
-struct Iptables<'a> {
-    plugins: &'a Plugins,
-    folder: &'a Path,
+/// A table of iptables, used for the container with this folder.
+pub(super) struct Iptables<'a> {
+    pub(super) plugins: &'a Plugins,
+    pub(super) folder: &'a Path,
+    pub(super) table: &'static str,
 }
 
 impl Iptables<'_> {
+    /// Appends a rule, which starts with its chain, unless it exists.
+    pub(super) async fn ensure(&self, rule: &[&str]) -> Result<(), PluginError> {
+        match self.finds("-C", rule).await? {
+            true => Ok(()),
+            false => self.run("-A", rule).await,
+        }
+    }
+
     async fn run(&self, operation: &str, arguments: &[&str]) -> Result<(), PluginError> {
         const NAME: &str = "iptables";
         let dirs: Vec<PathBuf> = std::env::split_paths(&plugin::search_path()).collect();
@@ -195,7 +214,9 @@ impl Iptables<'_> {
             reason: std::io::Error::other("it is not in the agent's PATH; install it"),
         })?;
         let mut command = Command::new(program);
-        command.args(["-w", "-t", "nat", operation]).args(arguments);
+        command
+            .args(["-w", "-t", self.table, operation])
+            .args(arguments);
         self.plugins
             .run(NAME, command, "", self.folder)
             .await
