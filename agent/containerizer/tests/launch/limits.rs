@@ -25,7 +25,7 @@ pub(crate) fn launch_and_exit(fixture: &Fixture, config: ContainerConfig) {
 }
 
 /// Allocates memory in a child of the shell, which survives it.
-pub(crate) const EAT_MEMORY: &str = "head -c 200m /dev/zero | tail | wc -c; sleep 1000";
+pub(crate) const EAT_MEMORY: &str = "dd if=/dev/zero bs=200M count=1 | wc -c; sleep 1000";
 
 #[tokio::test]
 async fn a_container_that_needs_too_much_memory_is_killed() {
@@ -52,7 +52,7 @@ async fn the_memory_limit_holds_after_a_large_file_was_fetched() {
     let script = "until grep -q '/c fetcher$' /proc/self/cgroup; do :; done
         head -c 100m /dev/zero > large";
     let fixture = Fixture::with(with_fetcher(script), isolators("cgroups/mem"));
-    let mut config = fixture.config("c", "head -c 200m /dev/zero | tail | wc -c");
+    let mut config = fixture.config("c", "dd if=/dev/zero bs=200M count=1 | wc -c");
     config.command.uris = vec![v1::command_info::Uri::default()];
     fixture.containerizer.launch(config).await.unwrap();
     let ended = fixture.containerizer.wait(&"c".into()).await.unwrap();

@@ -63,7 +63,7 @@ async fn a_container_that_exceeds_its_own_memory_limit_ends_alone() {
     assert_eq!(containerizer.limitation(&"c".into()), None);
     assert!(containerizer.runs(&"c".into()) && containerizer.runs(&"c.idle".into()));
     // Without that field, only the parent's limit holds.
-    let command = "head -c 100m /dev/zero | tail | wc -c";
+    let command = "dd if=/dev/zero bs=100M count=1 | wc -c";
     let shared = fixture.output("shared", command, json!({})).await;
     assert_eq!(shared, format!("{}\n", 100 * MEGABYTE));
 
