@@ -110,6 +110,7 @@ impl Workloads {
             principal: None,
             launch_timeout: Duration::MAX,
             refuse_secrets: None,
+            group_roles: Default::default(),
         };
         let mut workloads = Self {
             scheduler: Scheduler::new(config, state, Timestamp(0)),

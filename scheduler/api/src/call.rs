@@ -7,6 +7,7 @@ use model::AgentId;
 use model::agent_name::{self, AgentNames};
 use runtime::http::{Request, Response};
 use runtime_core::percent;
+use scheduler_core::access::Rights;
 use scheduler_core::backend::Backend;
 use scheduler_core::request::{self, Change};
 use scheduler_core::state::State;
@@ -25,7 +26,9 @@ pub(crate) struct Call<'a> {
     pub(crate) request: &'a Request,
     pub(crate) backend: &'a dyn Backend,
     pub(crate) leader: &'a LeaderMailbox,
+    /// The part of the state that the client may see.
     pub(crate) state: &'a State,
+    pub(crate) rights: &'a Rights,
     pub(crate) now: Timestamp,
     /// The warnings about the body's syntax, once it is parsed.
     pub(crate) warnings: RefCell<Vec<Finding>>,
@@ -66,9 +69,16 @@ impl Call<'_> {
         Ok(document.value)
     }
 
+    /// Refuses a client that may not operate the whole scheduler. Any other sees all of the state.
+    pub(crate) fn require_operator(&self) -> Result<(), Error> {
+        (self.rights.operate()).map_err(|refusal| Error::refused(refusal, None))
+    }
+
     /// Returns the ID of the agent with this name. The state has only the agents of its tasks, and
-    /// not their addresses. Any other name is taken for an ID.
+    /// not their addresses. Any other name is taken for an ID. Only operators may ask about agents, since
+    /// one with hidden tasks would seem empty.
     pub(crate) fn agent(&self, name: &str) -> Result<AgentId, Error> {
+        self.require_operator()?;
         let tasks = self.state.workloads.values().flat_map(|it| it.tasks());
         let agents = tasks.map(|it| AgentNames {
             id: it.agent.id.as_str(),

@@ -14,8 +14,8 @@ pub(crate) enum Dialect {
 }
 
 pub(crate) struct Error {
-    status: u16,
-    message: String,
+    pub(crate) status: u16,
+    pub(crate) message: String,
     /// The wrong fields.
     details: Vec<Finding>,
     /// The deployments that are in the way.
@@ -73,7 +73,7 @@ impl Error {
                 deployments: ids.clone(),
                 ..error(409)
             },
-            Refusal::Limit(_) => error(403),
+            Refusal::Forbidden(_) | Refusal::Limit(_) => error(403),
             Refusal::Unavailable(_) => error(503),
         }
     }

@@ -1,6 +1,6 @@
 //! The HTTP routes of `mesos-scheduler`.
 //!
-//! A route reads a snapshot of the state. It either answers from that, or returns a
+//! A route reads a snapshot of the groups that its client may see. It either answers from that, or returns a
 //! `Submission`, which sends the leader's actor a [`Submit`] and responds once the change is stored.
 //!
 //! | module | paths | used by |
@@ -10,6 +10,7 @@
 //! | `chronos` | `/scheduler`, `/v1/scheduler` | Chronos' clients |
 //! | `pages` | `/`, `/ui` | browsers |
 
+mod audit;
 mod call;
 mod chronos;
 mod error;
@@ -29,6 +30,7 @@ use call::{Call, Handled};
 use error::Dialect;
 use submission::Reply;
 
+pub use audit::FORWARDED_FOR;
 pub use marathon::events::{EventStreams, StreamId};
 pub use submission::{Abdicate, Follow, LeaderMailbox, Stored, Submit};
 
@@ -110,7 +112,12 @@ pub fn routes(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Vec<Route> 
         is_open: false,
         serve: Arc::new(move |request, responder| {
             let kinds = call::parameters(&request, "event_type");
-            mailbox.send(Follow { kinds, responder });
+            let principal = request.principal().map(str::to_owned);
+            mailbox.send(Follow {
+                kinds,
+                principal,
+                responder,
+            });
         }),
     };
     let route = |&(path, handler, summary): &(&'static str, Handler, &'static str)| {
@@ -142,18 +149,23 @@ fn serve(
     // Clients send `/v2/apps//web`.
     let rest = request.path().strip_prefix(path).unwrap_or_default();
     let segments: Vec<_> = rest.split('/').filter(|it| !it.is_empty()).collect();
+    let rights = backend.rights(request.principal());
     let call = Call {
         request,
         backend,
         leader,
-        state: &backend.snapshot(),
+        state: &rights.visible_state(backend.snapshot()),
+        rights: &rights,
         now: now(),
         warnings: RefCell::default(),
     };
     match handler(&call, &segments).and_then(|reply| call.check_dry_run(reply)) {
         Ok(Reply::Now(response)) => responder.answer(response),
         Ok(Reply::Later(submission)) => submission.submit(&call, dialect, responder),
-        Err(error) => responder.answer(error.response(dialect)),
+        Err(error) => {
+            audit::Entry::new(request).refused(&error);
+            responder.answer(error.response(dialect));
+        }
     }
 }
 

@@ -64,6 +64,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             Ok(Reply::empty_after(Request::Abandon(service(state, path)?)))
         }
         ("GET", ["unknown"]) => {
+            call.require_operator()?;
             let restored = state.restored.clone().unwrap_or_default();
             ok(&json!({"tasks": restored.tasks, "volumes": restored.volumes}))
         }

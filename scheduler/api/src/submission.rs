@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use runtime::http::{Responder, Response};
 use runtime::{LocalMessage, Node, Pid, local_message};
+use scheduler_core::access::Client;
 use scheduler_core::request::{Accepted, Answer, Refusal, Request};
 use scheduler_core::state::State;
 use scheduler_formats::Definitions;
 use tokio::sync::oneshot;
 use tracing::warn;
 
+use crate::audit::{self, Entry};
 use crate::call::Call;
 use crate::error::{Dialect, Error};
 
@@ -24,6 +26,8 @@ const FAILED: &str = "The scheduler has failed, and may have made the change. Se
 pub struct Submit {
     /// The request.
     pub request: Request,
+    /// Its sender.
+    pub client: Box<Client>,
     /// Receives the answer once the change is stored. Dropped if the scheduler fails before.
     pub reply: oneshot::Sender<Stored>,
 }
@@ -42,6 +46,7 @@ pub struct Stored {
 pub struct Follow {
     /// The types of events that the client wants. Empty means all.
     pub(crate) kinds: Vec<String>,
+    pub(crate) principal: Option<String>,
     pub(crate) responder: Responder,
 }
 
@@ -133,20 +138,38 @@ impl Submission {
         let unknown = source.unknown_dependencies(call.state);
         source.warnings.extend(unknown);
         source.warnings.extend(source.ended_schedules(call.now));
-        let finish = move |answer: Answer, state: &State| match answer {
-            Ok(accepted) => with_warnings(respond(&accepted, state), &source),
+        let entry = Entry::new(call.request).about(&request);
+        let is_dry_run = matches!(request, Request::Deploy { dry_run: true, .. });
+        let rights = call.rights.clone();
+        let finish = move |answer: Answer, state: Arc<State>| match answer {
+            Ok(accepted) => {
+                if !is_dry_run {
+                    entry.accepted(&accepted);
+                }
+                with_warnings(respond(&accepted, &rights.visible_state(state)), &source)
+            }
             Err(refusal) => {
                 let is_wrong =
                     |it: &_| matches!(&refusal, Refusal::Invalid { name, .. } if name == it);
                 let wrong = source.workloads.iter().find(|it| is_wrong(&it.name));
-                Error::refused(refusal, wrong.map(|it| &it.origins)).response(dialect)
+                let error = Error::refused(refusal, wrong.map(|it| &it.origins));
+                entry.refused(&error);
+                error.response(dialect)
             }
         };
         let (reply, stored) = oneshot::channel();
-        call.leader.send(Submit { request, reply });
+        let client = Box::new(Client {
+            author: audit::author(call.request),
+            rights: call.rights.clone(),
+        });
+        call.leader.send(Submit {
+            request,
+            client,
+            reply,
+        });
         tokio::task::spawn_local(async move {
             responder.answer(match stored.await {
-                Ok(Stored { answer, state }) => finish(answer, &state),
+                Ok(Stored { answer, state }) => finish(answer, state),
                 // Not a 503, after which clients repeat a request.
                 Err(_) => Error::new(500, FAILED).response(dialect),
             });

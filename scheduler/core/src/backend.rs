@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::access::Rights;
 use crate::state::State;
 
 /// The data that a scheduler publishes. No method blocks.
@@ -11,6 +12,9 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Returns the scheduler's settings and connections.
     fn info(&self) -> Info;
+
+    /// Returns the present rights of a client.
+    fn rights(&self, principal: Option<&str>) -> Rights;
 }
 
 /// The settings and connections of a scheduler.

@@ -4,10 +4,12 @@
 //!   [`Spec`](spec::Spec).
 //! - [`state`]: what exists: versions, instances, deployments and runs.
 //! - [`request`], [`event`], [`backend`]: how the HTTP API changes and observes the state.
+//! - [`access`]: who may see and change which group.
 //! - [`plan`]: what has to change about one workload. Start here to read how a rollout works.
 //! - [`Scheduler`]: the decision core, which applies plans and places tasks on offers.
 //! - [`records`]: the state as it is stored.
 
+pub mod access;
 pub mod backend;
 pub mod event;
 mod ids;

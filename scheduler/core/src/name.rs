@@ -41,6 +41,11 @@ impl Name {
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     }
 
+    /// Returns its first part: the outermost group, or the whole of a name that is in no group.
+    pub fn top_group(&self) -> &str {
+        self.0.split('/').next().unwrap_or_default()
+    }
+
     /// Iterates over the groups above it, from the outermost.
     pub fn groups(&self) -> impl Iterator<Item = Self> {
         let ends = self.0.match_indices('/').map(|(index, _)| index);

@@ -235,6 +235,9 @@ pub enum Refusal {
     /// The request does not suit the present state. The text says why.
     #[error("{0}")]
     Conflict(String),
+    /// The rules of `--acls` don't allow it. The text says which.
+    #[error("{0}")]
+    Forbidden(String),
     /// A limit of the scheduler is reached. The text names it.
     #[error("{0}")]
     Limit(String),

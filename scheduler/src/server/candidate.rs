@@ -183,10 +183,15 @@ impl Candidate {
         context: &Context<'_, Self>,
     ) -> Result<(), Box<dyn std::error::Error>> {
         let state = records::load(&records?)?;
-        if let Some((role, name)) = state.other_role(self.options.core.role.as_str()) {
+        let core = &self.options.core;
+        // With roles for groups, the framework keeps those of all volumes.
+        if core.group_roles.is_empty()
+            && let Some((role, name)) = state.other_role(core.role.as_str())
+        {
             return Err(format!(
                 "the volumes of '{name}' are reserved for the role '{role}', and another role can't \
-                 use them. Start with --role={role}, or first remove the services that have volumes"
+                 use them. Start with --role={role} or with --group_roles, or first remove the services \
+                 that have volumes"
             )
             .into());
         }

@@ -37,7 +37,7 @@ impl Leader {
             }
             Effect::Publish(event) => {
                 log(&event);
-                self.event_streams.publish(&event, state);
+                self.event_streams.publish(&event, state, &*self.view);
             }
             Effect::Accept(offer, operations) => self.accept(offer, operations, context),
             Effect::Decline(offers) => self.decline(offers),
@@ -47,7 +47,7 @@ impl Leader {
             Effect::AnswerInverse(offer, false) => {
                 self.driver.decline_inverse_offers(vec![offer], filters())?;
             }
-            Effect::Revive => _ = self.driver.revive(Vec::new())?,
+            Effect::Revive => self.revive()?,
             Effect::Suppress => _ = self.driver.suppress(Vec::new())?,
             Effect::Kill(task) => {
                 let (task, agent) = ids(task);
@@ -61,6 +61,16 @@ impl Leader {
             Effect::Acknowledge(status) => _ = self.driver.acknowledge(&status)?,
             Effect::ListAgents => self.list_agents(context),
             Effect::Probe(check, request) => self.probe(check, request, context),
+        }
+        Ok(())
+    }
+
+    /// Asks for offers to the roles that need any.
+    fn revive(&mut self) -> Result<(), CallError> {
+        self.driver.revive(Vec::new())?;
+        let idle = Vec::from_iter(self.core.idle_roles().iter().map(ToString::to_string));
+        if !idle.is_empty() {
+            self.driver.suppress(idle)?;
         }
         Ok(())
     }

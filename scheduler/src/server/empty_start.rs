@@ -1,17 +1,20 @@
 //! Refuses to start with an empty state while the cluster has this scheduler's tasks or volumes. The next
 //! deployment would otherwise run everything twice, and databases on empty volumes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
 use client::login::Login;
 use messages::v1::{FrameworkId, FrameworkInfo};
-use model::Resources;
+use model::capabilities::framework_roles;
 use model::resources::Resource;
 use model::task_state::TaskStateExt as _;
+use model::{Resources, Role};
 use runtime::{Instant, Node};
 use scheduler_core::reserved_for;
+use scheduler_core::state::State;
 use tokio::time::sleep;
 use tracing::{info, warn};
 use zookeeper::detector::Detector;
@@ -31,7 +34,9 @@ pub(super) struct EmptyStart {
     detector: Arc<dyn Detector>,
     login: Login,
     name: String,
-    role: String,
+    role: Role,
+    /// That role, and those of groups.
+    roles: BTreeSet<Role>,
     /// The flag that names the place of the state.
     place: String,
 }
@@ -60,7 +65,8 @@ impl EmptyStart {
             detector: options.detector(),
             login: options.login.clone(),
             name: options.name.clone(),
-            role: options.core.role.as_str().to_owned(),
+            role: options.core.role.clone(),
+            roles: options.core.roles(&State::default()),
             place,
         }
     }
@@ -114,7 +120,9 @@ impl EmptyStart {
         let agents = cluster.agents().await?;
         let frameworks = cluster.frameworks().await?.frameworks;
         let all = frameworks.into_iter().map(|it| it.framework_info);
-        let is_similar = |it: &FrameworkInfo| is_scheduler(it) && it.role() == self.role;
+        let is_similar = |it: &FrameworkInfo| {
+            is_scheduler(it) && framework_roles(it).is_ok_and(|roles| roles.contains(&self.role))
+        };
         let (own, others): (Vec<_>, Vec<_>) =
             all.filter(is_similar).partition(|it| it.name == self.name);
         let mut traces = Traces {
@@ -135,7 +143,7 @@ impl EmptyStart {
             let is_own = |it: &&Resource| {
                 let has_role = it
                     .reservation_role()
-                    .is_some_and(|it| it.as_str() == self.role);
+                    .is_some_and(|it| self.roles.contains(it));
                 has_role && it.is_persistent_volume() && reserved_for(it).is_some()
             };
             let totals = agents

@@ -6,6 +6,7 @@ use client::http_client::fetch::FetchError;
 use client::http_client::{Client, Endpoint};
 use runtime::Node;
 use runtime::http::{Body, Method, Request, Response};
+use scheduler_api::FORWARDED_FOR;
 
 use super::options::url;
 
@@ -70,6 +71,9 @@ async fn ask(
     let mut copy = http::Request::builder()
         .method(request.method().name())
         .header(FORWARDED, "1.1 mesos-scheduler");
+    if let Some(peer) = request.peer() {
+        copy = copy.header(FORWARDED_FOR, peer.ip().to_string());
+    }
     for name in REQUEST_HEADERS {
         if let Some(value) = request.header(name) {
             copy = copy.header(name, value);

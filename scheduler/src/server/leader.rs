@@ -46,13 +46,13 @@ pub(super) struct Rivals(pub(super) bool);
 local_message!(Rivals = "scheduler.Rivals");
 
 pub(super) struct Leader {
-    core: Scheduler,
+    pub(super) core: Scheduler,
     batch: Batch<Effect, State>,
     store: Arc<dyn Store>,
     /// Start of the latest write that the store has confirmed.
     confirmed: Instant,
     records_written: Counter,
-    view: Arc<View>,
+    pub(super) view: Arc<View>,
     /// The actor that ends the process if this one fails.
     candidate: Pid,
     has_failed: bool,
@@ -85,7 +85,7 @@ impl Leader {
         context: &Context<'_, impl Actor>,
     ) -> Self {
         Self {
-            driver: SchedulerDriver::new(options.driver(state.framework_id.as_ref(), url)),
+            driver: SchedulerDriver::new(options.driver(&state, url)),
             core: Scheduler::new(options.core.clone(), state, context.wall_time().into()),
             batch: Batch::new(Arc::clone(&view.snapshot)),
             store,
@@ -114,10 +114,21 @@ impl Leader {
         });
     }
 
-    fn submit(&mut self, Submit { request, reply }: Submit, context: &mut Context<'_, Self>) {
+    fn submit(
+        &mut self,
+        Submit {
+            request,
+            client,
+            reply,
+        }: Submit,
+        context: &mut Context<'_, Self>,
+    ) {
         self.requests += 1;
         self.replies.insert(self.requests, reply);
-        self.feed(Input::Request(self.requests, request), context);
+        self.feed(
+            Input::ClientRequest(self.requests, request, client),
+            context,
+        );
     }
 
     /// Returns the time from which a batch must renew the lease, even if it has no writes.

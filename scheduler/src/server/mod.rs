@@ -22,10 +22,12 @@ use std::sync::Arc;
 
 use daemon::flags::{Flags, ZkUrl};
 use daemon::store::MemoryStore;
-use daemon::{Chassis, ExitReason, Profile};
+use daemon::{Chassis, Common, ExitReason, Profile};
 use daemon_log::{Contents as _, Copier, LocalCopy, LogError, ZooKeeperLog};
+use model::acls::Acls;
 use runtime::http::Access;
 use runtime::{Node, Placement, World};
+use scheduler_core::access::has_scheduler_rules;
 use scheduler_core::backend::Backend;
 use tokio::sync::mpsc;
 use tracing::warn;
@@ -145,11 +147,12 @@ pub async fn start(
     };
     let chassis = daemon::start(profile, &options.common, surroundings).await?;
     let node = chassis.node.clone();
+    warn_of_rules(&options.common);
     if let Some(copier) = ports.copier.take() {
         node.spawn(Export::SUBJECT.copier, copier, Placement::OwnThread)?;
     }
     let (failed, ended) = mpsc::unbounded_channel();
-    let view = View::new(options.info(node.address().port()), node.metrics());
+    let view = View::new(&options, node.address().port(), node.metrics());
     let candidate = Candidate::new(options, ports, Arc::clone(&view), failed, &node);
     let candidacy = candidate.candidacy();
     chassis.spawn(candidate, Placement::Here).await?;
@@ -160,6 +163,23 @@ pub async fn start(
         view,
         candidacy,
     })
+}
+
+/// Warns if `--acls` does less than its author may expect.
+fn warn_of_rules(common: &Common) {
+    let acls = common.authorization.acls();
+    let is_open = |access| common.authentication.is_open(access);
+    if !has_scheduler_rules(&acls) {
+        if *acls != Acls::default() {
+            warn!(
+                "--acls has no rules for the scheduler, such as 'change_groups', so its clients share all groups"
+            );
+        }
+    } else if is_open(Access::Read) || is_open(Access::Write) {
+        warn!(
+            "--acls knows a client's principal only with --authenticate_http_readonly and --authenticate_http_readwrite"
+        );
+    }
 }
 
 /// Starts a scheduler on this machine. `variable` reads the environment.

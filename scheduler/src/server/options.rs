@@ -1,5 +1,6 @@
 //! The flags of `mesos-scheduler`.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,8 +17,9 @@ use messages::v1::framework_info::{Capability, capability::Type};
 use messages::v1::{FrameworkInfo, Label, Labels};
 use model::{FrameworkId, Role};
 use runtime::Node;
-use scheduler_core::Config;
 use scheduler_core::backend::Info;
+use scheduler_core::state::State;
+use scheduler_core::{Config, Name};
 use zookeeper::detector::{Detector, default_master, detector};
 
 use super::store::{Export, Keys};
@@ -63,6 +65,10 @@ const FLAGS: &[Flag] = &[
          volumes of this scheduler. Remove it afterwards.",
     )
     .default("false"),
+    Flag::text(
+        "group_roles",
+        "Roles that top-level groups have instead of --role, such as shop=eng/shop,blog=blog.",
+    ),
     Flag::path(
         "http_credentials",
         "File with the principals and secrets of HTTP clients.",
@@ -173,6 +179,11 @@ impl Options {
             common: Common::read::<Box<dyn Error>>(flags, authentication, Some(&master), variable)?,
             core: Config {
                 role,
+                group_roles: group_roles(
+                    &flags
+                        .get::<Option<String>>("group_roles")?
+                        .unwrap_or_default(),
+                )?,
                 principal: login.principal.clone(),
                 launch_timeout: flags.get("task_launch_timeout")?,
                 refuse_secrets,
@@ -226,7 +237,9 @@ impl Options {
     }
 
     /// Returns the settings of the driver, for a scheduler at `url`.
-    pub(super) fn driver(&self, id: Option<&FrameworkId>, url: String) -> SchedulerConfig {
+    pub(super) fn driver(&self, state: &State, url: String) -> SchedulerConfig {
+        let is_multi_role = !self.core.group_roles.is_empty();
+        let roles = self.core.roles(state).into_iter().filter(|_| is_multi_role);
         let capabilities = [
             Type::PartitionAware,
             Type::ReservationRefinement,
@@ -242,20 +255,23 @@ impl Options {
             value: Some("true".to_owned()),
         };
         let framework_info = FrameworkInfo {
-            id: id.map(FrameworkId::to_proto),
+            id: state.framework_id.as_ref().map(FrameworkId::to_proto),
             name: self.name.clone(),
             user: self.user.clone(),
-            role: Some(self.core.role.as_str().to_owned()),
+            role: (!is_multi_role).then(|| self.core.role.to_string()),
+            roles: roles.map(|it| it.to_string()).collect(),
             principal: self.login.principal.clone(),
             hostname: Some(self.common.address.hostname.clone()),
             webui_url: Some(url),
             failover_timeout: Some(self.failover_timeout.as_secs_f64()),
             checkpoint: Some(true),
             capabilities: capabilities
+                .into_iter()
+                .chain(is_multi_role.then_some(Type::MultiRole))
                 .map(|it| Capability {
                     r#type: Some(it.into()),
                 })
-                .to_vec(),
+                .collect(),
             labels: Some(Labels {
                 labels: vec![label, abilities],
             }),
@@ -271,6 +287,23 @@ impl Options {
             ..SchedulerConfig::new(self.detector(), framework_info)
         }
     }
+}
+
+/// Parses `--group_roles`.
+fn group_roles(text: &str) -> Result<BTreeMap<String, Role>, String> {
+    let mut roles = BTreeMap::new();
+    for pair in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
+        let invalid = |reason: &str| format!("Invalid --group_roles '{pair}': {reason}");
+        let (group, role) = (pair.split_once('=')).ok_or_else(|| invalid("expected GROUP=ROLE"))?;
+        let group = group.parse::<Name>().ok();
+        let group = group.filter(|it| it.top_group() == it.as_str());
+        let group = group.ok_or_else(|| invalid("expected the name of a top-level group"))?;
+        let role = Role::parse(role).map_err(|error| invalid(&error.to_string()))?;
+        if roles.insert(group.to_string(), role).is_some() {
+            return Err(invalid("the group has a role already"));
+        }
+    }
+    Ok(roles)
 }
 
 /// Returns whether a framework is a `mesos-scheduler`.

@@ -4,14 +4,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwapOption;
-use daemon::SharedSnapshot;
+use daemon::{Authorization, SharedSnapshot};
 use runtime::metrics::Metrics;
+use scheduler_core::access::Rights;
 use scheduler_core::backend::{Backend, Info};
 use scheduler_core::state::State;
+
+use super::Options;
 
 /// The scheduler as routes and metrics see it. They read it without waiting for an actor.
 pub(super) struct View {
     info: Info,
+    authorization: Authorization,
+    /// The scheduler's principal at the master.
+    principal: Option<String>,
     /// The latest stored state.
     pub(super) snapshot: SharedSnapshot<State>,
     /// The URL of the master, while the framework is subscribed.
@@ -20,9 +26,11 @@ pub(super) struct View {
 }
 
 impl View {
-    pub(super) fn new(info: Info, metrics: &Metrics) -> Arc<Self> {
+    pub(super) fn new(options: &Options, port: u16, metrics: &Metrics) -> Arc<Self> {
         let view = Arc::new(Self {
-            info,
+            info: options.info(port),
+            authorization: options.common.authorization.clone(),
+            principal: options.core.principal.clone(),
             snapshot: SharedSnapshot::default(),
             master_url: ArcSwapOption::empty(),
             is_leading: AtomicBool::new(false),
@@ -76,6 +84,15 @@ impl View {
 impl Backend for View {
     fn snapshot(&self) -> Arc<State> {
         self.snapshot.load_full()
+    }
+
+    fn rights(&self, principal: Option<&str>) -> Rights {
+        Rights {
+            acls: self.authorization.acls(),
+            principal: principal.map(str::to_owned),
+            scheduler_principal: self.principal.clone(),
+            default_user: self.info.user.clone(),
+        }
     }
 
     fn info(&self) -> Info {

@@ -1,5 +1,6 @@
 //! `/v2/events`: Marathon's server-sent events.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -7,6 +8,7 @@ use runtime::http::{StreamHead, StreamWriter};
 use runtime::metrics::{Counter, Gauge, Metrics};
 use runtime::{Actor, Context};
 use scheduler_core::Name;
+use scheduler_core::backend::Backend;
 use scheduler_core::event::Event;
 use scheduler_core::state::{Deployment, Instance, Outcome, State, Workload};
 use scheduler_formats::marathon;
@@ -37,6 +39,7 @@ struct Stream {
     writer: StreamWriter,
     /// The types of events that it wants. Empty means all.
     kinds: Vec<String>,
+    principal: Option<String>,
 }
 
 impl EventStreams {
@@ -53,7 +56,11 @@ impl EventStreams {
     /// Opens a stream, unless too many are open. `closed` is called when its client leaves.
     pub fn open<A: Actor>(
         &mut self,
-        Follow { kinds, responder }: Follow,
+        Follow {
+            kinds,
+            principal,
+            responder,
+        }: Follow,
         context: &mut Context<'_, A>,
         closed: fn(&mut A, StreamId),
     ) {
@@ -73,7 +80,14 @@ impl EventStreams {
             headers: headers.map(|(name, value)| (name, value.to_owned())).into(),
         };
         let writer = context.stream(responder, head, move |actor, _| closed(actor, id));
-        let (stream, kind) = (Stream { writer, kinds }, "event_stream_attached");
+        let (stream, kind) = (
+            Stream {
+                writer,
+                kinds,
+                principal,
+            },
+            "event_stream_attached",
+        );
         let first = match stream.wants(kind) {
             true => encode(kind, json!({"remoteAddress": address})),
             false => Bytes::from_static(b"\r\n"),
@@ -90,17 +104,27 @@ impl EventStreams {
         self.open.set(self.streams.len() as f64);
     }
 
-    /// Sends an event to the streams that want it. It is encoded once for all of them.
-    pub fn publish(&mut self, event: &Event, state: &State) {
+    /// Sends an event to the streams that want it, and whose clients may see it by the present rules.
+    /// It is encoded once for all that see the whole of it.
+    pub fn publish(&mut self, event: &Event, state: &State, backend: &dyn Backend) {
         if self.streams.is_empty() {
             return;
         }
-        if let Some((kind, data)) = translate(event, state) {
-            let record = encode(kind, data);
-            (self.streams)
-                .retain(|_, it| !it.wants(kind) || it.writer.send(record.clone()).is_ok());
-            self.open.set(self.streams.len() as f64);
-        }
+        let Some((kind, data)) = translate(event, state) else {
+            return;
+        };
+        let whole = encode(kind, data);
+        let record = |stream: &Stream| {
+            let rights = backend.rights(stream.principal.as_deref());
+            match rights.visible_event(event)? {
+                Cow::Borrowed(_) => Some(whole.clone()),
+                Cow::Owned(part) => Some(encode(kind, translate(&part, state)?.1)),
+            }
+        };
+        self.streams.retain(|_, it| {
+            !it.wants(kind) || record(it).is_none_or(|record| it.writer.send(record).is_ok())
+        });
+        self.open.set(self.streams.len() as f64);
     }
 }
 

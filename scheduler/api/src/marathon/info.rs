@@ -1,8 +1,10 @@
 //! `/ping`, `/v2/info` and `/v2/leader`.
 
 use runtime::http::Response;
+use scheduler_core::request::Accepted;
 use serde_json::json;
 
+use crate::audit::Entry;
 use crate::call::{Call, Handled, ok};
 use crate::error::Error;
 use crate::submission::{Abdicate, Reply};
@@ -55,6 +57,8 @@ pub(crate) fn leader(call: &Call<'_>, path: &[&str]) -> Handled {
             "This scheduler has no --zk, so no other could take over",
         )),
         ("DELETE", []) => {
+            call.require_operator()?;
+            Entry::new(call.request).accepted(&Accepted::default());
             call.leader.send(Abdicate);
             ok(&json!({"message": "Leadership abdicated"}))
         }

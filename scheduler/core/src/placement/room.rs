@@ -19,7 +19,7 @@ use crate::state::{Agent, Disk, Shortage};
 pub(crate) struct Room {
     pub(crate) offer: OfferId,
     pub(crate) agent: Arc<Agent>,
-    pub(super) role: Role,
+    pub(crate) role: Role,
     pub(super) principal: Option<String>,
     /// The resources that any task may use.
     pub(super) free: Resources,
@@ -61,7 +61,7 @@ struct Draft {
 }
 
 impl Room {
-    /// Returns the whole of an offer, for a framework with one role.
+    /// Returns the whole of an offer that is made to `role`.
     pub(crate) fn new(offer: &Offer, role: &Role, principal: Option<String>) -> Self {
         let mut offered = Resources::from_proto_lossy(&offer.resources);
         offered.unallocate();

@@ -70,7 +70,7 @@ pub(super) enum Presence {
     Deactivated,
 }
 
-/// The resources of an agent that the scheduler's role may use.
+/// The resources of an agent that the scheduler's roles may use.
 #[derive(Debug, PartialEq)]
 pub(super) struct AgentResources {
     pub(super) total: Resources,
@@ -79,7 +79,7 @@ pub(super) struct AgentResources {
 }
 
 impl KnownAgent {
-    fn new(listed: &get_agents::Agent, role: &Role) -> Option<Self> {
+    fn new(listed: &get_agents::Agent, roles: &BTreeSet<Role>) -> Option<Self> {
         let info = &listed.agent_info;
         let (id, domain) = (info.id.as_ref()?.into(), info.domain.as_ref());
         let presence = match (listed.deactivated(), listed.active) {
@@ -88,7 +88,8 @@ impl KnownAgent {
             (false, false) => Presence::Away,
         };
         let resources = (!listed.total_resources.is_empty()).then(|| {
-            let total = Resources::from_proto_lossy(&listed.total_resources).allocatable_to(role);
+            let total = Resources::from_proto_lossy(&listed.total_resources)
+                .filter(|it| roles.iter().any(|role| it.is_allocatable_to(role)));
             let mut used = Resources::from_proto_lossy(&listed.allocated_resources);
             used.unallocate();
             let free = (total.clone() - &used).filter(|it| volume_of(it).is_none());
@@ -131,7 +132,7 @@ impl KnownAgent {
         resources.is_none_or(|it| shortage(task, &it.free).is_none())
     }
 
-    /// Iterates over all its resources that the scheduler's role may use.
+    /// Iterates over all its resources that the scheduler's roles may use.
     pub(super) fn total(&self) -> impl Iterator<Item = &Resource> {
         self.resources.iter().flat_map(|it| &it.total)
     }
@@ -218,7 +219,7 @@ impl Scheduler {
         }
         let mut has_changed = agents.is_listed.replace(listed.is_some()) != Some(listed.is_some());
         if let Some(listed) = listed {
-            let known = |listed| KnownAgent::new(listed, &self.config.role);
+            let known = |listed| KnownAgent::new(listed, &self.roles);
             let all = listed.iter().filter_map(known).map(|mut new| {
                 let before = agents.known.get(&new.agent.id);
                 match before.filter(|it| it.missing_abilities().is_some()) {

@@ -271,7 +271,7 @@ impl Scheduler {
         spec: &Spec,
         old: Option<&Workload>,
     ) -> Vec<Problem> {
-        let (task, role) = (&spec.task, &self.config.role);
+        let (task, role) = (&spec.task, self.role_of(name));
         let mut problems = Vec::new();
         for secret in task
             .secrets()
@@ -290,7 +290,7 @@ impl Scheduler {
         }
         let is_ours = |it: &String| it == "*" || it == role.as_str();
         if !task.accepted_roles.is_empty() && !task.accepted_roles.iter().any(is_ours) {
-            let message = format!("must contain '*' or the scheduler's role, '{role}'");
+            let message = format!("must contain '*' or its role at the master, '{role}'");
             problems.push(Problem::new("accepted_roles", message));
         }
         if task.has_persistent_volumes() && role.is_any() {

@@ -142,7 +142,10 @@ impl Scheduler {
         let cause = match known.resources.as_ref()? {
             _ if known.presence == Presence::Deactivated => "is deactivated".to_owned(),
             _ if self.lacks_volumes(instance) => {
-                format!("does not offer them to the role '{}'", self.config.role)
+                format!(
+                    "does not offer them to the role '{}'",
+                    self.role_of(&workload.name)
+                )
             }
             resources => match (known.agent.missing_ability(task).map(Shortage::Ability))
                 .or_else(|| shortage(task, &resources.total))

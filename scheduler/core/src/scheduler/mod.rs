@@ -24,6 +24,7 @@ mod probes;
 mod reconcile;
 mod requests;
 mod restored;
+mod roles;
 mod service_ports;
 mod updates;
 mod volumes;
@@ -42,6 +43,7 @@ pub use apply::MAX_REVISIONS;
 pub use deployments::MAX_PAST_DEPLOYMENTS;
 pub use probes::{CheckId, CheckRef, ProbeRequest, ProbeResult};
 
+use crate::access::Client;
 use crate::event::Event;
 use crate::plan::Launch;
 use crate::records::{self, Write};
@@ -54,6 +56,8 @@ use crate::{InstanceId, Name, Timestamp};
 pub struct Config {
     /// The role whose resources are used, and for which volumes are reserved.
     pub role: Role,
+    /// The roles that top-level groups have instead, by the groups' names.
+    pub group_roles: BTreeMap<String, Role>,
     /// The framework's principal.
     pub principal: Option<String>,
     /// Time after which a task that does not run yet has failed.
@@ -67,6 +71,8 @@ pub struct Config {
 pub enum Input {
     /// A user's request, with a number for its answer.
     Request(u64, Request),
+    /// The same from a client, which needs the rights for it and becomes the author of its versions.
+    ClientRequest(u64, Request, Box<Client>),
     /// A master has accepted the framework under this ID.
     Subscribed(FrameworkId),
     /// The connection to the master is lost.
@@ -104,7 +110,7 @@ pub enum Effect {
     Decline(Vec<OfferId>),
     /// Answers an inverse offer: whether the scheduler will leave the agent.
     AnswerInverse(OfferId, bool),
-    /// Asks for offers, also for those that were declined.
+    /// Asks for offers, also for those that were declined. [`Scheduler::idle_roles`] need none.
     Revive,
     /// Asks for no more offers.
     Suppress,
@@ -133,6 +139,7 @@ pub struct TaskRef {
 #[derive(Debug, Clone)]
 pub struct Scheduler {
     config: Config,
+    roles: BTreeSet<Role>,
     state: State,
     /// The state as of the latest [`Self::take_writes`].
     written: State,
@@ -218,6 +225,7 @@ impl Scheduler {
     /// Continues with a stored state.
     pub fn new(config: Config, state: State, now: Timestamp) -> Self {
         let mut scheduler = Self {
+            roles: config.roles(&state),
             config,
             written: state.clone(),
             state: state.clone(),
@@ -266,6 +274,12 @@ impl Scheduler {
         match input {
             Input::Request(number, request) => {
                 let answer = self.request(request, turn);
+                turn.effects.push(Effect::Answer(number, answer));
+            }
+            Input::ClientRequest(number, request, client) => {
+                let allowed = self.authorize(&request, &client.rights);
+                turn.author = Some(client.author);
+                let answer = allowed.and_then(|()| self.request(request, turn));
                 turn.effects.push(Effect::Answer(number, answer));
             }
             Input::Subscribed(id) => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1::Offer;
-use model::AgentId;
+use model::{AgentId, Role};
 
 use super::agents::KnownAgent;
 use super::{Demand, Effect, Scheduler, Timer, Turn};
@@ -33,6 +33,8 @@ const REVIVE_DELAY: Duration = Duration::from_secs(2);
 pub(super) struct OfferFlow {
     /// Whether offers are requested. `None` if the master must be told again in any case.
     is_requested: Option<bool>,
+    /// The roles that were left out of that request.
+    idle_roles: BTreeSet<Role>,
 }
 
 impl OfferFlow {
@@ -42,12 +44,23 @@ impl OfferFlow {
     }
 }
 
-/// The offers of one batch.
+/// The offers of one batch to one role.
 struct Market {
     rooms: Vec<Room>,
     candidates: Candidates,
     /// The room of each agent, by its ID.
     agents: BTreeMap<AgentId, usize>,
+}
+
+impl Market {
+    fn new(rooms: Vec<Room>) -> Self {
+        let agents = || rooms.iter().map(|it| &it.agent);
+        Self {
+            candidates: Candidates::new(agents().cloned().collect()),
+            agents: agents().map(|it| it.id.clone()).zip(0..).collect(),
+            rooms,
+        }
+    }
 }
 
 impl Demand {
@@ -86,10 +99,19 @@ impl Scheduler {
         self.demands.insert(name.clone(), demand);
     }
 
+    /// Returns whether offers are needed for something else than launches.
+    pub(super) fn needs_all_offers(&self) -> bool {
+        self.volumes.need_offers()
+            || (self.agents.is_listed == Some(false) && self.watches_agents())
+    }
+
     pub(super) fn ask_for_offers(&mut self, turn: &mut Turn<'_, '_>) {
-        let is_needed = !self.demands.is_empty()
-            || self.volumes.need_offers()
-            || (self.agents.is_listed == Some(false) && self.watches_agents());
+        let is_needed = !self.demands.is_empty() || self.needs_all_offers();
+        let idle_roles = self.idle_roles();
+        if idle_roles != self.offers.idle_roles {
+            self.offers.idle_roles = idle_roles;
+            self.offers.revive();
+        }
         if self.offers.is_requested.replace(is_needed) != Some(is_needed) {
             turn.effects.push(if is_needed {
                 Effect::Revive
@@ -102,7 +124,11 @@ impl Scheduler {
     pub(super) fn offered(&mut self, offers: &[Offer], turn: &mut Turn<'_, '_>) {
         let mut rooms = Vec::new();
         for offer in offers {
-            let room = Room::new(offer, &self.config.role, self.config.principal.clone());
+            let room = Room::new(
+                offer,
+                &self.role_of_offer(offer),
+                self.config.principal.clone(),
+            );
             self.agent_offered(&room.agent);
             self.maintenance_announced(&room.agent.id, offer.unavailability.as_ref(), turn.now);
             rooms.push(room);
@@ -110,23 +136,26 @@ impl Scheduler {
         self.plan_all(turn);
         self.volumes_offered(&mut rooms, turn);
         self.plan_all(turn);
-        let agents = || rooms.iter().map(|it| &it.agent);
-        let mut market = Market {
-            candidates: Candidates::new(agents().cloned().collect()),
-            agents: agents().map(|it| it.id.clone()).zip(0..).collect(),
-            rooms,
-        };
+        let mut by_role = BTreeMap::<Role, Vec<Room>>::new();
+        for room in rooms {
+            by_role.entry(room.role.clone()).or_default().push(room);
+        }
+        let markets = by_role.into_iter();
+        let mut markets = BTreeMap::from_iter(markets.map(|(role, it)| (role, Market::new(it))));
         for name in self.demands_by_urgency() {
+            let Some(market) = markets.get_mut(&self.role_of(&name)) else {
+                continue;
+            };
             if let (Some(mut demand), Some(workload)) = (
                 self.demands.remove(&name),
                 self.state.workloads.get(&name).cloned(),
             ) {
-                self.place(&workload, &mut demand, &mut market, turn);
+                self.place(&workload, &mut demand, market, turn);
                 self.demands.insert(name, demand);
             }
         }
         let mut unused = Vec::new();
-        for room in market.rooms {
+        for room in markets.into_values().flat_map(|it| it.rooms) {
             match (room.offer.clone(), room.into_operations()) {
                 (offer, operations) if operations.is_empty() => unused.push(offer),
                 (offer, operations) => turn.effects.push(Effect::Accept(offer, operations)),

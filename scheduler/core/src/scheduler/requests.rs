@@ -118,7 +118,7 @@ impl Scheduler {
     }
 
     /// Finds an instance by its own ID or by that of its latest task.
-    fn find_instance(&self, id: &str) -> Option<(Arc<Workload>, Arc<Instance>)> {
+    pub(crate) fn find_instance(&self, id: &str) -> Option<(Arc<Workload>, Arc<Instance>)> {
         let own = id.rsplit_once("._app.").map_or(id, |(own, _)| own);
         let within = |workload: &Arc<Workload>| {
             let instance = workload

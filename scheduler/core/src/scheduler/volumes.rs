@@ -172,8 +172,10 @@ impl Scheduler {
             self.review_discarded(&sightings, &offering, turn.now);
             // An offer does not prove that a volume is missing, so it stays listed.
             for (workload, instance) in self.unused_volumes() {
+                let role = self.role_of(&workload.name);
                 let is_absent = |room: &Room| {
                     room.agent.id == instance.agent.id
+                        && room.role == role
                         && !instance.volumes.values().all(|id| room.has_volume(id))
                 };
                 if was_never_used(&instance) && rooms.iter().any(is_absent) {
@@ -310,8 +312,10 @@ impl Scheduler {
                     continue;
                 };
                 // With its volumes in the offer, the task has just ended.
+                let role = self.role_of(&name);
                 let is_own = |room: &&mut Room| {
                     room.agent.id == instance.agent.id
+                        && room.role == role
                         && !instance.volumes.values().any(|id| room.has_volume(id))
                 };
                 if let Some(room) = rooms.iter_mut().find(is_own) {

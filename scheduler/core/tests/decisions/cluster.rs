@@ -113,6 +113,7 @@ fn scheduler(records: &Records, now: Timestamp) -> Scheduler {
         principal: None,
         launch_timeout: Duration::from_secs(300),
         refuse_secrets: None,
+        group_roles: BTreeMap::new(),
     };
     Scheduler::new(config, records::load(records).unwrap(), now)
 }
@@ -164,7 +165,12 @@ impl Cluster {
     }
 
     pub(crate) fn request(&mut self, request: Request) -> Answer {
-        self.inputs.push_back(Input::Request(0, request));
+        self.ask(Input::Request(0, request))
+    }
+
+    /// Returns the answer to an input with a request.
+    pub(crate) fn ask(&mut self, input: Input) -> Answer {
+        self.inputs.push_back(input);
         self.step();
         self.answer.take().unwrap()
     }

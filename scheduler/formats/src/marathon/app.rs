@@ -16,7 +16,7 @@ use super::{
 use crate::field::{Field, number};
 use crate::{Definitions, constraints};
 
-pub(super) const ONE_ROLE: &str = "all tasks have the scheduler's --role";
+pub(super) const ONE_ROLE: &str = "the scheduler's --role and --group_roles decide";
 
 pub(super) const NO_CHECK: &str = "use a health check";
 

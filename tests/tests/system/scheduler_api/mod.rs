@@ -13,6 +13,7 @@ mod images;
 mod pages;
 mod pods;
 mod routes;
+mod teams;
 mod volumes;
 
 use std::io::Write as _;

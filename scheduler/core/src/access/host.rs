@@ -1,0 +1,126 @@
+//! The ways in which a task reaches the machine of its agent.
+
+use crate::spec::{Engine, IpcMode, Task, VolumeSource};
+
+/// The schemes of downloads from other machines.
+const REMOTE_SCHEMES: [&str; 10] = [
+    "ftp", "ftps", "hdfs", "hftp", "http", "https", "s3", "s3a", "s3n", "webhdfs",
+];
+
+/// Something on the host that rules can allow.
+pub(super) enum HostAccess<'a> {
+    /// A Unix user.
+    User(&'a str),
+    /// An absolute path, without empty parts, `.` or `..`.
+    Path(String),
+    /// A setting that may reach anything, with its description.
+    Privileged(&'static str),
+}
+
+/// Returns all that a task, or the containers of a pod, can reach.
+pub(super) fn host_access<'a>(task: &'a Task, default_user: &'a str) -> Vec<HostAccess<'a>> {
+    let user = task.user.as_deref().unwrap_or(default_user);
+    let mut all = Vec::from_iter(exceptions(task).chain(fetched_paths(task)));
+    // The parent of a pod's container is only its pod.
+    if (task.linux.iter()).any(|it| it.ipc == Some(IpcMode::ShareParent)) {
+        all.push(HostAccess::Privileged("the host's shared memory"));
+    }
+    if task.pod.is_none() {
+        all.push(as_user(user));
+        let places = task.volumes.iter().map(|it| &it.path);
+        all.extend(places.filter_map(|it| mount_point(task, it)));
+    }
+    for container in task.containers() {
+        let own = &container.task;
+        all.push(as_user(own.user.as_deref().unwrap_or(user)));
+        all.extend(exceptions(own).chain(fetched_paths(own)));
+        all.extend((container.mounts.iter()).filter_map(|it| mount_point(own, &it.path)));
+    }
+    all.extend(
+        task.volumes
+            .iter()
+            .filter_map(|it| source(task, &it.source)),
+    );
+    all
+}
+
+/// Counts the number 0 as root, as Docker's rules for images do.
+fn as_user(user: &str) -> HostAccess<'_> {
+    let name = user.split(':').next().unwrap_or_default();
+    match name == "root" || name.parse::<u32>() == Ok(0) {
+        true => HostAccess::User("root"),
+        false => HostAccess::User(user),
+    }
+}
+
+/// Iterates over the settings that lift a container's isolation.
+fn exceptions<'a>(task: &Task) -> impl Iterator<Item = HostAccess<'a>> + use<'a> {
+    let (container, linux) = (task.container.as_ref(), task.linux.as_ref());
+    let joins_container = (task.named_networks()).any(|(name, _)| name.starts_with("container:"));
+    let all = [
+        (container.is_some_and(|it| it.privileged), "'privileged'"),
+        (
+            container.is_some_and(|it| !it.parameters.is_empty()),
+            "Docker's parameters",
+        ),
+        (
+            linux.is_some_and(|it| it.unconfined || it.seccomp_profile.is_some()),
+            "its seccomp profile",
+        ),
+        (joins_container, "the network of another container"),
+    ];
+    all.into_iter()
+        .filter_map(|(is_set, cause)| is_set.then_some(HostAccess::Privileged(cause)))
+}
+
+/// Iterates over the files that the fetcher reads from the host.
+fn fetched_paths(task: &Task) -> impl Iterator<Item = HostAccess<'_>> {
+    let is_remote = |scheme: &str| REMOTE_SCHEMES.contains(&scheme.to_lowercase().as_str());
+    task.fetch.iter().filter_map(move |fetch| {
+        let path = match fetch.uri.split_once("://") {
+            Some((scheme, _)) if is_remote(scheme) => return None,
+            Some(("file", rest)) => rest.strip_prefix("localhost").unwrap_or(rest),
+            // Hadoop has further schemes for local files.
+            Some(_) => return Some(HostAccess::Privileged("the scheme of a download")),
+            None => fetch.uri.as_str(),
+        };
+        Some(host_path(path))
+    })
+}
+
+fn source<'a>(task: &Task, source: &VolumeSource) -> Option<HostAccess<'a>> {
+    match source {
+        VolumeSource::Persistent { .. } | VolumeSource::Secret(_) => None,
+        // All teams share their names, and the options of a driver can name any path.
+        VolumeSource::External { .. } => Some(HostAccess::Privileged("an external volume")),
+        VolumeSource::Host(path) => {
+            // Docker follows links in the sandbox, which a fetched archive may have put there.
+            let is_safe = task.engine() == Engine::Mesos
+                || task.persistent_volumes().any(|(it, _)| it.path == *path);
+            (!is_safe || !is_in_sandbox(path)).then(|| host_path(path))
+        }
+    }
+}
+
+/// Returns the path of the host that a volume covers. Without an image, a volume over `/etc` would
+/// deceive the host's setuid programs.
+fn mount_point<'a>(task: &Task, path: &str) -> Option<HostAccess<'a>> {
+    let is_inside = match path.starts_with('/') {
+        true => task.image().is_some(),
+        false => is_in_sandbox(path),
+    };
+    (!is_inside).then(|| host_path(path))
+}
+
+fn is_in_sandbox(path: &str) -> bool {
+    !path.starts_with('/') && path.split('/').all(|it| it != "..")
+}
+
+/// Returns a path as rules compare it. One that the agent or Docker may read differently can be any.
+fn host_path<'a>(path: &str) -> HostAccess<'a> {
+    let parts = Vec::from_iter(path.split('/').filter(|it| !matches!(*it, "" | ".")));
+    match path.starts_with('/') && !parts.contains(&"..") && !path.contains([':', '%']) {
+        true => HostAccess::Path(format!("/{}", parts.join("/"))),
+        false => HostAccess::Privileged("a path that is relative, or has '..', ':' or '%'"),
+    }
+}

@@ -1,0 +1,107 @@
+//! The rules of `--acls`, as they apply to the scheduler's clients. A team is a top-level group.
+//!
+//! They are enforced in two places. Routes and event streams see only [`Rights::visible_state`] and
+//! [`Rights::visible_event`]. The core checks each request against its latest state (`requests.rs`).
+
+mod host;
+mod requests;
+mod visible;
+
+use std::sync::Arc;
+
+use model::acls::{Acls, Action, Unauthorized};
+
+use crate::request::Refusal;
+
+/// The actions that only the scheduler knows.
+const ACTIONS: [Action; 8] = [
+    Action::ChangeGroups,
+    Action::DeployAsUsers,
+    Action::DeployPrivileged,
+    Action::OperateSchedulers,
+    Action::UseHostPaths,
+    Action::UseSecrets,
+    Action::UseServices,
+    Action::ViewGroups,
+];
+
+/// The sender of a request.
+#[derive(Debug, Clone)]
+pub struct Client {
+    /// Its name in the history: its principal, or else its address.
+    pub author: String,
+    /// Its rights when it has sent the request.
+    pub rights: Rights,
+}
+
+/// The rights of one client. The default allows everything.
+#[derive(Debug, Clone, Default)]
+pub struct Rights {
+    /// The rules.
+    pub acls: Arc<Acls>,
+    /// The client's principal, if it had to log in.
+    pub principal: Option<String>,
+    /// The scheduler's principal at the master.
+    pub scheduler_principal: Option<String>,
+    /// The Unix user of tasks that name none.
+    pub default_user: String,
+}
+
+/// Returns whether a file has rules for the scheduler's clients. Any other was written for a master.
+pub fn has_scheduler_rules(acls: &Acls) -> bool {
+    ACTIONS.iter().any(|it| acls.names(*it))
+}
+
+impl Rights {
+    /// Checks that the client may do what concerns the whole scheduler, such as a drain.
+    ///
+    /// # Errors
+    ///
+    /// If it may not.
+    pub fn operate(&self) -> Result<(), Refusal> {
+        if !has_scheduler_rules(&self.acls) {
+            return self.check_rules_of_master();
+        }
+        let action = self.or_change(Action::OperateSchedulers);
+        self.acls.authorize_unknown(self.principal(), action)?;
+        Ok((self.acls).authorize_unknown(self.principal(), Action::ViewGroups)?)
+    }
+
+    /// Applies a file without rules for the scheduler. The master applies it to the scheduler's
+    /// principal, whose rights all clients share, so this only refuses if neither can run any task.
+    fn check_rules_of_master(&self) -> Result<(), Refusal> {
+        let principals = [self.principal(), self.scheduler_principal.as_deref()];
+        let is_refused = |it| self.acls.refuses_all(it, Action::RunTasks);
+        match principals.into_iter().all(is_refused) {
+            true => Err(Refusal::Forbidden(
+                "--acls has no rules for 'change_groups', and 'run_tasks' allows nothing to this \
+                 client or to the scheduler's principal"
+                    .to_owned(),
+            )),
+            false => Ok(()),
+        }
+    }
+
+    fn principal(&self) -> Option<&str> {
+        self.principal.as_deref()
+    }
+
+    fn allow(&self, action: Action, object: &str) -> Result<(), Unauthorized> {
+        self.acls.authorize(self.principal(), action, Some(object))
+    }
+
+    /// Returns `action` if the file names it, or else the stricter `change_groups`. A permissive
+    /// file that only protects groups from changes would otherwise give their secrets to everyone.
+    fn or_change(&self, action: Action) -> Action {
+        match self.acls.names(action) {
+            true => action,
+            false => Action::ChangeGroups,
+        }
+    }
+}
+
+impl From<Unauthorized> for Refusal {
+    fn from(error: Unauthorized) -> Self {
+        Self::Forbidden(error.to_string())
+    }
+}

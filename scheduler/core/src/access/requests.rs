@@ -1,0 +1,169 @@
+//! The rights that each request needs.
+
+use model::acls::Action;
+
+use super::host::{HostAccess, host_access};
+use super::{Rights, has_scheduler_rules};
+use crate::request::{Change, Refusal, Request};
+use crate::spec::{Kind, Spec, Trigger};
+use crate::state::State;
+use crate::{Name, Scheduler, Version};
+
+impl Scheduler {
+    /// Checks that a client may make a request. A request for something that doesn't exist passes,
+    /// and then fails by itself.
+    pub(crate) fn authorize(&self, request: &Request, rights: &Rights) -> Result<(), Refusal> {
+        if !has_scheduler_rules(&rights.acls) {
+            return rights.check_rules_of_master();
+        }
+        let state = self.state();
+        match request {
+            Request::Deploy { changes, .. } => {
+                changes.iter().try_for_each(|it| rights.apply(it, state))
+            }
+            Request::CancelDeployment { id, .. } => {
+                let deployment = state.deployments.get(id).into_iter();
+                deployment.flat_map(|it| it.actions()).try_for_each(|it| {
+                    rights.change(&it.name)?;
+                    // Even without `revert`, a cancelled deployment may be undone.
+                    (it.before).map_or(Ok(()), |to| rights.restore(&it.name, Some(to), state))
+                })
+            }
+            Request::Kill { ids, .. } => {
+                let mut found = ids.iter().filter_map(|id| self.find_instance(id));
+                found.try_for_each(|(workload, _)| rights.change(&workload.name))
+            }
+            Request::DestroyVolume(id) => {
+                let mut owners = state.workloads.values().filter(|workload| {
+                    (workload.volume_holders()).any(|it| it.volumes.values().any(|own| own == id))
+                });
+                owners.try_for_each(|it| rights.change(&it.name))
+            }
+            Request::Trigger {
+                name,
+                arguments,
+                env,
+            } => {
+                rights.change(name)?;
+                // Arguments and variables can make a job run anything.
+                let has_inputs = arguments.iter().any(|it| !it.is_empty()) || !env.is_empty();
+                let job = state.workload(name).filter(|_| has_inputs);
+                job.map_or(Ok(()), |it| rights.run(name, it.spec()))
+            }
+            Request::Abandon(name)
+            | Request::Promote(name)
+            | Request::ResetDelay(name)
+            | Request::MarkSuccess(name)
+            | Request::KillRuns(name)
+            | Request::PutSecret(name, _)
+            | Request::RemoveSecret(name) => rights.change(name),
+            // Unknown tasks and volumes may be those of any group.
+            Request::Adopt(name, _) => rights.change(name).and_then(|()| rights.operate()),
+            _ => rights.operate(),
+        }
+    }
+}
+
+impl Rights {
+    fn change(&self, name: &Name) -> Result<(), Refusal> {
+        self.allow(Action::ChangeGroups, name.top_group())?;
+        Ok(self.allow(Action::ViewGroups, name.top_group())?)
+    }
+
+    fn apply(&self, change: &Change, state: &State) -> Result<(), Refusal> {
+        match change {
+            Change::Put { name, spec, .. } => {
+                self.change(name)?;
+                self.define(name, spec, state)
+            }
+            Change::Rollback(name, to) | Change::Revert(name, to) => {
+                self.change(name)?;
+                self.restore(name, *to, state)
+            }
+            Change::PutGroup(name, dependencies) => {
+                self.change(name)?;
+                self.refer(name, Action::UseServices, dependencies)
+            }
+            Change::Scale(name, _)
+            | Change::Restart(name)
+            | Change::Remove(name)
+            | Change::Retire(name)
+            | Change::RemoveGroup(name) => self.change(name),
+        }
+    }
+
+    /// Checks the return to a version, or to any if none is given.
+    fn restore(&self, name: &Name, to: Option<Version>, state: &State) -> Result<(), Refusal> {
+        let workload = state.workloads.get(name).into_iter();
+        let all = workload.flat_map(|it| it.revisions.values());
+        all.filter(|it| to.is_none_or(|to| it.version == to))
+            .try_for_each(|it| self.define(name, &it.spec, state))
+    }
+
+    /// Checks a new definition. Marathon's clients scale a service by sending all of it, so the parts
+    /// that stay need no rights.
+    fn define(&self, name: &Name, spec: &Spec, state: &State) -> Result<(), Refusal> {
+        let present = state.workload(name).map(|it| it.spec());
+        let is_kept = |old: &Spec| {
+            spec.has_same_instances(old)
+                && used_services(spec) == used_services(old)
+                && spec.service().map(|it| &it.jobs) == old.service().map(|it| &it.jobs)
+                && spec.job().map(|it| &it.arguments) == old.job().map(|it| &it.arguments)
+        };
+        if present.is_some_and(is_kept) {
+            return Ok(());
+        }
+        self.run(name, spec)?;
+        // A rollout runs these jobs.
+        let mut jobs = spec.service().into_iter().flat_map(|it| &it.jobs);
+        jobs.try_for_each(|job| self.change(job))
+    }
+
+    /// Checks that the client may run its own commands with all that a definition gives them.
+    fn run(&self, name: &Name, spec: &Spec) -> Result<(), Refusal> {
+        self.refer(name, Action::UseSecrets, spec.task.secrets())?;
+        self.refer(name, Action::UseServices, used_services(spec))?;
+        for access in host_access(&spec.task, &self.default_user) {
+            let (action, object, cause) = match &access {
+                HostAccess::User(user) => (Action::DeployAsUsers, *user, "its user"),
+                HostAccess::Path(path) => {
+                    (Action::UseHostPaths, path.as_str(), "a path of the host")
+                }
+                HostAccess::Privileged(cause) => {
+                    (Action::DeployPrivileged, name.top_group(), *cause)
+                }
+            };
+            self.allow(action, object).map_err(|error| {
+                Refusal::Forbidden(format!("{error}, which '{name}' needs for {cause}"))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Checks the use of secrets or services by `user`. Those of its own group need no rule.
+    fn refer<'a>(
+        &self,
+        user: &Name,
+        action: Action,
+        used: impl IntoIterator<Item = &'a Name>,
+    ) -> Result<(), Refusal> {
+        let foreign = |it: &&Name| it.top_group() != user.top_group();
+        used.into_iter().filter(foreign).try_for_each(|it| {
+            self.allow(self.or_change(action), it.top_group())
+                .map_err(|error| {
+                    Refusal::Forbidden(format!("{error}, so '{user}' can't use '{it}'"))
+                })
+        })
+    }
+}
+
+/// Returns the services, groups and jobs that a definition waits for.
+fn used_services(spec: &Spec) -> Vec<&Name> {
+    match &spec.kind {
+        Kind::Service(service) => service.dependencies.iter().collect(),
+        Kind::Job(job) => match &job.trigger {
+            Trigger::Parents(parents) => parents.iter().collect(),
+            Trigger::Manual | Trigger::Schedule(_) => Vec::new(),
+        },
+    }
+}

@@ -1,0 +1,91 @@
+//! The parts of the state and the events that a client may see.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use model::acls::Action;
+
+use super::{Rights, has_scheduler_rules};
+use crate::Name;
+use crate::event::Event;
+use crate::state::{Deployment, Outcome, State};
+
+impl Rights {
+    /// Returns the state without the groups that the client may not see.
+    pub fn visible_state(&self, state: Arc<State>) -> Arc<State> {
+        if self.sees_all() {
+            return state;
+        }
+        let deployments = state.deployments.values();
+        let deployments = deployments.filter_map(|it| self.visible_deployment(it));
+        let past = state.past_deployments.iter();
+        Arc::new(State {
+            framework_id: state.framework_id.clone(),
+            version: state.version,
+            workloads: self.visible_entries(&state.workloads),
+            groups: self.visible_entries(&state.groups),
+            secrets: self.visible_entries(&state.secrets),
+            deployments: deployments.map(|it| (it.id.clone(), it)).collect(),
+            past_deployments: past.filter_map(|it| self.visible_deployment(it)).collect(),
+            // The rest belongs to no group.
+            ..State::default()
+        })
+    }
+
+    /// Returns an event as the client may see it, if it may.
+    pub fn visible_event<'a>(&self, event: &'a Event) -> Option<Cow<'a, Event>> {
+        let part = |deployment, event: fn(Arc<Deployment>) -> Event| {
+            Some(Cow::Owned(event(self.visible_deployment(deployment)?)))
+        };
+        match event {
+            _ if self.sees_all() => Some(Cow::Borrowed(event)),
+            Event::Defined(name, _)
+            | Event::Terminated(name)
+            | Event::TaskChanged { name, .. }
+            | Event::HealthChanged(name, _)
+            | Event::CheckFailed(name, ..)
+            | Event::KilledUnhealthy(name, _)
+            | Event::RunEnded(name, _) => self.sees(name).then_some(Cow::Borrowed(event)),
+            Event::StepStarted(deployment) => part(deployment, Event::StepStarted),
+            Event::StepSucceeded(deployment) => part(deployment, Event::StepSucceeded),
+            Event::DeploymentEnded(deployment) => part(deployment, Event::DeploymentEnded),
+            _ => None,
+        }
+    }
+
+    fn sees_all(&self) -> bool {
+        self.acls.allows_all(self.principal(), Action::ViewGroups)
+            || !has_scheduler_rules(&self.acls)
+    }
+
+    fn sees(&self, name: &Name) -> bool {
+        self.allow(Action::ViewGroups, name.top_group()).is_ok()
+    }
+
+    fn visible_entries<T: Clone>(&self, all: &OrdMap<Name, T>) -> OrdMap<Name, T> {
+        let visible = all.iter().filter(|(name, _)| self.sees(name));
+        visible
+            .map(|(name, it)| (name.clone(), it.clone()))
+            .collect()
+    }
+
+    /// Returns a deployment without the actions on hidden services, unless it has no others.
+    fn visible_deployment(&self, whole: &Arc<Deployment>) -> Option<Arc<Deployment>> {
+        if whole.actions().all(|it| self.sees(&it.name)) {
+            return Some(Arc::clone(whole));
+        }
+        whole.actions().find(|it| self.sees(&it.name))?;
+        let mut part = Deployment::clone(whole);
+        for step in &mut part.steps {
+            step.retain(|it| self.sees(&it.name));
+        }
+        if let Some((_, Outcome::Failed { reason, .. })) = &mut part.end {
+            let failed = reason.split(':').next().and_then(|it| it.parse().ok());
+            if !failed.is_some_and(|name| self.sees(&name)) {
+                "a service of another group has failed".clone_into(reason);
+            }
+        }
+        Some(Arc::new(part))
+    }
+}

@@ -1,0 +1,62 @@
+//! The role in which each workload runs. A top-level group can have its own, and so its own quota.
+
+use std::collections::BTreeSet;
+
+use messages::v1::Offer;
+use model::Role;
+
+use super::{Config, Scheduler};
+use crate::Name;
+use crate::state::{State, Workload};
+
+impl Config {
+    /// Returns the framework's roles. Once groups have roles, they include those of all volumes, so
+    /// that a group's new role strands no data.
+    pub fn roles(&self, state: &State) -> BTreeSet<Role> {
+        let mut roles = BTreeSet::from([self.role.clone()]);
+        if !self.group_roles.is_empty() {
+            roles.extend(self.group_roles.values().cloned());
+            roles.extend((state.workloads.values()).filter_map(|it| self.role_of_volumes(it)));
+        }
+        roles
+    }
+
+    fn role_of_volumes(&self, workload: &Workload) -> Option<Role> {
+        let disk = workload.volume_holders().next()?.disks.values().next();
+        // The releases that stored no disks had one role.
+        let stored = disk.and_then(|it| Role::parse(&it.role).ok());
+        Some(stored.unwrap_or_else(|| self.role.clone()))
+    }
+}
+
+impl Scheduler {
+    /// Returns the roles that need no offers although others do. The master would otherwise offer
+    /// each agent to one idle role after the other.
+    pub fn idle_roles(&self) -> BTreeSet<Role> {
+        if self.roles.len() == 1 || self.needs_all_offers() {
+            return BTreeSet::new();
+        }
+        let mut idle = self.roles.clone();
+        for name in self.demands.keys() {
+            idle.remove(&self.role_of(name));
+        }
+        idle
+    }
+
+    /// Returns the role of a workload's next tasks. A service with volumes keeps theirs.
+    pub(super) fn role_of(&self, name: &Name) -> Role {
+        let config = &self.config;
+        let workload = self.state.workloads.get(name);
+        let kept = workload.filter(|_| self.roles.len() > 1);
+        let kept = kept.and_then(|it| config.role_of_volumes(it));
+        let of_group = config.group_roles.get(name.top_group());
+        kept.unwrap_or_else(|| of_group.unwrap_or(&config.role).clone())
+    }
+
+    /// Returns the role to which an offer is made. Only a framework with several is told.
+    pub(super) fn role_of_offer(&self, offer: &Offer) -> Role {
+        let allocation = offer.allocation_info.as_ref();
+        let named = allocation.and_then(|it| Role::parse(it.role()).ok());
+        named.unwrap_or_else(|| self.config.role.clone())
+    }
+}

@@ -1,0 +1,277 @@
+//! The rules of `--acls`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use scheduler_core::Input;
+use scheduler_core::access::{Client, Rights};
+use scheduler_core::request::{AfterKill, Answer, Change, Refusal, Request};
+use scheduler_core::spec::{
+    Container, Engine, EnvValue, Fetch, Job, Linux, Mount, Pod, PodContainer, Spec, Task, Volume,
+    VolumeSource,
+};
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, job, name, put, service};
+
+fn rights(rules: Value) -> Rights {
+    Rights {
+        acls: Arc::new(serde_json::from_value(rules).unwrap()),
+        principal: Some("ann".to_owned()),
+        scheduler_principal: Some("scheduler".to_owned()),
+        default_user: "shop".to_owned(),
+    }
+}
+
+/// Returns the rights of a member of the team `shop`.
+fn ann() -> Rights {
+    let rule = |key: &str, values: &[&str]| json!([{"principals": {"values": ["ann"]}, key: {"values": values}}]);
+    rights(json!({
+        "permissive": false,
+        "view_groups": rule("groups", &["shop", "db"]),
+        "change_groups": rule("groups", &["shop"]),
+        "use_services": rule("groups", &["db"]),
+        "deploy_as_users": rule("users", &["shop"]),
+        "use_host_paths": rule("paths", &["/srv/shop/%"]),
+    }))
+}
+
+fn ask(cluster: &mut Cluster, rights: Rights, request: Request) -> Answer {
+    let author = "ann".to_owned();
+    let client = Box::new(Client { author, rights });
+    cluster.ask(Input::ClientRequest(0, request, client))
+}
+
+fn deploy(change: Change) -> Request {
+    Request::Deploy {
+        changes: vec![change],
+        force: true,
+        dry_run: false,
+    }
+}
+
+/// Checks that a request of `ann` is forbidden, and that the reason has these words.
+#[track_caller]
+fn assert_forbidden(cluster: &mut Cluster, request: Request, words: &str) {
+    let answer = ask(cluster, ann(), request);
+    let is_forbidden = matches!(&answer, Err(Refusal::Forbidden(it)) if it.contains(words));
+    assert!(is_forbidden, "expected '{words}': {answer:?}");
+}
+
+fn web(change: impl FnOnce(&mut Task)) -> Spec {
+    let mut spec = service("web", 1, |_| {});
+    change(&mut spec.task);
+    spec
+}
+
+fn volume(path: &str, source: VolumeSource) -> Vec<Volume> {
+    vec![Volume {
+        path: path.to_owned(),
+        read_only: true,
+        source,
+    }]
+}
+
+fn host(path: &str) -> Vec<Volume> {
+    volume("data", VolumeSource::Host(path.to_owned()))
+}
+
+fn fetch(uri: &str) -> Vec<Fetch> {
+    vec![Fetch {
+        uri: uri.to_owned(),
+        ..Fetch::default()
+    }]
+}
+
+fn docker(change: impl FnOnce(&mut Container)) -> Option<Container> {
+    let mut container = Container {
+        engine: Engine::Docker,
+        image: Some("web".to_owned()),
+        ..Container::default()
+    };
+    change(&mut container);
+    Some(container)
+}
+
+fn pod(change: impl FnOnce(&mut PodContainer)) -> Spec {
+    let mut container = PodContainer::default();
+    change(&mut container);
+    web(|it| it.pod.insert(Pod::default()).containers.push(container))
+}
+
+#[test]
+fn each_way_to_the_host_needs_a_rule() {
+    let mut cluster = Cluster::new(1);
+    let external = VolumeSource::External {
+        name: "blog".to_owned(),
+        driver: "local".to_owned(),
+        options: BTreeMap::new(),
+    };
+    let mount = Mount {
+        path: "/etc".to_owned(),
+        ..Mount::default()
+    };
+    let parameter = ("volume".to_owned(), "/:/host".to_owned());
+    let in_sandbox = VolumeSource::Host("mine".to_owned());
+    for (spec, words) in [
+        (web(|it| it.user = Some("blog".into())), "users 'blog'"),
+        (web(|it| it.user = Some("00:5".into())), "users 'root'"),
+        (web(|it| it.volumes = host("//etc/./")), "paths '/etc'"),
+        (web(|it| it.volumes = host("/srv/shop/../..")), "'..'"),
+        (web(|it| it.volumes = host("../..")), "'..'"),
+        (
+            web(|it| it.volumes = volume("/etc", in_sandbox)),
+            "paths '/etc'",
+        ),
+        (web(|it| it.volumes = volume("data", external)), "external"),
+        (
+            web(|it| (it.container, it.volumes) = (docker(|_| {}), host("link"))),
+            "relative",
+        ),
+        (
+            web(|it| it.fetch = fetch("file:///etc/key")),
+            "paths '/etc/key'",
+        ),
+        (web(|it| it.fetch = fetch("/etc/key")), "paths '/etc/key'"),
+        (
+            web(|it| it.fetch = fetch("FILE:///etc/key")),
+            "deploy_privileged",
+        ),
+        (web(|it| it.fetch = fetch("key")), "relative"),
+        (
+            web(|it| it.container = docker(|it| it.privileged = true)),
+            "for 'privileged'",
+        ),
+        (
+            web(|it| it.container = docker(|it| it.parameters.push(parameter))),
+            "parameters",
+        ),
+        (
+            web(|it| it.linux.insert(Linux::default()).unconfined = true),
+            "seccomp",
+        ),
+        (pod(|it| it.task.user = Some("root".into())), "users 'root'"),
+        (
+            pod(|it| it.task.fetch = fetch("/etc/key")),
+            "paths '/etc/key'",
+        ),
+        (pod(|it| it.mounts.push(mount)), "paths '/etc'"),
+    ] {
+        assert_forbidden(&mut cluster, deploy(put("shop/web", spec)), words);
+    }
+    assert!(cluster.scheduler.state().workloads.is_empty());
+
+    let allowed = web(|it| (it.volumes, it.fetch) = (host("/srv/shop/a"), fetch("https://a/b")));
+    ask(&mut cluster, ann(), deploy(put("shop/web", allowed))).unwrap();
+    let author = &cluster.workload("shop/web").current.author;
+    assert_eq!(author.as_deref(), Some("ann"));
+}
+
+#[test]
+fn an_earlier_version_and_the_inputs_of_a_run_need_the_rights_of_their_task() {
+    let mut cluster = Cluster::new(1);
+    let as_root = || web(|it| it.user = Some("root".into()));
+    cluster.deploy(put("shop/web", as_root()));
+    let mut scaled = service("web", 2, |_| {});
+    scaled.task = cluster.workload("shop/web").spec().task.clone();
+    ask(&mut cluster, ann(), deploy(put("shop/web", scaled))).unwrap();
+
+    let before = cluster.workload("shop/web").current.version;
+    let replaced = ask(&mut cluster, ann(), deploy(put("shop/web", web(|_| {}))));
+    let id = replaced.unwrap().deployment.unwrap().id.clone();
+    for request in [
+        Request::CancelDeployment { id, revert: true },
+        deploy(Change::Revert(name("shop/web"), Some(before))),
+        deploy(Change::Rollback(name("shop/web"), None)),
+    ] {
+        assert_forbidden(&mut cluster, request, "users 'root'");
+    }
+
+    let mut backup = job("work", Job::default());
+    backup.task.user = Some("root".into());
+    cluster.change(vec![put("shop/backup", backup)]).unwrap();
+    let trigger = |arguments: &str, env: &[(&str, &str)]| Request::Trigger {
+        name: name("shop/backup"),
+        arguments: Some(arguments.to_owned()),
+        env: env.iter().map(|it| (it.0.into(), it.1.into())).collect(),
+    };
+    assert_forbidden(&mut cluster, trigger("x", &[]), "users 'root'");
+    assert_forbidden(&mut cluster, trigger("", &[("PATH", ".")]), "users 'root'");
+    ask(&mut cluster, ann(), trigger("", &[])).unwrap();
+}
+
+#[test]
+fn another_group_is_neither_changed_nor_used_nor_seen() {
+    let mut cluster = Cluster::new(1);
+    let data = volume("data", VolumeSource::Persistent { megabytes: 10 });
+    let mut store = web(|it| it.volumes = data);
+    store.task.volumes[0].read_only = false;
+    let both = vec![put("blog/db", store), put("db/main", web(|_| {}))];
+    let id = cluster.change(both).unwrap().deployment.unwrap().id.clone();
+    let cancel = Request::CancelDeployment {
+        id: id.clone(),
+        revert: false,
+    };
+    assert_forbidden(&mut cluster, cancel, "change_groups");
+    cluster.finish(&id, |_| {});
+    let secret = Request::PutSecret(name("blog/key"), vec![1].into());
+    cluster.request(secret.clone()).unwrap();
+
+    let instance = cluster.workload("blog/db").tasks().next().unwrap().clone();
+    let key = EnvValue::Secret(name("blog/key"));
+    let after = |other| service("web", 1, |it| it.dependencies = vec![name(other)]);
+    for request in [
+        secret,
+        deploy(Change::Remove(name("blog/db"))),
+        deploy(Change::RemoveGroup(name("blog"))),
+        deploy(put(
+            "shop/web",
+            web(|it| drop(it.env.insert("KEY".into(), key))),
+        )),
+        deploy(put("shop/web", after("blog/db"))),
+        deploy(put(
+            "shop/web",
+            service("web", 1, |it| it.jobs = vec![name("blog/job")]),
+        )),
+        Request::DestroyVolume(instance.volumes["data"].clone()),
+        Request::Kill {
+            ids: vec![instance.task_id.to_string()],
+            then: AfterKill::Wipe,
+            force: true,
+        },
+    ] {
+        assert_forbidden(&mut cluster, request, "groups 'blog'");
+    }
+    assert_forbidden(
+        &mut cluster,
+        Request::Evacuate("a0".into()),
+        "not authorized",
+    );
+    ask(
+        &mut cluster,
+        ann(),
+        deploy(put("shop/web", after("db/main"))),
+    )
+    .unwrap();
+
+    let seen = ann().visible_state(Arc::new(cluster.scheduler.state().clone()));
+    assert_eq!(seen.deployment(&id).unwrap().actions().count(), 1);
+    assert!(!format!("{seen:?}").contains("blog"));
+}
+
+#[test]
+fn a_masters_file_refuses_only_if_no_task_could_run() {
+    let mut cluster = Cluster::new(1);
+    for (principal, is_allowed) in [("scheduler", true), ("ann", true), ("spark", false)] {
+        let rule = json!({"principals": {"values": [principal]}, "users": {"values": ["web"]}});
+        let rights = rights(json!({"permissive": false, "run_tasks": [rule]}));
+        let answer = ask(
+            &mut cluster,
+            rights.clone(),
+            deploy(put("web", web(|_| {}))),
+        );
+        assert_eq!(answer.is_ok(), is_allowed, "{principal}: {answer:?}");
+        let state = Arc::new(cluster.scheduler.state().clone());
+        assert_eq!(rights.visible_state(state).workloads.len(), 1);
+    }
+}
