@@ -142,9 +142,9 @@ pub(super) fn cases() -> Vec<Case> {
         case("signal-by-number", stopped_by("10"), "", "ready USR1 -> killed"),
         case("real-time-signal", stopped_by("SIGRTMIN+3"), "", "ready 37 -> killed"),
         case("main-process-alone",
-             plain("(trap 'echo child' TERM; trap 'echo asked; exit' USR1; echo ready; while :; do sleep 1000 & wait; done) & \
-                    trap 'kill -USR1 $!; wait; echo main; exit' TERM; wait"),
-             "", "ready asked main -> killed"),
+             plain("mkfifo ask answer; trap 'echo > ask; cat answer; exit' TERM; \
+                    (trap 'echo child' TERM; echo ready; read line < ask; echo asked > answer) & wait"),
+             "", "ready asked -> killed"),
         case("ignored-signal", waiting("trap '' TERM", json!({})), "kill_grace: 100ms", "ready -> killed"),
         case("leftover-process", plain("sleep 1000 & exit 3"), "", "-> failed 3"),
 
