@@ -149,6 +149,8 @@ fn a_state_moves_to_zookeeper_and_returns_from_its_local_copy() {
     site.mesos(0, &restore, "");
     site.replace_scheduler("shared", &[&second, &key]);
     assert_has(&site.mesos(0, "secret list", ""), "token");
-    assert_eq!(site.get("/v1/workloads/shop/db")["summary"], "1/1, running");
+    eventually("the master has reported all tasks", || {
+        site.get("/v1/workloads/shop/db")["summary"] == "1/1, running"
+    });
     assert_eq!(site.all_tasks(), tasks);
 }
