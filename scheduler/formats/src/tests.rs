@@ -261,7 +261,7 @@ fn an_unknown_name_in_after_is_reported() {
     );
     let expected = Finding {
         path: "(0)/after".to_owned(),
-        message: "names 'bd', which is not a service or group".to_owned(),
+        message: "names 'bd', which is not a service, job or group".to_owned(),
     };
     assert_eq!(found.unknown_dependencies(&Default::default()), [expected]);
 }

@@ -52,5 +52,5 @@ fn the_first_format_opens_whole() {
 fn a_later_format_is_refused() {
     let mut stored = first_format();
     stored.insert("scheduler".to_owned(), br#"{"format": 5}"#.to_vec());
-    assert_eq!(records::load(&stored), Err(RecordError::Newer(4)));
+    assert_eq!(records::load(&stored), Err(RecordError::Newer(5)));
 }
