@@ -229,6 +229,7 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         latest_link: Some(launch.latest_link),
         environment: launch.environment.into_iter().collect(),
         user: launch.user,
+        task_data: launch.task_data,
         rules: ImageRules::of(launch.executor_info.labels.as_ref()),
     }
 }

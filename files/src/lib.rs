@@ -220,6 +220,9 @@ pub enum FilesError {
     /// The path is a pipe, a socket or a device. Reading it might never end.
     #[error("Cannot read what is not a file.\n")]
     Special,
+    /// The file has the value of a secret.
+    #[error("Cannot read a file that has a secret.\n")]
+    Secret,
     /// The system reports an error.
     #[error("Failed to read '{path}': {error}.\n")]
     Io {
@@ -244,7 +247,7 @@ impl FilesError {
     /// Returns the HTTP status of the response.
     pub const fn status(&self) -> u16 {
         match self {
-            Self::Unauthorized(_) => 403,
+            Self::Unauthorized(_) | Self::Secret => 403,
             Self::NotFound => 404,
             Self::Directory | Self::Special => 400,
             Self::Io { .. } => 500,
@@ -300,11 +303,18 @@ fn check_owner(folder: &Stat, file: &Stat) -> io::Result<()> {
 fn check_kind(metadata: &fs::Metadata) -> Result<(), FilesError> {
     if metadata.is_dir() {
         Err(FilesError::Directory)
+    } else if has_secret(metadata) {
+        Err(FilesError::Secret)
     } else if metadata.is_file() {
         Ok(())
     } else {
         Err(FilesError::Special)
     }
+}
+
+/// Returns whether the fetcher has marked a file with the sticky bit. `chmod -R 1777` marks none.
+fn has_secret(metadata: &fs::Metadata) -> bool {
+    metadata.mode() & 0o1002 == 0o1000
 }
 
 /// Removes trailing slashes.

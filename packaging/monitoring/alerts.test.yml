@@ -268,3 +268,87 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: *no_leader
+  - interval: 1m
+    input_series:
+      - {series: 'mesos_scheduler_service_instances_wanted{name="down"}', values: 3x60}
+      - {series: 'mesos_scheduler_service_instances_available{name="down"}', values: 0x60}
+      - {series: 'mesos_scheduler_service_instances_wanted{name="short"}', values: 3x60}
+      - {series: 'mesos_scheduler_service_instances_available{name="short"}', values: 2x60}
+      - {series: 'mesos_scheduler_service_instances_wanted{name="ok"}', values: 3x60}
+      - {series: 'mesos_scheduler_service_instances_available{name="ok"}', values: 3x55 2x5}
+      - {series: 'mesos_scheduler_service_instances_wanted{name="ok/stopped"}', values: 0x60}
+      - {series: 'mesos_scheduler_service_instances_available{name="ok/stopped"}', values: 0x60}
+      - {series: 'mesos_scheduler_service_restarts_total{name="short"}', values: 0+1x60}
+      - {series: 'mesos_scheduler_service_restarts_total{name="ok"}', values: 90x55 91x5}
+      - {series: 'mesos_scheduler_job_failing{name="backup"}', values: 0x58 1x2}
+      - {series: 'mesos_scheduler_job_failing{name="ok"}', values: 1x30 0x30}
+      - {series: 'mesos_scheduler_workloads_without_metrics{instance="a"}', values: 1x60}
+      - {series: 'mesos_scheduler_workloads_without_metrics{instance="ok"}', values: 0x60}
+    alert_rule_test:
+      - alertname: MesosServiceDown
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: critical, name: "down"}
+            exp_annotations:
+              summary: "The service down has no available instance."
+              description: "`mesos why down` explains it."
+      - alertname: MesosServiceShort
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning, name: "short"}
+            exp_annotations:
+              summary: "The service short is short of instances."
+              description: "`mesos why short` explains it."
+      - alertname: MesosServiceRestarting
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning, name: "short"}
+            exp_annotations:
+              summary: "Instances of short keep ending."
+              description: "`mesos why short` explains it."
+      - alertname: MesosJobFailed
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: critical, name: "backup"}
+            exp_annotations:
+              summary: "The job backup has failed, or was skipped."
+              description: "`mesos why backup` explains it, and `mesos trigger` runs it again."
+      - alertname: MesosWorkloadsWithoutMetrics
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a"}
+            exp_annotations:
+              summary: "Some services or jobs of a have no metrics, and raise no alerts."
+              description: "Move some of them to another scheduler."
+  # A job that waits, one whose scheduler has died, one that runs on time, and one that was removed.
+  - interval: 1m
+    input_series:
+      - {series: 'mesos_scheduler_elected{cluster="x"}', values: 1x120}
+      - {series: 'mesos_scheduler_job_due_timestamp_seconds{cluster="x", name="backup"}', values: 1200x120}
+      - {series: 'mesos_scheduler_elected{cluster="dead"}', values: 1x10 stale}
+      - {series: 'mesos_scheduler_job_due_timestamp_seconds{cluster="dead", name="backup"}', values: 1200x10 stale}
+      - {series: 'mesos_scheduler_job_due_timestamp_seconds{cluster="x", name="ok"}', values: 1200x20 87600x100}
+      - {series: 'mesos_scheduler_job_due_timestamp_seconds{cluster="x", name="ok/removed"}', values: 1200x10 stale}
+    alert_rule_test:
+      - alertname: MesosJobOverdue
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: "x", name: "backup"}
+            exp_annotations: &overdue
+              summary: "The job backup should have started more than an hour ago."
+              description: "It finds no agent, its previous run hangs, or no scheduler leads. See `mesos status`."
+          - exp_labels: {severity: critical, cluster: "dead", name: "backup"}
+            exp_annotations: *overdue
+  # The rule in docs/monitoring.md: a job succeeds once, and another is removed.
+  - interval: 5m
+    input_series:
+      - {series: 'mesos_scheduler_job_last_success_timestamp_seconds{name="shop/backup"}', values: 0x340}
+      - {series: 'mesos_scheduler_job_last_success_timestamp_seconds{name="removed"}', values: 0x2 stale}
+    promql_expr_test:
+      - expr: &backup absent(time() - mesos_scheduler_job_last_success_timestamp_seconds{name="shop/backup"} < 26 * 3600)
+        eval_time: 25h
+        exp_samples: []
+      - {expr: *backup, eval_time: 27h, exp_samples: [{labels: "{}", value: 1}]}
+      - expr: absent(time() - mesos_scheduler_job_last_success_timestamp_seconds{name="removed"} < 26 * 3600)
+        eval_time: 1h
+        exp_samples: [{labels: "{}", value: 1}]

@@ -128,3 +128,55 @@ groups:
         annotations:
           summary: "Tasks of {{ $labels.instance }} find no agent."
           description: "`mesos status` lists the services and jobs that wait, and `mesos why` explains one."
+      # These take the maximum over all schedulers, so that an alert outlasts a change of the leader.
+      - alert: MesosServiceDown
+        expr: >-
+          max by (cluster, name) (mesos_scheduler_service_instances_available) == 0
+          and max by (cluster, name) (mesos_scheduler_service_instances_wanted) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The service {{ $labels.name }} has no available instance."
+          description: "`mesos why {{ $labels.name }}` explains it."
+      - alert: MesosServiceShort
+        expr: >-
+          (max by (cluster, name) (mesos_scheduler_service_instances_available) > 0)
+          < max by (cluster, name) (mesos_scheduler_service_instances_wanted)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The service {{ $labels.name }} is short of instances."
+          description: "`mesos why {{ $labels.name }}` explains it."
+      - alert: MesosServiceRestarting
+        expr: max by (cluster, name) (increase(mesos_scheduler_service_restarts_total[30m])) > 5
+        labels: {severity: warning}
+        annotations:
+          summary: "Instances of {{ $labels.name }} keep ending."
+          description: "`mesos why {{ $labels.name }}` explains it."
+      - alert: MesosJobFailed
+        expr: max by (cluster, name) (mesos_scheduler_job_failing) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The job {{ $labels.name }} has failed, or was skipped."
+          description: "`mesos why {{ $labels.name }}` explains it, and `mesos trigger` runs it again."
+      # While no scheduler leads, the series is absent, and its last value counts.
+      - alert: MesosJobOverdue
+        expr: >-
+          time() - (
+            max by (cluster, name) (mesos_scheduler_job_due_timestamp_seconds)
+            or (
+              max by (cluster, name) (last_over_time(mesos_scheduler_job_due_timestamp_seconds[2d]))
+              unless on (cluster) mesos_scheduler_elected == 1
+            )
+          ) > 3600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The job {{ $labels.name }} should have started more than an hour ago."
+          description: "It finds no agent, its previous run hangs, or no scheduler leads. See `mesos status`."
+      - alert: MesosWorkloadsWithoutMetrics
+        expr: mesos_scheduler_workloads_without_metrics > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Some services or jobs of {{ $labels.instance }} have no metrics, and raise no alerts."
+          description: "Move some of them to another scheduler."

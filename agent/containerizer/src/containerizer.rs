@@ -159,6 +159,8 @@ pub struct ContainerConfig {
     pub resources: ContainerResources,
     /// The rules for its image and its volumes.
     pub rules: ImageRules,
+    /// The `data` of its task, which the fetcher gets on its standard input. It can have secrets.
+    pub task_data: Vec<u8>,
 }
 
 impl ContainerConfig {

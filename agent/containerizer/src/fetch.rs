@@ -2,11 +2,12 @@
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File};
-use std::io;
+use std::io::{self, Write as _};
+use std::os::fd::AsFd as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, lchown};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use launch::Credentials;
@@ -99,6 +100,7 @@ impl Fetcher {
                 .stdout(output.stdout.try_clone()?)
                 .stderr(output.stderr.try_clone()?)
                 .spawn()?;
+            send_data(&child, &config.task_data)?;
             Process::adopt_with_input(child)
         };
         spawn().map_err(|reason| FetchError::Execute { program, reason })
@@ -162,6 +164,19 @@ impl Fetcher {
     }
 }
 
+/// Writes a task's data to the fetcher's input, in the background: it may be more than a pipe holds.
+fn send_data(fetcher: &Child, data: &[u8]) -> io::Result<()> {
+    if let Some(input) = fetcher.stdin.as_ref().filter(|_| !data.is_empty()) {
+        let (mut input, data) = (
+            File::from(input.as_fd().try_clone_to_owned()?),
+            data.to_vec(),
+        );
+        // This fails only if the fetcher has ended, and its exit status reports that.
+        tokio::task::spawn_blocking(move || input.write_all(&data));
+    }
+    Ok(())
+}
+
 /// Returns the variables of the agent that the fetcher inherits, such as proxies and the folder of CA
 /// certificates, but not the agent's own settings.
 fn inherited(
@@ -216,7 +231,6 @@ mod tests {
 
     #[test]
     fn the_reason_is_the_last_line_that_says_anything() {
-        use std::io::Write as _;
         let mut log = tempfile::tempfile().unwrap();
         assert!(last_line(&log).starts_with("it left no reason in "));
         write!(log, "{}\nthe reason \n\n", "x".repeat(5000)).unwrap();

@@ -196,4 +196,6 @@ pub struct ContainerLaunch {
     pub latest_link: PathBuf,
     /// The executor's environment. Isolators and the command can add variables.
     pub environment: BTreeMap<String, String>,
+    /// The `data` of the task, if the executor is the agent's own. It can have files for the fetcher.
+    pub task_data: Vec<u8>,
 }

@@ -15,6 +15,7 @@ use crate::download::{DownloadError, download};
 use crate::extract::{Packaging, extract};
 use crate::hadoop;
 use crate::sandbox::{self, Sandbox, Scratch};
+use crate::task_files;
 use crate::uri::{self, Source, UriError};
 use crate::user::{self, UserError};
 
@@ -38,6 +39,9 @@ pub enum FetchError {
     /// The fetcher can't become the task's user.
     #[error(transparent)]
     User(#[from] UserError),
+    /// The files that came with the task can't be written.
+    #[error("Failed to deliver the task's files: {0}")]
+    Files(String),
     /// A URI can't be fetched.
     #[error("Failed to fetch '{uri}': {reason}")]
     Item {
@@ -82,6 +86,15 @@ pub enum ItemError {
 ///
 /// Fails at the first URI that can't be fetched. Earlier ones stay in the sandbox.
 pub fn run(info: &str, log: &mut dyn FnMut(&str)) -> Result<(), FetchError> {
+    run_with_data(info, &[], log)
+}
+
+/// Fetches as [`run`] does, for a task whose data may have files.
+pub(crate) fn run_with_data(
+    info: &str,
+    task_data: &[u8],
+    log: &mut dyn FnMut(&str),
+) -> Result<(), FetchError> {
     let info: FetcherInfo = messages::json::from_json(info.as_bytes())
         .map_err(|error| FetchError::Orders(error.to_string()))?;
     let path = PathBuf::from(&info.sandbox_directory);
@@ -104,6 +117,10 @@ pub fn run(info: &str, log: &mut dyn FnMut(&str)) -> Result<(), FetchError> {
             .map(Duration::from_nanos),
     };
     for item in &info.items {
+        if item.uri.value == task_files::URI {
+            task_files::write_all(task_data, &fetcher.sandbox).map_err(FetchError::Files)?;
+            continue;
+        }
         fetcher
             .fetch(item, log)
             .map_err(|reason| FetchError::Item {

@@ -16,6 +16,7 @@ mod image;
 mod program;
 mod redact;
 mod sandbox;
+mod task_files;
 mod tool;
 mod uri;
 mod user;

@@ -1,16 +1,17 @@
 //! `mesos-fetcher`: fetches the URIs in `MESOS_FETCHER_INFO`. It logs to standard error, which is a
 //! file in the sandbox. If it fails, the last line of the log is the reason.
 
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::process::ExitCode;
 
+use crate::fetch::run_with_data;
 use crate::redact::without_credentials;
 
 const HELP: &str = "\
 Usage: mesos-fetcher [--wait | --image]
 Fetches what a task needs into its sandbox; the agent runs it, people do not.
 It reads what to do from the environment variable MESOS_FETCHER_INFO.
-With --wait, it begins when its standard input ends.
+With --wait, it begins when its standard input ends, which has the task's data.
 With --image, it pulls or copies an image, as the agent orders on standard input.
 ";
 
@@ -19,6 +20,7 @@ const INFO_VARIABLE: &str = "MESOS_FETCHER_INFO";
 
 /// Runs the program.
 pub fn main() -> ExitCode {
+    let mut task_data = Vec::new();
     match std::env::args().nth(1).as_deref() {
         Some("--help") => {
             let _ = io::stdout().write_all(HELP.as_bytes());
@@ -28,7 +30,7 @@ pub fn main() -> ExitCode {
         Some("--wait") => {
             // The agent finds the programs that this one starts by their session, or by their cgroups.
             let _ = rustix::process::setsid();
-            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            let _ = io::stdin().read_to_end(&mut task_data);
         }
         _ => {}
     }
@@ -45,7 +47,7 @@ pub fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    match crate::run(&info, &mut log) {
+    match run_with_data(&info, &task_data, &mut log) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             log(&error.to_string());

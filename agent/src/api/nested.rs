@@ -306,6 +306,7 @@ fn config(launch: NestedLaunch) -> ContainerConfig {
         directory: Default::default(),
         latest_link: None,
         rules: Default::default(),
+        task_data: Vec::new(),
         environment: Vec::new(),
         resources: ContainerResources::default(),
     }

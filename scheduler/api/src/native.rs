@@ -104,6 +104,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             name(path)?,
             call.request.body().to_vec().into(),
         ))),
+        ("POST", ["restart-users", path @ ..]) => restart_users(call, &name(path)?),
         ("DELETE", ["secrets", path @ ..]) => {
             Ok(Reply::empty_after(Request::RemoveSecret(name(path)?)))
         }
@@ -223,6 +224,19 @@ fn change_group(
         none if none.is_empty() => Err(Error::new(404, format!("'{group}' has no services"))),
         changes => Ok(receipt(call.deploy(changes)?, Vec::new())),
     }
+}
+
+/// Restarts the services that use a secret, in one deployment. The receipt has their names.
+fn restart_users(call: &Call<'_>, secret: &Name) -> Handled {
+    let services = call.state.services();
+    let users = services.filter(|it| it.spec().task.secrets().any(|used| used == secret));
+    let users = Vec::from_iter(users.map(|it| it.name.clone()));
+    if users.is_empty() {
+        return ok(&Receipt::default());
+    }
+    let names = users.iter().map(ToString::to_string).collect();
+    let changes = users.into_iter().map(Change::Restart).collect();
+    Ok(receipt(call.deploy(changes)?, names))
 }
 
 fn definition(call: &Call<'_>, workload: &Workload) -> Handled {

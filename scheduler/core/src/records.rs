@@ -32,7 +32,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Version of the records. Increase it with each change that an older scheduler would misread.
 /// Format 2 has added pods, logins for registries and the choice of either containerizer. Format 3
 /// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
-/// Format 4 has added canaries, jobs before a rollout, the variables of a run, and authors.
+/// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, and files.
 const FORMAT: u32 = 4;
 
 /// The key of the record with the format.
@@ -97,7 +97,13 @@ struct WorkloadRecord {
     rollout_failures: u32,
     delay: Option<Delay>,
     last_failure: Option<Failure>,
+    #[serde(default, skip_serializing_if = "is_zero")]
+    restarts: u64,
     runs: Runs,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 impl Write {
@@ -151,6 +157,7 @@ impl WorkloadRecord {
             rollout_failures: workload.rollout_failures,
             delay: workload.delay,
             last_failure: workload.last_failure.clone(),
+            restarts: workload.restarts,
             runs: workload.runs.clone(),
         }
     }
@@ -394,6 +401,7 @@ fn load_workload(
         gates: record.gates,
         stable: record.stable,
         rollout_failures: record.rollout_failures,
+        restarts: record.restarts,
         delay: record.delay,
         last_failure: record.last_failure,
         runs: record.runs,

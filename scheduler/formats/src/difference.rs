@@ -14,7 +14,14 @@ const MAX_SHOWN_CHARS: usize = 200;
 /// Returns a line such as `mem: 32 -> 64` for each setting that differs. The keys are those of the
 /// short form if that can express both definitions, and else those of Marathon or Chronos.
 pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
-    let new = &as_successor(old, new);
+    let (mut old, mut new) = (old.clone(), as_successor(old, new));
+    let [before, after] = [&mut old, &mut new].map(|it| std::mem::take(&mut it.task.files));
+    let mut lines = of_settings(&old, &new);
+    lines.extend(short::files::differences(&before, &after));
+    lines
+}
+
+fn of_settings(old: &Spec, new: &Spec) -> Vec<String> {
     if old == new {
         return Vec::new();
     }

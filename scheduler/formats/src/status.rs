@@ -10,8 +10,8 @@ use std::time::Duration;
 use model::TaskId;
 use scheduler_core::spec::{Command, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
-    ContainerTask, Deployment, Failure, FinishedRun, Instance, Obstacle, Outcome, Phase, RunResult,
-    Shortage, Stage, State, Waiting, Workload,
+    Availability, ContainerTask, Deployment, Failure, FinishedRun, Instance, Obstacle, Outcome,
+    Phase, RunResult, Shortage, Stage, State, Waiting, Workload,
 };
 use scheduler_core::{DeploymentId, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -40,6 +40,8 @@ pub struct Status {
     pub summary: String,
     /// Whether it needs attention.
     pub is_troubled: bool,
+    /// The numbers of a service's instances.
+    pub availability: Option<Availability>,
     /// Why no agent could ever run it.
     pub never_fits: Option<String>,
     /// The command that ends its wait, if only a human can decide that, with the condition for it.
@@ -192,6 +194,7 @@ impl Status {
             is_troubled: is_failing
                 || never_fits.is_some()
                 || advice.is_some() && !awaits_promotion(workload),
+            availability: Availability::of(workload),
             never_fits,
             advice,
             deployment: workload.deployment.clone(),
@@ -255,10 +258,7 @@ fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
         };
         return (vec![summary], false);
     }
-    let is_up = |it: &&Instance| {
-        let is_healthy = it.health.is_empty() || it.is_healthy() == Some(true);
-        it.phase == Phase::Running && is_healthy && it.ready.iter().all(|ready| *ready)
-    };
+    let is_up = |it: &&Instance| it.is_up();
     let is_canary = |it: &&Instance| workload.canary().is_some_and(|of| of.config == it.config);
     let serving = workload.canary().and(workload.target());
     let is_current = |it: &&Instance| it.config == serving.unwrap_or(&workload.current).config;

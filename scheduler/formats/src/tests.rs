@@ -1,5 +1,6 @@
 mod applications;
 mod apps;
+mod files;
 mod jobs;
 mod pods;
 

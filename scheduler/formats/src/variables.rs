@@ -16,7 +16,7 @@ const CLOSE: &str = "}}";
 const DEFAULTS_KEY: &str = "vars";
 
 /// The values of the variables, for all files of one deployment.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Variables {
     given: BTreeMap<String, String>,
     defaults: BTreeMap<String, String>,

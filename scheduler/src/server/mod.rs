@@ -15,6 +15,7 @@ mod options;
 mod probe;
 pub mod store;
 mod view;
+mod workload_metrics;
 
 use std::error::Error;
 use std::process::ExitCode;

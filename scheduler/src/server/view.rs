@@ -36,6 +36,7 @@ impl View {
             is_leading: AtomicBool::new(false),
         });
         daemon::metrics::describe(metrics, super::metrics::DESCRIPTIONS);
+        daemon::metrics::describe(metrics, super::workload_metrics::DESCRIPTIONS);
         // Followers have these too, although only a leader has streams.
         metrics.gauge("scheduler/event_streams");
         metrics.counter("scheduler/event_streams_refused");
@@ -77,7 +78,9 @@ impl View {
         ];
         counts
             .map(|(name, count)| (format!("scheduler/{name}"), count as f64))
-            .to_vec()
+            .into_iter()
+            .chain(super::workload_metrics::collect(&state))
+            .collect()
     }
 }
 

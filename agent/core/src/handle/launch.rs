@@ -224,6 +224,7 @@ impl Agent {
             let nesting = support::Nesting::outermost(&executor_info, launch.work.tasks());
             support::remove_ignored(&self.config, info, nesting);
         }
+        let task = launch.work.tasks().first().filter(|_| is_generated);
         let container = ContainerLaunch {
             container_id: container_id.clone(),
             framework_id: framework_id.clone(),
@@ -240,6 +241,7 @@ impl Agent {
             directory: directory.clone(),
             latest_link: latest_link.clone(),
             environment,
+            task_data: task.map(|it| it.data().to_vec()).unwrap_or_default(),
         };
         let executor = Executor {
             id: executor_id.clone(),

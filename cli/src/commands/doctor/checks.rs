@@ -72,6 +72,7 @@ pub(super) fn all(facts: &Facts) -> Vec<Finding> {
         disks,
         settings,
         frameworks,
+        services,
         access,
     ];
     checks.into_iter().flat_map(|check| check(facts)).collect()
@@ -84,6 +85,34 @@ pub(super) fn without_master(ensemble: &Ensemble) -> Vec<Finding> {
         ..Facts::default()
     };
     election(&facts)
+}
+
+fn services(facts: &Facts) -> Vec<Finding> {
+    let (mut down, mut short, mut crowded, mut count) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    for status in &facts.survey.workloads {
+        let Some(it) = status.availability else {
+            continue;
+        };
+        count += 1;
+        let named = format!("{} ({}/{})", status.name, it.available, it.wanted);
+        if it.wanted > 1 && it.available > 1 && it.hosts == 1 {
+            crowded.push(named.clone());
+        }
+        match it.available {
+            available if available >= it.wanted => {}
+            0 if status.deployment.is_none() => down.push(named),
+            _ => short.push(named),
+        }
+    }
+    let (mut check, why) = (Check::new("services"), "`mesos why NAME` explains it.");
+    check.report(Level::Fail, "No instance is available", &down, why);
+    check.report(Level::Warn, "Short of instances", &short, why);
+    let advice =
+        "They fail together. Once another agent has room, `mesos restart NAME` spreads them.";
+    check.report(Level::Warn, "All instances on one host", &crowded, advice);
+    let advice = "Run it again when `mesos status` works.";
+    check.report(Level::Warn, "Not checked", &facts.survey.errors, advice);
+    check.or_ok(format!("{count} with all their instances"))
 }
 
 /// Returns the daemons for which `fault` has a remark, each with that remark.

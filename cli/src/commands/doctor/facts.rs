@@ -18,6 +18,7 @@ use super::zookeeper::Ensemble;
 use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
 use crate::commands::agent_name::{self, id_of};
 use crate::commands::operator::call;
+use crate::commands::workloads::survey::Survey;
 
 /// Maximum time for asking all daemons.
 const PROBES_TIMEOUT: Duration = Duration::from_secs(20);
@@ -43,6 +44,7 @@ pub(super) struct Facts {
     pub(super) disconnected: Vec<String>,
     /// Names of frameworks, with the number of offers that they left unanswered.
     pub(super) hoarders: Vec<(String, usize)>,
+    pub(super) survey: Survey,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,9 +100,10 @@ impl Facts {
         daemons.extend(frameworks.iter().filter_map(Daemon::scheduler));
         daemons.extend(connected.iter().map(|it| Daemon::agent(it)));
         let count = daemons.len();
-        let (daemons, hoarders) = tokio::join!(
+        let (daemons, hoarders, survey) = tokio::join!(
             ask_all(daemons, cluster, &flags),
-            find_hoarders(cluster, &frameworks)
+            find_hoarders(cluster, &frameworks),
+            Survey::take(cluster)
         );
         let disconnected = frameworks.iter().filter(|it| !it.connected);
         Ok(Self {
@@ -113,6 +116,7 @@ impl Facts {
                 .map(|it| it.framework_info.name.clone())
                 .collect(),
             hoarders: hoarders?,
+            survey: survey?,
             missing,
         })
     }

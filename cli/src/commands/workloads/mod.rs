@@ -4,12 +4,14 @@ pub(super) mod by_name;
 mod change;
 mod deploy;
 pub(super) mod evacuate;
+mod local_files;
 mod rollout;
 mod scheduler;
 mod secret;
 mod sources;
 mod state;
 mod status;
+pub(super) mod survey;
 mod versions;
 pub(super) mod volumes;
 

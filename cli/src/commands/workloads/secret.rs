@@ -7,8 +7,10 @@ use bytes::Bytes;
 use clap::{Args, Subcommand};
 use http::Method;
 use scheduler_core::Name;
+use scheduler_formats::status::Receipt;
 use serde::Deserialize;
 
+use super::rollout::Watch;
 use super::scheduler::Scheduler;
 use crate::commands::print_text;
 use crate::table::table;
@@ -30,6 +32,11 @@ enum Action {
     Set {
         /// The secret's name.
         name: Name,
+        /// Also restarts the services that use it, and follows their rollout.
+        #[arg(long)]
+        restart: bool,
+        #[command(flatten)]
+        watch: Watch,
     },
     /// Removes a secret that no service or job uses.
     Remove {
@@ -54,13 +61,21 @@ impl Secret {
                     &Vec::from_iter(all.map(|it| [it.name, it.changed])),
                 ))
             }
-            Some(Action::Set { name }) => {
+            Some(Action::Set {
+                name,
+                restart,
+                watch,
+            }) => {
                 let () = scheduler
                     .call(Method::PUT, &format!("secrets/{name}"), read_value()?)
                     .await?;
                 print_text(&format!(
                     "Set {name}. Tasks that start from now on get this value.\n"
-                ))
+                ))?;
+                match restart {
+                    true => restart_users(scheduler, name, watch).await,
+                    false => Ok(()),
+                }
             }
             Some(Action::Remove { name }) => {
                 let () = scheduler
@@ -70,6 +85,21 @@ impl Secret {
             }
         }
     }
+}
+
+async fn restart_users(
+    scheduler: &Scheduler<'_>,
+    secret: &Name,
+    watch: &Watch,
+) -> Result<(), Box<dyn Error>> {
+    let path = format!("restart-users/{secret}");
+    let receipt = scheduler.call::<Receipt>(Method::POST, &path, Bytes::new());
+    let receipt = (receipt.await).map_err(|error| format!("Nothing was restarted: {error}"))?;
+    if receipt.changes.is_empty() {
+        return print_text("No service uses it.\n");
+    }
+    print_text(&format!("Restarting {}\n", receipt.changes.join(", ")))?;
+    watch.follow(scheduler, receipt.deployment).await
 }
 
 fn read_value() -> Result<Bytes, Box<dyn Error>> {

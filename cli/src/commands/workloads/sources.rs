@@ -1,5 +1,6 @@
 //! The files of one `mesos deploy`, as one list of definitions.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -7,6 +8,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use scheduler_formats::{Document, Finding, MAX_DOCUMENT_BYTES, Variables};
 use serde_json::Value;
+
+use super::local_files;
 
 /// The endings of the files that are taken from a folder.
 const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
@@ -50,16 +53,28 @@ struct Source {
 impl SourceArguments {
     /// Reads the files, or returns their mistakes.
     pub(super) fn read(&self) -> Result<Sources, Vec<String>> {
-        let files = self.read_files().map_err(|mistake| vec![mistake])?;
-        let mut variables = self.variables(&files).map_err(|mistake| vec![mistake])?;
+        let mut variables = self.variables().map_err(|mistake| vec![mistake])?;
+        let files = self
+            .read_files(&variables)
+            .map_err(|mistake| vec![mistake])?;
+        for file in &files {
+            (variables.add_defaults(&file.document.value))
+                .map_err(|it| vec![file.describe(&it)])?;
+        }
         let (mut definitions, mut places) = (Vec::new(), Vec::new());
         let (mut mistakes, mut warnings) = (Vec::new(), Vec::new());
+        let mut room = MAX_DOCUMENT_BYTES;
         for (index, file) in files.iter().enumerate() {
             match variables.expand(&file.document.value) {
                 Ok(expanded) => {
                     let all = file.document.warnings.iter().chain(&expanded.warnings);
                     warnings.extend(all.map(|it| file.describe(it)));
-                    for (path, definition) in expanded.definitions {
+                    for (path, mut definition) in expanded.definitions {
+                        for mut it in local_files::embed(&mut definition, file.folder(), &mut room)
+                        {
+                            it.path.insert_str(0, &path);
+                            mistakes.push(file.describe(&it));
+                        }
                         places.push((index, path));
                         definitions.push(definition);
                     }
@@ -80,7 +95,7 @@ impl SourceArguments {
         }
     }
 
-    fn read_files(&self) -> Result<Vec<Source>, String> {
+    fn read_files(&self, variables: &Variables) -> Result<Vec<Source>, String> {
         let mut paths = Vec::new();
         for path in &self.files {
             match path.is_dir() {
@@ -89,7 +104,14 @@ impl SourceArguments {
             }
         }
         let mut room = MAX_DOCUMENT_BYTES;
-        paths.iter().map(|it| Source::read(it, &mut room)).collect()
+        let all = Vec::from_iter(paths.iter().map(|it| Source::read(it, &mut room)));
+        let delivered = delivered_files(&Vec::from_iter(all.iter().flatten()), variables.clone());
+        let has_definitions = |path: &PathBuf| {
+            self.files.contains(path)
+                || !path.canonicalize().is_ok_and(|it| delivered.contains(&it))
+        };
+        let all = paths.iter().zip(all).filter(|it| has_definitions(it.0));
+        all.map(|it| it.1).collect()
     }
 
     /// Lists the files of definitions in a folder, by name.
@@ -114,7 +136,7 @@ impl SourceArguments {
         }
     }
 
-    fn variables(&self, files: &[Source]) -> Result<Variables, String> {
+    fn variables(&self) -> Result<Variables, String> {
         let (mut variables, mut room) = (Variables::default(), MAX_DOCUMENT_BYTES);
         for path in &self.var_file {
             let file = Source::read(path, &mut room)?;
@@ -123,11 +145,29 @@ impl SourceArguments {
         for (name, value) in &self.var {
             (variables.set(name, value)).map_err(|reason| format!("--var {name:?} {reason}"))?;
         }
-        for file in files {
-            (variables.add_defaults(&file.document.value)).map_err(|it| file.describe(&it))?;
-        }
         Ok(variables)
     }
+}
+
+/// Returns the files that the definitions in other files name in `files`. Mistakes are reported
+/// later, once it is known which files have definitions.
+fn delivered_files(files: &[&Source], mut variables: Variables) -> BTreeSet<PathBuf> {
+    for file in files {
+        let _ = variables.add_defaults(&file.document.value);
+    }
+    let mut delivered = BTreeSet::new();
+    for file in files {
+        let value = &file.document.value;
+        let written = value
+            .as_array()
+            .map_or(std::slice::from_ref(value), Vec::as_slice);
+        let expanded = variables.expand(value).unwrap_or_default().definitions;
+        let definitions = written.iter().chain(expanded.iter().map(|it| &it.1));
+        let named = definitions.flat_map(|it| local_files::named(it, file.folder()));
+        let own = file.path.canonicalize().ok();
+        delivered.extend(named.filter(|it| Some(it) != own.as_ref()));
+    }
+    delivered
 }
 
 impl Sources {
@@ -172,6 +212,11 @@ impl Source {
         })?;
         let path = path.to_owned();
         Ok(Self { path, document })
+    }
+
+    /// Returns the folder in which its `files` are looked for. That of standard input is the current one.
+    fn folder(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
     }
 
     fn describe(&self, Finding { path, message }: &Finding) -> String {

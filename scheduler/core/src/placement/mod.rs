@@ -5,6 +5,7 @@ mod arguments;
 mod constraints;
 mod container;
 mod disks;
+mod files;
 mod pod;
 mod room;
 mod spread;

@@ -11,6 +11,7 @@ use model::TaskId;
 
 use super::arguments::{split, with_text, with_words};
 use super::container::container_info;
+use super::files;
 use crate::Name;
 use crate::spec::{Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task};
 use crate::state::{Instance, Revision, Run, Secret};
@@ -52,6 +53,7 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
     if let Some(container) = &spec.task.container {
         container.rules.mark(&mut info);
     }
+    files::attach(&spec.task.files, parts.secrets, &mut info);
     info
 }
 

@@ -152,6 +152,9 @@ impl Scheduler {
                 version: instance.version,
             });
         }
+        if instance.run.is_none() && !matches!(end, End::Asked | End::NotLaunched) {
+            edited.restarts += 1;
+        }
         let mut finished = None;
         match &workload.spec().kind {
             Kind::Service(_) if !matches!(end, End::Finished | End::Failed) => {}

@@ -3,6 +3,7 @@
 mod amounts;
 mod checks;
 mod disk;
+mod file;
 mod job;
 mod pod;
 mod schedule;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
 pub use disk::{DiskChoice, DiskKind};
+pub use file::{File, FileContent, MAX_FILES_BYTES};
 pub use job::{Job, Trigger};
 pub use model::image_rules::ImageRules;
 pub use pod::{Mount, Pod, PodContainer};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use model::image_rules::ImageRules;
 use serde::{Deserialize, Serialize};
 
-use super::{DiskChoice, Edition, Pod};
+use super::{DiskChoice, Edition, File, Pod};
 use crate::Name;
 
 /// The template of a workload's tasks.
@@ -29,6 +29,9 @@ pub struct Task {
     pub user: Option<String>,
     /// Files to download into the sandbox.
     pub fetch: Vec<Fetch>,
+    /// Files to write into the sandbox, sorted by their paths.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<File>,
     /// The network of the container.
     pub network: Network,
     /// Labels for the plugin of that network. Docker doesn't get them.
@@ -350,12 +353,13 @@ impl Task {
             EnvValue::Secret(name) => Some(name),
             EnvValue::Text(_) => None,
         });
-        let files = self.volumes.iter().filter_map(|it| match &it.source {
+        let volumes = self.volumes.iter().filter_map(|it| match &it.source {
             VolumeSource::Secret(name) => Some(name),
             _ => None,
         });
         let logins = self.container.iter().flat_map(|it| &it.pull_config);
-        variables.chain(files).chain(logins)
+        let files = self.files.iter().filter_map(File::secret);
+        variables.chain(volumes).chain(files).chain(logins)
     }
 
     /// Iterates over the persistent volumes, with their sizes in MB.

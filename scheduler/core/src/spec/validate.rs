@@ -1,5 +1,6 @@
 //! Checks of a definition.
 
+mod files;
 mod pod;
 
 use std::collections::BTreeSet;
@@ -49,10 +50,12 @@ impl Problem {
 impl Spec {
     /// Returns the mistakes that can be found without the state.
     pub fn problems(&self) -> Vec<Problem> {
-        let mut found = Problems(Vec::new());
+        let mut found = Problems(files::problems(&self.task));
         if serde_json::to_vec(self).is_ok_and(|json| json.len() > MAX_SPEC_BYTES) {
             let message = format!("must be smaller than {MAX_SPEC_BYTES} bytes");
-            return vec![Problem::new("", message)];
+            // A file that is too large is the more exact reason.
+            found.require(!found.0.is_empty(), "", &message);
+            return found.0;
         }
         found.command(&self.task);
         found.resources(&self.task);

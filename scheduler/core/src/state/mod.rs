@@ -1,5 +1,6 @@
 //! The scheduler's workloads, instances and deployments. Cloning a [`State`] is cheap, so a clone serves as the snapshot for reads.
 
+mod availability;
 mod deployment;
 mod gates;
 mod instance;
@@ -14,6 +15,7 @@ use imbl::{OrdMap, Vector};
 use model::{AgentId, FrameworkId};
 use serde::{Deserialize, Serialize};
 
+pub use availability::Availability;
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use gates::Gates;
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};

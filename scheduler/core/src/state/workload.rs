@@ -43,6 +43,8 @@ pub struct Workload {
     pub delay: Option<Delay>,
     /// The latest task that ended unasked.
     pub last_failure: Option<Failure>,
+    /// Number of times that an instance of a service has ended unasked.
+    pub restarts: u64,
     /// The runs of a job. Empty for a service.
     pub runs: Runs,
     /// The number of instances that should run. For a job, that of its due runs.
@@ -236,6 +238,7 @@ impl Workload {
             rollout_failures: 0,
             delay: None,
             last_failure: None,
+            restarts: 0,
             runs: Runs::default(),
             wanted: 0,
             waiting: None,

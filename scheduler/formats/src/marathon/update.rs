@@ -107,6 +107,7 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
         container.engine = old.spec().task.engine();
     }
     spec.task.take_rules(&old.spec().task);
+    spec.task.files.clone_from(&old.spec().task.files);
     if is_same("healthChecks") {
         new.health_checks.clone_from(&before.health_checks);
     }

@@ -1,5 +1,6 @@
 //! The short form, which docs/deploying.md describes. An unknown key is a mistake here.
 
+pub(crate) mod files;
 mod service;
 mod task;
 mod write;

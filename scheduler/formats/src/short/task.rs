@@ -7,6 +7,7 @@ use scheduler_core::spec::{
     Operator, Port, Resources, Task, Volume, VolumeSource,
 };
 
+use super::files;
 use crate::constraints;
 use crate::field::{Field, number};
 use crate::marathon::app::limits;
@@ -53,6 +54,7 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
             .iter()
             .map(fetch)
             .collect(),
+        files: files::read(&field.get("files").gives("files")),
         network,
         ports,
         volumes,

@@ -10,6 +10,7 @@ use scheduler_core::spec::{
 };
 use serde_json::{Value, json};
 
+use super::files;
 use super::task::folder_for;
 use crate::marathon::write_app::extended;
 use crate::scope::Scope;
@@ -86,6 +87,7 @@ fn task(task: &Task) -> Value {
         "labels": task.labels,
         "user": task.user,
         "fetch": Value::from_iter(task.fetch.iter().map(fetch)),
+        "files": Value::from_iter(task.files.iter().map(files::write)),
         "network": match &task.network {
             Network::Host => "host",
             Network::Bridge => "bridge",

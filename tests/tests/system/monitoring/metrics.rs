@@ -137,6 +137,17 @@ fn daemons_serve_all_that_alerts_dashboard_and_docs_use() {
             .arg(format!("--work_dir={}", folder.join("scheduler").display())),
     );
     served += &scrape(address(&scheduler), &["mesos_scheduler_subscribed 1\n"]);
+    let workloads = json!([
+        {"service": "a/b", "command": "sleep 600", "instances": 0},
+        {"job": "a/c #1", "command": "true", "schedule": "0 0 1 1 *"},
+    ]);
+    let deployed = http::post(address(&scheduler), "/v1/workloads", &workloads);
+    assert_eq!(deployed.status, 200, "{}", deployed.text());
+    let of_workloads = [
+        "mesos_scheduler_service_instances_wanted{name=\"a/b\"} 0\n",
+        "mesos_scheduler_job_last_success_timestamp_seconds{name=\"a/c #1\"} 0\n",
+    ];
+    served += &scrape(address(&scheduler), &of_workloads);
     assert_eq!(http::get(cluster.address, "/metrics/other").status, 404);
 
     let name = Regex::new(r"\bmesos_[a-z_]*[a-z]\b").unwrap();

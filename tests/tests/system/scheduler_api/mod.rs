@@ -8,6 +8,7 @@ mod docker_rules;
 mod drains;
 mod encryption;
 mod failover;
+mod files;
 mod groups;
 mod images;
 mod pages;

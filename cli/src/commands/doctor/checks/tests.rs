@@ -139,3 +139,22 @@ fn zookeeper_needs_a_majority() {
     assert_eq!(with(0, 0, true), "Fail No master stands for election");
     assert!(with(0, 2, false).starts_with("Warn Whoever reaches ZooKeeper"));
 }
+
+#[test]
+fn services_that_lack_instances_or_share_one_host_are_named() {
+    for ((wanted, available, hosts), deployment, expected) in [
+        ((3, 3, 2), None, ""),
+        ((1, 2, 1), Some("d"), ""),
+        ((0, 0, 0), None, ""),
+        ((3, 3, 1), None, "Warn All instances on one host: web (3/3)"),
+        ((3, 1, 1), None, "Warn Short of instances: web (1/3)"),
+        ((3, 0, 0), Some("d"), "Warn Short of instances: web (0/3)"),
+        ((3, 0, 0), None, "Fail No instance is available: web (0/3)"),
+    ] {
+        let counts = json!({"wanted": wanted, "available": available, "hosts": hosts});
+        let status = json!({"name": "web", "availability": counts, "deployment": deployment});
+        let mut facts = cluster(vec![agent(json!({}))]);
+        facts.survey.workloads = vec![serde_json::from_value(status).unwrap()];
+        assert_eq!(faults(&facts), expected);
+    }
+}

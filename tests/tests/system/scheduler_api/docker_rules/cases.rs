@@ -104,6 +104,11 @@ pub(super) fn cases() -> Vec<Case> {
         case("closed-workdir", in_folder("readlink /proc/self/cwd", "/closed"), "user: app", "/closed -> finished"),
         case("workdir-in-volume", in_folder("cat ../file", "/v/new"), "volumes: [{path: /v, host: HOST}]", "host -> finished"),
 
+        // The files of the definition.
+        case("files", plain("cat $MESOS_SANDBOX/a/b"), "user: app, files: {path: a/b, text: own, mode: 600}", "own -> finished"),
+        case("mounted-file", plain("cat /etc/app.conf"),
+             "files: {path: app.conf, text: own}, volumes: [{path: /etc/app.conf, host: app.conf}]", "own -> finished"),
+
         // Variables and names.
         case("variables", script("echo $A $B $PATH", json!({"Env": ["A=1=2", "B=image"]})), "env: {B: own}",
              "1=2 own /usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin -> finished"),

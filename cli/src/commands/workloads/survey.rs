@@ -1,0 +1,50 @@
+//! The services of all schedulers, for `mesos doctor`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::cluster::{Cluster, ClusterError};
+use futures_util::future::join_all;
+use scheduler_formats::status::Status;
+use tokio::time::timeout;
+
+use super::scheduler::{Scheduler, SchedulerError};
+
+/// Maximum time for a scheduler's response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The answers of the connected schedulers.
+#[derive(Debug, Default)]
+pub(crate) struct Survey {
+    /// Their services and jobs.
+    pub(crate) workloads: Vec<Status>,
+    /// The reason for each scheduler that has not listed them.
+    pub(crate) errors: Vec<String>,
+}
+
+impl Survey {
+    pub(crate) async fn take(cluster: &Cluster) -> Result<Self, ClusterError> {
+        let schedulers = Scheduler::all(cluster, |it| it.connected).await?;
+        let has_login = schedulers.iter().any(Scheduler::is_named_by_url);
+        let requests = schedulers
+            .iter()
+            .map(|it| it.get::<Vec<Status>>("workloads"));
+        let answers = join_all(requests.map(|it| timeout(RESPONSE_TIMEOUT, it))).await;
+        // The scheduler that the user has named is asked twice, once without credentials.
+        let (mut workloads, mut errors) = (BTreeMap::new(), Vec::new());
+        for (scheduler, answer) in schedulers.iter().zip(answers) {
+            match answer {
+                Ok(Ok(all)) => {
+                    let key = |it: &Status| (it.name.clone(), it.version.clone());
+                    workloads.extend(all.into_iter().map(|it| (key(&it), it)));
+                }
+                Ok(Err(SchedulerError::Unauthenticated(_)))
+                    if has_login && !scheduler.is_named_by_url() => {}
+                Ok(Err(error)) => errors.push(error.to_string()),
+                Err(_) => errors.push("The scheduler does not answer in time".to_owned()),
+            }
+        }
+        let workloads = workloads.into_values().collect();
+        Ok(Self { workloads, errors })
+    }
+}

@@ -1,0 +1,72 @@
+//! The files that a definition brings into the sandbox of each task.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Name;
+
+/// Maximum size of a definition's files together. Each kept version has a copy.
+pub const MAX_FILES_BYTES: usize = 128 << 10;
+
+/// A file that exists before the task starts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct File {
+    /// Its path in the sandbox.
+    pub path: String,
+    /// Its permission bits.
+    pub mode: u32,
+    /// Its content.
+    pub content: FileContent,
+}
+
+/// The content of a file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FileContent {
+    /// A text.
+    Text(String),
+    /// A text in which each `${NAME}` is replaced by the task's variable.
+    Template(String),
+    /// Bytes that are no text.
+    Binary(#[serde(with = "as_base64")] Vec<u8>),
+    /// The value that a secret has when the task is launched.
+    Secret(Name),
+}
+
+impl File {
+    /// The mode of a file whose definition sets none.
+    pub const DEFAULT_MODE: u32 = 0o644;
+
+    /// Returns the secret that is its content, if any.
+    pub fn secret(&self) -> Option<&Name> {
+        match &self.content {
+            FileContent::Secret(name) => Some(name),
+            _ => None,
+        }
+    }
+
+    /// Returns the size of the content that is part of the definition.
+    pub(super) fn size(&self) -> usize {
+        match &self.content {
+            FileContent::Text(text) | FileContent::Template(text) => text.len(),
+            FileContent::Binary(bytes) => bytes.len(),
+            FileContent::Secret(_) => 0,
+        }
+    }
+}
+
+/// Stores bytes in base64. JSON's list of numbers would be three times as large.
+mod as_base64 {
+    use base64::prelude::{BASE64_STANDARD, Engine as _};
+    use serde::de::Error as _;
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&BASE64_STANDARD.encode(bytes))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Vec<u8>, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        BASE64_STANDARD.decode(text).map_err(D::Error::custom)
+    }
+}

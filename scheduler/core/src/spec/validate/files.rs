@@ -1,0 +1,66 @@
+//! Checks of a definition's files.
+
+use std::path::Path;
+
+use super::Problem;
+use crate::spec::{File, MAX_FILES_BYTES, Task};
+
+/// Maximum number of files of a definition.
+const MAX_FILES: usize = 100;
+
+/// Maximum length of a file's path. Linux allows that much for each name in it.
+const MAX_PATH_BYTES: usize = 255;
+
+/// The files in a sandbox that take the task's output.
+const OUTPUT_FILES: [&str; 2] = ["stdout", "stderr"];
+
+pub(super) fn problems(task: &Task) -> Vec<Problem> {
+    if task.files.len() > MAX_FILES {
+        let message = format!("must be at most {MAX_FILES} files: `fetch` an archive instead");
+        return vec![Problem::new("files", message)];
+    }
+    let problem = |index, message| Problem::new(format!("files/{index}"), message);
+    let files = task.files.iter().enumerate();
+    let of_paths = files.filter_map(|(index, it)| Some(problem(index, path_problem(it, task)?)));
+    let mut found = Vec::from_iter(of_paths);
+    let bytes: usize = task.files.iter().map(File::size).sum();
+    let largest = task.files.iter().enumerate().max_by_key(|it| it.1.size());
+    if let Some((index, _)) = largest.filter(|_| bytes > MAX_FILES_BYTES) {
+        let message = format!(
+            "is too large: the files have {bytes} bytes together, and may have {MAX_FILES_BYTES}. \
+             Use `fetch` or an image for large ones"
+        );
+        found.push(problem(index, message));
+    }
+    found
+}
+
+fn path_problem(file: &File, task: &Task) -> Option<String> {
+    let path = &file.path;
+    if path.len() > MAX_PATH_BYTES || path.contains(char::is_control) {
+        return Some(format!(
+            "needs a path of at most {MAX_PATH_BYTES} bytes, without control characters"
+        ));
+    }
+    if path.starts_with('/') || path.split('/').any(|it| it == "..") {
+        return Some(format!(
+            "'{path}' leads out of the sandbox: use a relative path without '..', and 'from' for \
+             the place on this machine"
+        ));
+    }
+    if path.split('/').any(|it| matches!(it, "" | ".")) {
+        return Some(format!("'{path}' is not the path of a file"));
+    }
+    let overlaps = |other: &&str| {
+        let (own, other) = (Path::new(path), Path::new(other.trim_start_matches("./")));
+        own.starts_with(other) || other.starts_with(own)
+    };
+    let earlier = task.files.iter().take_while(|it| !std::ptr::eq(*it, file));
+    let mut taken = (earlier.map(|it| it.path.as_str()))
+        .chain(task.volumes.iter().map(|it| it.path.as_str()))
+        .chain(OUTPUT_FILES);
+    let other = taken.find(overlaps)?;
+    Some(format!(
+        "'{path}' collides with '{other}', which is another file, a volume or the task's output"
+    ))
+}

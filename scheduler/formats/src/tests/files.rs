@@ -1,0 +1,80 @@
+//! The key `files`.
+
+use scheduler_core::spec::MAX_FILES_BYTES;
+
+use super::*;
+
+fn with_files(files: &str) -> String {
+    format!("service: web\ncommand: a\nvolumes: [{{path: data, size: 1}}]\nfiles: {files}")
+}
+
+#[test]
+fn files_are_shown_as_they_were_and_survive_an_update_by_marathon() {
+    let old = workload(&with_files(
+        r#"
+- {path: ./bin/run, text: "a\n  \n\tb\n---\n", mode: 0755}
+- {path: crlf, text: "\ufeffa\r\n\u2028${{ b }}"}
+- {path: empty, text: ''}
+- {path: blob, base64: AP8=}
+- {path: key, secret: key, mode: 600}
+- {path: conf, text: "${A}\e\n", template: true}"#,
+    ));
+    assert_eq!(
+        json!(Vec::from_iter(old.spec().task.secrets())),
+        json!(["key"])
+    );
+    let shown = Shown::new(&old, &old.current);
+    let file = Document::parse(shown.text.as_bytes()).unwrap().value;
+    let (_, value) = &Variables::default().expand(&file).unwrap().definitions[0];
+    assert_eq!(&read(value).unwrap().workloads[0].spec, old.spec());
+
+    let updated = marathon::read_update(&old, &json!({"mem": 64})).unwrap();
+    assert_eq!(updated.workloads[0].spec.task.files, old.spec().task.files);
+}
+
+#[test]
+fn differences_name_files_without_their_content() {
+    let [old, same, new] = [
+        "[{path: a, text: x}, {path: b, text: x}, {path: c, text: x}]",
+        "[{path: c, base64: eA==}, {path: b, text: x, mode: 644}, {path: a, text: x}]",
+        "[{path: a, text: y}, {path: b, text: x, mode: 755}, {path: d, text: x}]\nmem: 64",
+    ]
+    .map(|files| workload(&with_files(files)));
+    assert_eq!(old.spec(), same.spec());
+    assert_eq!(
+        differences(old.spec(), new.spec()),
+        [
+            "mem: 32 -> 64",
+            "file a: changed",
+            "file b: mode 644 -> 755",
+            "file d: added",
+            "file c: removed"
+        ]
+    );
+}
+
+#[test]
+fn a_wrong_file_is_refused_at_its_place() {
+    let large = format!("{{path: a, text: {}}}", "x".repeat(3 * MAX_FILES_BYTES));
+    for (file, expected) in [
+        ("{path: ../a, text: x}", "leads out of the sandbox"),
+        ("{path: /etc/a, text: x}", "leads out of the sandbox"),
+        ("{path: a/, text: x}", "is not the path of a file"),
+        ("{path: z/a, text: x}", "collides with 'z'"),
+        ("{path: data/a, text: x}", "collides with 'data'"),
+        ("{path: stdout, text: x}", "collides with 'stdout'"),
+        ("{path: a, text: x, mode: 4755}", "must be a mode"),
+        ("{path: a, text: x, secret: b}", "exactly one of"),
+        ("{path: a, base64: /w==, template: true}", "UTF-8"),
+        ("a.py", "only `mesos deploy` reads"),
+        (&large, "is too large"),
+    ] {
+        let text = with_files(&format!("[{{path: z, text: x}}, {file}]"));
+        let mistakes = read(&Document::parse(text.as_bytes()).unwrap().value).unwrap_err();
+        let [Finding { path, message }] = &mistakes[..] else {
+            panic!("{mistakes:?}");
+        };
+        assert!(path.starts_with("/files(1)"), "{path} {message}");
+        assert!(message.contains(expected), "{message}");
+    }
+}
