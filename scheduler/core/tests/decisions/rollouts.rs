@@ -452,3 +452,15 @@ fn a_count_that_was_set_during_a_wait_outlasts_the_failure() {
         assert_eq!((cluster.count("one"), cluster.count("two")), (3, 0));
     });
 }
+
+#[test]
+fn only_unasked_ends_count_as_restarts() {
+    with_and_without_failovers(1, |cluster| {
+        cluster.deploy(put("web", service("v1", 2, |_| {})));
+        cluster.deploy(put("web", service("v2", 2, |_| {})));
+        let task = cluster.tasks_on("a0").remove(0);
+        cluster.end(&task, messages::v1::TaskState::TaskFailed);
+        cluster.pass(10);
+        assert_eq!(cluster.workload("web").restarts, 1);
+    });
+}

@@ -33,6 +33,16 @@ fn files_are_shown_as_they_were_and_survive_an_update_by_marathon() {
 }
 
 #[test]
+fn files_survive_an_update_by_chronos() {
+    let old = workload("job: a\ncommand: a\nschedule: 0 3 * * *\nfiles: {path: a, base64: AP8=}");
+    let mut posted = chronos::job(&old);
+    posted["command"] = json!("b");
+    let mut new = chronos::read_job(&posted).unwrap().workloads.remove(0).spec;
+    chronos::update(&old, &mut new, Timestamp(0));
+    assert_eq!(differences(old.spec(), &new), [r#"command: "a" -> "b""#]);
+}
+
+#[test]
 fn differences_name_files_without_their_content() {
     let [old, same, new] = [
         "[{path: a, text: x}, {path: b, text: x}, {path: c, text: x}]",
