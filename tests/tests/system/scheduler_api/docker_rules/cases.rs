@@ -105,7 +105,9 @@ pub(super) fn cases() -> Vec<Case> {
         case("workdir-in-volume", in_folder("cat ../file", "/v/new"), "volumes: [{path: /v, host: HOST}]", "host -> finished"),
 
         // The files of the definition.
-        case("files", plain("cat $MESOS_SANDBOX/a/b"), "user: app, files: {path: a/b, text: own, mode: 600}", "own -> finished"),
+        case("files", plain("cat $MESOS_SANDBOX/a/b"), "user: 1234, files: {path: a/b, text: own, mode: 600}", "own -> finished"),
+        case("files-of-named-user", plain("cat $MESOS_SANDBOX/a"), "user: app, files: {path: a, text: own, mode: 600}", "-> failed 1")
+            .but("own -> finished", "the sandbox"),
         case("mounted-file", plain("cat /etc/app.conf"),
              "files: {path: app.conf, text: own}, volumes: [{path: /etc/app.conf, host: app.conf}]", "own -> finished"),
 
