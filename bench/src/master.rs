@@ -97,10 +97,7 @@ impl Master {
 
     /// Returns the resident memory of the master in bytes.
     pub fn resident_bytes(&self) -> Result<f64> {
-        let status = fs::read_to_string(self.process()?.join("status"))?;
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kilobytes = line.and_then(|line| line.split_whitespace().next());
-        Ok(kilobytes.ok_or("no VmRSS")?.parse::<f64>()? * 1024.0)
+        resident_bytes_at(self.address.port())
     }
 
     /// Returns the processor time that the master has used, also in the kernel.
@@ -133,6 +130,15 @@ impl Master {
             sleep(POLL_INTERVAL);
         }
     }
+}
+
+/// Returns the resident memory of the process that listens on a port.
+pub fn resident_bytes_at(port: u16) -> Result<f64> {
+    let process = listener(port).ok_or_else(|| format!("no process listens at {port}"))?;
+    let status = fs::read_to_string(process.join("status"))?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kilobytes = line.and_then(|line| line.split_whitespace().next());
+    Ok(kilobytes.ok_or("no VmRSS")?.parse::<f64>()? * 1024.0)
 }
 
 fn metric(master: SocketAddr, name: &str) -> Result<Option<f64>> {
@@ -176,7 +182,7 @@ pub fn start_scheduler(folder: &Path, master: SocketAddr) -> Result<(SocketAddr,
 }
 
 /// Returns an address whose port is free until somebody uses it.
-fn free_address() -> Result<SocketAddr> {
+pub fn free_address() -> Result<SocketAddr> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
 }
 

@@ -8,6 +8,7 @@ mod failover;
 mod failover_mttr;
 mod image_start;
 mod mem_master;
+mod proxy_forward;
 mod run_batch;
 mod scheduler_deploy;
 mod state_read;
@@ -103,6 +104,12 @@ pub const CASES: &[Case] = &[
         about: "time from a request to mesos-scheduler until all instances run: real, and simulated",
         has_reference: false,
         run: scheduler_deploy::run,
+    },
+    Case {
+        name: "proxy.forward",
+        about: "requests per second through a published port, beside HAProxy",
+        has_reference: false,
+        run: proxy_forward::run,
     },
     Case {
         name: "state.read",

@@ -108,6 +108,7 @@ impl Workloads {
         let config = Config {
             role: Role::any(),
             principal: None,
+            proxy: scheduler_core::proxy::ProxyConfig::default(),
             launch_timeout: Duration::MAX,
             refuse_secrets: None,
             group_roles: Default::default(),

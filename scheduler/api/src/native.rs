@@ -10,7 +10,8 @@ use scheduler_core::spec::{Kind, Service, Spec};
 use scheduler_core::state::{Outcome, Revision, State, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
-    DeploymentStatus, Evacuation, Receipt, RunInputs, Status, VersionStatus, VolumeStatus,
+    DeploymentStatus, Evacuation, InstanceAddresses, Receipt, RunInputs, Status, VersionStatus,
+    VolumeStatus,
 };
 use scheduler_formats::{Definition, Shown, differences, similar_name};
 use serde_json::json;
@@ -29,6 +30,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", ["workloads", path @ ..]) => ok(&Status::full(find(state, path)?, now)),
         ("POST", ["workloads"]) => deploy(call),
         ("GET", ["definitions", path @ ..]) => definition(call, find(state, path)?),
+        ("GET", ["addresses", path @ ..]) => ok(&InstanceAddresses::all(find(state, path)?, now)),
         ("GET", ["history", path @ ..]) => ok(&VersionStatus::all(find(state, path)?, state)),
         ("DELETE", ["groups", path @ ..]) => change_group(call, path, |it| {
             let has_remains = !it.is_removed || it.volume_holders().next().is_some();

@@ -7,6 +7,7 @@
 //! - [`access`]: who may see and change which group.
 //! - [`plan`]: what has to change about one workload. Start here to read how a rollout works.
 //! - [`Scheduler`]: the decision core, which applies plans and places tasks on offers.
+//! - [`proxy`]: what the proxies of published ports are told.
 //! - [`records`]: the state as it is stored.
 
 pub mod access;
@@ -16,6 +17,7 @@ mod ids;
 mod name;
 mod placement;
 pub mod plan;
+pub mod proxy;
 pub mod records;
 pub mod request;
 mod scheduler;

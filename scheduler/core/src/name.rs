@@ -25,6 +25,11 @@ pub struct Name(Arc<str>);
 pub struct BadName(String);
 
 impl Name {
+    /// Creates a name that is known to be valid.
+    pub(crate) fn fixed(name: &'static str) -> Self {
+        Self(name.into())
+    }
+
     /// Returns the name without a leading slash.
     pub fn as_str(&self) -> &str {
         &self.0

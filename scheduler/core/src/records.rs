@@ -32,7 +32,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Version of the records. Increase it with each change that an older scheduler would misread.
 /// Format 2 has added pods, logins for registries and the choice of either containerizer. Format 3
 /// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
-/// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, and files.
+/// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, files,
+/// `uses`, published ports and the proxy.
 const FORMAT: u32 = 4;
 
 /// The key of the record with the format.
@@ -93,6 +94,8 @@ struct WorkloadRecord {
     gates: Gates,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     spares: Vec<InstanceId>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    used_ports: BTreeMap<String, u16>,
     stable: Option<Version>,
     rollout_failures: u32,
     delay: Option<Delay>,
@@ -153,6 +156,7 @@ impl WorkloadRecord {
             stage: Some(workload.stage),
             gates: workload.gates.clone(),
             spares: workload.spares.clone(),
+            used_ports: workload.used_ports.clone(),
             stable: workload.stable,
             rollout_failures: workload.rollout_failures,
             delay: workload.delay,
@@ -395,6 +399,7 @@ fn load_workload(
         revisions,
         instances,
         spares: record.spares,
+        used_ports: record.used_ports,
         is_removed: record.is_removed,
         deployment: record.deployment,
         stage: record.stage.unwrap_or(Stage::Done),

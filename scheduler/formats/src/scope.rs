@@ -73,6 +73,14 @@ impl<'a> Scope<'a> {
         Some(found.unwrap_or(written))
     }
 
+    /// Reads the `uses` of a definition. The core refuses the names that are unknown.
+    pub(crate) fn uses(&self, own: Option<&Name>, definition: &Field<'_>) -> Vec<Name> {
+        let items = definition.get("uses").gives("uses").one_or_more();
+        let exists = |it: &Name| self.has_services(it) || self.is_job(it);
+        let find = |it: &Field<'_>| Self::nearest(own, it, exists);
+        items.iter().filter_map(find).collect()
+    }
+
     /// Reads an item of `after`. Earlier releases took each name as a full one, and so it stays if it
     /// `had_effect` then.
     pub(crate) fn after(

@@ -1,5 +1,6 @@
 //! Summaries for people. The scheduler's own API sends them, and commands and pages show them.
 
+mod addresses;
 mod evacuation;
 mod history;
 mod volumes;
@@ -16,6 +17,7 @@ use scheduler_core::state::{
 use scheduler_core::{DeploymentId, Timestamp};
 use serde::{Deserialize, Serialize};
 
+pub use addresses::{InstanceAddresses, PortAddress};
 pub use evacuation::Evacuation;
 pub use history::VersionStatus;
 pub use volumes::VolumeStatus;
@@ -54,6 +56,8 @@ pub struct Status {
     pub version: String,
     /// Its image and command.
     pub command: String,
+    /// The ports on which every agent offers it.
+    pub published: Vec<u16>,
     /// A job's schedule or parents.
     pub trigger: Option<String>,
     /// The time of a job's next run.
@@ -202,6 +206,7 @@ impl Status {
                 || workload.volume_holders().next().is_some(),
             version: workload.current.version.to_string(),
             command: command(&spec.task),
+            published: addresses::published(workload),
             trigger: spec.job().map(trigger),
             next_run: workload.runs.next.map(|it| it.to_string()),
             last_failure: workload.last_failure.as_ref().map(failure),
@@ -345,6 +350,7 @@ fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::AgentDeactivated(host) => format!("its volumes are on {host}, which is drained"),
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
+        Obstacle::PortTaken { port, reason } => format!("port {port} is not published: {reason}"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
         Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
         Obstacle::UnknownVolume(_) => {
@@ -362,6 +368,9 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
             return Some(format!(
                 "`mesos promote {name}` rolls the new version out. `mesos rollback {name}` stops it."
             ));
+        }
+        Obstacle::PortTaken { port, .. } => {
+            return Some(format!("Free port {port}, or choose another number."));
         }
         Obstacle::UnknownTask(task) if spec.job().is_some() => {
             return Some(format!(
@@ -421,6 +430,7 @@ fn waiting_summary(workload: &Workload, waiting: &Waiting, now: Timestamp) -> Op
         Shortage::Gpus => "GPUs",
         Shortage::Ports => "ports",
         Shortage::Volume => "the agent with the volumes",
+        Shortage::Proxy => "a proxy that serves what it uses: see `mesos status`",
         Shortage::Maintenance => "an agent without maintenance",
     };
     Some(format!("{} waiting for {wanted}", waiting.count))

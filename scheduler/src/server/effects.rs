@@ -59,6 +59,7 @@ impl Leader {
                     .reconcile(tasks.into_iter().map(ids).collect())?
             }
             Effect::Acknowledge(status) => _ = self.driver.acknowledge(&status)?,
+            Effect::Route(routing) => self.proxies.route(&routing, context),
             Effect::ListAgents => self.list_agents(context),
             Effect::Probe(check, request) => self.probe(check, request, context),
         }

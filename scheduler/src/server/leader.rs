@@ -22,6 +22,7 @@ use super::Options;
 use super::candidate::Failed;
 use super::effects::ids;
 use super::options::{authority, url};
+use super::proxies::{Proxies, Reported};
 use super::store::{Store, StoreError};
 use super::view::View;
 
@@ -64,6 +65,7 @@ pub(super) struct Leader {
     pub(super) replies: BTreeMap<u64, oneshot::Sender<Stored>>,
     requests: u64,
     pub(super) event_streams: EventStreams,
+    pub(super) proxies: Proxies,
     /// The permits for [`MAX_PROBES`] checks.
     pub(super) probes: Arc<Semaphore>,
     pub(super) probes_made: Counter,
@@ -99,6 +101,7 @@ impl Leader {
             replies: BTreeMap::new(),
             requests: 0,
             event_streams: EventStreams::new(context.metrics()),
+            proxies: Proxies::default(),
             probes: Arc::new(Semaphore::new(MAX_PROBES)),
             probes_made: context.metrics().counter("scheduler/probes"),
             has_listed_agents: true,
@@ -210,6 +213,12 @@ impl Actor for Leader {
                 "A user's request to give up the leadership.",
                 |leader, _, Abdicate, context| {
                     leader.fail("giving up the leadership on request".to_owned(), context);
+                },
+            )
+            .on_local(
+                "The ports on which a proxy listens.",
+                |leader, _, Reported(task, report), context| {
+                    leader.feed(Input::ProxyReported(task, report), context);
                 },
             )
             .on_local(

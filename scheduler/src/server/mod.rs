@@ -3,7 +3,7 @@
 //! | actor | job | messages |
 //! | --- | --- | --- |
 //! | `Candidate`, in each process | stands for election, publishes the routes, and spawns the leader | `PassOn`, `Failed` |
-//! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals` |
+//! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported` |
 
 mod candidate;
 mod effects;
@@ -13,6 +13,7 @@ mod leader;
 mod metrics;
 mod options;
 mod probe;
+mod proxies;
 pub mod store;
 mod view;
 mod workload_metrics;

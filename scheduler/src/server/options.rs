@@ -18,6 +18,7 @@ use messages::v1::{FrameworkInfo, Label, Labels};
 use model::{FrameworkId, Role};
 use runtime::Node;
 use scheduler_core::backend::Info;
+use scheduler_core::proxy::ProxyConfig;
 use scheduler_core::state::State;
 use scheduler_core::{Config, Name};
 use zookeeper::detector::{Detector, default_master, detector};
@@ -85,6 +86,17 @@ const FLAGS: &[Flag] = &[
         "previous_secrets_key",
         "File with the former --secrets_key. The leader encrypts its secrets anew.",
     ),
+    Flag::text(
+        "proxy_search_path",
+        "PATH in which the agents look for `mesos`, to run the proxy. Defaults to\n\
+         this program's directory and the usual ones.",
+    ),
+    Flag::bool(
+        "publish_service_ports",
+        "Whether each agent's proxy forwards the service ports of all services, as\n\
+         marathon-lb does.",
+    )
+    .default("false"),
     Flag::text(
         "role",
         "Role whose resources to use. Persistent volumes need one other than '*'.",
@@ -185,6 +197,11 @@ impl Options {
                         .unwrap_or_default(),
                 )?,
                 principal: login.principal.clone(),
+                proxy: ProxyConfig {
+                    search_path: (flags.get::<Option<String>>("proxy_search_path")?)
+                        .or_else(own_search_path),
+                    serves_service_ports: flags.get("publish_service_ports")?,
+                },
                 launch_timeout: flags.get("task_launch_timeout")?,
                 refuse_secrets,
             },
@@ -304,6 +321,13 @@ fn group_roles(text: &str) -> Result<BTreeMap<String, Role>, String> {
         }
     }
     Ok(roles)
+}
+
+/// Returns a `PATH` that begins with this program's folder. Agents usually have the same installation.
+fn own_search_path() -> Option<String> {
+    let program = std::env::current_exe().ok()?;
+    let folder = program.parent()?.to_str()?;
+    Some(format!("{folder}:/usr/local/bin:/usr/bin:/bin"))
 }
 
 /// Returns whether a framework is a `mesos-scheduler`.

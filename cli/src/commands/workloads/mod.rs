@@ -1,5 +1,6 @@
 //! The commands for services and jobs, which `mesos-scheduler` runs.
 
+mod addresses;
 pub(super) mod by_name;
 mod change;
 mod deploy;
@@ -32,6 +33,8 @@ pub(super) enum Command {
     Show(versions::Show),
     /// Lists the versions of a service or job, with their authors, outcomes and differences.
     History(versions::History),
+    /// Lists the addresses of a service's available instances.
+    Addresses(addresses::Addresses),
     /// Sets the number of instances of a service.
     Scale(change::Scale),
     /// Replaces the instances of a service, or of a group's services, by new ones.
@@ -62,6 +65,7 @@ impl Command {
             Self::Show(command) => command.run(scheduler).await,
             Self::History(command) => command.run(scheduler).await,
             Self::Promote(command) => command.run(scheduler).await,
+            Self::Addresses(command) => command.run(scheduler).await,
             Self::Scale(command) => command.run(scheduler).await,
             Self::Restart(command) => command.run(scheduler).await,
             Self::Rollback(command) => command.run(scheduler).await,

@@ -75,11 +75,17 @@ pub(super) fn headline(status: &Status) -> String {
     }
 }
 
+fn published(status: &Status) -> Option<String> {
+    let ports = Vec::from_iter(status.published.iter().map(u16::to_string));
+    (!ports.is_empty()).then(|| format!("port {} of every agent", ports.join(", ")))
+}
+
 pub(super) fn details(status: &Status) -> String {
     let mut text = format!("{} {}\n", status.name, status.summary);
     let earlier = Vec::from_iter(status.versions.iter().skip(1).take(MAX_HISTORY).cloned());
     let facts = [
         ("runs", Some(status.command.trim().replace('\n', "; "))),
+        ("published", published(status)),
         ("when", status.trigger.clone()),
         ("next run", status.next_run.clone()),
         ("version", Some(status.version.clone())),

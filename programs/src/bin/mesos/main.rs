@@ -28,6 +28,7 @@ const PROGRAMS: &[Program] = &[
     ("mesos-jobs", frameworks::main::<Jobs>),
     ("mesos-local", cli::local::main),
     ("mesos-master", master::main),
+    ("mesos-proxy", scheduler::proxy::main),
     ("mesos-run", frameworks::main::<Commands>),
     ("mesos-scheduler", scheduler::server::main),
     ("mesos-services", frameworks::main::<Services>),

@@ -29,7 +29,10 @@ pub(super) fn services_in<'a>(
         .map(|(_, it)| &**it);
     let near = near.take_while(move |it| it.name.as_str().starts_with(path));
     near.filter(move |it| {
-        !it.is_removed && it.spec().service().is_some() && below(&it.name, path).is_some()
+        !it.is_removed
+            && !it.is_proxy()
+            && it.spec().service().is_some()
+            && below(&it.name, path).is_some()
     })
 }
 

@@ -157,13 +157,14 @@ impl Rights {
     }
 }
 
-/// Returns the services, groups and jobs that a definition waits for.
+/// Returns the services, groups and jobs that a definition uses or waits for.
 fn used_services(spec: &Spec) -> Vec<&Name> {
-    match &spec.kind {
-        Kind::Service(service) => service.dependencies.iter().collect(),
+    let awaited = match &spec.kind {
+        Kind::Service(service) => &service.dependencies[..],
         Kind::Job(job) => match &job.trigger {
-            Trigger::Parents(parents) => parents.iter().collect(),
-            Trigger::Manual | Trigger::Schedule(_) => Vec::new(),
+            Trigger::Parents(parents) => &parents[..],
+            Trigger::Manual | Trigger::Schedule(_) => &[],
         },
-    }
+    };
+    awaited.iter().chain(spec.uses()).collect()
 }

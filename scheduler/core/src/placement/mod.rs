@@ -17,7 +17,7 @@ pub(crate) use constraints::{Constraints, whole_match};
 pub(crate) use pod::task_group;
 pub(crate) use room::{Allotment, Room, amounts, shortage};
 pub(crate) use spread::{Candidates, Placing, Rank, Reputation};
-pub(crate) use task_info::{TaskParts, inner_port, task_info};
+pub(crate) use task_info::{TaskParts, Variables, inner_port, task_info, variable_name};
 pub use volumes::reserved_for;
 pub(crate) use volumes::{disk_of, volume_of};
 
@@ -52,6 +52,7 @@ impl Agent {
             host: host.to_owned(),
             attributes,
             port: None,
+            ip: None,
         }
     }
 

@@ -84,6 +84,7 @@ impl Agent {
         let port = offer.url.as_ref().map(|url| url.address.port);
         Arc::new(Self {
             port: port.and_then(|port| u16::try_from(port).ok()),
+            ip: offer.url.as_ref().and_then(|url| url.address.ip.clone()),
             ..Self::new(id.into(), &offer.hostname, &offer.attributes, domain)
         })
     }

@@ -17,13 +17,15 @@ use crate::spec::{Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef,
 use crate::state::{Instance, Revision, Run, Secret};
 
 /// The variables that the scheduler sets, by their names.
-pub(super) type Variables = BTreeMap<String, String>;
+pub(crate) type Variables = BTreeMap<String, String>;
 
 /// Everything that a task is made of, except its resources.
 pub(crate) struct TaskParts<'a> {
     pub(crate) name: &'a Name,
     pub(crate) revision: &'a Revision,
     pub(crate) instance: &'a Instance,
+    /// The variables of the services that it uses.
+    pub(crate) variables: Variables,
     /// The run, if the task belongs to a job.
     pub(crate) run: Option<&'a Run>,
     pub(crate) secrets: &'a OrdMap<Name, Secret>,
@@ -149,6 +151,7 @@ impl TaskParts<'_> {
     }
 
     fn environment(&self, task: &Task, id: &TaskId, mut texts: Variables) -> v1::Environment {
+        texts.extend(self.variables.clone());
         texts.insert("HOST".to_owned(), self.instance.agent.host.clone());
         texts.insert("MESOS_TASK_ID".to_owned(), id.to_string());
         let mut all: BTreeMap<_, _> = texts
@@ -317,7 +320,7 @@ pub(super) fn label_variables(
 }
 
 /// Returns a text in upper case, with `_` for characters that the names of variables can't have.
-pub(super) fn variable_name(text: &str) -> String {
+pub(crate) fn variable_name(text: &str) -> String {
     let convert = |it: char| {
         if it.is_ascii_alphanumeric() {
             it.to_ascii_uppercase()

@@ -67,7 +67,7 @@ impl<'a> Member<'a> {
 }
 
 /// Returns the time at which an instance first was or will be available, if that is known.
-pub(super) fn proven_at(instance: &Instance, target: &Revision) -> Option<Timestamp> {
+pub(crate) fn proven_at(instance: &Instance, target: &Revision) -> Option<Timestamp> {
     let started = instance.started?;
     if instance.ready.contains(&false) {
         return None;

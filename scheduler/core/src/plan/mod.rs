@@ -13,6 +13,7 @@ mod triggers;
 
 pub(crate) use backoff::STABLE_UPTIME;
 pub use backoff::delay_after_end;
+pub(crate) use members::proven_at;
 
 use std::time::Duration;
 

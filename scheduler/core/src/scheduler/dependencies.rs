@@ -28,12 +28,13 @@ impl Waits {
 }
 
 impl Scheduler {
-    /// Returns the dependencies of a service and of the groups above it, after the edits.
+    /// Returns the dependencies of a service and of the groups above it, and what it uses, after the edits.
     pub(super) fn dependencies(&self, edits: &Edits, name: &Name) -> Vec<Name> {
         let Some(service) = self.spec_after(edits, name).and_then(|it| it.service()) else {
             return Vec::new();
         };
         let mut all = service.dependencies.clone();
+        all.extend(self.used_services(edits, name));
         for group in name.groups() {
             match edits.groups.get(&group) {
                 Some(next) => all.extend(next.iter().flatten().cloned()),

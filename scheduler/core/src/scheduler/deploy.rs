@@ -70,7 +70,9 @@ impl Scheduler {
         dry_run: bool,
         turn: &mut Turn<'_, '_>,
     ) -> Answer {
+        self.check_proxy_changes(&changes)?;
         let edits = self.check(changes, turn.now)?;
+        self.check_publishing(&edits)?;
         let locks = self.locks(&edits);
         if !force && !locks.is_empty() {
             return Err(Refusal::Locked(locks));

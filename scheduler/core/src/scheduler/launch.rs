@@ -71,6 +71,7 @@ impl Scheduler {
             name,
             revision,
             instance: &instance,
+            variables: self.proxy_variables(name, &revision.spec, &instance.agent),
             run: run.as_ref(),
             secrets: &self.state.secrets,
         };

@@ -21,6 +21,7 @@ mod offers;
 mod parents;
 mod pods;
 mod probes;
+mod publishing;
 mod reconcile;
 mod requests;
 mod restored;
@@ -46,6 +47,7 @@ pub use probes::{CheckId, CheckRef, ProbeRequest, ProbeResult};
 use crate::access::Client;
 use crate::event::Event;
 use crate::plan::Launch;
+use crate::proxy::{ProxyConfig, Report, Routing};
 use crate::records::{self, Write};
 use crate::request::{Answer, Request};
 use crate::state::{Instance, Revision, State, Workload};
@@ -60,6 +62,8 @@ pub struct Config {
     pub group_roles: BTreeMap<String, Role>,
     /// The framework's principal.
     pub principal: Option<String>,
+    /// The settings of the proxy.
+    pub proxy: ProxyConfig,
     /// Time after which a task that does not run yet has failed.
     pub launch_timeout: Duration,
     /// The reason why no secrets can be stored, if there is one.
@@ -93,6 +97,8 @@ pub enum Input {
     /// The result of [`Effect::Probe`] if neither the task nor its agent could be reached, with the
     /// reason. That proves nothing about the task.
     NotReached(CheckId, String),
+    /// The answer of the proxy with this task to [`Effect::Route`]. `None` if it has stopped answering.
+    ProxyReported(TaskId, Option<Report>),
     /// The end of a batch, or the time of [`Scheduler::next_tick`].
     Tick,
 }
@@ -124,6 +130,8 @@ pub enum Effect {
     ListAgents,
     /// Runs a health or readiness check.
     Probe(CheckId, ProbeRequest),
+    /// Sends the address lists to the proxies, now and whenever one connects anew.
+    Route(Routing),
 }
 
 /// A task on its agent.
@@ -167,6 +175,7 @@ pub struct Scheduler {
     failures: failures::Failures,
     volumes: volumes::Volumes,
     offers: offers::OfferFlow,
+    publishing: publishing::Publishing,
     is_subscribed: bool,
     has_written: bool,
 }
@@ -245,11 +254,13 @@ impl Scheduler {
             failures: failures::Failures::default(),
             volumes: volumes::Volumes::default(),
             offers: offers::OfferFlow::default(),
+            publishing: publishing::Publishing::default(),
             is_subscribed: false,
             has_written: false,
         };
         for workload in state.workloads.values() {
             scheduler.index_definition(&workload.name, None, workload.spec());
+            scheduler.index_uses(workload);
             for instance in workload.tasks() {
                 scheduler.index_task(&workload.name, instance, Timestamp(0));
                 scheduler.agents.lacks_ports |= instance.agent.port.is_none();
@@ -294,6 +305,7 @@ impl Scheduler {
             Input::Agents(agents) => self.agents_listed(agents, turn),
             Input::Probed(check, result) => self.probed(check, result, turn),
             Input::NotReached(check, reason) => self.not_reached(check, reason, turn.now),
+            Input::ProxyReported(task, report) => self.proxy_reported(&task, report),
             Input::Tick => self.tick(turn),
         }
     }
@@ -340,6 +352,7 @@ impl Scheduler {
             }
         }
         self.plan_all(turn);
+        self.keep_proxies(turn);
         if self.is_subscribed {
             self.list_agents_if_needed(turn);
             self.ask_for_offers(turn);

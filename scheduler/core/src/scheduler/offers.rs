@@ -167,13 +167,14 @@ impl Scheduler {
     }
 
     /// Returns the workloads that wait for offers, in the order in which they get them. Instances on
-    /// their volumes come first, since they can run nowhere else.
+    /// their volumes and proxies come first, since they can run nowhere else.
     pub(super) fn demands_by_urgency(&self) -> Vec<Name> {
         let mut demands = Vec::from_iter(&self.demands);
         demands.sort_by_cached_key(|(name, demand)| {
-            let is_bound = matches!(demand.launches.first(), Some(Launch::Again(_)));
             let job = demand.revision.spec.job();
             let workload = self.state.workloads.get(*name);
+            let is_bound = matches!(demand.launches.first(), Some(Launch::Again(_)))
+                || workload.is_some_and(|it| it.is_proxy());
             let since = workload.and_then(|it| Some(it.waiting.as_ref()?.since));
             (!is_bound, !job.is_some_and(|job| job.high_priority), since)
         });
@@ -284,6 +285,9 @@ impl Scheduler {
         if self.drains.contains(&room.agent.id) {
             return Err(Shortage::Maintenance);
         }
+        if !self.serves_uses(&revision.spec, &room.agent) {
+            return Err(Shortage::Proxy);
+        }
         let allotment = room.take(&revision.spec.task, &BTreeMap::new(), turn.env)?;
         let mut instance = Instance {
             created: turn.now,
@@ -315,6 +319,10 @@ impl Scheduler {
             placing.shortages.entry(0).or_insert(Shortage::Volume);
             return false;
         };
+        if !self.serves_uses(&revision.spec, &room.agent) {
+            placing.shortages.insert(index, Shortage::Proxy);
+            return false;
+        }
         let (task, volumes) = (&revision.spec.task, &instance.volumes);
         let allotment = match room.grow(task, volumes) {
             Ok(true) => {

@@ -70,6 +70,7 @@ impl Scheduler {
         let unknown = self.hold_back_launches(&workload, &mut plan, turn.now);
         let held = self.hold_back_stops(&workload, target.as_deref(), &mut plan);
         self.end_tasks(&workload, &plan, turn);
+        let at_ports = self.publish_ports(&workload, &mut plan, turn);
         let mut dependency = None;
         match wait {
             Some(Wait::For(other)) => dependency = Some(other),
@@ -99,7 +100,8 @@ impl Scheduler {
         plan.obstacle = (dependency.map(Obstacle::Dependency))
             .or(unknown)
             .or(at_volumes)
-            .or(plan.obstacle);
+            .or(plan.obstacle)
+            .or(at_ports);
         let launched = match plan.launches_canaries {
             true => workload.canary().cloned(),
             false => target,

@@ -203,6 +203,7 @@ impl Scheduler {
         value: SecretValue,
         turn: &Turn<'_, '_>,
     ) -> Result<(), Refusal> {
+        self.protect_proxy(&name)?;
         let secrets = &mut self.state.secrets;
         if let Some(reason) = &self.config.refuse_secrets {
             return Err(Refusal::Limit(reason.clone()));

@@ -19,7 +19,8 @@ impl Scheduler {
             _ => None,
         });
         let ports = specs.flat_map(|it| &it.task.ports);
-        ports.map(|it| it.service).collect()
+        let numbers = ports.flat_map(|it| it.publish.into_iter().chain([it.service]));
+        numbers.collect()
     }
 
     /// Replaces each service port 0 by one that the service had before, or else by a free one.
@@ -50,7 +51,7 @@ impl Scheduler {
         let highest = requested.range(SERVICE_PORTS).next_back();
         let start = highest.max(stored.map(|it| it.0));
         let above = start.map_or(*SERVICE_PORTS.start(), |it| *it)..=*SERVICE_PORTS.end();
-        let is_free = |it: &u16| !requested.contains(it) && !self.service_ports.contains_key(it);
+        let is_free = |it: &u16| !requested.contains(it) && !self.is_port_in_use(*it);
         above.chain(SERVICE_PORTS).find(is_free)
     }
 }

@@ -6,6 +6,7 @@ mod disk;
 mod file;
 mod job;
 mod pod;
+mod publish;
 mod schedule;
 mod service;
 mod task;
@@ -22,6 +23,7 @@ pub use file::{File, FileContent, MAX_FILES_BYTES};
 pub use job::{Job, Trigger};
 pub use model::image_rules::ImageRules;
 pub use pod::{Mount, Pod, PodContainer};
+pub(crate) use publish::variable_prefix;
 pub use schedule::{Cron, Repeat, Schedule, Times};
 pub use service::{Backoff, Count, KillOrder, Rollout, Service, Unreachable};
 pub use task::{

@@ -42,6 +42,9 @@ pub struct Task {
     pub more_networks: Vec<NamedNetwork>,
     /// Ports, in the order of `$PORT0`, `$PORT1` and so on.
     pub ports: Vec<Port>,
+    /// The services whose addresses it gets in variables.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub uses: Vec<Name>,
     /// Folders and files to mount.
     pub volumes: Vec<Volume>,
     /// The disks of the persistent volumes that are not on the root disk, by the volumes' paths.
@@ -231,6 +234,9 @@ pub struct Port {
     /// The port on which load balancers offer it. For a service, the scheduler replaces 0 by a free
     /// number, or by the one that this port had before.
     pub service: u16,
+    /// The port on which the proxy of each agent offers it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub publish: Option<u16>,
     /// Whether [`HostPort::Any`] takes the number of the service port if the agent offers it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub wants_service_port: bool,

@@ -62,6 +62,7 @@ impl Spec {
         found.pod(self);
         found.networks(&self.task);
         found.ports(&self.task);
+        found.0.extend(self.publishing_problems());
         found.volumes(&self.task);
         found.constraints("constraints", &self.task.constraints);
         match &self.kind {

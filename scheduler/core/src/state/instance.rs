@@ -124,6 +124,9 @@ pub struct Agent {
     /// The port of its daemon, if an offer has named it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
+    /// The IP address of its daemon, if an offer has named it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ip: Option<String>,
 }
 
 /// The state of an instance's task.

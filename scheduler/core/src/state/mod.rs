@@ -1,5 +1,6 @@
 //! The scheduler's workloads, instances and deployments. Cloning a [`State`] is cheap, so a clone serves as the snapshot for reads.
 
+mod addresses;
 mod availability;
 mod deployment;
 mod gates;
@@ -15,6 +16,7 @@ use imbl::{OrdMap, Vector};
 use model::{AgentId, FrameworkId};
 use serde::{Deserialize, Serialize};
 
+pub(crate) use addresses::authority;
 pub use availability::Availability;
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use gates::Gates;
@@ -106,9 +108,9 @@ impl State {
         (!workload.is_removed).then_some(workload)
     }
 
-    /// Iterates over the services that were not removed.
+    /// Iterates over the users' services that were not removed.
     pub fn services(&self) -> impl Iterator<Item = &Workload> {
-        self.present().filter(|it| it.spec().service().is_some())
+        (self.present()).filter(|it| it.spec().service().is_some() && !it.is_proxy())
     }
 
     /// Iterates over the jobs that were not removed.

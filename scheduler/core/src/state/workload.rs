@@ -27,6 +27,8 @@ pub struct Workload {
     /// The instances that keep their volumes and don't run, because fewer are wanted. The last one
     /// starts first.
     pub spares: Vec<InstanceId>,
+    /// The published numbers that the users of a service were given, by the keys of its ports.
+    pub used_ports: BTreeMap<String, u16>,
     /// Whether it was removed. It stays until its tasks have ended and its volumes are destroyed.
     pub is_removed: bool,
     /// The deployment that locks it.
@@ -99,6 +101,13 @@ pub enum Obstacle {
     Ending(String),
     /// Most instances fail their health checks, so they are replaced one at a time.
     MostFailing,
+    /// A published port can't be opened.
+    PortTaken {
+        /// Its number.
+        port: u16,
+        /// The host and the cause, or the service that has the port.
+        reason: String,
+    },
     /// This task was launched after the export from which the state was restored.
     UnknownTask(TaskId),
     /// This volume was created after that export, and may have the service's data.
@@ -204,6 +213,8 @@ pub enum Shortage {
     Ports,
     /// The offer lacks the instance's persistent volumes.
     Volume,
+    /// The agent's proxy does not serve the services that the task uses.
+    Proxy,
     /// The agent is scheduled for maintenance.
     Maintenance,
 }
@@ -230,6 +241,7 @@ impl Workload {
             current,
             instances: OrdMap::new(),
             spares: Vec::new(),
+            used_ports: BTreeMap::new(),
             is_removed: false,
             deployment: None,
             stage: Stage::Done,

@@ -12,6 +12,7 @@ use messages::v1::{
 };
 use model::{Resources, Role};
 use runtime_core::{Env, Time};
+use scheduler_core::proxy::{ProxyConfig, Routing};
 use scheduler_core::records::{self, Records};
 use scheduler_core::request::{Answer, Change, Expect, Request};
 use scheduler_core::spec::{Command, Count, Job, Kind, Service, Spec, Task};
@@ -56,6 +57,8 @@ pub(crate) struct Cluster {
     pub(crate) is_cut_from_agents: bool,
     /// Whether each step offers only one agent, as under quota.
     pub(crate) offers_one_agent: bool,
+    /// The latest lists for the proxies.
+    pub(crate) routing: Routing,
     /// The agents whose offers were declined since the latest revive.
     filtered: BTreeSet<String>,
     /// The monotonic clock.
@@ -111,6 +114,7 @@ fn scheduler(records: &Records, now: Timestamp) -> Scheduler {
     let config = Config {
         role: Role::parse("apps").unwrap(),
         principal: None,
+        proxy: ProxyConfig::default(),
         launch_timeout: Duration::from_secs(300),
         refuse_secrets: None,
         group_roles: BTreeMap::new(),
@@ -149,6 +153,7 @@ impl Cluster {
             sick: BTreeSet::new(),
             is_cut_from_agents: false,
             offers_one_agent: false,
+            routing: Routing::default(),
             filtered: BTreeSet::new(),
             uptime: Duration::ZERO,
             used_ids: BTreeSet::new(),
@@ -429,6 +434,7 @@ impl Cluster {
     fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::Answer(_, answer) => self.answer = Some(answer),
+            Effect::Route(routing) => self.routing = routing,
             Effect::Accept(..) if self.loses_calls => {}
             Effect::Accept(offer, operations) => operations
                 .into_iter()

@@ -11,6 +11,7 @@ mod jobs;
 mod placement;
 mod pods;
 mod ports;
+mod publishing;
 mod records;
 mod restored;
 mod rollouts;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use scheduler_core::Name;
 use scheduler_core::spec::{
     Checker, Command, Container, Count, Engine, HealthCheck, Kind, Mount, Network, Pod,
     PodContainer, Port, PortRef, Probe, Resources, Service, Spec, Task, Volume, VolumeSource,
@@ -73,6 +74,7 @@ pub(crate) fn add_pod(pod: &Field<'_>, base: &str, found: &mut Definitions) {
         disks,
         linux: container::linux(pod.get("linuxInfo").gives("linux")),
         ports: shared.ports,
+        uses: uses(&pod.get("uses").gives("uses"), name.as_ref()),
         constraints: constraints::read(&placement),
         accepted_roles: roles.gives("accepted_roles").texts(),
         pod: Some(Pod {
@@ -231,6 +233,14 @@ fn image(field: &Field<'_>, secrets: &Secrets) -> Container {
         pull_config: container::pull_config(field, secrets),
         ..in_mesos()
     }
+}
+
+/// Reads the services that a pod uses, which Marathon has no field for. They are relative to its group.
+fn uses(list: &Field<'_>, pod: Option<&Name>) -> Vec<Name> {
+    let group = pod.and_then(|it| it.groups().last());
+    let base = group.as_ref().map_or("", Name::as_str);
+    let read = |it: Field<'_>| it.name_of(&resolve(base, &it.text()?));
+    list.items().filter_map(read).collect()
 }
 
 fn endpoint(field: &Field<'_>, network: &Network) -> Port {

@@ -95,6 +95,11 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
         ..before.rollout
     };
     new.jobs.clone_from(&before.jobs);
+    spec.task.uses.clone_from(&old.spec().task.uses);
+    for port in &mut spec.task.ports {
+        let mut former = old.spec().task.ports.iter();
+        port.publish = (former.find(|it| it.name == port.name)).and_then(|it| it.publish);
+    }
     if is_same("instances") {
         new.count = before.count;
     }

@@ -30,7 +30,9 @@ pub(super) fn definition(spec: &Spec, wanted: u32) -> Value {
     let task = &spec.task;
     let containers = task.containers().iter().map(|it| container(it, spec));
     let executor = task.resources;
+    let uses = Vec::from_iter(spec.uses().map(super::id));
     let fields = without_nulls(json!({
+        "uses": (!uses.is_empty()).then_some(uses),
         "linuxInfo": write_app::linux(task),
         "labels": task.labels,
         "user": task.user,

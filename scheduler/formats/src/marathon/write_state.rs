@@ -232,7 +232,9 @@ pub fn queue_item(workload: &Workload, now: Timestamp) -> Option<Value> {
         .unwrap_or_default();
     let reasons = waiting.declined.iter().map(|(shortage, count)| {
         let reason = match shortage {
-            Shortage::Constraint | Shortage::Ability(_) => "UnfulfilledConstraint",
+            Shortage::Constraint | Shortage::Ability(_) | Shortage::Proxy => {
+                "UnfulfilledConstraint"
+            }
             Shortage::Cpus => "InsufficientCpus",
             Shortage::Mem => "InsufficientMemory",
             Shortage::Disk => "InsufficientDisk",

@@ -21,7 +21,8 @@ pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions
         let is_service = field.has("service");
         let name = field.get(if is_service { "service" } else { "job" });
         let name = name.gives("name").name();
-        let task = task::read(field, is_service);
+        let mut task = task::read(field, is_service);
+        task.uses = scope.uses(name.as_ref(), field);
         let kept = name.as_ref().and_then(|it| kept_count(field, it, scope));
         found.kept_counts.extend(name.clone().zip(kept));
         let kind = match is_service {

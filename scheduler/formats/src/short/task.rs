@@ -171,6 +171,7 @@ fn ports(list: &Field<'_>, is_service: bool) -> Vec<Port> {
             host: host.map_or(HostPort::Any, HostPort::Fixed),
             container: field.get("container").whole().unwrap_or(0),
             service: host.unwrap_or(0),
+            publish: field.get("publish").whole(),
             ..port
         }
     };

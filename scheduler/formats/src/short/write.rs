@@ -38,7 +38,10 @@ pub(crate) fn write(name: &Name, spec: &Spec) -> Value {
         Kind::Service(it) => service(name, it, &spec.task),
         Kind::Job(it) => job(name, it),
     };
-    let note = json!({"description": spec.notes.get("description")});
+    let note = json!({
+        "description": spec.notes.get("description"),
+        "uses": references(name, spec.uses()),
+    });
     without_blanks(extended(extended(task(&spec.task), note), own))
 }
 
@@ -110,6 +113,7 @@ fn port(it: &Port) -> Value {
         "name": it.name,
         "protocol": it.protocol,
         "labels": it.labels,
+        "publish": it.publish,
         "container": (it.container != 0).then_some(it.container),
         "host": match it.host {
             HostPort::Fixed(port) => Some(port),

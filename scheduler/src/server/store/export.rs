@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use daemon_log::{Contents, LogError, Stamp, Subject};
 use redb::{ReadTransaction, WriteTransaction};
+use scheduler_core::proxy;
 use scheduler_core::records::{self, Records, SECRET_PREFIX};
 use scheduler_core::state::State;
 use serde::{Deserialize, Serialize};
@@ -53,12 +54,12 @@ impl Export {
         sizes.sum()
     }
 
-    /// Returns the number of secrets that are not encrypted.
+    /// Returns the number of users' secrets that are not encrypted. The proxy's key needs no `--secrets_key`.
     pub fn plain_secrets(&self) -> usize {
-        let secrets = self
-            .records
-            .iter()
-            .filter(|it| it.0.starts_with(SECRET_PREFIX));
+        let secrets = self.records.iter().filter(|it| {
+            it.0.strip_prefix(SECRET_PREFIX)
+                .is_some_and(|it| it != proxy::NAME)
+        });
         let is_plain = |text: &String| STANDARD.decode(text).is_ok_and(|it| !is_encrypted(&it));
         secrets.filter(|(_, text)| is_plain(text)).count()
     }

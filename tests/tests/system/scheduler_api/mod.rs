@@ -13,6 +13,7 @@ mod groups;
 mod images;
 mod pages;
 mod pods;
+mod published_ports;
 mod routes;
 mod teams;
 mod volumes;

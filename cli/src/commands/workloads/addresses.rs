@@ -1,0 +1,51 @@
+//! `mesos addresses`.
+
+use std::error::Error;
+
+use clap::Args;
+use scheduler_core::Name;
+use scheduler_formats::status::InstanceAddresses;
+
+use super::scheduler::Scheduler;
+use crate::commands::print_text;
+
+#[derive(Debug, Args)]
+pub(crate) struct Addresses {
+    /// The service.
+    name: Name,
+    /// The name of the port. By default the first one.
+    #[arg(long)]
+    port: Option<String>,
+    /// Also lists the instances that run but are not available.
+    #[arg(long)]
+    all: bool,
+    /// Prints JSON, with all ports.
+    #[arg(long, conflicts_with = "port")]
+    json: bool,
+}
+
+impl Addresses {
+    pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
+        let path = format!("addresses/{}", self.name);
+        let mut instances: Vec<InstanceAddresses> = scheduler.get(&path).await?;
+        instances.retain(|it| it.is_available || self.all);
+        if self.json {
+            return print_text(&format!("{:#}\n", serde_json::json!(instances)));
+        }
+        let lines = instances.iter().filter_map(|instance| {
+            let mut ports = instance.ports.iter();
+            let port = ports.find(|it| self.port.is_none() || it.name == self.port)?;
+            Some(format!("{}\n", port.address))
+        });
+        match String::from_iter(lines) {
+            none if none.is_empty() && !instances.is_empty() => {
+                let name = &self.name;
+                Err(
+                    format!("'{name}' has no such port. `mesos show {name}` lists its ports.")
+                        .into(),
+                )
+            }
+            lines => print_text(&lines),
+        }
+    }
+}

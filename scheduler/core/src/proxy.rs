@@ -1,0 +1,116 @@
+//! The data that the scheduler and its proxies exchange, and the proxy's definition.
+//!
+//! The proxy is an ordinary service with one instance on each agent. The scheduler defines it while any port is
+//! published.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use imbl::OrdMap;
+use model::TaskId;
+
+use crate::Name;
+use crate::spec::{
+    Checker, Command, Count, EnvValue, HealthCheck, Kind, Port, PortRef, Probe, Rollout, Service,
+    Spec, Task,
+};
+use crate::state::{SecretValue, Workload};
+
+/// The name of the program, of its service, and of the secret with its key.
+pub const NAME: &str = "mesos-proxy";
+
+/// The variable with the key that signs the lists.
+pub const KEY_VARIABLE: &str = "MESOS_PROXY_KEY";
+
+/// The variable with the IP address of the proxy's agent.
+pub const IP_VARIABLE: &str = "MESOS_PROXY_IP";
+
+/// The note that tells the proxy from a user's service of the same name.
+const MARK: &str = "proxy";
+
+/// The operator's settings for the proxy.
+#[derive(Debug, Clone, Default)]
+pub struct ProxyConfig {
+    /// The `PATH` in which agents look for the program `mesos`. By default the agent's.
+    pub search_path: Option<String>,
+    /// Whether the service ports of all services are published.
+    pub serves_service_ports: bool,
+}
+
+/// The proxies that run, and all that they must know.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Routing {
+    /// The `host:port` of the available instances behind each published port.
+    pub lists: OrdMap<u16, Arc<[String]>>,
+    /// The `host:port` at which each proxy takes the lists, by its task's ID.
+    pub proxies: OrdMap<TaskId, String>,
+    /// The key that signs the lists.
+    pub key: Option<SecretValue>,
+}
+
+/// A proxy's answer to the lists: for each port, the reason why it can't listen there, or `None` if it listens.
+pub type Report = BTreeMap<u16, Option<String>>;
+
+impl Routing {
+    /// Returns the bytes of the key.
+    pub fn key_bytes(&self) -> Option<&[u8]> {
+        self.key.as_ref().map(|it| &*it.0)
+    }
+}
+
+impl Workload {
+    /// Returns whether it is the proxy that the scheduler runs.
+    pub fn is_proxy(&self) -> bool {
+        self.name.as_str() == NAME && self.spec().notes.contains_key(MARK)
+    }
+}
+
+pub(crate) fn name() -> Name {
+    Name::fixed(NAME)
+}
+
+pub(crate) fn spec() -> Spec {
+    let task = Task {
+        command: Command::Program {
+            program: "mesos".to_owned(),
+            arguments: vec![NAME.to_owned()],
+        },
+        limits: [("cpus".to_owned(), None), ("mem".to_owned(), Some(256.0))].into(),
+        env: [(KEY_VARIABLE.to_owned(), EnvValue::Secret(name()))].into(),
+        ports: vec![Port {
+            name: Some("control".to_owned()),
+            ..Port::default()
+        }],
+        ..Task::default()
+    };
+    // The scheduler checks, so that a proxy to which it can't send the lists shows as unhealthy.
+    let check = HealthCheck {
+        probe: Probe::Http {
+            port: PortRef::Index(0),
+            path: "/health".to_owned(),
+            tls: false,
+        },
+        checker: Checker::Scheduler,
+        grace: Duration::from_secs(60),
+        interval: Duration::from_secs(10),
+        timeout: Duration::from_secs(10),
+        delay: Duration::ZERO,
+        max_failures: 6,
+    };
+    let service = Service {
+        count: Count::PerAgent,
+        health_checks: vec![check],
+        rollout: Rollout {
+            handover: Duration::ZERO,
+            auto_revert: false,
+            ..Rollout::default()
+        },
+        ..Service::default()
+    };
+    Spec {
+        task,
+        kind: Kind::Service(service),
+        notes: [(MARK.to_owned(), String::new())].into(),
+    }
+}

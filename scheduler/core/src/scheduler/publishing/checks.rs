@@ -1,0 +1,174 @@
+//! The checks of `uses` and `publish` in a user's request. A revert that the scheduler starts is never refused by them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::Name;
+use crate::proxy;
+use crate::request::{Change, Refusal};
+use crate::scheduler::Scheduler;
+use crate::scheduler::deploy::{Edits, invalid};
+use crate::spec::Spec;
+use crate::state::Workload;
+
+const MANAGED: &str = "belongs to the proxy, which the scheduler runs while any port is published";
+
+impl Scheduler {
+    /// Refuses a request that names the proxy or its key.
+    pub(in crate::scheduler) fn protect_proxy(&self, name: &Name) -> Result<(), Refusal> {
+        let workload = self.state.workloads.get(name);
+        match workload.is_some_and(|it| it.is_proxy()) {
+            true => Err(invalid(name, "name", MANAGED)),
+            false => Ok(()),
+        }
+    }
+
+    /// Refuses all changes of the proxy but a restart.
+    pub(in crate::scheduler) fn check_proxy_changes(
+        &self,
+        changes: &[Change],
+    ) -> Result<(), Refusal> {
+        changes.iter().try_for_each(|change| match change {
+            Change::Put { name, .. }
+            | Change::Rollback(name, _)
+            | Change::Revert(name, _)
+            | Change::Remove(name)
+            | Change::Retire(name) => self.protect_proxy(name),
+            _ => Ok(()),
+        })
+    }
+
+    pub(in crate::scheduler) fn check_publishing(&self, edits: &Edits) -> Result<(), Refusal> {
+        let is_proxy = |name: &Name| self.state.workload(name).is_some_and(Workload::is_proxy);
+        let edited = edits.workloads.iter().filter(|(name, _)| !is_proxy(name));
+        let specs = edited.filter_map(|(name, next)| Some((name, &next.as_ref()?.spec)));
+        for (name, spec) in specs.clone() {
+            if spec.task.secrets().any(is_proxy) {
+                return Err(invalid(name, "secrets", MANAGED));
+            }
+            for used in spec.uses() {
+                if let Some(fault) = self.why_unusable(used, edits) {
+                    return Err(invalid(name, "uses", format!("names '{used}', {fault}")));
+                }
+            }
+            let needs_proxy = spec.uses().next().is_some() || spec.published().next().is_some();
+            let takes_name =
+                edits.workloads.contains_key(&proxy::name()) && !is_proxy(&proxy::name());
+            if needs_proxy && (self.is_proxy_name_taken() || takes_name) {
+                return Err(Refusal::Conflict(format!(
+                    "'{name}' needs the proxy: first remove the service, job or secret named '{}'",
+                    proxy::NAME
+                )));
+            }
+        }
+        self.check_users(edits)?;
+        if specs.clone().any(|(_, it)| it.published().next().is_some()) {
+            self.check_numbers(edits)?;
+        }
+        let mut checked = BTreeSet::new();
+        let mut roots = specs.filter(|(name, _)| !self.used_services(edits, name).is_empty());
+        roots.try_for_each(|(name, _)| self.check_circles(name, edits, &mut checked))
+    }
+
+    fn why_unusable(&self, service: &Name, edits: &Edits) -> Option<&'static str> {
+        match self.spec_after(edits, service) {
+            None => Some("which is not a service"),
+            Some(spec) if spec.job().is_some() => Some("which is a job: `after` waits for a job"),
+            Some(spec) if spec.task.tcp_ports().next().is_none() => Some("which has no TCP port"),
+            Some(_) => self
+                .protect_proxy(service)
+                .err()
+                .map(|_| "which is the proxy"),
+        }
+    }
+
+    /// Refuses to remove a service, or its last port, while another workload uses it.
+    fn check_users(&self, edits: &Edits) -> Result<(), Refusal> {
+        for name in edits.workloads.keys() {
+            let uses_it = |it: &Spec| it.uses().any(|used| used == name);
+            let mut users = self.publishing.users.get(name).into_iter().flatten();
+            if self.why_unusable(name, edits).is_some()
+                && let Some(user) = users.find(|it| self.spec_after(edits, it).is_some_and(uses_it))
+            {
+                return Err(Refusal::Conflict(format!(
+                    "'{user}' uses '{name}', which must stay a service with a TCP port: \
+                     first remove it from those 'uses'"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a `publish` number that another service has.
+    fn check_numbers(&self, edits: &Edits) -> Result<(), Refusal> {
+        let mut owners = BTreeMap::new();
+        for service in self.state.services() {
+            let name = &service.name;
+            if self.spec_after(edits, name).is_some() {
+                owners.extend(service.used_ports.values().map(|it| (*it, name)));
+            }
+            if !edits.workloads.contains_key(name) {
+                let numbers = self.own_numbers(service.spec()).into_iter();
+                owners.extend(numbers.map(|(number, _)| (number, name)));
+            }
+        }
+        for (name, next) in &edits.workloads {
+            let ports = next.iter().flat_map(|it| &it.spec.task.ports).enumerate();
+            for (index, number) in ports.filter_map(|(index, it)| Some((index, it.publish?))) {
+                if let Some(other) = owners.insert(number, name).filter(|it| *it != name) {
+                    let message =
+                        format!("can't be published on {number}: '{other}' has that port");
+                    return Err(invalid(name, &format!("ports/{index}"), message));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the services that a workload uses after the edits, also through the jobs before its rollout.
+    pub(in crate::scheduler) fn used_services(&self, edits: &Edits, name: &Name) -> Vec<Name> {
+        let spec = self.spec_after(edits, name);
+        let jobs = spec.and_then(Spec::service).into_iter();
+        let jobs = jobs.flat_map(|it| &it.jobs);
+        let specs = jobs.filter_map(|it| self.spec_after(edits, it)).chain(spec);
+        specs.flat_map(Spec::uses).cloned().collect()
+    }
+
+    /// Refuses a circle that `root` leads to. `checked` has the workloads that lead to none.
+    fn check_circles(
+        &self,
+        root: &Name,
+        edits: &Edits,
+        checked: &mut BTreeSet<Name>,
+    ) -> Result<(), Refusal> {
+        let mut path = vec![(root.clone(), self.used_services(edits, root))];
+        let mut on_path = BTreeSet::from([root.clone()]);
+        while let Some((name, open)) = path.last_mut() {
+            match open.pop() {
+                None => {
+                    on_path.remove(name);
+                    checked.insert(name.clone());
+                    path.pop();
+                }
+                Some(next) if checked.contains(&next) => {}
+                Some(next) if on_path.insert(next.clone()) => {
+                    let open = self.used_services(edits, &next);
+                    path.push((next, open));
+                }
+                Some(next) => {
+                    let names = String::from_iter(path.iter().map(|it| format!("{} -> ", it.0)));
+                    let message = format!(
+                        "leads to a circle, {names}{next}: give one of them a `publish` number in \
+                         place of being used, and connect to that at $HOST"
+                    );
+                    let has_uses = |it: &Spec| it.uses().next().is_some();
+                    let field = match self.spec_after(edits, root).is_some_and(has_uses) {
+                        true => "uses",
+                        false => "dependencies",
+                    };
+                    return Err(invalid(root, field, message));
+                }
+            }
+        }
+        Ok(())
+    }
+}

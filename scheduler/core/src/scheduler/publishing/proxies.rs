@@ -1,0 +1,148 @@
+//! Runs a proxy on each agent while any port is published, and keeps their reports.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use imbl::OrdMap;
+use model::TaskId;
+
+use crate::proxy::{self, Report};
+use crate::scheduler::deploy::Edits;
+use crate::scheduler::{Effect, Scheduler, Turn};
+use crate::state::{Agent, Obstacle, Phase, Revision, Secret, Workload};
+
+/// The proxies that run, by the addresses of their machines. Of several agents on one machine, only one proxy can
+/// listen on a port, and it serves the tasks of all.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Reports(BTreeMap<String, Machine>);
+
+#[derive(Debug, Clone, Default)]
+struct Machine {
+    host: String,
+    /// The latest report of each proxy. `None` while it doesn't answer.
+    proxies: BTreeMap<TaskId, Option<Report>>,
+}
+
+impl Machine {
+    fn answers(&self, port: u16) -> impl Iterator<Item = Option<&Option<String>>> {
+        self.proxies.values().map(move |it| it.as_ref()?.get(&port))
+    }
+}
+
+impl Reports {
+    pub(super) fn is_listening(&self, agent: &Agent, port: u16) -> bool {
+        let machine = self.0.get(agent.address());
+        machine.is_some_and(|it| it.answers(port).any(|it| it == Some(&None)))
+    }
+
+    /// Returns whether a proxy has tried to listen on a port, and so have all others that answer.
+    pub(super) fn is_known(&self, port: u16) -> bool {
+        let all = self.0.values().flat_map(|it| it.proxies.values());
+        let mut reports = all.flatten().peekable();
+        reports.peek().is_some() && reports.all(|it| it.contains_key(&port))
+    }
+
+    /// Returns the first machine on which all proxies have failed to listen on a port.
+    pub(super) fn failure(&self, port: u16) -> Option<Obstacle> {
+        self.0.values().find_map(|machine| {
+            let reasons = machine.answers(port).map(|it| it?.as_ref());
+            let reason = *reasons.collect::<Option<Vec<_>>>()?.first()?;
+            let reason = format!("on {}, {reason}", machine.host);
+            Some(Obstacle::PortTaken { port, reason })
+        })
+    }
+}
+
+impl Scheduler {
+    /// Defines the proxy for the first published port, removes it after the last, and tells it of changes.
+    pub(in crate::scheduler) fn keep_proxies(&mut self, turn: &mut Turn<'_, '_>) {
+        let name = proxy::name();
+        let exists = self.state.workload(&name).is_some_and(Workload::is_proxy);
+        let is_needed = !self.publishing.owners.is_empty();
+        let has_key = self.state.secrets.contains_key(&name);
+        let is_outdated = match is_needed {
+            true => !(exists && has_key || self.is_proxy_name_taken()),
+            false => exists,
+        };
+        if is_outdated {
+            self.define_proxy(is_needed, turn);
+            self.plan_all(turn);
+        }
+        if std::mem::take(&mut self.publishing.has_changed) {
+            let mut routing = self.publishing.routing.clone();
+            routing.key = self.state.secrets.get(&name).map(|it| it.value.clone());
+            turn.effects.push(Effect::Route(routing));
+        }
+    }
+
+    /// Returns whether a user's workload or secret has the proxy's name.
+    pub(super) fn is_proxy_name_taken(&self) -> bool {
+        match self.state.workloads.get(&proxy::name()) {
+            Some(workload) => !workload.is_proxy(),
+            None => self.state.secrets.contains_key(&proxy::name()),
+        }
+    }
+
+    fn define_proxy(&mut self, is_needed: bool, turn: &mut Turn<'_, '_>) {
+        let version = turn.now.max(self.state.version + Duration::from_millis(1));
+        self.state.secrets.remove(&proxy::name());
+        if is_needed {
+            let key = format!("{}{}", turn.env.uuid().simple(), turn.env.uuid().simple());
+            let (value, changed) = (key.into_bytes().into(), turn.now);
+            (self.state.secrets).insert(proxy::name(), Secret { value, changed });
+        }
+        let next = is_needed.then(|| Revision {
+            version,
+            config: version,
+            spec: proxy::spec(),
+            author: None,
+        });
+        let edits = Edits {
+            version,
+            workloads: [(proxy::name(), next)].into(),
+            ..Edits::default()
+        };
+        self.apply(edits, turn);
+    }
+
+    /// Updates the list of the proxies that run.
+    pub(super) fn list_proxies(&mut self, workload: &Workload) {
+        let (index, mut proxies) = (&mut self.publishing, OrdMap::new());
+        let mut before = std::mem::take(&mut index.reports.0);
+        for instance in workload.tasks().filter(|it| it.phase == Phase::Running) {
+            let (task, agent) = (&instance.task_id, &instance.agent);
+            proxies.extend((workload.address_of(instance, 0)).map(|it| (task.clone(), it)));
+            let known = before.get_mut(agent.address());
+            let report = known.and_then(|it| it.proxies.remove(task)).flatten();
+            let machine = index.reports.0.entry(agent.address().to_owned());
+            let machine = machine.or_default();
+            machine.host.clone_from(&agent.host);
+            machine.proxies.insert(task.clone(), report);
+        }
+        if proxies != index.routing.proxies {
+            index.routing.proxies = proxies;
+            index.has_changed = true;
+            self.unplanned.extend(index.ports.keys().cloned());
+        }
+    }
+
+    pub(in crate::scheduler) fn proxy_reported(&mut self, task: &TaskId, report: Option<Report>) {
+        let Some((_, instance)) = self.find_task(task) else {
+            return;
+        };
+        let index = &mut self.publishing;
+        let machine = index.reports.0.get_mut(instance.agent.address());
+        let Some(latest) = machine.and_then(|it| it.proxies.get_mut(task)) else {
+            return;
+        };
+        let before = std::mem::replace(latest, report);
+        let changed = index.owners.iter().filter(|(port, _)| {
+            let [old, new] = [&before, &*latest].map(|it| it.as_ref().map(|it| it.get(port)));
+            old != new
+        });
+        self.unplanned.extend(changed.map(|(_, it)| it.clone()));
+        if self.demands.keys().any(|it| index.used.contains_key(it)) {
+            self.offers.revive();
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! `uses`, `publish`, and the proxies.
+
+use scheduler_core::Input;
+use scheduler_core::request::{Change, Request};
+use scheduler_core::spec::{Job, Kind, Port, Spec};
+use scheduler_core::state::{Obstacle, Outcome};
+
+use crate::cluster::{Cluster, command, job, name, put, service};
+
+fn server(text: &str, publish: Option<u16>, uses: &[&str]) -> Spec {
+    let mut spec = service(text, 2, |_| {});
+    spec.task.ports.push(Port {
+        name: Some("main".to_owned()),
+        publish,
+        ..Port::default()
+    });
+    spec.task.uses = uses.iter().map(|it| name(it)).collect();
+    spec
+}
+
+/// Lets time pass while all proxies answer, and those on the agent `taken` can't listen.
+fn serve(cluster: &mut Cluster, seconds: u64, taken: Option<&str>) {
+    for _ in 0..seconds {
+        let routing = cluster.routing.clone();
+        for task in routing.proxies.keys() {
+            let agent = &cluster.running[task.as_str()].agent_id.value;
+            let failure = (taken == Some(agent)).then(|| "it is taken".to_owned());
+            let report = routing.lists.keys().map(|port| (*port, failure.clone()));
+            cluster.feed(Input::ProxyReported(task.clone(), Some(report.collect())));
+        }
+        cluster.pass(1);
+    }
+}
+
+fn variable(cluster: &Cluster, of: &str, wanted: &str) -> String {
+    let task = cluster.launched.iter().rfind(|it| command(it) == of);
+    let environment = task.unwrap().command.clone().unwrap().environment.unwrap();
+    let found = environment.variables.iter().find(|it| it.name == wanted);
+    found.unwrap().value().to_owned()
+}
+
+fn refusal(cluster: &mut Cluster, changes: Vec<Change>) -> String {
+    let before = cluster.records.clone();
+    let refusal = cluster.change(changes).unwrap_err().to_string();
+    assert!(cluster.records == before);
+    refusal
+}
+
+#[test]
+fn a_used_service_starts_first_and_keeps_its_number() {
+    let mut cluster = Cluster::new(2);
+    let mut migrate = job("work", Job::default());
+    migrate.task.uses.push(name("shop/db"));
+    let all = vec![
+        put("shop/db", server("db", None, &[])),
+        put("shop/migrate", migrate),
+        put("shop/web", server("web", Some(8000), &["shop/db"])),
+    ];
+    cluster.change(all).unwrap();
+    cluster.pass(20);
+    assert_eq!(cluster.routing.proxies.len(), 2);
+    assert_eq!(
+        cluster.launched.len(),
+        4,
+        "only the database and the proxies"
+    );
+    serve(&mut cluster, 20, None);
+    assert!(cluster.scheduler.state().deployments.is_empty());
+    let port: u16 = variable(&cluster, "web", "DB_PORT").parse().unwrap();
+    assert_eq!(variable(&cluster, "work", "DB_PORT_MAIN"), port.to_string());
+    let host = variable(&cluster, "web", "DB_HOST");
+    assert_eq!(
+        variable(&cluster, "web", "DB_ADDRESS"),
+        format!("{host}:{port}")
+    );
+
+    let before = cluster.routing.clone();
+    cluster.restart_after(std::time::Duration::from_secs(1));
+    serve(&mut cluster, 2, None);
+    assert_eq!(cluster.routing, before);
+    cluster.start(put("shop/db", server("db2", Some(5432), &[])));
+    serve(&mut cluster, 30, None);
+    let routing = &cluster.routing;
+    assert_eq!(routing.proxies, before.proxies);
+    assert_eq!(routing.lists[&port].len(), 2);
+    assert_ne!(routing.lists[&port], before.lists[&port]);
+    assert_eq!(routing.lists[&port], routing.lists[&5432]);
+
+    let all = ["shop/db", "shop/migrate", "shop/web"].map(|it| Change::Remove(name(it)));
+    cluster.change(all.into()).unwrap();
+    cluster.pass(10);
+    assert!(cluster.running.is_empty());
+    assert!(cluster.scheduler.state().workloads.is_empty());
+    assert!(cluster.scheduler.state().secrets.is_empty());
+}
+
+#[test]
+fn canaries_are_listed_and_no_instance_is_when_it_gets_its_signal() {
+    let mut cluster = Cluster::new(2);
+    cluster.start(put("web", server("old", Some(8000), &[])));
+    serve(&mut cluster, 20, None);
+    let mut next = server("new", Some(8000), &[]);
+    if let Kind::Service(service) = &mut next.kind {
+        service.rollout.canary = 1;
+    }
+    let id = cluster.start(put("web", next));
+    serve(&mut cluster, 20, None);
+    assert_eq!(cluster.routing.lists[&8000].len(), 3);
+    cluster.request(Request::Promote(name("web"))).unwrap();
+    let outcome = cluster.finish(&id, |cluster| {
+        let (web, list) = (cluster.workload("web"), &cluster.routing.lists[&8000]);
+        assert!(list.len() >= 2);
+        for instance in web
+            .tasks()
+            .filter(|it| it.kill_at > scheduler_core::Timestamp(0))
+        {
+            assert!(!list.contains(&web.address_of(instance, 0).unwrap()));
+        }
+    });
+    assert_eq!(outcome, Outcome::Succeeded);
+}
+
+#[test]
+fn a_port_that_is_taken_on_an_agent_is_shown_and_keeps_its_users_away() {
+    let mut cluster = Cluster::new(2);
+    let taken = cluster.free.keys().next().unwrap().clone();
+    let db = put("db", server("db", Some(5432), &[]));
+    cluster
+        .change(vec![db, put("web", server("web", None, &["db"]))])
+        .unwrap();
+    serve(&mut cluster, 60, Some(&taken));
+    let reason = format!("on {taken}, it is taken");
+    let obstacle = Obstacle::PortTaken { port: 5432, reason };
+    assert_eq!(cluster.workload("db").obstacle, Some(obstacle));
+    let hosts = cluster.workload("web").tasks().map(|it| &it.agent.host);
+    assert_eq!(hosts.filter(|it| **it != taken).count(), 2);
+    serve(&mut cluster, 2, None);
+    assert_eq!(cluster.workload("db").obstacle, None);
+}
+
+#[test]
+fn unknown_names_circles_and_the_numbers_of_others_are_refused() {
+    let cluster = &mut Cluster::new(1);
+    let db = put("db", server("db", Some(5432), &[]));
+    cluster
+        .change(vec![db, put("web", server("web", None, &["db"]))])
+        .unwrap();
+    serve(cluster, 30, None);
+    for (change, expected) in [
+        (
+            put("a", server("a", None, &["bd"])),
+            "uses: names 'bd', which is not",
+        ),
+        (
+            put("db", server("db", None, &["web"])),
+            "circle, db -> web -> db",
+        ),
+        (
+            put("a", server("a", Some(5432), &[])),
+            "5432: 'db' has that port",
+        ),
+        (Change::Remove(name("db")), "'web' uses 'db'"),
+        (Change::Remove(name("mesos-proxy")), "belongs to the proxy"),
+    ] {
+        let refusal = refusal(cluster, vec![change]);
+        assert!(refusal.contains(expected), "{refusal}");
+    }
+}

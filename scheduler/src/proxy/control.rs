@@ -1,0 +1,125 @@
+//! The control port: takes the lists from the scheduler, and answers `GET /health` and `GET /metrics`.
+
+use std::cell::Cell;
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::forward::Ports;
+use super::wire::{self, GREETING, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line};
+use super::{ACCEPT_RETRY, log};
+
+/// Maximum number of connections that have not proven to come from the scheduler.
+const MAX_STRANGERS: usize = 128;
+
+/// Time for a request, or for that proof.
+const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Time without a line after which the scheduler's connection is closed.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
+
+type Connection = BufReader<TcpStream>;
+
+struct Control {
+    key: Box<[u8]>,
+    ports: Rc<Ports>,
+    /// The number of the scheduler's latest connection. An earlier one may be that of a former leader.
+    latest: Cell<u64>,
+}
+
+/// Serves the control port. Dropping the future ends all its connections.
+pub(super) async fn serve(listener: TcpListener, key: Box<[u8]>, ports: Rc<Ports>) {
+    let latest = Cell::new(0);
+    let control = Rc::new(Control { key, ports, latest });
+    let (strangers, mut connections) = (Arc::new(Semaphore::new(MAX_STRANGERS)), JoinSet::new());
+    loop {
+        while connections.try_join_next().is_some() {}
+        let Ok((stream, _)) = listener.accept().await else {
+            sleep(ACCEPT_RETRY).await;
+            continue;
+        };
+        let Ok(permit) = Arc::clone(&strangers).try_acquire_owned() else {
+            control.ports.counters().control_refused.increment();
+            continue;
+        };
+        let (control, mut connection) = (Rc::clone(&control), BufReader::new(stream));
+        connections.spawn_local(async move {
+            let greeting = timeout(GREETING_TIMEOUT, control.greet(&mut connection)).await;
+            drop(permit);
+            match greeting {
+                Ok(Ok(None)) => {}
+                Ok(Ok(Some(signer))) => {
+                    log("a scheduler has connected");
+                    if let Err(error) = control.follow(&mut connection, signer).await {
+                        log(&format!("keeping the lists without the scheduler: {error}"));
+                    }
+                }
+                _ => control.ports.counters().control_refused.increment(),
+            }
+        });
+    }
+}
+
+impl Control {
+    /// Answers an HTTP request, or lets the scheduler prove that it has the key.
+    async fn greet(&self, connection: &mut Connection) -> io::Result<Option<Signer>> {
+        let first = read_line(connection, MAX_GREETING_BYTES).await?;
+        if first != GREETING {
+            return self.respond(&first, connection).await.map(|()| None);
+        }
+        let challenge = wire::challenge()?;
+        let line = format!("{challenge}\n");
+        connection.write_all(line.as_bytes()).await?;
+        let mut signer = Signer::new(&self.key, challenge);
+        let proof = read_line(connection, MAX_GREETING_BYTES).await?;
+        signer.verify(&proof).ok_or_else(wrong_signature)?;
+        Ok(Some(signer))
+    }
+
+    async fn follow(&self, connection: &mut Connection, mut signer: Signer) -> io::Result<()> {
+        let number = self.latest.get() + 1;
+        self.latest.set(number);
+        loop {
+            let report = serde_json::to_string(&self.ports.report())? + "\n";
+            let exchange = async {
+                connection.write_all(report.as_bytes()).await?;
+                read_line(connection, MAX_LINE_BYTES).await
+            };
+            let line = timeout(SILENCE_TIMEOUT, exchange).await??;
+            if self.latest.get() != number {
+                return Ok(());
+            }
+            let body = signer.verify(&line).ok_or_else(wrong_signature)?;
+            if !body.is_empty() {
+                self.ports.replace(serde_json::from_str(body)?);
+                self.ports.counters().lists.increment();
+            }
+        }
+    }
+
+    async fn respond(&self, request: &str, connection: &mut Connection) -> io::Result<()> {
+        while !(read_line(connection, MAX_GREETING_BYTES).await?.trim()).is_empty() {}
+        let (status, body) = match request.split([' ', '?']).nth(1) {
+            Some("/health") => ("200 OK", String::new()),
+            Some("/metrics") => ("200 OK", self.ports.metrics()),
+            _ => ("404 Not Found", String::new()),
+        };
+        let response = format!(
+            "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4\r\n\
+             Content-Length: {}\r\nConnection: close\r\n\r\n{body}",
+            body.len()
+        );
+        connection.write_all(response.as_bytes()).await
+    }
+}
+
+fn wrong_signature() -> io::Error {
+    io::Error::other("a signature is wrong")
+}

@@ -1,0 +1,241 @@
+//! The published ports, and the connections through them.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use scheduler_core::proxy::Report;
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::task::{JoinHandle, spawn_local};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::balancer::Balancer;
+use super::metrics::Counters;
+use super::wire::Lists;
+use super::{ACCEPT_RETRY, log};
+
+/// Maximum number of connections. Each has two buffers of 8 kB. Further ones are closed at once.
+const MAX_CONNECTIONS: u32 = 8192;
+
+/// Maximum number of connections to one port, so that one service can't shut the others out.
+const MAX_PORT_CONNECTIONS: usize = 4096;
+
+/// Number of connections that may wait to be accepted.
+const BACKLOG: u32 = 4096;
+
+/// Time for one instance to accept a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time for which a connection waits for any instance to accept it.
+const INSTANCE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Delay before a connection tries all instances again, and before the next attempt to listen on a taken port.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// All published ports.
+pub(super) struct Ports {
+    ip: IpAddr,
+    ports: RefCell<BTreeMap<u16, Port>>,
+    shared: Rc<Shared>,
+}
+
+struct Shared {
+    /// The permits for [`MAX_CONNECTIONS`].
+    connections: Arc<Semaphore>,
+    counters: Counters,
+    started: Instant,
+}
+
+struct Port {
+    route: Rc<Route>,
+    /// The task that accepts connections, or the reason why the port can't be opened.
+    listener: Result<JoinHandle<()>, String>,
+}
+
+/// The part of a port that its connections share. They outlive the port.
+struct Route {
+    balancer: RefCell<Balancer>,
+    /// The permits for [`MAX_PORT_CONNECTIONS`].
+    connections: Arc<Semaphore>,
+    shared: Rc<Shared>,
+}
+
+// === impl Ports ===
+
+impl Ports {
+    pub(super) fn new(ip: IpAddr) -> Self {
+        Self {
+            ip,
+            ports: RefCell::default(),
+            shared: Rc::new(Shared {
+                connections: Arc::new(Semaphore::new(MAX_CONNECTIONS as usize)),
+                counters: Counters::default(),
+                started: Instant::now(),
+            }),
+        }
+    }
+
+    /// Opens and closes ports, and replaces their instances. Connections are not affected.
+    pub(super) fn replace(&self, lists: Lists) {
+        let mut ports = self.ports.borrow_mut();
+        ports.retain(|number, _| lists.contains_key(number));
+        for (number, addresses) in lists {
+            let port = ports.entry(number).or_insert_with(|| self.open(number));
+            let addresses = addresses.into_iter().map(Into::into).collect();
+            port.route.balancer.borrow_mut().replace(addresses);
+        }
+    }
+
+    fn open(&self, number: u16) -> Port {
+        let route = Rc::new(Route {
+            balancer: RefCell::default(),
+            connections: Arc::new(Semaphore::new(MAX_PORT_CONNECTIONS)),
+            shared: Rc::clone(&self.shared),
+        });
+        let listener = self.listen(number, &route);
+        if let Err(reason) = &listener {
+            log(&format!("can't listen on port {number} yet: {reason}"));
+        }
+        Port { route, listener }
+    }
+
+    fn listen(&self, number: u16, route: &Rc<Route>) -> Result<JoinHandle<()>, String> {
+        let listener = bind((self.ip, number).into()).map_err(|error| match error.kind() {
+            io::ErrorKind::AddrInUse => "another program listens on it".to_owned(),
+            io::ErrorKind::PermissionDenied => "only root may listen on it".to_owned(),
+            _ => error.to_string(),
+        })?;
+        log(&format!("listening on port {number}"));
+        Ok(spawn_local(Rc::clone(route).accept(listener)))
+    }
+
+    /// Opens the taken ports once they are free. The proxy of another agent on this machine may have had them.
+    pub(super) async fn keep_trying(&self) {
+        loop {
+            sleep(RETRY_INTERVAL).await;
+            for (number, port) in self.ports.borrow_mut().iter_mut() {
+                if port.listener.is_err() {
+                    port.listener = self.listen(*number, &port.route);
+                }
+            }
+        }
+    }
+
+    /// Closes all ports, and waits until their connections have ended.
+    pub(super) async fn close(&self) {
+        self.replace(Lists::new());
+        let _ = self.shared.connections.acquire_many(MAX_CONNECTIONS).await;
+    }
+
+    pub(super) fn report(&self) -> Report {
+        let ports = self.ports.borrow();
+        let failure = |port: &Port| port.listener.as_ref().err().cloned();
+        ports.iter().map(|(at, it)| (*at, failure(it))).collect()
+    }
+
+    pub(super) fn counters(&self) -> &Counters {
+        &self.shared.counters
+    }
+
+    pub(super) fn metrics(&self) -> String {
+        let (ports, most) = (self.ports.borrow(), MAX_CONNECTIONS as usize);
+        let open = most - self.shared.connections.available_permits();
+        let taken = ports.values().filter(|it| it.listener.is_err()).count();
+        let counts = ports.values().map(|it| it.route.balancer.borrow().count());
+        self.counters().text(&[
+            ("connections", open, "Open connections."),
+            ("connections_max", most, "Limit of open connections."),
+            ("ports", ports.len(), "Published ports."),
+            (
+                "ports_taken",
+                taken,
+                "Published ports on which this proxy can't listen.",
+            ),
+            (
+                "addresses",
+                counts.sum(),
+                "Addresses of instances behind all ports.",
+            ),
+        ])
+    }
+}
+
+impl Drop for Port {
+    fn drop(&mut self) {
+        if let Ok(listener) = &self.listener {
+            listener.abort();
+        }
+    }
+}
+
+fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => TcpSocket::new_v6()?,
+    };
+    socket.set_reuseaddr(true)?;
+    // Accepted connections inherit both. Keepalive frees those whose client has vanished.
+    socket.set_nodelay(true)?;
+    socket.set_keepalive(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+// === impl Route ===
+
+impl Route {
+    async fn accept(self: Rc<Self>, listener: TcpListener) {
+        let counters = &self.shared.counters;
+        loop {
+            let Ok((client, _)) = listener.accept().await else {
+                sleep(ACCEPT_RETRY).await;
+                continue;
+            };
+            counters.accepted.increment();
+            let limits = [&self.connections, &self.shared.connections];
+            let permits = limits.map(|it| Arc::clone(it).try_acquire_owned());
+            if permits.iter().any(Result::is_err) {
+                counters.over_limit.increment();
+                continue;
+            }
+            let route = Rc::clone(&self);
+            spawn_local(async move {
+                route.forward(client).await;
+                drop(permits);
+            });
+        }
+    }
+
+    async fn forward(&self, mut client: TcpStream) {
+        let Ok(mut instance) = timeout(INSTANCE_TIMEOUT, self.connect()).await else {
+            return self.shared.counters.unserved.increment();
+        };
+        let _ = instance.set_nodelay(true);
+        // An error of either side ends both, which is all that the other side can be told.
+        let _ = tokio::io::copy_bidirectional(&mut client, &mut instance).await;
+    }
+
+    /// Tries the instances until one accepts.
+    async fn connect(&self) -> TcpStream {
+        let (mut tried, now) = (Vec::new(), || self.shared.started.elapsed());
+        loop {
+            let chosen = self.balancer.borrow_mut().choose(&tried, now());
+            let Some(address) = chosen else {
+                tried.clear();
+                sleep(RETRY_INTERVAL).await;
+                continue;
+            };
+            if let Ok(Ok(stream)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(&*address)).await {
+                return stream;
+            }
+            self.shared.counters.connect_failures.increment();
+            self.balancer.borrow_mut().failed(&address, now());
+            tried.push(address);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! The leader's connection to each proxy. It sends each version of the address lists, and passes the reports on.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::TaskId;
+use runtime::{Context, Node, Pid, Socket, local_message};
+use scheduler_core::proxy::{Report, Routing};
+use tokio::io::{AsyncWriteExt as _, BufReader};
+use tokio::sync::{oneshot, watch};
+use tokio::time::{sleep, timeout};
+use tracing::warn;
+
+use super::leader::Leader;
+use crate::proxy::wire::{GREETING, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line};
+
+/// Time for a proxy to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Interval at which a proxy is asked for its report while the lists stay the same.
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Delays before the next connection. A new proxy listens a moment after its task runs.
+const FIRST_RETRY: Duration = Duration::from_millis(20);
+const LAST_RETRY: Duration = Duration::from_secs(2);
+
+/// A change of a proxy's report. `None` if it has stopped answering.
+pub(super) struct Reported(pub(super) TaskId, pub(super) Option<Report>);
+
+local_message!(Reported = "scheduler.Reported");
+
+/// The connections to all proxies.
+#[derive(Default)]
+pub(super) struct Proxies {
+    /// The latest lists as JSON. A slow proxy skips versions.
+    lists: watch::Sender<Arc<str>>,
+    /// Dropping a sender ends the connection to the proxy with this task.
+    links: BTreeMap<TaskId, oneshot::Sender<()>>,
+}
+
+struct Link {
+    node: Node,
+    leader: Pid,
+    task: TaskId,
+    address: String,
+    key: Vec<u8>,
+    lists: watch::Receiver<Arc<str>>,
+    report: Option<Report>,
+}
+
+impl Proxies {
+    /// Sends new lists to all proxies, and connects to the new ones.
+    pub(super) fn route(&mut self, routing: &Routing, context: &mut Context<'_, Leader>) {
+        let lists = BTreeMap::from_iter(routing.lists.iter().map(|(port, it)| (port, &**it)));
+        let lists = Arc::from(serde_json::json!(lists).to_string());
+        if *self.lists.borrow() != lists {
+            self.lists.send_replace(lists);
+        }
+        self.links.retain(|it, _| routing.proxies.contains_key(it));
+        let Some(key) = routing.key_bytes() else {
+            return;
+        };
+        for (task, address) in &routing.proxies {
+            if self.links.contains_key(task) {
+                continue;
+            }
+            let link = Link {
+                node: context.node().clone(),
+                leader: context.me().clone(),
+                task: task.clone(),
+                address: address.clone(),
+                key: key.to_vec(),
+                lists: self.lists.subscribe(),
+                report: None,
+            };
+            let (handle, dropped) = oneshot::channel();
+            self.links.insert(task.clone(), handle);
+            let run = async move {
+                tokio::select! {
+                    biased;
+                    _ = dropped => {}
+                    () = link.run() => {}
+                }
+            };
+            context.run(run, |_, (), _| {});
+        }
+    }
+}
+
+impl Link {
+    async fn run(mut self) {
+        let mut delay = FIRST_RETRY;
+        loop {
+            if let Err(error) = self.stream().await
+                && self.report.is_some()
+            {
+                warn!(proxy = self.address, %error, "lost the connection to a proxy");
+                self.pass_on(None);
+                delay = FIRST_RETRY;
+            }
+            sleep(delay).await;
+            delay = LAST_RETRY.min(delay * 2);
+        }
+    }
+
+    /// Sends the lists and their changes until the connection fails.
+    async fn stream(&mut self) -> io::Result<()> {
+        let (mut connection, mut signer) = timeout(ANSWER_TIMEOUT, self.connect()).await??;
+        let mut has_changed = true;
+        loop {
+            let line = match has_changed {
+                true => signer.sign(&self.lists.borrow_and_update()),
+                false => signer.sign(""),
+            };
+            let answer = ask(&mut connection, &line, MAX_LINE_BYTES);
+            let answer = timeout(ANSWER_TIMEOUT, answer).await??;
+            self.pass_on(Some(serde_json::from_str(&answer)?));
+            has_changed = match timeout(REPORT_INTERVAL, self.lists.changed()).await {
+                Ok(changed) => changed.map(|()| true).map_err(io::Error::other)?,
+                Err(_) => false,
+            };
+        }
+    }
+
+    async fn connect(&self) -> io::Result<(BufReader<Socket>, Signer)> {
+        let (host, port) = self.address.rsplit_once(':').unwrap_or_default();
+        let (world, port) = (self.node.world(), port.parse().map_err(io::Error::other)?);
+        let address = world.resolve(host.trim_matches(['[', ']']), port).await?;
+        let mut connection = BufReader::new(world.connect(address).await?);
+        let greeting = format!("{GREETING}\n");
+        let challenge = ask(&mut connection, &greeting, MAX_GREETING_BYTES).await?;
+        let mut signer = Signer::new(&self.key, challenge);
+        ask(&mut connection, &signer.sign(""), MAX_LINE_BYTES).await?;
+        Ok((connection, signer))
+    }
+
+    fn pass_on(&mut self, report: Option<Report>) {
+        if report != self.report {
+            self.report.clone_from(&report);
+            let message = Reported(self.task.clone(), report);
+            self.node.send_local(&self.leader, &self.leader, message);
+        }
+    }
+}
+
+/// Sends a line, and returns the answer.
+async fn ask(connection: &mut BufReader<Socket>, line: &str, limit: u64) -> io::Result<String> {
+    connection.write_all(line.as_bytes()).await?;
+    connection.flush().await?;
+    read_line(connection, limit).await
+}

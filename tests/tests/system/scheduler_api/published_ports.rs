@@ -1,0 +1,221 @@
+//! Parts that find each other through the proxies.
+
+use std::io::{self, Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use serde_json::json;
+use tests::agent::Agent;
+use tests::cluster::Cluster;
+use tests::hosts::{Host, Network};
+use tests::process::{EVENT_TIMEOUT, Process, program};
+use tests::{http, skip};
+
+use super::{
+    QUICK, Site, WEB_SERVER, assert_has, eventually, mesos_at, run, start_scheduler, subscribed,
+};
+
+/// PostgreSQL refuses to run as root, so it gets another user's number in a namespace.
+const SHOP: &str = r#"
+service: shop/db
+command: |
+  PATH=$(echo /usr/lib/postgresql/*/bin | tr ' ' :):$PATH
+  as_user='unshare --map-user=65534 --map-group=65534'
+  [ -d data/db ] || $as_user initdb --no-sync -U shop data/db
+  echo 'host all all all trust' > data/db/pg_hba.conf
+  exec $as_user postgres -D data/db -p $PORT0 -h '*' -k '' -F
+volumes: [{path: data, size: 100}]
+constraints: ["hostname IS ${{ first }}"]
+health: {command: 'pg_isready -h 127.0.0.1 -p $PORT0', interval: 500ms}
+---
+job: shop/migrate
+command: psql -h $DB_HOST -p $DB_PORT -U shop -d postgres -c "${{ migration }}"
+retries: 0
+uses: [db]
+---
+service: shop/web
+command: |
+  mkdir cgi-bin; touch index.html
+  printf '#!/bin/sh\necho; exec psql -h %s -p %s -U shop -d postgres -Atc "%s"' $DB_HOST $DB_PORT \
+    "select '${{ title }} ' || count(*) from orders" > cgi-bin/orders
+  chmod +x cgi-bin/orders; exec busybox httpd -f -p $PORT0
+uses: [db]
+after: [migrate]
+instances: 3
+health: {path: /, interval: 500ms}
+rollout: {canary: "${{ canary }}"}
+---
+service: shop/front
+command: |
+  echo "daemon off; master_process off; pid pid; events {}
+    http { access_log off; server { listen $PORT0; location / { proxy_pass http://$WEB_ADDRESS; } } }" > nginx.conf
+  exec /usr/sbin/nginx -e stderr -p $PWD -c nginx.conf
+uses: [web]
+instances: 2
+health: {interval: 500ms}
+ports: [{publish: 8000}]
+"#;
+
+/// Returns the body of a successful response.
+fn get(address: SocketAddr, path: &str) -> io::Result<String> {
+    let (mut stream, mut response) = (TcpStream::connect(address)?, String::new());
+    stream.set_read_timeout(Some(EVENT_TIMEOUT))?;
+    stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
+    stream.read_to_string(&mut response)?;
+    match response.split_once("\r\n\r\n") {
+        Some((head, body)) if head.contains(" 200 ") => Ok(body.trim().to_owned()),
+        _ => Err(io::Error::other(response)),
+    }
+}
+
+/// Ends a client's loop, also when the test fails.
+struct Stop<'a>(&'a AtomicBool);
+
+impl Drop for Stop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn no_request_fails_during_rollouts_a_drain_and_a_crash_of_the_scheduler() {
+    let Some(network) = skip::has("psql").then(|| Network::create(3)).flatten() else {
+        return;
+    };
+    let (first, folder) = (&network.hosts[0], tempfile::tempdir().unwrap());
+    let master = SocketAddr::from((first.ip, 5050));
+    let daemon = |host: &Host, name: &str| {
+        let mut command = host.command_with_cgroups(program(name));
+        command.args(["--ip", "--hostname"].map(|flag| format!("{flag}={}", host.ip)));
+        command.args((name != "mesos-master").then(|| format!("--master={master}")));
+        command
+    };
+    let start = |name: &str| {
+        let work_dir = format!("--work_dir={}/{name}", folder.path().display());
+        Process::start(daemon(first, name).arg(work_dir))
+    };
+    let (_master, scheduler) = (start("mesos-master"), start("mesos-scheduler"));
+    let _agents = Vec::from_iter(network.hosts.iter().map(|host| {
+        let mut command = daemon(host, "mesos-agent");
+        command.args([
+            "--resources=cpus:8;mem:4096;disk:1000",
+            "--registration_backoff_factor=10ms",
+        ]);
+        let agent = Agent::start(&mut command, &folder.path().join(host.ip.to_string()));
+        agent.wait_for_line("Registered with master");
+        agent
+    }));
+    let api = subscribed(&scheduler);
+    let mesos = |status, arguments: &str| run(&mut mesos_at(master), status, arguments, "");
+    let deploy = |status, title: &str, canary: u32, migration: &str| {
+        let vars =
+            json!({"first": first.ip, "title": title, "canary": canary, "migration": migration});
+        let file = format!("vars: {vars}\n---{SHOP}");
+        run(
+            &mut mesos_at(master),
+            status,
+            "deploy --timeout=120 -",
+            &file,
+        )
+    };
+    let tasks = |name: &str| {
+        let instances = http::get(api, &format!("/v1/addresses/{name}")).json();
+        Vec::from_iter((instances.as_array().unwrap().iter()).map(|it| it["task_id"].clone()))
+    };
+    let ask = || get((first.ip, 8000).into(), "/cgi-bin/orders");
+    let wait_for = |page: &str| eventually(page, || ask().is_ok_and(|it| it == page));
+
+    deploy(0, "one", 0, "create table orders (id int)");
+    assert_eq!(ask().unwrap(), "one 0");
+    let is_over = AtomicBool::new(false);
+    let _scheduler = thread::scope(|scope| {
+        let _stop = Stop(&is_over);
+        scope.spawn(|| {
+            while !is_over.load(Ordering::Relaxed) {
+                assert!(ask().unwrap().contains(' '), "the database was not reached");
+            }
+        });
+        deploy(0, "two", 0, "insert into orders values (1)");
+        assert_eq!(ask().unwrap(), "two 1");
+        deploy(0, "three", 1, "select 1");
+        wait_for("three 1");
+        wait_for("two 1");
+        mesos(0, "promote shop/web");
+        assert_has(&deploy(1, "four", 0, "nonsense"), "shop/migrate has failed");
+        let drained = network.hosts[2].ip.to_string();
+        assert_has(&mesos(0, "addresses shop/web"), &drained);
+        mesos(0, &format!("drain {drained} --yes"));
+        assert!(!mesos(0, "addresses shop/web").contains(&drained));
+
+        let proxies = tasks("mesos-proxy");
+        drop(scheduler);
+        assert_eq!(ask().unwrap(), "three 1");
+        let scheduler = start("mesos-scheduler");
+        subscribed(&scheduler);
+        assert_eq!(tasks("mesos-proxy"), proxies);
+        scheduler
+    });
+    let web = tasks("shop/web");
+    mesos(0, "restart shop/db");
+    wait_for("three 1");
+    assert_eq!(tasks("shop/web"), web);
+}
+
+#[test]
+fn two_agents_share_a_port_once_it_is_free_and_pods_and_marathons_apps_take_part() {
+    let mut cluster = Cluster::master(&["--allocation_interval=50ms"]);
+    for ports in ["29100-29149", "29150-29189"] {
+        let resources = format!("--resources=cpus:8;mem:4096;disk:1000;ports:[{ports}]");
+        cluster.add_agent(&[&resources, "--hostname=127.0.0.1"]);
+    }
+    let scheduler = start_scheduler(&cluster, "scheduler", &["--publish_service_ports"]);
+    let site = Site {
+        address: subscribed(&scheduler),
+        scheduler,
+        cluster,
+    };
+    let local = |port: u16| SocketAddr::from(([127, 0, 0, 1], port));
+    let squatter = TcpListener::bind(local(29_190)).unwrap();
+    let web = format!(
+        "service: web\ncommand: {WEB_SERVER}\nenv: {{VERSION: v1}}\nhealth: /\n\
+         ports: [{{publish: 29190}}]\n{QUICK}"
+    );
+    site.mesos(0, "deploy --no-wait -", &web);
+    let status = || site.mesos(0, "status web", "");
+    let taken = "port 29190 is not published: on 127.0.0.1, another program listens on it";
+    eventually("the status names the port", || status().contains(taken));
+    drop(squatter);
+    eventually("the port is opened", || !status().contains("not published"));
+    site.wait_for_deployments();
+    assert_eq!(get(local(29_190), "/").unwrap(), "v1");
+
+    let other = "service: other\ncommand: sleep 600\n";
+    let refusal = site.deploy(1, &format!("{other}ports: [{{publish: 29190}}]"));
+    assert_has(&refusal, ":3:");
+    assert_has(&refusal, "'web' has that port");
+    assert_has(&site.deploy(1, &format!("{other}uses: [wbe]")), ":3:");
+
+    let copy =
+        "busybox wget -q http://$WEB_ADDRESS/index.html; exec busybox httpd -f -p $ENDPOINT_HTTP";
+    let container = json!({
+        "name": "copy",
+        "resources": {"cpus": 0.1, "mem": 32},
+        "exec": {"command": {"shell": copy}},
+        "endpoints": [{"name": "http", "hostPort": 0}],
+    });
+    let pod = json!({"id": "pod", "uses": ["web"], "containers": [container]});
+    let app = json!({"id": "app", "cmd": WEB_SERVER, "env": {"VERSION": "v2"}, "ports": [29_191]});
+    site.deploy(0, &json!([pod, app]).to_string());
+    assert_eq!(get(local(29_191), "/").unwrap(), "v2");
+    let address = |name: &str| {
+        let lines = site.mesos(0, &format!("addresses {name} --all"), "");
+        Vec::from_iter(lines.lines().map(|it| it.parse::<SocketAddr>().unwrap()))
+    };
+    eventually("the pod has fetched the page", || {
+        get(address("pod")[0], "/").is_ok_and(|it| it == "v1")
+    });
+    let metrics = |proxy| get(proxy, "/metrics").unwrap_or_default();
+    let metrics = String::from_iter(address("mesos-proxy").into_iter().map(metrics));
+    assert_has(&metrics, "\nmesos_proxy_connections_max 8192\n");
+}
