@@ -8,6 +8,9 @@ mod tests;
 mod variables;
 mod volumes;
 
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+
 use engine::VariableError;
 use engine::settings::ExecutorSettings;
 use messages::v1::environment::Variable;
@@ -38,6 +41,9 @@ const SHORT: &[(&str, &str)] = &[
     ("v", "volume"),
     ("w", "workdir"),
 ];
+
+/// The URI by which the fetcher writes the files that come with a task.
+const TASK_FILES_URI: &str = "task-data:files";
 
 /// Options that a parameter with an empty value turns on.
 const SWITCHES: &[&str] = &[
@@ -165,6 +171,7 @@ impl Description {
         }
         if let Some(command) = &task.command {
             this.add_command(command)?;
+            this.add_sandbox_group(command, setting);
         }
         this.add_limits(task, setting, agent, &parameters);
         this.add_linux_settings(container);
@@ -212,6 +219,15 @@ impl Description {
             words.cloned().collect()
         };
         Ok(())
+    }
+
+    /// Lets the image's user enter a sandbox that has the task's files. Only the image knows that user's ID.
+    fn add_sandbox_group(&mut self, command: &CommandInfo, setting: &Setting) {
+        if command.uris.iter().any(|it| it.value == TASK_FILES_URI)
+            && let Ok(sandbox) = fs::metadata(&setting.sandbox)
+        {
+            self.add("group-add", sandbox.gid());
+        }
     }
 
     fn add_parameter(&mut self, name: &str, value: &str, own: &Variables) {

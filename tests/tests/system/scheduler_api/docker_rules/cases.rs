@@ -110,6 +110,8 @@ pub(super) fn cases() -> Vec<Case> {
             .but("own -> finished", "the sandbox"),
         case("mounted-file", plain("cat /etc/app.conf"),
              "files: {path: app.conf, text: own}, volumes: [{path: /etc/app.conf, host: app.conf}]", "own -> finished"),
+        case("files-for-user-of-image", script("cat $MESOS_SANDBOX/a/b", json!({"User": "app"})),
+             "files: {path: a/b, text: own}", "own -> finished"),
 
         // Variables and names.
         case("variables", script("echo $A $B $PATH", json!({"Env": ["A=1=2", "B=image"]})), "env: {B: own}",
