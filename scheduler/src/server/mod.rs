@@ -43,6 +43,8 @@ use candidate::Candidate;
 use store::{Export, Keys, LogStore, Store, StoreError};
 use view::View;
 
+const NO_RULES: &str = "--acls has no rules for the scheduler, such as 'change_groups', so its clients share all groups";
+
 /// The places where a scheduler keeps its state and stands for election.
 pub struct Ports {
     /// The store of the state.
@@ -173,9 +175,7 @@ fn warn_of_rules(common: &Common) {
     let is_open = |access| common.authentication.is_open(access);
     if !has_scheduler_rules(&acls) {
         if *acls != Acls::default() {
-            warn!(
-                "--acls has no rules for the scheduler, such as 'change_groups', so its clients share all groups"
-            );
+            warn!("{NO_RULES}");
         }
     } else if is_open(Access::Read) || is_open(Access::Write) {
         warn!(
@@ -202,7 +202,11 @@ pub async fn start_real(
 pub fn main() -> ExitCode {
     daemon::run(&PROGRAM, async |flags| {
         let mut running = start_real(&flags, |name| std::env::var(name).ok()).await?;
-        running.chassis.watch_acls(&PROGRAM, |_| {});
+        running.chassis.watch_acls(&PROGRAM, |acls| {
+            if !has_scheduler_rules(&acls) {
+                warn!("{NO_RULES}");
+            }
+        });
         let ended = async { ExitReason::Failed(running.ended.recv().await.unwrap_or_default()) };
         let reason = daemon::serve(&running.node, ended).await;
         running.resign().await;

@@ -1,11 +1,16 @@
 //! The ways in which a task reaches the machine of its agent.
 
+use std::ops::Range;
+
 use crate::spec::{Engine, IpcMode, Task, VolumeSource};
 
 /// The schemes of downloads from other machines.
 const REMOTE_SCHEMES: [&str; 10] = [
     "ftp", "ftps", "hdfs", "hftp", "http", "https", "s3", "s3a", "s3n", "webhdfs",
 ];
+
+/// The ports on which only root may listen.
+const SYSTEM_PORTS: Range<u16> = 1..1024;
 
 /// Something on the host that rules can allow.
 pub(super) enum HostAccess<'a> {
@@ -24,6 +29,11 @@ pub(super) fn host_access<'a>(task: &'a Task, default_user: &'a str) -> Vec<Host
     // The parent of a pod's container is only its pod.
     if (task.linux.iter()).any(|it| it.ipc == Some(IpcMode::ShareParent)) {
         all.push(HostAccess::Privileged("the host's shared memory"));
+    }
+    // The proxy may run as root, and listens on each agent.
+    let mut numbers = (task.ports.iter()).flat_map(|it| it.publish.into_iter().chain([it.service]));
+    if numbers.any(|it| SYSTEM_PORTS.contains(&it)) {
+        all.push(HostAccess::Privileged("publishing a port below 1024"));
     }
     if task.pod.is_none() {
         all.push(as_user(user));

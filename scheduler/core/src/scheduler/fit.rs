@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::Scheduler;
 use super::agents::Presence;
+use crate::Name;
 use crate::placement::{Constraints, amounts, shortage};
 use crate::plan::Plan;
 use crate::spec::{Operator, Resources, Task};
@@ -17,11 +18,16 @@ const LIST_AGE: Duration = Duration::from_secs(10);
 
 impl Scheduler {
     /// Returns why the present agents could not run `wanted` instances even if they were idle.
-    pub(super) fn why_never_fits(&self, target: &Revision, wanted: u32) -> Option<String> {
+    pub(super) fn why_never_fits(
+        &self,
+        name: &Name,
+        target: &Revision,
+        wanted: u32,
+    ) -> Option<String> {
         if self.agents.is_listed != Some(true) {
             return None;
         }
-        let task = &target.spec.task;
+        let (task, role) = (&target.spec.task, self.role_of(name));
         let is_unique = task
             .constraints
             .iter()
@@ -34,7 +40,7 @@ impl Scheduler {
             let (agent, resources) = (&known.agent, known.resources.as_ref());
             let shortage = constraints
                 .refusal(agent)
-                .or_else(|| shortage(task, &resources?.total));
+                .or_else(|| shortage(task, &resources?.total.allocatable_to(&role)));
             closest = closest.max(shortage);
             if shortage.is_none() {
                 constraints.add(agent);
@@ -64,8 +70,9 @@ impl Scheduler {
     ) -> Option<String> {
         self.agents.held.remove(&workload.name);
         let target = target.filter(|_| plan.wanted > 0)?;
-        let anywhere = LazyCell::new(|| self.why_never_fits(target, 1));
-        let fits_somewhere = LazyCell::new(|| self.is_known_to_fit(&target.spec.task));
+        let anywhere = LazyCell::new(|| self.why_never_fits(&workload.name, target, 1));
+        let fits_somewhere =
+            LazyCell::new(|| self.is_known_to_fit(&workload.name, &target.spec.task));
         let is_informed = match (self.agents.is_listed, workload.stage) {
             (Some(true), Stage::Started(since)) => self.agents.listed + LIST_AGE >= since,
             (is_listed, _) => is_listed.is_some(),
@@ -122,12 +129,12 @@ impl Scheduler {
     }
 
     /// Returns whether the list has an agent that could run a task if it were idle.
-    fn is_known_to_fit(&self, task: &Task) -> bool {
-        let constraints = Constraints::of(task);
+    fn is_known_to_fit(&self, name: &Name, task: &Task) -> bool {
+        let (constraints, role) = (Constraints::of(task), self.role_of(name));
         self.agents.all_active().any(|known| {
             let mut resources = known.resources.iter();
             constraints.allow(&known.agent)
-                && resources.any(|it| shortage(task, &it.total).is_none())
+                && resources.any(|it| shortage(task, &it.total.allocatable_to(&role)).is_none())
         })
     }
 

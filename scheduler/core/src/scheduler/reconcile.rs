@@ -275,7 +275,8 @@ impl Scheduler {
             });
             Waiting {
                 count: u32::try_from(plan.launch.len().max(1)).unwrap_or(u32::MAX),
-                never_fits: held.or_else(|| self.why_never_fits(target, plan.wanted)),
+                never_fits: held
+                    .or_else(|| self.why_never_fits(&workload.name, target, plan.wanted)),
                 ..before
             }
         });

@@ -7,8 +7,8 @@ use scheduler_core::Input;
 use scheduler_core::access::{Client, Rights};
 use scheduler_core::request::{AfterKill, Answer, Change, Refusal, Request};
 use scheduler_core::spec::{
-    Container, Engine, EnvValue, Fetch, Job, Linux, Mount, Pod, PodContainer, Spec, Task, Volume,
-    VolumeSource,
+    Container, Engine, EnvValue, Fetch, File, FileContent, Job, Linux, Mount, Pod, PodContainer,
+    Port, Spec, Task, Volume, VolumeSource,
 };
 use serde_json::{Value, json};
 
@@ -113,7 +113,12 @@ fn each_way_to_the_host_needs_a_rule() {
     };
     let parameter = ("volume".to_owned(), "/:/host".to_owned());
     let in_sandbox = VolumeSource::Host("mine".to_owned());
+    let ssh = Port {
+        publish: Some(22),
+        ..Port::default()
+    };
     for (spec, words) in [
+        (web(|it| it.ports = vec![ssh]), "below 1024"),
         (web(|it| it.user = Some("blog".into())), "users 'blog'"),
         (web(|it| it.user = Some("00:5".into())), "users 'root'"),
         (web(|it| it.volumes = host("//etc/./")), "paths '/etc'"),
@@ -220,8 +225,15 @@ fn another_group_is_neither_changed_nor_used_nor_seen() {
     let instance = cluster.workload("blog/db").tasks().next().unwrap().clone();
     let key = EnvValue::Secret(name("blog/key"));
     let after = |other| service("web", 1, |it| it.dependencies = vec![name(other)]);
+    let file = File {
+        path: "key".to_owned(),
+        mode: File::DEFAULT_MODE,
+        content: FileContent::Secret(name("blog/key")),
+    };
     for request in [
         secret,
+        deploy(put("shop/web", web(|it| it.files = vec![file]))),
+        deploy(put("shop/web", web(|it| it.uses = vec![name("blog/db")]))),
         deploy(Change::Remove(name("blog/db"))),
         deploy(Change::RemoveGroup(name("blog"))),
         deploy(put(

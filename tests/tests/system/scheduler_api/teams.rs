@@ -100,6 +100,7 @@ fn rules_hold_in_all_apis_events_and_pages() {
     }
     for (call, status) in [
         ("GET /ui/blog/web", 404),
+        ("GET /v1/addresses/blog/web", 404),
         ("GET /v1/definitions/blog/web", 404),
         ("DELETE /v2/apps/blog/app", 404),
         ("PUT /scheduler/job/blog/job", 400),
