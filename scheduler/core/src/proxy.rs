@@ -4,16 +4,18 @@
 //! published.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::OrdMap;
 use model::TaskId;
+use serde::{Deserialize, Serialize};
 
 use crate::Name;
 use crate::spec::{
-    Checker, Command, Count, EnvValue, HealthCheck, Kind, Port, PortRef, Probe, Rollout, Service,
-    Spec, Task,
+    Checker, Command, Count, EnvValue, HealthCheck, Kind, Port, PortRef, Probe, Resources, Rollout,
+    Service, Spec, Task,
 };
 use crate::state::{SecretValue, Workload};
 
@@ -29,9 +31,14 @@ pub const IP_VARIABLE: &str = "MESOS_PROXY_IP";
 /// The note that tells the proxy from a user's service of the same name.
 const MARK: &str = "proxy";
 
+/// The proxy's memory. Half of it is for the buffers of its connections, at their limit.
+const MEGABYTES: f64 = 128.0;
+
 /// The operator's settings for the proxy.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct ProxyConfig {
+    /// The CPUs of each proxy.
+    pub cpus: f64,
     /// The `PATH` in which agents look for the program `mesos`. By default the agent's.
     pub search_path: Option<String>,
     /// Whether the service ports of all services are published.
@@ -49,8 +56,26 @@ pub struct Routing {
     pub key: Option<SecretValue>,
 }
 
-/// A proxy's answer to the lists: for each port, the reason why it can't listen there, or `None` if it listens.
-pub type Report = BTreeMap<u16, Option<String>>;
+/// A proxy's answer to the lists.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    /// For each port, the reason why the proxy can't listen there, or `None` if it listens.
+    pub ports: BTreeMap<u16, Option<String>>,
+    /// The address at which containers with their own network reach it, if its agent is on loopback.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bridge: Option<IpAddr>,
+}
+
+impl Default for ProxyConfig {
+    fn default() -> Self {
+        Self {
+            cpus: Resources::default().cpus,
+            search_path: None,
+            serves_service_ports: false,
+        }
+    }
+}
 
 impl Routing {
     /// Returns the bytes of the key.
@@ -70,13 +95,17 @@ pub(crate) fn name() -> Name {
     Name::fixed(NAME)
 }
 
-pub(crate) fn spec() -> Spec {
+pub(crate) fn spec(config: &ProxyConfig) -> Spec {
     let task = Task {
         command: Command::Program {
             program: "mesos".to_owned(),
             arguments: vec![NAME.to_owned()],
         },
-        limits: [("cpus".to_owned(), None), ("mem".to_owned(), Some(256.0))].into(),
+        resources: Resources {
+            cpus: config.cpus,
+            mem: MEGABYTES,
+            ..Resources::default()
+        },
         env: [(KEY_VARIABLE.to_owned(), EnvValue::Secret(name()))].into(),
         ports: vec![Port {
             name: Some("control".to_owned()),

@@ -1,6 +1,6 @@
 //! The published ports, and the connections through them.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -15,15 +15,16 @@ use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::balancer::Balancer;
+use super::interfaces::bridge_address;
 use super::metrics::Counters;
 use super::wire::Lists;
 use super::{ACCEPT_RETRY, log};
 
 /// Maximum number of connections. Each has two buffers of 8 kB. Further ones are closed at once.
-const MAX_CONNECTIONS: u32 = 8192;
+const MAX_CONNECTIONS: u32 = 4096;
 
 /// Maximum number of connections to one port, so that one service can't shut the others out.
-const MAX_PORT_CONNECTIONS: usize = 4096;
+const MAX_PORT_CONNECTIONS: usize = 3072;
 
 /// Number of connections that may wait to be accepted.
 const BACKLOG: u32 = 4096;
@@ -40,6 +41,8 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// All published ports.
 pub(super) struct Ports {
     ip: IpAddr,
+    /// The address for containers, if `ip` is on loopback.
+    bridge: Cell<Option<IpAddr>>,
     ports: RefCell<BTreeMap<u16, Port>>,
     shared: Rc<Shared>,
 }
@@ -53,8 +56,10 @@ struct Shared {
 
 struct Port {
     route: Rc<Route>,
-    /// The task that accepts connections, or the reason why the port can't be opened.
-    listener: Result<JoinHandle<()>, String>,
+    /// The tasks that accept connections, one for each address.
+    listeners: Vec<JoinHandle<()>>,
+    /// The reason why it can't be opened on the next address.
+    failure: Option<String>,
 }
 
 /// The part of a port that its connections share. They outlive the port.
@@ -71,6 +76,7 @@ impl Ports {
     pub(super) fn new(ip: IpAddr) -> Self {
         Self {
             ip,
+            bridge: Cell::default(),
             ports: RefCell::default(),
             shared: Rc::new(Shared {
                 connections: Arc::new(Semaphore::new(MAX_CONNECTIONS as usize)),
@@ -97,32 +103,45 @@ impl Ports {
             connections: Arc::new(Semaphore::new(MAX_PORT_CONNECTIONS)),
             shared: Rc::clone(&self.shared),
         });
-        let listener = self.listen(number, &route);
-        if let Err(reason) = &listener {
-            log(&format!("can't listen on port {number} yet: {reason}"));
+        let mut port = Port {
+            route,
+            listeners: Vec::new(),
+            failure: None,
+        };
+        self.listen(number, &mut port);
+        match &port.failure {
+            Some(reason) => log(&format!("can't listen on port {number} yet: {reason}")),
+            None => log(&format!("listening on port {number}")),
         }
-        Port { route, listener }
+        port
     }
 
-    fn listen(&self, number: u16, route: &Rc<Route>) -> Result<JoinHandle<()>, String> {
-        let listener = bind((self.ip, number).into()).map_err(|error| match error.kind() {
+    /// Opens a port on the addresses that it still lacks.
+    fn listen(&self, number: u16, port: &mut Port) {
+        let all = [self.ip].into_iter().chain(self.bridge.get());
+        let result = all.skip(port.listeners.len()).try_for_each(|ip| {
+            let accept = Rc::clone(&port.route).accept(bind((ip, number).into())?);
+            port.listeners.push(spawn_local(accept));
+            io::Result::Ok(())
+        });
+        port.failure = result.err().map(|error| match error.kind() {
             io::ErrorKind::AddrInUse => "another program listens on it".to_owned(),
             io::ErrorKind::PermissionDenied => "only root may listen on it".to_owned(),
             _ => error.to_string(),
-        })?;
-        log(&format!("listening on port {number}"));
-        Ok(spawn_local(Rc::clone(route).accept(listener)))
+        });
     }
 
-    /// Opens the taken ports once they are free. The proxy of another agent on this machine may have had them.
+    /// Opens the taken ports once they are free, and all ports on a bridge once there is one. The proxy of another
+    /// agent on this machine may have had a port, and the first container creates the bridge.
     pub(super) async fn keep_trying(&self) {
         loop {
-            sleep(RETRY_INTERVAL).await;
-            for (number, port) in self.ports.borrow_mut().iter_mut() {
-                if port.listener.is_err() {
-                    port.listener = self.listen(*number, &port.route);
-                }
+            if self.ip.is_loopback() && self.bridge.get().is_none() {
+                self.bridge.set(bridge_address());
             }
+            for (number, port) in self.ports.borrow_mut().iter_mut() {
+                self.listen(*number, port);
+            }
+            sleep(RETRY_INTERVAL).await;
         }
     }
 
@@ -134,8 +153,11 @@ impl Ports {
 
     pub(super) fn report(&self) -> Report {
         let ports = self.ports.borrow();
-        let failure = |port: &Port| port.listener.as_ref().err().cloned();
-        ports.iter().map(|(at, it)| (*at, failure(it))).collect()
+        let failures = ports.iter().map(|(at, it)| (*at, it.failure.clone()));
+        Report {
+            ports: failures.collect(),
+            bridge: self.bridge.get(),
+        }
     }
 
     pub(super) fn counters(&self) -> &Counters {
@@ -145,7 +167,7 @@ impl Ports {
     pub(super) fn metrics(&self) -> String {
         let (ports, most) = (self.ports.borrow(), MAX_CONNECTIONS as usize);
         let open = most - self.shared.connections.available_permits();
-        let taken = ports.values().filter(|it| it.listener.is_err()).count();
+        let taken = ports.values().filter(|it| it.failure.is_some()).count();
         let counts = ports.values().map(|it| it.route.balancer.borrow().count());
         self.counters().text(&[
             ("connections", open, "Open connections."),
@@ -167,9 +189,7 @@ impl Ports {
 
 impl Drop for Port {
     fn drop(&mut self) {
-        if let Ok(listener) = &self.listener {
-            listener.abort();
-        }
+        self.listeners.iter().for_each(JoinHandle::abort);
     }
 }
 

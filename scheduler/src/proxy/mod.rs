@@ -7,12 +7,12 @@
 mod balancer;
 mod control;
 mod forward;
+mod interfaces;
 mod metrics;
 pub(crate) mod wire;
 
 use std::error::Error;
 use std::io::{self, Write as _};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::process::ExitCode;
 use std::rc::Rc;
 use std::time::Duration;
@@ -45,7 +45,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
         std::env::var(name).map_err(|_| format!("needs {name}: only the scheduler starts it"))
     };
     let key = variable(KEY_VARIABLE)?;
-    let ip = listen_address(&variable(IP_VARIABLE)?);
+    let ip = interfaces::listen_address(&variable(IP_VARIABLE)?);
     let control = TcpListener::bind((ip, variable("PORT0")?.parse::<u16>()?)).await?;
     let ports = Rc::new(Ports::new(ip));
     tokio::select! {
@@ -55,15 +55,6 @@ async fn run() -> Result<(), Box<dyn Error>> {
     }
     let _ = tokio::time::timeout(SHUTDOWN_GRACE, ports.close()).await;
     Ok(())
-}
-
-/// Returns the address on which to listen: all of the machine's, unless the agent itself can't be reached from outside.
-fn listen_address(agent: &str) -> IpAddr {
-    match agent.parse::<IpAddr>() {
-        Ok(ip) if ip.is_loopback() => ip,
-        Ok(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
-        _ => Ipv4Addr::UNSPECIFIED.into(),
-    }
 }
 
 /// Writes a line to the task's output.

@@ -4,9 +4,9 @@
 //! scheduler: mesos-proxy/1
 //! proxy:     CHALLENGE
 //! scheduler: SIGNATURE                               no change
-//! proxy:     {}                                      its report
+//! proxy:     {"ports":{}}                            its report
 //! scheduler: SIGNATURE {"8000":["10.0.0.7:31004"]}   new lists
-//! proxy:     {"8000":null}
+//! proxy:     {"ports":{"8000":null}}
 //! ```
 //!
 //! The scheduler connects, so a proxy needs no login, no certificate and no way to find the leader. A signature covers

@@ -86,6 +86,11 @@ const FLAGS: &[Flag] = &[
         "previous_secrets_key",
         "File with the former --secrets_key. The leader encrypts its secrets anew.",
     ),
+    Flag::number(
+        "proxy_cpus",
+        "CPUs of the proxy on each agent. Raise it if the agents limit CPU time.",
+    )
+    .default("0.1"),
     Flag::text(
         "proxy_search_path",
         "PATH in which the agents look for `mesos`, to run the proxy. Defaults to\n\
@@ -198,6 +203,9 @@ impl Options {
                 )?,
                 principal: login.principal.clone(),
                 proxy: ProxyConfig {
+                    cpus: Some(flags.get::<f64>("proxy_cpus")?)
+                        .filter(|it| (0.01..=1.0).contains(it))
+                        .ok_or("Invalid --proxy_cpus: expected a number from 0.01 to 1")?,
                     search_path: (flags.get::<Option<String>>("proxy_search_path")?)
                         .or_else(own_search_path),
                     serves_service_ports: flags.get("publish_service_ports")?,

@@ -213,19 +213,22 @@ impl Scheduler {
 
     /// Returns whether the proxy on an agent listens on all ports of the services that a definition uses.
     pub(super) fn serves_uses(&self, spec: &Spec, agent: &Agent) -> bool {
+        let reports = &self.publishing.reports;
         spec.uses().all(|name| {
             let service = self.state.workload(name);
             service.is_some_and(|it| {
                 let mut numbers = it.used_ports.values();
                 numbers.len() > 0
-                    && numbers.all(|port| self.publishing.reports.is_listening(agent, *port))
+                    && reports.host(agent, &spec.task.network).is_some()
+                    && numbers.all(|port| reports.is_listening(agent, *port))
             })
         })
     }
 
     /// Returns the variables by which a task on `agent` finds the services that it uses, or the proxy its program.
     pub(super) fn proxy_variables(&self, name: &Name, spec: &Spec, agent: &Agent) -> Variables {
-        let (mut variables, host) = (Variables::new(), agent.address());
+        let host = self.publishing.reports.host(agent, &spec.task.network);
+        let (mut variables, host) = (Variables::new(), &host.unwrap_or_default());
         if self.state.workload(name).is_some_and(Workload::is_proxy) {
             let path = self.config.proxy.search_path.clone();
             variables.extend(path.map(|path| ("PATH".to_owned(), path)));

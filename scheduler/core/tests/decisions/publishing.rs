@@ -1,6 +1,7 @@
 //! `uses`, `publish`, and the proxies.
 
 use scheduler_core::Input;
+use scheduler_core::proxy::Report;
 use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{Job, Kind, Port, Spec};
 use scheduler_core::state::{Obstacle, Outcome};
@@ -25,8 +26,10 @@ fn serve(cluster: &mut Cluster, seconds: u64, taken: Option<&str>) {
         for task in routing.proxies.keys() {
             let agent = &cluster.running[task.as_str()].agent_id.value;
             let failure = (taken == Some(agent)).then(|| "it is taken".to_owned());
-            let report = routing.lists.keys().map(|port| (*port, failure.clone()));
-            cluster.feed(Input::ProxyReported(task.clone(), Some(report.collect())));
+            let ports = routing.lists.keys().map(|port| (*port, failure.clone()));
+            let (ports, bridge) = (ports.collect(), None);
+            let report = Some(Report { ports, bridge });
+            cluster.feed(Input::ProxyReported(task.clone(), report));
         }
         cluster.pass(1);
     }
@@ -57,6 +60,12 @@ fn a_used_service_starts_first_and_keeps_its_number() {
         put("shop/web", server("web", Some(8000), &["shop/db"])),
     ];
     cluster.change(all).unwrap();
+    let trigger = Request::Trigger {
+        name: name("shop/migrate"),
+        arguments: None,
+        env: [].into(),
+    };
+    cluster.request(trigger).unwrap();
     cluster.pass(20);
     assert_eq!(cluster.routing.proxies.len(), 2);
     assert_eq!(

@@ -51,6 +51,11 @@ fn a_docker_image_runs_as_a_service() {
         let instance: SocketAddr = instance.parse().unwrap();
         assert_eq!(http::get(instance, "/").text(), "image 1\n");
 
+        let ask = "job: ask\nimage: busybox\nnetwork: bridge\nuses: [web]\nretries: 0\n\
+                   command: wget -O- http://$WEB_ADDRESS";
+        run(&mut mesos_at(master), 0, "deploy -", ask);
+        run(&mut mesos_at(master), 0, "trigger ask", "");
+        run(&mut mesos_at(master), 0, "remove ask", "");
         run(&mut mesos_at(master), 0, "remove web", "");
         cluster.engine.wait_for_containers(0, &[]);
     });

@@ -219,6 +219,11 @@ fn one_flag_gives_commands_services_and_pods_images_volumes_secrets_and_a_bridge
         let instance = machine.deploy(name, &definition);
         assert_eq!(http::get(instance, "/").text(), "from the image\n");
     }
+    let ask = "job: ask\nimage: site\nnetwork: bridge\nuses: [web, pod]\nretries: 0\n\
+               command: wget -O- http://$WEB_ADDRESS http://$POD_HOST:$POD_PORT_WEB";
+    mesos("deploy -", ask);
+    mesos("trigger ask", "");
+    mesos("remove ask", "");
     assert_has(&mesos("exec web cat data/key", ""), "hunter2");
     assert_has(&mesos("exec web id", ""), "uid=4711 gid=7");
     mesos("remove --destroy-volumes web", "");

@@ -217,5 +217,5 @@ fn two_agents_share_a_port_once_it_is_free_and_pods_and_marathons_apps_take_part
     });
     let metrics = |proxy| get(proxy, "/metrics").unwrap_or_default();
     let metrics = String::from_iter(address("mesos-proxy").into_iter().map(metrics));
-    assert_has(&metrics, "\nmesos_proxy_connections_max 8192\n");
+    assert_has(&metrics, "\nmesos_proxy_connections_max 4096\n");
 }

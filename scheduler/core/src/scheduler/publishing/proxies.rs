@@ -1,6 +1,7 @@
 //! Runs a proxy on each agent while any port is published, and keeps their reports.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use imbl::OrdMap;
@@ -9,6 +10,7 @@ use model::TaskId;
 use crate::proxy::{self, Report};
 use crate::scheduler::deploy::Edits;
 use crate::scheduler::{Effect, Scheduler, Turn};
+use crate::spec::Network;
 use crate::state::{Agent, Obstacle, Phase, Revision, Secret, Workload};
 
 /// The proxies that run, by the addresses of their machines. Of several agents on one machine, only one proxy can
@@ -25,11 +27,23 @@ struct Machine {
 
 impl Machine {
     fn answers(&self, port: u16) -> impl Iterator<Item = Option<&Option<String>>> {
-        self.proxies.values().map(move |it| it.as_ref()?.get(&port))
+        self.proxies
+            .values()
+            .map(move |it| it.as_ref()?.ports.get(&port))
     }
 }
 
 impl Reports {
+    /// Returns the address at which a task in `network` reaches the proxy on its agent, if it can.
+    pub(super) fn host(&self, agent: &Agent, network: &Network) -> Option<String> {
+        let is_loopback = (agent.address().parse()).is_ok_and(|it: IpAddr| it.is_loopback());
+        if !is_loopback || *network == Network::Host {
+            return Some(agent.address().to_owned());
+        }
+        let mut reports = self.0.get(agent.address())?.proxies.values().flatten();
+        Some(reports.find_map(|it| it.bridge)?.to_string())
+    }
+
     pub(super) fn is_listening(&self, agent: &Agent, port: u16) -> bool {
         let machine = self.0.get(agent.address());
         machine.is_some_and(|it| it.answers(port).any(|it| it == Some(&None)))
@@ -39,7 +53,7 @@ impl Reports {
     pub(super) fn is_known(&self, port: u16) -> bool {
         let all = self.0.values().flat_map(|it| it.proxies.values());
         let mut reports = all.flatten().peekable();
-        reports.peek().is_some() && reports.all(|it| it.contains_key(&port))
+        reports.peek().is_some() && reports.all(|it| it.ports.contains_key(&port))
     }
 
     /// Returns the first machine on which all proxies have failed to listen on a port.
@@ -57,12 +71,15 @@ impl Scheduler {
     /// Defines the proxy for the first published port, removes it after the last, and tells it of changes.
     pub(in crate::scheduler) fn keep_proxies(&mut self, turn: &mut Turn<'_, '_>) {
         let name = proxy::name();
-        let exists = self.state.workload(&name).is_some_and(Workload::is_proxy);
+        let present = self.state.workload(&name).filter(|it| it.is_proxy());
+        let cpus = present.map(|it| it.spec().task.resources.cpus);
         let is_needed = !self.publishing.owners.is_empty();
         let has_key = self.state.secrets.contains_key(&name);
         let is_outdated = match is_needed {
-            true => !(exists && has_key || self.is_proxy_name_taken()),
-            false => exists,
+            true => {
+                !(cpus == Some(self.config.proxy.cpus) && has_key || self.is_proxy_name_taken())
+            }
+            false => present.is_some(),
         };
         if is_outdated {
             self.define_proxy(is_needed, turn);
@@ -85,8 +102,9 @@ impl Scheduler {
 
     fn define_proxy(&mut self, is_needed: bool, turn: &mut Turn<'_, '_>) {
         let version = turn.now.max(self.state.version + Duration::from_millis(1));
-        self.state.secrets.remove(&proxy::name());
-        if is_needed {
+        if !is_needed {
+            self.state.secrets.remove(&proxy::name());
+        } else if !self.state.secrets.contains_key(&proxy::name()) {
             let key = format!("{}{}", turn.env.uuid().simple(), turn.env.uuid().simple());
             let (value, changed) = (key.into_bytes().into(), turn.now);
             (self.state.secrets).insert(proxy::name(), Secret { value, changed });
@@ -94,7 +112,7 @@ impl Scheduler {
         let next = is_needed.then(|| Revision {
             version,
             config: version,
-            spec: proxy::spec(),
+            spec: proxy::spec(&self.config.proxy),
             author: None,
         });
         let edits = Edits {
@@ -137,7 +155,7 @@ impl Scheduler {
         };
         let before = std::mem::replace(latest, report);
         let changed = index.owners.iter().filter(|(port, _)| {
-            let [old, new] = [&before, &*latest].map(|it| it.as_ref().map(|it| it.get(port)));
+            let [old, new] = [&before, &*latest].map(|it| it.as_ref().map(|it| it.ports.get(port)));
             old != new
         });
         self.unplanned.extend(changed.map(|(_, it)| it.clone()));
