@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use scheduler_core::spec::{Checker, Count, Kind, Service, Spec};
+use scheduler_core::spec::{Checker, Count, ImageRules, Kind, Service, Spec};
 use serde_json::{Value, json};
 
 use crate::{chronos, marathon, short, written};
@@ -18,7 +18,26 @@ pub fn differences(old: &Spec, new: &Spec) -> Vec<String> {
     let [before, after] = [&mut old, &mut new].map(|it| std::mem::take(&mut it.task.files));
     let mut lines = of_settings(&old, &new);
     lines.extend(short::files::differences(&before, &after));
+    lines.extend(of_image_rules(&old, &new).map(str::to_owned));
     lines
+}
+
+/// No key shows these rules, and a change of any other setting can switch them.
+fn of_image_rules(old: &Spec, new: &Spec) -> Option<&'static str> {
+    let rules = |spec: &Spec| {
+        let container = spec.task.container.as_ref();
+        container.filter(|it| it.image.is_some()).map(|it| it.rules)
+    };
+    match (rules(old)?, rules(new)?) {
+        (ImageRules::Apache, ImageRules::Docker) => Some(
+            "rules for the image: Apache Mesos -> Docker. Without WORKDIR, the command starts in /, not in \
+             $MESOS_SANDBOX, which has fetched files and relative volumes. See docs/images.md",
+        ),
+        (ImageRules::Docker, ImageRules::Apache) => {
+            Some("rules for the image: Docker -> Apache Mesos")
+        }
+        _ => None,
+    }
 }
 
 fn of_settings(old: &Spec, new: &Spec) -> Vec<String> {

@@ -1,7 +1,7 @@
 //! Variables, names within a group, and definitions that are written again.
 
 use scheduler_core::request::{Change, Expect};
-use scheduler_core::spec::Trigger;
+use scheduler_core::spec::{ImageRules, Trigger};
 
 use super::*;
 
@@ -163,4 +163,19 @@ rollout: {canary: 1}
             "mem: \"1GB\" -> 512"
         ]
     );
+}
+
+#[test]
+fn differences_tell_when_an_image_gets_other_rules() {
+    let spec = |command| {
+        let text = format!("service: a\nimage: i\ncommand: {command}");
+        workload(&text).spec().clone()
+    };
+    let mut old = spec("one");
+    old.task.container.as_mut().unwrap().rules = ImageRules::Apache;
+    assert_eq!(differences(&old, &spec("one")), [""; 0]);
+    let lines = differences(&old, &spec("two"));
+    assert_eq!(lines.len(), 2, "{lines:?}");
+    assert!(lines[1].starts_with("rules for the image: Apache Mesos -> Docker"));
+    assert!(differences(&spec("two"), &old)[1].ends_with("Docker -> Apache Mesos"));
 }
