@@ -52,6 +52,9 @@ const ROOT: &str = "isolators/network/cni";
 
 /// Maximum time for which the end of a container waits until it has left its networks. That goes on afterwards.
 const LEAVE_WAIT: Duration = Duration::from_secs(10);
+/// Maximum time for which an ended container stays in its networks to deliver the last data of its connections.
+const DELIVERY_WAIT: Duration = Duration::from_secs(5);
+const DELIVERY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Delay before a failed attempt to leave is repeated. It doubles each time.
 const FIRST_RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
@@ -349,6 +352,11 @@ impl Shared {
     async fn leave(&self, id: &ContainerId) -> Result<(), IsolatorError> {
         let folder = self.folder(id);
         self.plugins.wait_for_orphan(&folder).await;
+        // A server exits when the kernel has taken its last response, megabytes of which may not have been sent yet.
+        let deadline = Instant::now() + DELIVERY_WAIT;
+        while Instant::now() < deadline && namespace::is_sending(&folder) {
+            sleep(DELIVERY_POLL_INTERVAL).await;
+        }
         if let Some(mut attachments) = Attachments::read(&folder, &self.options.plugin_dirs)? {
             attachments.delete(&self.plugins).await?;
         }

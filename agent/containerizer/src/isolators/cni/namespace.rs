@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use messages::v1::ResourceStatistics;
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::socket::SockProtocol;
 use nix::sys::statfs::{NSFS_MAGIC, statfs};
 use rustix::mount::{UnmountFlags, mount_bind, unmount};
@@ -63,6 +63,30 @@ fn start_loopback() -> io::Result<()> {
     Netlink::open(SockProtocol::NetlinkRoute)?.change(libc::RTM_NEWLINK, &request)
 }
 
+/// Returns whether the kernel still has to deliver data for a closed TCP connection. Blocks.
+pub(super) fn is_sending(folder: &Path) -> bool {
+    let path = path(folder);
+    let reading = thread::Builder::new().spawn(move || {
+        setns(File::open(path).ok()?, CloneFlags::CLONE_NEWNET).ok()?;
+        let read = |name| fs::read_to_string(format!("/proc/thread-self/net/{name}"));
+        let mut tables = ["tcp", "tcp6"].into_iter().flat_map(read);
+        Some(tables.any(|table| table.lines().any(has_undelivered_data)))
+    });
+    reading.is_ok_and(|it| matches!(it.join(), Ok(Some(true))))
+}
+
+/// Reads a row of `/proc/net/tcp`.
+fn has_undelivered_data(row: &str) -> bool {
+    /// `FIN_WAIT1`, `LAST_ACK` and `CLOSING`.
+    const CLOSED_STATES: [&str; 3] = ["04", "09", "0B"];
+    let mut fields = row.split_whitespace().skip(3);
+    let is_closed = fields.next().is_some_and(|it| CLOSED_STATES.contains(&it));
+    let queues = fields.next().and_then(|it| it.split_once(':'));
+    let bytes = queues.and_then(|(sending, _)| u32::from_str_radix(sending, 16).ok());
+    // The FIN counts as one byte.
+    is_closed && bytes.is_some_and(|bytes| bytes > 1)
+}
+
 /// Removes the mount, if there is one. Its copies in other mount namespaces go when the file is removed.
 pub(super) fn remove(folder: &Path) -> Result<(), IsolatorError> {
     let path = path(folder);
@@ -98,6 +122,15 @@ fn add_traffic(table: &str, usage: &mut ResourceStatistics) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_data_of_a_closed_connection_is_waited_for() {
+        let row = |rest| has_undelivered_data(&format!("0: 0200E70A:0050 0200620A:C350 {rest}"));
+        assert!(row("04 0021E5B1:00000000 04:00000014"));
+        assert!(!row("04 00000001:00000000 01:00000014"));
+        assert!(!row("0A 00000080:00000000 00:00000000"));
+        assert!(!row("st tx_queue rx_queue"));
+    }
 
     #[test]
     fn the_traffic_of_all_networks_is_added_up() {
