@@ -118,12 +118,18 @@ impl Evacuate {
                     add(&mut tasks, found);
                     schedulers.push(scheduler);
                 }
-                Err(_) => {
+                Err(error) => {
                     let own = tasks_of(scheduler.choice());
                     let bound = own.iter().filter(|it| has_volume(it));
                     tasks.bound.extend(bound.map(|it| it.name.clone()));
                     // It may be failing over, and is waited for.
                     if !own.is_empty() || (scheduler.is_named_by_url() && !present.is_empty()) {
+                        if matches!(error, SchedulerError::Refused { status: 403, .. }) {
+                            return Err(format!(
+                                "A scheduler refuses to move its services. {error}"
+                            )
+                            .into());
+                        }
                         schedulers.push(scheduler);
                     }
                 }

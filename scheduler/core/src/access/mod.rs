@@ -63,8 +63,9 @@ impl Rights {
             return self.check_rules_of_master();
         }
         let action = self.or_change(Action::OperateSchedulers);
-        self.acls.authorize_unknown(self.principal(), action)?;
-        Ok((self.acls).authorize_unknown(self.principal(), Action::ViewGroups)?)
+        let allow_all = |action| self.acls.authorize_unknown(self.principal(), action);
+        let allowed = allow_all(action).and_then(|()| allow_all(Action::ViewGroups));
+        allowed.map_err(|error| Refusal::Forbidden(format!("{error} for the whole scheduler")))
     }
 
     /// Applies a file without rules for the scheduler. The master applies it to the scheduler's
