@@ -10,7 +10,7 @@ use crate::local::several::Several;
 use crate::local::{Problem, load, say};
 
 pub(crate) enum Masters {
-    One(master::Running),
+    One(Box<master::Running>),
     Several(Several),
 }
 
@@ -26,7 +26,7 @@ impl Masters {
         }
         let master = start_one(local, rest).await?;
         say(&format!("  master    {}", tls::url(master.node.address())));
-        Ok(Self::One(master))
+        Ok(Self::One(Box::new(master)))
     }
 
     /// Returns the value of `--master` for agents and frameworks.
