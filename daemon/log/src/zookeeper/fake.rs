@@ -48,8 +48,13 @@ impl FakeZooKeeper {
     /// Creates a server that interrupts a request.
     pub(super) fn with_fault(request: usize, fault: Fault) -> Self {
         let server = Self::default();
-        server.0.state.lock().unwrap().fault = Some((request, fault));
+        server.interrupt(request, fault);
         server
+    }
+
+    /// Has the request with this number interrupted.
+    pub(super) fn interrupt(&self, request: usize, fault: Fault) {
+        self.0.state.lock().unwrap().fault = Some((request, fault));
     }
 
     /// Resolves when the client has crashed.

@@ -13,8 +13,8 @@ use crate::{Contents, LogError, Stamp, Subject};
 ///
 /// # Errors
 ///
-/// If the log must not be replaced, or if a request fails. After an interruption, no daemon leads until
-/// a log is restored.
+/// If the log must not be replaced, or if a request fails. An interruption leaves the previous log. If
+/// there was none, no daemon leads until a log is restored.
 pub async fn to_zookeeper<C: Contents>(
     zookeeper: &dyn ZooKeeper,
     url: &ZkUrl,
@@ -26,7 +26,11 @@ pub async fn to_zookeeper<C: Contents>(
     let mut stamp = contents.stamp();
     let previous = match nodes.read_head_data().await? {
         None => None,
-        Some((data, version)) if data == LOST => Some(version),
+        Some((data, version)) if data == LOST => {
+            // An interrupted restore may have left parts.
+            stamp.epoch = stamp.epoch.max(nodes.last_epoch().await?);
+            Some(version)
+        }
         Some(_) if !force && !is_blank::<C>(&nodes).await => {
             return Err(LogError::Refused(format!(
                 "There is a {name} at {url}. To replace it, stop all {daemon}s and add --force"
@@ -69,8 +73,11 @@ pub(super) async fn write<C: Contents>(
 ) -> Result<(), LogError> {
     let epoch = stamp.epoch.saturating_add(1);
     let snapshot = compress(&contents.into_snapshot()?).await?;
-    // Parts are children of the head, so that must exist before them.
-    let version = nodes.write_head(RESTORING, previous).await?;
+    let version = match previous {
+        Some(version) => version,
+        // Parts are children of the head, so that must exist before them.
+        None => nodes.write_head(RESTORING, None).await?,
+    };
     let parts = nodes.create_parts(format!("{epoch}-0"), 0, &snapshot);
     let head = Head::restored(stamp.cluster, epoch, parts.await?, C::SUBJECT);
     nodes.write_head(&head.to_json()?, Some(version)).await?;
@@ -121,6 +128,33 @@ mod tests {
         restore(&server, true).await.unwrap();
         assert!(other.append(b"other".to_vec()).await.is_err());
         assert_restored(&server).await;
+    }
+
+    #[tokio::test]
+    async fn an_interruption_leaves_the_previous_registry_or_the_new_one() {
+        let mut kept = 0;
+        for request in 1.. {
+            let server = FakeZooKeeper::default();
+            let previous = Notes::new("previous", 1);
+            to_zookeeper(&server, &url(), previous, false)
+                .await
+                .unwrap();
+            server.interrupt(server.requests() + request, Fault::CrashAfter);
+            tokio::select! {
+                result = restore(&server, true) => {
+                    result.unwrap();
+                    break;
+                }
+                () = server.crashed() => {}
+            }
+            match &elect(&server, "next").await.1[..] {
+                [entry] if entry == b"previous" => kept += 1,
+                entries => assert_eq!(entries, [b"old"]),
+            }
+            restore(&server, true).await.unwrap();
+            assert_restored(&server).await;
+        }
+        assert!(kept > 0);
     }
 
     #[tokio::test]
