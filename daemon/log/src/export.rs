@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use ::zookeeper::ZooKeeper;
 use daemon::flags::ZkUrl;
+use daemon::text_file::TextFile;
 use flate2::bufread::GzDecoder;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -16,6 +17,8 @@ use crate::{Contents, LogError, RedbLog, Stamp, Subject};
 
 /// The first bytes of a gzip file.
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
+/// The marks of UTF-8 and UTF-16, with which editors and PowerShell's `>` begin a file.
+const BYTE_ORDER_MARKS: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
 
 /// Reads the log of the daemons with `--zk=url`. Returns `None` if there is none. `now` is the time in
 /// seconds since 1970.
@@ -79,6 +82,13 @@ pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8], subject: &Subject) -> Res
         read.map_err(|error| format!("it is damaged: {error}"))?;
         text = Cow::Owned(plain);
     }
+    if BYTE_ORDER_MARKS.iter().any(|mark| text.starts_with(mark)) {
+        let file = TextFile::decode(&text);
+        let plain = file
+            .verbatim()
+            .map_err(|error| format!("it is damaged: {error}"))?;
+        text = Cow::Owned(plain.into());
+    }
     let Subject { name, daemon, .. } = subject;
     let foreign =
         |error| format!("it is damaged, or not an export of a {daemon}'s {name}: {error}");
@@ -113,6 +123,16 @@ fn find_in(work_dir: &Path, subject: &Subject) -> Result<PathBuf, LogError> {
 mod tests {
     use super::*;
     use crate::example::Notes;
+
+    #[test]
+    fn an_export_may_have_a_byte_order_mark() {
+        let notes = Notes::new("café", 1);
+        let text = format!("\u{feff}{}\r\n", serde_json::to_string(&notes).unwrap());
+        let utf16 = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+        for bytes in [text.as_bytes(), &utf16] {
+            assert_eq!(parse::<Notes>(bytes, Notes::SUBJECT).as_ref(), Ok(&notes));
+        }
+    }
 
     #[test]
     fn a_work_directory_with_a_file_and_a_copy_is_refused() {

@@ -1,7 +1,8 @@
 //! A log in a redb file.
 
 use std::error::Error;
-use std::fs::{self, File};
+use std::fs::{self, File, TryLockError};
+use std::io::{self, ErrorKind};
 use std::marker::PhantomData;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
@@ -11,7 +12,7 @@ use daemon::store::keep_private;
 use messages::v1::MasterInfo;
 use redb::{
     Builder, ConcurrencyMode, Database, DatabaseError, ReadableDatabase, ReadableTable,
-    TableDefinition, TableError,
+    StorageError, TableDefinition, TableError,
 };
 
 use crate::{Contents, Log, LogError, Pending, Position};
@@ -58,13 +59,27 @@ impl<C: Contents> RedbLog<C> {
             Some(snapshot) => database = Self::replace(&path, &snapshot).map_err(failed)?,
             None => Self::initialize(&database, None).map_err(|it| failed(it.into()))?,
         }
-        // So that a new file survives a power failure.
-        let synced = File::open(path.parent().unwrap_or(work_dir)).and_then(|it| it.sync_all());
-        synced.map_err(|error| failed(error.into()))?;
+        sync_folder(&path).map_err(|error| failed(error.into()))?;
         Ok(Self {
             database: Arc::new(database),
             contents: PhantomData,
         })
+    }
+
+    /// Replaces the log in `work_dir` by a snapshot. Doesn't read the file, which may be damaged.
+    pub(crate) fn overwrite(work_dir: &Path, snapshot: &[u8]) -> Result<(), LogError> {
+        let path = work_dir.join(C::SUBJECT.file);
+        let overwrite = || -> Result<_, Box<dyn Error>> {
+            // redb locks the whole file while it has it open.
+            let old = create_private(&path)?;
+            match old.try_lock() {
+                Err(TryLockError::WouldBlock) => Err(DatabaseError::DatabaseAlreadyOpen)?,
+                result => result?,
+            }
+            Self::replace(&path, snapshot)?;
+            Ok(sync_folder(&path)?)
+        };
+        overwrite().map_err(|error| Self::unusable(&path, error))
     }
 
     /// Returns the entries of an existing file.
@@ -90,14 +105,7 @@ impl<C: Contents> RedbLog<C> {
     }
 
     fn create(path: &Path) -> Result<Database, Box<dyn Error>> {
-        fs::create_dir_all(path.parent().unwrap_or(path))?;
-        keep_private(
-            &File::options()
-                .create(true)
-                .append(true)
-                .mode(0o600)
-                .open(path)?,
-        )?;
+        create_private(path)?;
         Ok(Self::builder().create(path)?)
     }
 
@@ -146,6 +154,11 @@ impl<C: Contents> RedbLog<C> {
             Some(DatabaseError::DatabaseAlreadyOpen) => {
                 LogError::open(path, format!("a running {} uses it", C::SUBJECT.daemon))
             }
+            Some(DatabaseError::Storage(cause)) if is_damage(cause) => {
+                let command = C::SUBJECT.command;
+                let advice = format!("Replace it by an export with '{command} restore --force'");
+                LogError::open(path, format!("it is damaged ({error}). {advice}"))
+            }
             _ => LogError::open(path, error),
         }
     }
@@ -162,6 +175,35 @@ impl<C: Contents> RedbLog<C> {
                 .map_err(|error| LogError::Storage(error.to_string()))?
                 .map_err(|error| LogError::Storage(error.to_string()))
         })
+    }
+}
+
+/// Opens a file that only its owner can read. Creates it and its folder if needed.
+fn create_private(path: &Path) -> io::Result<File> {
+    fs::create_dir_all(path.parent().unwrap_or(path))?;
+    let file = File::options()
+        .create(true)
+        .append(true)
+        .mode(0o600)
+        .open(path)?;
+    keep_private(&file)?;
+    Ok(file)
+}
+
+/// Makes a new file survive a power failure.
+fn sync_folder(file: &Path) -> io::Result<()> {
+    File::open(file.parent().unwrap_or(file))?.sync_all()
+}
+
+fn is_damage(error: &StorageError) -> bool {
+    match error {
+        StorageError::Io(error) => {
+            matches!(
+                error.kind(),
+                ErrorKind::InvalidData | ErrorKind::UnexpectedEof
+            )
+        }
+        error => matches!(error, StorageError::Corrupted(_)),
     }
 }
 

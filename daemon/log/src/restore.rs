@@ -12,9 +12,12 @@ use crate::{Contents, LogError, RedbLog, Subject};
 ///
 /// If the file must not be replaced, or can't be written. It is then unchanged.
 pub fn to_work_dir<C: Contents>(work_dir: &Path, contents: C, force: bool) -> Result<(), LogError> {
+    if force {
+        return RedbLog::<C>::overwrite(work_dir, &contents.into_snapshot()?);
+    }
     let review = |entries: &[Vec<u8>]| {
         let is_blank = || C::replay(contents.stamp(), entries).is_ok_and(|it| it.is_blank());
-        if !(force || entries.is_empty() || is_blank()) {
+        if !(entries.is_empty() || is_blank()) {
             let (Subject { name, .. }, folder) = (C::SUBJECT, work_dir.display());
             return Err(LogError::Refused(format!(
                 "There is a {name} in {folder}. To replace it, add --force"
@@ -46,5 +49,21 @@ mod tests {
         assert_eq!(text(), "first");
         restore("second", true).unwrap();
         assert_eq!(text(), "second");
+    }
+
+    #[test]
+    fn a_damaged_file_is_replaced_by_force() {
+        let folder = tempfile::tempdir().unwrap();
+        let restore = |text, force| to_work_dir(folder.path(), Notes::new(text, 1), force);
+        restore("first", false).unwrap();
+        let file = folder.path().join(Notes::SUBJECT.file);
+        let whole = std::fs::read(&file).unwrap();
+        for damaged in [&whole[..1000], &[7; 9000]] {
+            std::fs::write(&file, damaged).unwrap();
+            let error = restore("second", false).unwrap_err().to_string();
+            assert!(error.contains("it is damaged"), "{error}");
+            restore("second", true).unwrap();
+            assert_eq!(from_path::<Notes>(folder.path(), 0).unwrap().text, "second");
+        }
     }
 }
