@@ -311,8 +311,45 @@ async fn a_file_is_exported_while_it_is_written_and_restored_to_zookeeper() {
     }
 }
 
+#[tokio::test]
+async fn only_secrets_whose_key_is_lost_are_dropped() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = LogStore::in_file(folder.path(), key("old")).unwrap();
+    store.commit(writes_of(&sample())).await.unwrap();
+    let mut export: Export = export::from_path(folder.path(), 0).unwrap();
+    let both = Keys::new(Some("new"), Some("old"));
+    assert!(export.drop_lost_secrets(&both).unwrap().is_empty());
+    assert_eq!(export.drop_lost_secrets(&key("new")).unwrap(), ["s"]);
+    let (export, state) = export.for_restore(&key("new")).unwrap();
+    assert!(state.secrets.is_empty() && state.framework_id.is_some());
+
+    let error = restore::to_work_dir(folder.path(), export, true).unwrap_err();
+    assert!(error.to_string().contains("a running scheduler uses it"));
+}
+
+#[tokio::test]
+async fn the_size_follows_the_records() {
+    let ensemble = Ensemble::new(1);
+    let store = in_zookeeper(&ensemble, "a", Keys::default());
+    take_over(&*store).await.unwrap();
+    for (key, value, size) in [
+        ("a", Some(&b"12345"[..]), 6),
+        ("b", Some(b"12"), 9),
+        ("a", Some(b"1"), 5),
+        ("b", None, 2),
+    ] {
+        store.commit(vec![write(key, value)]).await.unwrap();
+        assert_eq!(store.size(), size);
+    }
+    let next = in_zookeeper(&ensemble, "b", Keys::default());
+    take_over(&*next).await.unwrap();
+    assert_eq!(next.size(), 2);
+}
+
 /// A store that fails at its first write, and leaves open whether that is stored.
-struct FailingStore;
+struct FailingStore {
+    size: u64,
+}
 
 impl Store for FailingStore {
     fn take_over(&self, _: &MasterInfo) -> Pending<Records> {
@@ -322,10 +359,28 @@ impl Store for FailingStore {
     fn commit(&self, _: Vec<Write>) -> Pending<()> {
         Box::pin(ready(Err(StoreError::LeaseExpired)))
     }
+
+    fn size(&self) -> u64 {
+        self.size
+    }
 }
 
 #[test]
 fn a_leader_that_fails_in_a_write_does_not_ask_for_the_request_again() {
+    let response = deploy_job(FailingStore { size: 0 });
+    assert_eq!(response.status(), 500, "{}", response.body());
+    assert!(response.body().contains("may have made the change"));
+}
+
+#[test]
+fn a_full_state_takes_no_further_definition() {
+    let response = deploy_job(FailingStore { size: 3 << 30 });
+    assert_eq!(response.status(), 403, "{}", response.body());
+    assert!(response.body().contains("has reached 2 GB"));
+}
+
+/// Starts a scheduler, and returns its response to a new job.
+fn deploy_job(store: FailingStore) -> http::Response<String> {
     let silent_master = TcpListener::bind("127.0.0.1:0").unwrap();
     let master = format!("--master={}", silent_master.local_addr().unwrap());
     let arguments = [
@@ -339,7 +394,7 @@ fn a_leader_that_fails_in_a_write_does_not_ask_for_the_request_again() {
         panic!("the flags are wrong");
     };
     let ports = Ports {
-        store: Arc::new(FailingStore),
+        store: Arc::new(store),
         zookeeper: None,
         copier: None,
     };
@@ -348,7 +403,7 @@ fn a_leader_that_fails_in_a_write_does_not_ask_for_the_request_again() {
         shown: flags.shown(),
         limits: Limits::default(),
     };
-    let response = runtime::run(async {
+    runtime::run(async {
         let options = Options::read(&flags, |_| None).unwrap();
         let running = server::start(options, ports, surroundings).await.unwrap();
         let endpoint = Endpoint::at(&running.node.address().to_string(), "/v1/workloads").unwrap();
@@ -364,7 +419,5 @@ fn a_leader_that_fails_in_a_write_does_not_ask_for_the_request_again() {
                 return response;
             }
         }
-    });
-    assert_eq!(response.status(), 500, "{}", response.body());
-    assert!(response.body().contains("may have made the change"));
+    })
 }

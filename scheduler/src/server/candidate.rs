@@ -99,7 +99,10 @@ impl Candidate {
 
     fn pass_on(&mut self, PassOn(request, responder): PassOn, context: &mut Context<'_, Self>) {
         let Some(leader) = self.other_leader.clone() else {
-            return responder.answer(unavailable("no scheduler leads yet"));
+            return responder.answer(unavailable(match self.is_elected {
+                true => "no scheduler leads yet. This one loads its state, or waits for a master if that is empty",
+                false => "no scheduler leads yet",
+            }));
         };
         let response = forward(context.node().clone(), leader, request);
         context.run(

@@ -9,10 +9,11 @@ use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
 use client::http_client::Authorization;
 use daemon::{Batch, BatchActor};
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
-use runtime::metrics::Counter;
+use runtime::metrics::{Counter, Gauge};
 use runtime::{Actor, Context, Declaration, Instant, Pid, Timer, local_message};
 use scheduler_api::{Abdicate, EventStreams, Follow, Stored, Submit};
 use scheduler_core::records::Write;
+use scheduler_core::request::{self, Change, Request};
 use scheduler_core::state::State;
 use scheduler_core::{Effect, Input, Scheduler, Timestamp};
 use tokio::sync::{Semaphore, oneshot};
@@ -41,6 +42,10 @@ const MASTER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of health and readiness checks in progress. Further ones wait.
 const MAX_PROBES: usize = 512;
 
+/// Size of the state from which requests must not add to it. Its log and its copy are larger than the
+/// state, and can't be read beyond 4 GB.
+const MAX_STATE_BYTES: u64 = 2_000_000_000;
+
 /// Whether other schedulers stand for election.
 pub(super) struct Rivals(pub(super) bool);
 
@@ -53,6 +58,7 @@ pub(super) struct Leader {
     /// Start of the latest write that the store has confirmed.
     confirmed: Instant,
     records_written: Counter,
+    state_bytes: Gauge,
     pub(super) view: Arc<View>,
     /// The actor that ends the process if this one fails.
     candidate: Pid,
@@ -93,6 +99,7 @@ impl Leader {
             store,
             confirmed: context.now(),
             records_written: context.metrics().counter("scheduler/records_written"),
+            state_bytes: context.metrics().gauge("scheduler/state_bytes"),
             view,
             candidate: context.me().clone(),
             has_failed: false,
@@ -126,6 +133,16 @@ impl Leader {
         }: Submit,
         context: &mut Context<'_, Self>,
     ) {
+        if self.store.size() > MAX_STATE_BYTES && adds_data(&request) {
+            let gigabytes = MAX_STATE_BYTES / 1_000_000_000;
+            let answer = Err(request::Refusal::Limit(format!(
+                "the scheduler's state has reached {gigabytes} GB: first remove services, jobs or secrets"
+            )));
+            let state = self.view.snapshot.load_full();
+            // The client may have left.
+            let _ = reply.send(Stored { answer, state });
+            return;
+        }
         self.requests += 1;
         self.replies.insert(self.requests, reply);
         self.feed(
@@ -193,6 +210,20 @@ impl Leader {
     }
 }
 
+/// Returns whether a request may store a version or a secret.
+fn adds_data(request: &Request) -> bool {
+    let is_removal = |change: &Change| {
+        matches!(
+            change,
+            Change::Remove(_) | Change::Retire(_) | Change::RemoveGroup(_)
+        )
+    };
+    match request {
+        Request::Deploy { changes, .. } => !changes.iter().all(is_removal),
+        request => matches!(request, Request::PutSecret(..)),
+    }
+}
+
 impl Actor for Leader {
     const KIND: &'static str = "framework";
 
@@ -236,6 +267,7 @@ impl Actor for Leader {
         if self.has_failed || self.batch.is_storing() {
             return;
         }
+        self.state_bytes.set(self.store.size() as f64);
         self.feed(Input::Tick, context);
         self.end_batch(context);
         if !self.batch.is_storing() {

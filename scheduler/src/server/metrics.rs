@@ -55,6 +55,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "scheduler_volumes_discarded",
         "Persistent volumes that are to be destroyed, and are not known to be gone.",
     ),
+    Description::gauge(
+        "scheduler/state_bytes",
+        "scheduler_state_bytes",
+        "Size of the scheduler's state.",
+    ),
     Description::counter(
         "scheduler/records_written",
         "scheduler_records_written_total",

@@ -48,6 +48,9 @@ pub(crate) enum Command {
             value_name = "FILE"
         )]
         previous_key: Option<PathBuf>,
+        /// Leaves out the secrets that neither key decrypts, and lists them.
+        #[arg(long = "drop_lost_secrets", alias = "drop-lost-secrets")]
+        drop_lost_secrets: bool,
     },
     /// Lists the tasks and volumes that a restored state doesn't know.
     Unknown,
@@ -79,9 +82,16 @@ impl Command {
                 restore: command,
                 key,
                 previous_key,
+                drop_lost_secrets,
             } => {
                 let keys = Keys::read(key.as_deref(), previous_key.as_deref())?;
-                restore(command, &keys, scheduler.cluster).await
+                let mut export: Export = command.read()?;
+                let lost = match drop_lost_secrets {
+                    true => export.drop_lost_secrets(&keys)?,
+                    false => Vec::new(),
+                };
+                restore(command, export, &keys, scheduler.cluster).await?;
+                print_lost_secrets(&lost)
             }
             Self::Unknown => print_unknown(&scheduler.get("unknown").await?),
             Self::Adopt { name, volumes } => adopt(name, volumes, scheduler).await,
@@ -115,10 +125,11 @@ fn show(export: &Export) -> Result<(), Box<dyn Error>> {
 
 async fn restore(
     command: &backup::Restore,
+    export: Export,
     keys: &Keys,
     cluster: &Cluster,
 ) -> Result<(), Box<dyn Error>> {
-    let (export, state) = command.read::<Export>()?.for_restore(keys)?;
+    let (export, state) = export.for_restore(keys)?;
     if command.zk.is_some() && export.plain_secrets() > 0 {
         return Err(
             "All clients of ZooKeeper could read the secrets in this state. Add the \
@@ -202,6 +213,16 @@ async fn active_tasks(cluster: &Cluster) -> Result<Vec<Task>, Box<dyn Error>> {
     let all = cluster.tasks().await?;
     let active = all.tasks.into_iter().filter(is_active);
     Ok(active.chain(all.unreachable_tasks).collect())
+}
+
+fn print_lost_secrets(names: &[String]) -> Result<(), Box<dyn Error>> {
+    if names.is_empty() {
+        return Ok(());
+    }
+    print_text(&format!(
+        "These secrets were left out. Tasks that need them can't start until `mesos secret set NAME`:\n  {}\n",
+        names.join("\n  ")
+    ))
 }
 
 fn print_unknown(unknown: &Restored) -> Result<(), Box<dyn Error>> {

@@ -64,6 +64,29 @@ impl Export {
         secrets.filter(|(_, text)| is_plain(text)).count()
     }
 
+    /// Removes the secrets that no key decrypts, and returns their names.
+    ///
+    /// # Errors
+    ///
+    /// If the export is damaged or newer.
+    pub fn drop_lost_secrets(&mut self, keys: &Keys) -> Result<Vec<String>, StoreError> {
+        // The new checksum must not hide damage.
+        self.state()?;
+        let mut lost = Vec::new();
+        for (key, text) in &self.records {
+            if let Some(name) = key.strip_prefix(SECRET_PREFIX)
+                && keys.open(key, &to_bytes(key, text)?).is_err()
+            {
+                lost.push(name.to_owned());
+            }
+        }
+        for name in &lost {
+            self.records.remove(&format!("{SECRET_PREFIX}{name}"));
+        }
+        self.checksum = checksum(&self.records);
+        Ok(lost)
+    }
+
     /// Returns the export as a restore stores it, and its state. The scheduler then expects tasks and volumes that it
     /// doesn't know. If there is a current key, all secrets are put under it.
     ///

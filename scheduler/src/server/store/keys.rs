@@ -67,7 +67,7 @@ impl Keys {
     }
 
     /// Returns a secret's value, and whether it is stored as the current key would store it.
-    fn open(&self, name: &str, sealed: &[u8]) -> Result<(Vec<u8>, bool), StoreError> {
+    pub(super) fn open(&self, name: &str, sealed: &[u8]) -> Result<(Vec<u8>, bool), StoreError> {
         if let Some(value) = open(self.current.as_deref(), name, sealed) {
             return Ok((value, is_encrypted(sealed) == self.encrypts()));
         }

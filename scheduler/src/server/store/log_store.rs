@@ -1,5 +1,6 @@
 //! Keeps records in a log: each commit is an entry, and snapshots are written meanwhile.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -34,6 +35,25 @@ struct History {
     compaction: Compaction,
     /// The error of a snapshot, which fails the next commit.
     failure: Option<LogError>,
+    sizes: RecordSizes,
+}
+
+/// The size of each record with its key, and their sum.
+#[derive(Default)]
+struct RecordSizes {
+    by_key: BTreeMap<String, u64>,
+    total: u64,
+}
+
+impl RecordSizes {
+    fn set(&mut self, key: String, value: Option<&[u8]>) {
+        let size = value.map(|it| (key.len() + it.len()) as u64);
+        let previous = match size {
+            Some(size) => self.by_key.insert(key, size),
+            None => self.by_key.remove(&key),
+        };
+        self.total = self.total + size.unwrap_or(0) - previous.unwrap_or(0);
+    }
 }
 
 impl LogStore {
@@ -102,7 +122,12 @@ impl Inner {
         }
         let entries = self.log.take_over(&leader).await?;
         let (records, outdated) = self.keys.open_all(merge(&entries)?)?;
+        let mut sizes = RecordSizes::default();
+        for (key, value) in &records {
+            sizes.set(key.clone(), Some(value));
+        }
         *self.history() = History {
+            sizes,
             entries: entries.into_iter().map(Arc::new).collect(),
             ..History::default()
         };
@@ -123,6 +148,7 @@ impl Inner {
         }
         let mut entry = Vec::new();
         for Write { key, mut value } in writes {
+            self.history().sizes.set(key.clone(), value.as_deref());
             if let Some(value) = value.as_mut().filter(|_| key.starts_with(SECRET_PREFIX)) {
                 *value = self.keys.seal(&key, value)?;
             }
@@ -174,5 +200,9 @@ impl Store for LogStore {
 
     fn lease(&self) -> Option<Duration> {
         self.0.log.lease()
+    }
+
+    fn size(&self) -> u64 {
+        self.0.history().sizes.total
     }
 }

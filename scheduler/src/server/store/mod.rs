@@ -34,6 +34,11 @@ pub trait Store: Send + Sync {
     fn lease(&self) -> Option<Duration> {
         None
     }
+
+    /// Returns the size of all records in bytes, or 0 if the store has no limit.
+    fn size(&self) -> u64 {
+        0
+    }
 }
 
 /// The reason why a store has failed.
@@ -55,7 +60,8 @@ pub enum StoreError {
     LeaseExpired,
     /// A secret can't be encrypted or decrypted.
     #[error(
-        "'{0}' needs the --secrets_key with which it was stored. To change the key, give that one as --previous_secrets_key"
+        "'{0}' needs the --secrets_key with which it was stored. To change the key, give that one as --previous_secrets_key. \
+         If it is lost, export the state and run `mesos state restore --drop_lost_secrets`"
     )]
     Key(String),
 }
