@@ -164,8 +164,15 @@ fn job(state: &State, path: &[&str]) -> Result<Name, Error> {
 }
 
 /// Returns the latest version that differs in more than its scale, and whose deployment has not failed.
-/// One whose deployment was cancelled may never have worked, so it is the last choice.
+/// One whose deployment was cancelled may never have worked, so it is the last choice, and none
+/// if that would skip its job or its promotion.
 fn previous_version(workload: &Workload, state: &State) -> Result<Version, Error> {
+    if let Some(serving) = workload.target().filter(|_| !workload.gates.is_empty()) {
+        return Ok(serving.version);
+    }
+    let has_gates = |spec: &Spec| {
+        (spec.service()).is_some_and(|it| !it.jobs.is_empty() || it.rollout.canary > 0)
+    };
     let past = state.past_deployments.iter();
     let own = past.filter(|it| it.actions().any(|action| action.name == workload.name));
     let outcomes = own.filter_map(|it| Some((it.version, &it.end.as_ref()?.1)));
@@ -183,6 +190,7 @@ fn previous_version(workload: &Workload, state: &State) -> Result<Version, Error
     };
     let rank = |it: &&Arc<Revision>| match outcomes.get(&it.version) {
         Some(Outcome::Failed { .. }) => None,
+        Some(Outcome::Cancelled) if has_gates(&it.spec) => None,
         Some(Outcome::Cancelled) => Some((false, it.version)),
         Some(Outcome::Succeeded) | None => Some((true, it.version)),
     };

@@ -1,8 +1,8 @@
 //! The plan of a service with canaries. It is planned as two services: the old version with all its
 //! instances, and the new one with only the canaries.
 
-use super::{Plan, Progress, Situation, service};
-use crate::spec::{Count, Service};
+use super::{Plan, Progress, Situation, service, with_count};
+use crate::spec::Service;
 use crate::state::{Obstacle, Phase, Revision, Stage, Workload};
 
 pub(super) fn plan(
@@ -22,25 +22,27 @@ pub(super) fn plan(
     };
     let (serving, on_trial) = (part(false), part(true));
 
-    let mut settings = settings.clone();
-    settings.count = Count::Fixed(count);
     let at_rest = Situation {
         rollout_started: None,
         ..*situation
     };
-    let mut plan = service::plan(&serving, old, &settings, &at_rest);
+    let mut plan = service::plan(&serving, old, &with_count(settings, count), &at_rest);
 
-    let mut settings = new.spec.service().cloned().unwrap_or(settings);
-    settings.count = Count::Fixed(settings.rollout.canary.min(count));
+    let settings = new.spec.service().unwrap_or(settings);
+    let mut settings = with_count(settings, settings.rollout.canary.min(count));
     // Canaries may wait for days, and one that moves then is no lack of progress.
     if matches!(workload.stage, Stage::Canary { is_proven, .. } if is_proven) {
         settings.rollout.progress_timeout = None;
     }
     let canaries = service::plan(&on_trial, new, &settings, situation);
 
-    // One version is launched at a time. The old one goes first, unless none of it runs anyway.
-    let is_serving = serving.tasks().any(|it| it.phase == Phase::Running);
-    if !canaries.launch.is_empty() && (plan.launch.is_empty() || !is_serving) {
+    // One version is launched at a time. The old one goes first, unless none of it runs: then
+    // the canary may be its repair. But a canary that finds no room must not hold it up for ever.
+    let is_serving =
+        (serving.tasks()).any(|it| it.phase == Phase::Running && it.config == old.config);
+    let has_deadline =
+        situation.rollout_started.is_some() && settings.rollout.progress_timeout.is_some();
+    if !canaries.launch.is_empty() && (plan.launch.is_empty() || (!is_serving && has_deadline)) {
         (plan.launch, plan.launches_canaries) = (canaries.launch, true);
     }
     plan.stop.extend(canaries.stop);

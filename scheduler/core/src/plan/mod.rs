@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use model::AgentId;
 
-use crate::spec::Kind;
+use crate::spec::{Count, Kind, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
 use crate::{InstanceId, Timestamp};
 
@@ -97,11 +97,19 @@ pub fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         Some((old, Kind::Service(service))) if workload.canary().is_some() => {
             canary::plan(workload, old, service, situation)
         }
-        Some((target, Kind::Service(service))) => {
-            service::plan(workload, target, service, situation)
-        }
+        Some((target, Kind::Service(service))) => match workload.gates.kept_count {
+            Some(count) => service::plan(workload, target, &with_count(service, count), situation),
+            None => service::plan(workload, target, service, situation),
+        },
         Some((_, Kind::Job(job))) => runs::plan(workload, job, situation),
         None => stop_all(workload),
+    }
+}
+
+fn with_count(service: &Service, count: u32) -> Service {
+    Service {
+        count: Count::Fixed(count),
+        ..service.clone()
     }
 }
 

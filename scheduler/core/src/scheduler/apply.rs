@@ -81,9 +81,12 @@ impl Scheduler {
         // A change that waits goes on waiting, unless this one undoes it.
         let is_undone = (old.as_ref().and_then(|it| it.target()))
             .is_some_and(|it| it.config == revision.config);
+        let kept_count =
+            (workload.canary().map(|_| workload.count())).or(workload.gates.kept_count);
         if let Some(gates) = is_undone.then(Gates::default).or(gates) {
             workload.gates = gates;
         }
+        workload.gates.kept_count = kept_count;
         workload.stage = match (&revision.spec.kind, workload.stage) {
             (Kind::Job(_), _) => Stage::Done,
             (_, waiting @ Stage::Waiting { .. }) if !is_undone => waiting,

@@ -52,7 +52,7 @@ impl Scheduler {
 
     /// Begins the rollout of a service that waits, or returns why it can't begin.
     pub(super) fn start_unless_waiting(&mut self, name: &Name, now: Timestamp) -> Option<Wait> {
-        let Stage::Waiting { before, since } = self.state.workloads.get(name)?.stage else {
+        let Stage::Waiting { since, .. } = self.state.workloads.get(name)?.stage else {
             return None;
         };
         // Another service may have started the runs, and their results are not kept for ever.
@@ -69,19 +69,7 @@ impl Scheduler {
         if let Some(wait) = self.start_jobs(&workload, now) {
             return Some(wait);
         }
-        let workload = self.edit_quietly(name)?;
-        workload.delay = None;
-        let service = workload.current.spec.service();
-        workload.gates.needs_promotion &=
-            before.is_some() && service.is_some_and(|it| it.rollout.canary > 0);
-        workload.stage = match before.filter(|_| workload.gates.needs_promotion) {
-            Some(before) => Stage::Canary {
-                before,
-                since: now,
-                is_proven: false,
-            },
-            None => Stage::Started(now),
-        };
+        self.end_wait(name, now);
         None
     }
 

@@ -119,7 +119,7 @@ impl Scheduler {
                     let next = self.check_put(&name, *spec, expect, &mut edits)?;
                     let old = self.state.workload(&name);
                     if old.is_none_or(|it| it.current.config != next.config || has_failed(it)) {
-                        let gates = self.gates_of(&name, &next.spec);
+                        let gates = self.gates_of(&name, &next);
                         edits.gates.insert(name.clone(), gates);
                     }
                     (name, Some(next))

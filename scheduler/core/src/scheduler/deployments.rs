@@ -228,13 +228,18 @@ impl Scheduler {
             match (workload.stage, workload.stable.filter(|_| may_revert)) {
                 // A later request may have set the count.
                 (Stage::Waiting { before, since }, _)
-                    if before.is_some() && since < workload.current.version =>
+                    if before.is_some()
+                        && (since < workload.current.version
+                            || workload.gates.kept_count.is_some()) =>
                 {
                     Some(Change::Revert(name, before))
                 }
                 (Stage::Waiting { .. }, _) => Some(undo(action)),
                 (_, Some(stable)) if self.differs_from(workload, stable) => {
                     Some(Change::Revert(name, Some(stable)))
+                }
+                (Stage::Canary { before, .. }, None) if may_revert => {
+                    Some(Change::Revert(name, Some(before)))
                 }
                 _ => None,
             }
@@ -303,11 +308,7 @@ impl Scheduler {
         self.end_deployment(id, Outcome::Cancelled, turn);
         // As in Marathon, nothing waits any longer for the order of a deployment that was dropped.
         for action in deployment.actions().filter(|_| revert.is_none()) {
-            if let Some(workload) = self.edit(&action.name)
-                && matches!(workload.stage, Stage::Waiting { .. })
-            {
-                workload.stage = Stage::Started(turn.now);
-            }
+            self.end_wait(&action.name, turn.now);
         }
         let deployment = revert.map(|(edits, revert)| {
             self.apply(edits, turn);

@@ -3,8 +3,8 @@
 use super::{Scheduler, Turn};
 use crate::plan::runs::MAX_ACTIVE_RUNS;
 use crate::request::{Accepted, Answer, Refusal};
-use crate::spec::{Count, Spec};
-use crate::state::{Gates, RunResult, Stage, Workload};
+use crate::spec::Count;
+use crate::state::{Gates, Goal, Revision, RunResult, Stage, Workload};
 use crate::{Name, Timestamp};
 
 /// The reason why a service's rollout has not begun.
@@ -17,13 +17,46 @@ pub(super) enum Wait {
 
 impl Scheduler {
     /// Returns the gates of a service's next definition.
-    pub(super) fn gates_of(&self, name: &Name, next: &Spec) -> Gates {
-        let Some(service) = next.service() else {
+    pub(super) fn gates_of(&self, name: &Name, next: &Revision) -> Gates {
+        let Some(service) = next.spec.service() else {
             return Gates::default();
         };
-        let has_served =
-            (self.state.workload(name)).is_some_and(|it| it.stable.is_some() && it.count() > 0);
-        Gates::of(service, has_served && service.count != Count::Fixed(0))
+        // A version is stable only once all services of its deployment are done.
+        let has_served = |it: &&Workload| {
+            let has_worked = it.stable.is_some() || it.stage == Stage::Done;
+            (has_worked || it.gates.needs_promotion) && it.count() > 0
+        };
+        // As canaries, the instances that an unfinished rollout has left would be too many.
+        let still_serves = |it: &Workload| {
+            let own = it.tasks().filter(|it| it.config == next.config);
+            let running = own.filter(|it| it.goal == Goal::Run).count();
+            it.current.config != next.config && running > service.rollout.canary as usize
+        };
+        let old = self.state.workload(name).filter(has_served);
+        let is_new = old.is_some_and(|it| !still_serves(it));
+        Gates::of(service, is_new && service.count != Count::Fixed(0))
+    }
+
+    /// Ends the wait of a service, and begins its canaries or its rollout.
+    pub(super) fn end_wait(&mut self, name: &Name, now: Timestamp) -> Option<()> {
+        let workload = self.edit_quietly(name)?;
+        let Stage::Waiting { before, .. } = workload.stage else {
+            return None;
+        };
+        let service = workload.current.spec.service();
+        workload.gates.needs_promotion &=
+            before.is_some() && service.is_some_and(|it| it.rollout.canary > 0);
+        workload.gates.kept_count = None;
+        workload.delay = None;
+        workload.stage = match before.filter(|_| workload.gates.needs_promotion) {
+            Some(before) => Stage::Canary {
+                before,
+                since: now,
+                is_proven: false,
+            },
+            None => Stage::Started(now),
+        };
+        Some(())
     }
 
     /// Makes a run due for each job that a service waits for. The services of a deployment share it.

@@ -16,6 +16,10 @@ pub struct Gates {
     pub jobs: BTreeMap<Name, Option<u64>>,
     /// Whether a user must promote it.
     pub needs_promotion: bool,
+    /// The number of instances that the old version keeps during a wait that has ended a canary. It
+    /// was scaled with that canary, so its own definition may have another number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kept_count: Option<u32>,
 }
 
 impl Gates {
@@ -24,11 +28,12 @@ impl Gates {
         Self {
             jobs: service.jobs.iter().map(|job| (job.clone(), None)).collect(),
             needs_promotion: service.rollout.canary > 0 && has_served,
+            kept_count: None,
         }
     }
 
-    /// Returns whether all are passed.
+    /// Returns whether nothing holds the version back.
     pub fn is_empty(&self) -> bool {
-        self.jobs.is_empty() && !self.needs_promotion
+        *self == Self::default()
     }
 }

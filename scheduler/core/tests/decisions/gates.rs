@@ -183,6 +183,95 @@ fn a_canary_that_fails_or_is_rolled_back_leaves_the_old_instances() {
 }
 
 #[test]
+fn cancelling_a_wait_does_not_skip_the_promotion() {
+    with_and_without_failovers(2, |cluster| {
+        let web = |command| {
+            service(command, 3, |it| {
+                it.rollout.canary = 1;
+                it.dependencies.push(name("db"));
+            })
+        };
+        cluster.deploy(put("web", web("v1")));
+        let db = put("db", service("crash", 1, |_| {}));
+        let id = force(cluster, vec![db, put("web", web("v2"))]);
+        let cancel = Request::CancelDeployment { id, revert: false };
+        cluster.request(cancel).unwrap();
+        cluster.pass(60);
+        assert_eq!((cluster.count("v1"), cluster.count("v2")), (3, 1));
+    });
+}
+
+#[test]
+fn a_service_has_a_canary_although_its_first_deployment_has_not_ended() {
+    with_and_without_failovers(2, |cluster| {
+        let other = put("other", after_migration("other"));
+        let first = vec![migration("slow"), other, put("web", with_canary("v1"))];
+        force(cluster, first);
+        cluster.pass(30);
+        assert_eq!(cluster.workload("web").stable, None);
+        force(cluster, vec![put("web", with_canary("v2"))]);
+        cluster.pass(30);
+        assert_eq!((cluster.count("v1"), cluster.count("v2")), (3, 1));
+
+        let id = force(cluster, vec![put("web", with_canary("crash"))]);
+        cluster.finish(&id, |it| assert_eq!(it.count("v1"), 3));
+        assert_eq!(*cluster.workload("web").spec(), with_canary("v1"));
+    });
+}
+
+#[test]
+fn deploying_a_version_that_still_serves_stops_none_of_its_instances() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(put("web", with_canary("v1")));
+        let before = cluster.running.clone();
+        cluster.start(put("web", with_canary("crash")));
+        cluster.request(Request::Promote(name("web"))).unwrap();
+        let id = force(cluster, vec![put("web", with_canary("v1"))]);
+        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+        assert_eq!(cluster.running, before);
+    });
+}
+
+#[test]
+fn the_count_that_was_set_during_a_canary_outlasts_a_job_and_its_failure() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(put("web", with_canary("v1")));
+        cluster.start(put("web", with_canary("v2")));
+        force(cluster, vec![Change::Scale(name("web"), 5)]);
+        cluster.pass(30);
+        let next = service("v3", 5, |it| it.jobs.push(name("migrate")));
+        force(cluster, vec![migration("slow"), put("web", next)]);
+        cluster.pass(30);
+        assert_eq!((cluster.count("v1"), cluster.count("v2")), (5, 0));
+        cluster.request(Request::KillRuns(name("migrate"))).unwrap();
+        cluster.pass(30);
+        assert_eq!((cluster.count("v1"), cluster.running.len()), (5, 5));
+    });
+}
+
+#[test]
+fn a_canary_that_has_lost_its_room_does_not_hold_up_the_old_version() {
+    with_and_without_failovers(1, |cluster| {
+        let web = |command, cpus| {
+            let mut spec = service(command, 1, |it| it.rollout.canary = 1);
+            spec.task.resources.cpus = cpus;
+            spec
+        };
+        cluster.deploy(put("web", web("v1", 0.5)));
+        cluster.start(put("web", web("v2", 1.5)));
+        cluster.pass(30);
+        let mut other = service("other", 1, |_| {});
+        other.task.resources.cpus = 1.0;
+        cluster.start(put("other", other));
+        for version in ["v2", "v1"] {
+            cluster.end(&task_of(cluster, version), TaskState::TaskFailed);
+            cluster.pass(30);
+        }
+        assert_eq!((cluster.count("v1"), cluster.count("v2")), (1, 0));
+    });
+}
+
+#[test]
 fn a_definition_that_keeps_a_count_does_not_undo_a_later_one() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(put("web", service("v1", 3, |_| {})));
