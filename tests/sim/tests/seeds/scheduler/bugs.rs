@@ -52,6 +52,9 @@ const BUGS: &[Planted] = planted![
     ignores_zones at 39 with ["Short, layout: Zones"] => "spread",
     ignores_after at 5 with ["after: Some"] => "changes",
     ignores_a_pause at 48 with ["Periodic", "PauseJob"] => "changes",
+    skips_the_job at 1 with ["after: None, job: Some"] => "gates",
+    skips_the_promotion at 1 with ["canary: 1"] => "gates",
+    stops_an_old_instance_for_a_canary at 1 with ["canary: 1"] => "gates",
     retries_at_once at 8 with ["retries: 2", "Crashes"] => "clocks",
 ];
 
@@ -88,6 +91,28 @@ fn ignores_zones(seam: Seam<'_>, _: &mut Memory) -> Fate {
 
 fn ignores_after(seam: Seam<'_>, _: &mut Memory) -> Fate {
     misread(seam, "/after", &json!([]))
+}
+
+fn skips_the_job(seam: Seam<'_>, memory: &mut Memory) -> Fate {
+    ignores_after(seam, memory)
+}
+
+fn skips_the_promotion(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misread(seam, "/rollout/canary", &json!(0))
+}
+
+fn stops_an_old_instance_for_a_canary(seam: Seam<'_>, memory: &mut Memory) -> Fate {
+    if let Seam::Request(request) = seam {
+        for definition in request.body.as_array_mut().into_iter().flatten() {
+            if !definition["rollout"]["canary"].is_null()
+                && !memory.noted.insert(definition["service"].to_string())
+                && let Some(count @ 2..) = definition["instances"].as_u64()
+            {
+                definition["instances"] = json!(count - 1);
+            }
+        }
+    }
+    Passes
 }
 
 fn ignores_a_pause(seam: Seam<'_>, _: &mut Memory) -> Fate {

@@ -22,6 +22,12 @@ pub enum Fact {
         /// The number of the run that it has made due.
         run: Option<u64>,
     },
+    /// The operator sends its last request again, which may have had its effect already.
+    Repeated,
+    /// The operator sends the promotion of a service's canaries.
+    Promoting(usize),
+    /// The scheduler has stored that a deployment of this service has succeeded.
+    Established(usize),
     /// The operator wants the instances off an agent.
     Draining(usize),
     /// The scheduler has answered that no instance is left to move off an agent.

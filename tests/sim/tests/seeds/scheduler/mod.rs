@@ -57,7 +57,7 @@ const FAULTS: [&str; 25] = [
     "Unreachable",
 ];
 /// Requests of the operator that must succeed in a full run, and their results.
-const WORK: [&str; 19] = [
+const WORK: [&str; 20] = [
     "CREATE",
     "DESTROY",
     "DRAIN_AGENT",
@@ -67,6 +67,7 @@ const WORK: [&str; 19] = [
     "Fill",
     "GROW_VOLUME",
     "PauseJob",
+    "Promote",
     "REACTIVATE_AGENT",
     "Remove",
     "ResumeJob",

@@ -37,6 +37,8 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(3);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(100);
 /// Number of times that the operator asks whether an agent is empty.
 const EVACUATION_ATTEMPTS: u32 = 25;
+/// Number of times that the operator asks whether canaries are available.
+const CANARY_ATTEMPTS: u32 = 12;
 const VOLUME_MEGABYTES: u32 = 10;
 
 /// A request to a scheduler.
@@ -71,6 +73,10 @@ struct Operator {
 fn request(method: &'static str, path: String) -> Request {
     let body = Value::Null;
     Request { method, path, body }
+}
+
+fn awaits_promotion(status: &Value) -> bool {
+    (status["advice"].as_str()).is_some_and(|it| it.contains("`mesos promote "))
 }
 
 /// Does the plan's work. Then it undoes what keeps services from running, and watches their status.
@@ -165,6 +171,17 @@ impl Operator {
                     .await
                     .ok()?;
             }
+            Action::AwaitCanary(workload) => {
+                for _ in 0..CANARY_ATTEMPTS {
+                    let status = self.call("GET", path("workloads", workload, "")).await;
+                    if status.is_some_and(|it| awaits_promotion(&it) || it["deployment"].is_null())
+                    {
+                        break;
+                    }
+                    sleep(PAUSE).await;
+                }
+            }
+            Action::Promote(workload) => self.promote(workload).await?,
             Action::Trigger(workload) => {
                 self.wanted[workload]?;
                 let trigger = request("POST", path("trigger", workload, ""));
@@ -207,6 +224,12 @@ impl Operator {
             Action::Drain(agent, lasts) => self.drain(agent, lasts).await?,
         }
         Some(())
+    }
+
+    async fn promote(&mut self, workload: usize) -> Option<()> {
+        self.note(Fact::Promoting(workload));
+        let promote = request("POST", format!("/v1/promote/{}", workloads::name(workload)));
+        self.ask("Promote", Vec::new(), promote).await.ok()
     }
 
     /// Returns the settings of a workload with a new program. Only a new workload gets the count.
@@ -272,7 +295,10 @@ impl Operator {
                 Reply::Answered(404, _) if may_be_done => break Ok(Value::Null),
                 Reply::Answered(status, body) => break Err((status, body)),
                 Reply::Unknown if !can_repeat => break Ok(Value::Null),
-                Reply::Unknown => may_be_done = true,
+                Reply::Unknown => {
+                    may_be_done = true;
+                    self.note(Fact::Repeated);
+                }
                 Reply::NotTaken => {}
             }
             sleep(PAUSE).await;
@@ -425,7 +451,7 @@ impl Operator {
     }
 
     /// Removes the filler in the end, replaces flawed programs, repeats a deployment that has failed
-    /// before it reached a service, and gives up a singleton whose agent has a new ID.
+    /// before it reached a service, promotes canaries, and gives up a singleton whose agent has a new ID.
     async fn repair(&mut self, workload: usize, status: &Value) -> Option<()> {
         let (plan, observer) = (self.site.plan.clone(), self.scene.observer.clone());
         let (service, name) = (
@@ -458,11 +484,16 @@ impl Operator {
         let summary = status["summary"].as_str().unwrap_or_default();
         let is_undone = !summary.starts_with(|it: char| it.is_ascii_digit());
         let awaits = |other| summary.contains(&format!("waiting for {}", workloads::name(other)));
-        let is_held = !is_deploying && service.after.is_some_and(|it| is_undone || awaits(it));
+        let mut awaited = service.after.into_iter().chain(service.job);
+        let is_held = !is_deploying && awaited.any(|it| is_undone || awaits(it));
         // The short form reverts by itself.
         if is_held || (is_flawed && !(is_deploying && service.form == Form::Short)) {
-            let settings = self.next_settings(workload, Flaw::None, wanted.count);
-            self.define("Deploy", &[settings]).await;
+            let all = [workload].into_iter().chain(service.job);
+            let all =
+                Vec::from_iter(all.map(|it| self.next_settings(it, Flaw::None, wanted.count)));
+            self.define("Deploy", &all).await;
+        } else if awaits_promotion(status) {
+            self.promote(workload).await;
         }
         Some(())
     }

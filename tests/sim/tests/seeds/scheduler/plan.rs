@@ -47,6 +47,10 @@ pub enum Action {
     Grow(usize),
     Scale(usize, u32),
     Rollback(usize),
+    /// Waits a while for a service's canaries to become available.
+    AwaitCanary(usize),
+    /// Promotes a service's canaries, whether or not they are available.
+    Promote(usize),
     PauseJob(usize),
     ResumeJob(usize),
     Trigger(usize),
@@ -93,6 +97,9 @@ impl Plan {
         }
         if rng.random_bool(0.25) {
             plan.add_lasting_trouble(rng);
+        }
+        if seed % 3 == 1 {
+            plan.add_gates(rng);
         }
         plan.actions.sort_by_key(|(at, _)| *at);
         plan.cluster.chores.sort_by_key(|(at, _)| *at);
@@ -202,6 +209,81 @@ impl Plan {
             4..7 => vec![deploy, Action::Trigger(workload)],
             7 => vec![Action::Remove(workload)],
             _ => vec![Action::Trigger(workload)],
+        }
+    }
+
+    /// Gives services in the short form a canary, a job before their rollouts, or both.
+    fn add_gates(&mut self, rng: &mut StdRng) {
+        for workload in 0..self.workloads.len() {
+            let job = self.workloads.len();
+            let Workload::Service(service) = &mut self.workloads[workload] else {
+                continue;
+            };
+            if service.form != Form::Short || service.layout == Layout::Filler {
+                continue;
+            }
+            if service.can_move() && rng.random_bool(0.8) {
+                service.canary = choose(rng, &[1, 1, 2]);
+            }
+            let has_canary = service.canary > 0;
+            service.job = (!has_canary || rng.random_bool(0.4)).then_some(job);
+            let has_job = service.job.is_some();
+            self.add_gated_change(workload, has_canary, rng);
+            if has_job {
+                self.add_job_before(workload, rng);
+            }
+        }
+    }
+
+    /// Adds a new version, perhaps another change while it waits, and a decision about its canaries.
+    fn add_gated_change(&mut self, workload: usize, has_canary: bool, rng: &mut StdRng) {
+        let deploy = |rng: &mut _| Action::Deploy(vec![self.some_deployment(workload, 0.15, rng)]);
+        let mut actions = vec![deploy(rng)];
+        match rng.random_range(0..6) {
+            0 => actions.push(deploy(rng)),
+            1 | 2
+                if self.workloads[workload]
+                    .service()
+                    .is_some_and(Service::can_move) =>
+            {
+                actions.push(Action::Scale(workload, self.some_count(workload, 1, rng)));
+            }
+            3 if !has_canary => actions.push(Action::Rollback(workload)),
+            _ => {}
+        }
+        if has_canary {
+            actions.extend(
+                rng.random_bool(0.8)
+                    .then_some(Action::AwaitCanary(workload)),
+            );
+            let (promote, rollback) = (Action::Promote(workload), Action::Rollback(workload));
+            actions.push(choose(rng, &[promote.clone(), promote, rollback]));
+        }
+        let mut at = millis(rng, DEPLOYED, self.end_millis());
+        for action in actions {
+            self.actions.push((at, action));
+            at += millis(rng, 0, 6_000);
+        }
+    }
+
+    /// Adds a job, which gets a new program with each of the service's.
+    fn add_job_before(&mut self, service: usize, rng: &mut StdRng) {
+        let job = self.workloads.len();
+        self.workloads.push(Workload::Job(Job {
+            trigger: Trigger::Manual,
+            retries: choose(rng, &[0, 0, 2]),
+        }));
+        for (_, action) in &mut self.actions {
+            if let Action::Deploy(programs) = action
+                && programs.iter().any(|it| it.0 == service)
+            {
+                let flaw = if rng.random_bool(0.15) {
+                    Flaw::Crashes
+                } else {
+                    Flaw::None
+                };
+                programs.push((job, flaw, 1));
+            }
         }
     }
 
@@ -355,6 +437,8 @@ fn service(form: Form, layout: Layout, checks: Checks) -> Service {
         min_healthy: 1.0,
         max_over: 1.0,
         after: None,
+        job: None,
+        canary: 0,
     }
 }
 

@@ -37,6 +37,8 @@ struct Shared {
     lives: u64,
     /// The latest version of each workload that any scheduler has shown, and its program.
     versions: BTreeMap<Name, (Version, Program)>,
+    /// The latest version of each service that any scheduler has shown as stable.
+    stable: BTreeMap<Name, Option<Version>>,
     /// Megabytes that each machine has lost.
     lost_memory: BTreeMap<usize, u32>,
     /// Time until which launches fail, by agent.
@@ -141,8 +143,8 @@ impl Site {
             let now = observer.now();
             observer.with_rules(|rules| rules.truth.disturb(now));
         }
-        for program in self.shared().new_programs() {
-            observer.note(Event::Fact(Fact::Defined(program)));
+        for fact in self.shared().news() {
+            observer.note(Event::Fact(fact));
         }
     }
 
@@ -194,9 +196,10 @@ impl Site {
 }
 
 impl Shared {
-    /// Returns the programs that the schedulers show for the first time, or again.
-    fn new_programs(&mut self) -> Vec<Program> {
-        let mut programs = Vec::new();
+    /// Returns the programs that the schedulers show for the first time, or again, and the services
+    /// that have a new stable version.
+    fn news(&mut self) -> Vec<Fact> {
+        let mut facts = Vec::new();
         for process in self.schedulers.values_mut() {
             let state = process.backend.snapshot();
             if Arc::ptr_eq(&state, &process.shown) {
@@ -204,6 +207,11 @@ impl Shared {
             }
             for (name, workload) in &state.workloads {
                 let (version, known) = (workload.current.version, self.versions.get(name));
+                let stable = self.stable.entry(name.clone()).or_default();
+                if let Some((_, program)) = known.filter(|_| *stable < workload.stable) {
+                    *stable = workload.stable;
+                    facts.push(Fact::Established(program.workload));
+                }
                 if known.is_some_and(|(known, _)| *known >= version) {
                     continue;
                 }
@@ -211,12 +219,12 @@ impl Shared {
                 let program = Program::find(&command).expect("each command is a program");
                 let before = self.versions.insert(name.clone(), (version, program));
                 if before.is_none_or(|(_, before)| before != program) {
-                    programs.push(program);
+                    facts.push(Fact::Defined(program));
                 }
             }
             process.shown = state;
         }
-        programs
+        facts
     }
 
     fn begin(&mut self, kind: &Kind, now: Duration, lasts: Duration) -> Option<Fact> {

@@ -58,6 +58,8 @@ pub struct Wish {
     pub count: Option<u32>,
     /// The number of the run that it has made due.
     pub run: Option<u64>,
+    /// Number of times that the scheduler may have carried it out.
+    pub attempts: usize,
 }
 
 /// The task of an instance, or the first task of its pod.
@@ -70,6 +72,7 @@ pub struct Task {
     pub started: Option<Duration>,
     pub serves_from: Option<Duration>,
     pub is_sick: bool,
+    pub has_succeeded: bool,
     /// Time of the scheduler's first kill.
     pub killed: Option<Duration>,
     /// Time from which the scheduler had a reason to do without it, other than its own kill.
@@ -103,6 +106,16 @@ pub struct Agent {
     pub broken_until: Duration,
     /// The last time at which a task was lost on it.
     pub last_loss: Option<Duration>,
+}
+
+impl Wish {
+    /// Returns the program that it defines.
+    pub const fn program(&self) -> Option<Program> {
+        match &self.change {
+            Change::Define(settings, _) => Some(settings.program),
+            _ => None,
+        }
+    }
 }
 
 impl Task {
@@ -190,6 +203,12 @@ impl Truth {
         self.plan.workloads[workload].service()
     }
 
+    /// Returns the service whose rollouts wait for a job.
+    pub fn service_after(&self, job: usize) -> Option<usize> {
+        let waits = |it: &usize| self.service(*it).is_some_and(|it| it.job == Some(job));
+        (0..self.wishes.len()).find(waits)
+    }
+
     pub fn tasks_of(&self, workload: usize) -> impl Iterator<Item = &Task> {
         self.tasks
             .values()
@@ -261,7 +280,11 @@ impl Truth {
     pub fn has_had_trouble(&self) -> bool {
         let is_flawed = |it: &Wish| matches!(&it.change, Change::Define(it, _) if it.program.flaw != Flaw::None);
         let is_troubled = |it: &Agent| it.drained.is_some() || it.last_loss.is_some();
+        let is_failed_gate = |it: &Task| {
+            it.ended.is_some() && !it.has_succeeded && self.service_after(it.workload()).is_some()
+        };
         !self.is_calm_since(Duration::ZERO)
+            || self.tasks.values().any(is_failed_gate)
             || self.was_filled()
             || self.quota_until.is_some()
             || self.agents.iter().any(is_troubled)
@@ -344,6 +367,9 @@ impl Truth {
             }
             Event::Said { task, state, .. } if state.is_terminal() => {
                 self.change(|id, _| id == task, |it| it.end(now));
+                if let Some(task) = self.tasks.get_mut(task) {
+                    task.has_succeeded = *state == TaskState::TaskFinished;
+                }
             }
             Event::Said {
                 task,
@@ -402,6 +428,11 @@ impl Truth {
                     }
                 }
             }
+            Fact::Repeated => {
+                let open = self.wishes.iter_mut().filter_map(|it| it.last_mut());
+                open.filter(|it| it.answered.is_none())
+                    .for_each(|it| it.attempts += 1);
+            }
             Fact::Draining(agent) => {
                 self.agents[*agent].drained = Some(now);
                 self.agents[*agent].usable_since = None;
@@ -452,7 +483,11 @@ impl Truth {
             Fact::Broken(agent, lasts) => self.agents[*agent].broken_until = now + *lasts,
             Fact::ClockStepped => self.has_clock_stepped = true,
             Fact::Disturbed | Fact::FailedWrite => self.disturb(now),
-            Fact::Evacuated(_) | Fact::Probed(_) | Fact::FailedCheck(_) => {}
+            Fact::Promoting(_)
+            | Fact::Established(_)
+            | Fact::Evacuated(_)
+            | Fact::Probed(_)
+            | Fact::FailedCheck(_) => {}
         }
     }
 
@@ -477,6 +512,7 @@ impl Truth {
                 Change::Rollback | Change::Trigger | Change::Destroy(_) => before,
             },
             run: None,
+            attempts: 1,
         });
     }
 
@@ -505,6 +541,7 @@ impl Truth {
             started: None,
             serves_from: None,
             is_sick: false,
+            has_succeeded: false,
             killed: None,
             lost: None,
             ending: None,

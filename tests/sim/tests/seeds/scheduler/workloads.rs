@@ -34,6 +34,10 @@ pub struct Service {
     pub max_over: f64,
     /// The number of a service that a deployment finishes first.
     pub after: Option<usize>,
+    /// The number of a job that must succeed before each new version.
+    pub job: Option<usize>,
+    /// Number of instances that a new version has until its promotion. 0 if it needs none.
+    pub canary: usize,
 }
 
 /// The form of a definition.
@@ -217,8 +221,13 @@ impl Service {
         if self.checks == Checks::AgentAndReadiness {
             it["ready"] = json!({"path": "/", "interval": interval, "timeout": 2});
         }
-        if let Some(other) = self.after {
-            it["after"] = json!(name(other));
+        match (self.after, self.job) {
+            (Some(other), Some(job)) => it["after"] = json!([name(other), name(job)]),
+            (Some(other), None) | (None, Some(other)) => it["after"] = json!(name(other)),
+            (None, None) => {}
+        }
+        if self.canary > 0 {
+            it["rollout"]["canary"] = json!(self.canary);
         }
         match self.layout {
             Layout::Anywhere => {}

@@ -62,10 +62,13 @@ fn check_order(launch: &Launch, truth: &Truth) -> Option<String> {
 fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
     let (workload, run) = (launch.program.workload, launch.run?);
     let wishes = &truth.wishes[workload];
-    let triggers = wishes
-        .iter()
-        .filter(|it| it.change == Change::Trigger)
-        .count();
+    // Each definition of a service that waits for the job is a trigger.
+    let awaiting = truth.service_after(workload).into_iter();
+    let definitions = awaiting
+        .flat_map(|it| &truth.wishes[it])
+        .filter(|it| it.program().is_some());
+    let triggers = wishes.iter().filter(|it| it.change == Change::Trigger);
+    let triggers: usize = triggers.chain(definitions).map(|it| it.attempts).sum();
     let is_unscheduled = |it: &Run| !it.is_scheduled();
     let runs = BTreeSet::from_iter(truth.tasks_of(workload).filter_map(|it| it.launch.run));
     // A schedule that began in the past may be due when its job is created.

@@ -10,8 +10,13 @@ use crate::scheduler::workloads::{Flaw, Layout};
 
 pub struct Doubt;
 
-/// Returns whether the scheduler may have seen more instances than are wanted.
-fn is_surplus(victim: &Task, count: usize, truth: &Truth) -> bool {
+/// Returns whether the scheduler may have seen more than `count` instances of a kind.
+pub(super) fn is_surplus(
+    victim: &Task,
+    count: usize,
+    is_of_kind: impl Fn(&Task) -> bool,
+    truth: &Truth,
+) -> bool {
     let horizon = truth.horizon();
     // The user has asked for fewer, and the launches of those that were kept may have been lost.
     let mut wishes = truth.wishes_since(victim.workload(), horizon).iter();
@@ -26,6 +31,7 @@ fn is_surplus(victim: &Task, count: usize, truth: &Truth) -> bool {
             .killed
             .is_some_and(|at| at < horizon || (is_alike && it.lost.is_none()));
         it.launch.task != victim.launch.task
+            && is_of_kind(it)
             && !is_stopped
             && it.ended.is_none_or(|it| it >= horizon)
     };
@@ -67,7 +73,9 @@ impl Rule for Doubt {
             || truth.was_removed_since(workload, launched)
             || truth.is_draining(victim.launch.agent)
             || (truth.service(workload).is_some()
-                && (program != defined || was_outdated || is_surplus(victim, count, truth)));
+                && (program != defined
+                    || was_outdated
+                    || is_surplus(victim, count, |_| true, truth)));
         (!has_reason).then(|| {
             format!(
                 "{task} was stopped without a reason: {}",

@@ -5,6 +5,7 @@ mod changes;
 mod clocks;
 mod data;
 mod doubt;
+mod gates;
 mod once;
 mod places;
 mod spread;
@@ -103,6 +104,7 @@ impl Rules {
                 Box::new(places::Places),
                 Box::new(spread::Spread::default()),
                 Box::new(changes::Changes),
+                Box::new(gates::Gates::default()),
                 Box::new(waits::Waits),
                 Box::new(clocks::Clocks::default()),
             ],

@@ -1,0 +1,145 @@
+//! A new version passes its gates: none of its tasks starts before its job has succeeded for that
+//! change. Until its promotion it has only its canaries, and the old version keeps its instances.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::Rule;
+use super::doubt::is_surplus;
+use crate::events::Event;
+use crate::scheduler::facts::{Change, Fact};
+use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::workloads::{Flaw, Program};
+
+#[derive(Default)]
+pub struct Gates {
+    /// The times at which a deployment of each service has succeeded.
+    established: BTreeMap<usize, Vec<Duration>>,
+    /// The program that the operator had last defined at each of its promotions.
+    promoted: Vec<Program>,
+    /// The programs that each workload has had, in order.
+    history: BTreeMap<usize, Vec<Program>>,
+}
+
+/// Returns why a task must wait for its service's job.
+fn check_job(task: &Task, truth: &Truth) -> Option<String> {
+    let (workload, program) = (task.workload(), task.launch.program);
+    let job = truth.service(workload)?.job?;
+    let mut wishes = truth.wishes[workload].iter();
+    let asked = wishes.find(|it| it.program() == Some(program))?.asked;
+    let mut attempts = truth.tasks_of(job);
+    (!attempts.any(|it| it.sent >= asked && it.has_succeeded)).then(|| {
+        format!(
+            "{} is launched before a run of w{job} has succeeded",
+            task.launch.task
+        )
+    })
+}
+
+impl Gates {
+    /// Returns whether a program was only ever deployed beside a version that serves, and has not
+    /// been promoted.
+    fn is_on_trial(&self, program: Program, truth: &Truth) -> bool {
+        let workload = program.workload;
+        let (wishes, established) = (&truth.wishes[workload], self.established.get(&workload));
+        let has_canary = |index: usize| {
+            let removal = wishes[..index].iter().rfind(|it| it.count.is_none());
+            let since = removal.map_or(Some(Duration::ZERO), |it| it.answered);
+            let is_between =
+                |at: &Duration| since.is_some_and(|it| it < *at) && *at < wishes[index].asked;
+            let mut counts = wishes[index.saturating_sub(1)..=index].iter();
+            established.into_iter().flatten().any(is_between) && counts.all(|it| it.count > Some(0))
+        };
+        truth.service(workload).is_some_and(|it| it.canary > 0)
+            && !self.promoted.contains(&program)
+            && (0..wishes.len())
+                .filter(|it| wishes[*it].program() == Some(program))
+                .all(has_canary)
+    }
+
+    /// Returns why a task that has started is one canary too many.
+    fn check_start(&self, task: &Task, truth: &Truth) -> Option<String> {
+        let (workload, program) = (task.workload(), task.launch.program);
+        let allowed = truth.service(workload)?.canary;
+        // The kill of an earlier canary may be on its way if the program has had a pause.
+        let mut wishes = truth.wishes[workload].iter();
+        let first = wishes.find(|it| it.program() == Some(program))?;
+        let has_paused = first.attempts > 1
+            || wishes.any(|it| it.program() == Some(program) || it.count < Some(allowed as u32));
+        let stays = |it: &&Task| {
+            it.launch.program == program
+                && it.runs()
+                && it.lost.or(it.killed).or(it.ending).is_none()
+                && truth.agents[it.launch.agent]
+                    .drained
+                    .is_none_or(|at| at < first.asked && !truth.is_draining(it.launch.agent))
+        };
+        let count = truth.tasks_of(workload).filter(stays).count();
+        (count > allowed && !has_paused && self.is_on_trial(program, truth)).then(|| {
+            format!(
+                "{count} tasks run before a promotion: {}",
+                truth.describe(workload)
+            )
+        })
+    }
+
+    /// Returns why a task of the version that serves beside canaries must not be stopped.
+    fn check_stop(&self, victim: &Task, truth: &Truth) -> Option<String> {
+        let (workload, program) = (victim.workload(), victim.launch.program);
+        let (count, history) = (truth.least_count(workload)?, self.history.get(&workload)?);
+        let is_on_trial = |it: Program| self.is_on_trial(it, truth);
+        let is_own_or_on_trial = |it: Program| it == program || is_on_trial(it);
+        let mut later = history.iter().skip_while(|it| **it != program);
+        let mut wishes = truth.wishes_since(workload, truth.horizon()).iter();
+        let is_serving = !is_on_trial(program)
+            && is_on_trial(*history.last()?)
+            && later.all(|it| is_own_or_on_trial(*it))
+            && wishes.all(|it| {
+                matches!(it.change, Change::Scale(_))
+                    || it.program().is_some_and(is_own_or_on_trial)
+            });
+        let has_reason = || {
+            victim.lost.or(victim.ending).is_some()
+                || program.flaw != Flaw::None
+                || truth.was_removed_since(workload, victim.sent.min(truth.horizon()))
+                || truth.is_draining(victim.launch.agent)
+                || is_surplus(victim, count, |it| it.launch.program == program, truth)
+        };
+        (is_serving && !has_reason()).then(|| {
+            let (task, rest) = (&victim.launch.task, truth.describe(workload));
+            format!("{task} was stopped before a promotion: {rest}")
+        })
+    }
+}
+
+impl Rule for Gates {
+    fn name(&self) -> &'static str {
+        "gates"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Fact(Fact::Sent(launch)) => return check_job(&truth.tasks[&launch.task], truth),
+            Event::Launched { task, .. } => return self.check_start(truth.tasks.get(task)?, truth),
+            Event::Fact(Fact::KillSent(task)) => return self.check_stop(&truth.tasks[task], truth),
+            Event::Fact(Fact::Established(workload)) => {
+                self.established
+                    .entry(*workload)
+                    .or_default()
+                    .push(truth.now);
+            }
+            Event::Fact(Fact::Defined(program)) => {
+                self.history
+                    .entry(program.workload)
+                    .or_default()
+                    .push(*program);
+            }
+            Event::Fact(Fact::Promoting(workload)) => {
+                let mut wishes = truth.wishes[*workload].iter().rev();
+                self.promoted.extend(wishes.find_map(|it| it.program()));
+            }
+            _ => {}
+        }
+        None
+    }
+}
