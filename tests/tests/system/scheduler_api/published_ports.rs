@@ -143,8 +143,9 @@ fn no_request_fails_during_rollouts_a_drain_and_a_crash_of_the_scheduler() {
         wait_for("two 1");
         mesos(0, "promote shop/web");
         assert_has(&deploy(1, "four", 0, "nonsense"), "shop/migrate has failed");
-        let drained = network.hosts[2].ip.to_string();
-        assert_has(&mesos(0, "addresses shop/web"), &drained);
+        let web = mesos(0, "addresses shop/web");
+        let mut others = network.hosts[1..].iter().map(|it| it.ip.to_string());
+        let drained = others.find(|it| web.contains(it)).unwrap();
         mesos(0, &format!("drain {drained} --yes"));
         assert!(!mesos(0, "addresses shop/web").contains(&drained));
 
@@ -153,7 +154,9 @@ fn no_request_fails_during_rollouts_a_drain_and_a_crash_of_the_scheduler() {
         assert_eq!(ask().unwrap(), "three 1");
         let scheduler = start("mesos-scheduler");
         subscribed(&scheduler);
-        assert_eq!(tasks("mesos-proxy"), proxies);
+        // The first scheduler may not have heard of the end of the drained host's proxy.
+        let after = tasks("mesos-proxy");
+        assert!(after.len() >= 2 && after.iter().all(|it| proxies.contains(it)));
         scheduler
     });
     let web = tasks("shop/web");
