@@ -193,6 +193,11 @@ fn two_agents_share_a_port_once_it_is_free_and_pods_and_marathons_apps_take_part
     site.wait_for_deployments();
     assert_eq!(get(local(29_190), "/").unwrap(), "v1");
 
+    let update = site.call("PUT", "/v2/apps/web", &json!({"instances": 2}));
+    assert_eq!(update.status, 200, "{}", update.text());
+    assert_has(&site.mesos(0, "show web", ""), "publish: 29190");
+    assert_eq!(site.get("/v2/apps")["apps"].as_array().unwrap().len(), 1);
+
     let other = "service: other\ncommand: sleep 600\n";
     let refusal = site.deploy(1, &format!("{other}ports: [{{publish: 29190}}]"));
     assert_has(&refusal, ":3:");
