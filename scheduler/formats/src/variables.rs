@@ -60,9 +60,16 @@ impl Variables {
             .as_array()
             .is_none_or(|documents| !documents.is_empty())
         {
-            let values = entries("", file)?.into_iter();
-            self.given
-                .extend(values.map(|(name, value)| (name, value.unwrap_or_default())));
+            for (name, value) in entries("", file)? {
+                let missing = || {
+                    finding(
+                        format!("/{name}"),
+                        "has no value: write \"\" for an empty one",
+                    )
+                };
+                let value = value.ok_or_else(missing)?;
+                self.given.insert(name, value);
+            }
         }
         Ok(())
     }
@@ -74,6 +81,12 @@ impl Variables {
     /// Returns the first mistake.
     pub fn add_defaults(&mut self, file: &Value) -> Result<(), Finding> {
         for (path, document) in documents(file) {
+            if is_short_form(document) && document.get(DEFAULTS_KEY).is_some() {
+                return Err(finding(
+                    format!("{path}/{DEFAULTS_KEY}"),
+                    "must be a document of its own: put a line `---` between it and the definition",
+                ));
+            }
             let Some(defaults) = document.get(DEFAULTS_KEY).filter(|_| is_preamble(document))
             else {
                 continue;
@@ -102,9 +115,7 @@ impl Variables {
         let (mut expanded, mut mistakes) = (Expanded::default(), Vec::new());
         for (path, document) in documents(file).filter(|(_, it)| !is_preamble(it)) {
             let mut definition = document.clone();
-            let is_short = ["service", "job"]
-                .iter()
-                .any(|key| document.get(key).is_some());
+            let is_short = is_short_form(document);
             if let Some(keys) = definition.as_object_mut().filter(|_| is_short) {
                 keys.retain(|key, _| !is_extension(key));
             }
@@ -192,6 +203,10 @@ pub(crate) fn is_preamble(document: &Value) -> bool {
         it.keys()
             .all(|key| key == DEFAULTS_KEY || is_extension(key))
     })
+}
+
+fn is_short_form(document: &Value) -> bool {
+    document.get("service").or(document.get("job")).is_some()
 }
 
 fn documents(file: &Value) -> impl Iterator<Item = (String, &Value)> {

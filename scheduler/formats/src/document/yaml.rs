@@ -18,6 +18,15 @@ const INDICATORS: &str = ",:?-[]{}&*!#%\"'";
 /// between two brackets until it knows whether they are a key.
 const MAX_INDICATORS_AHEAD: usize = 400_000;
 
+/// Explains an error between brackets on a line with a variable, whose braces YAML takes for its own.
+fn advice_on_variables(text: &str, line: usize, cause: &str) -> &'static str {
+    let written = text.lines().nth(line.saturating_sub(1));
+    match cause.contains("flow") && written.is_some_and(|it| it.contains("${{")) {
+        true => ". Between { } or [ ], a value with a variable needs quotes: \"${{ name }}\"",
+        false => "",
+    }
+}
+
 pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
     let ahead = Cell::new(0);
     let characters = text.chars().take_while(|it| {
@@ -35,7 +44,10 @@ pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
         }
         match next {
             Ok((event, _)) => Ok((event, line)),
-            Err(cause) => error(line, format!("invalid YAML: {}", cause.info())),
+            Err(cause) => {
+                let advice = advice_on_variables(text, line, cause.info());
+                error(line, format!("invalid YAML: {}{advice}", cause.info()))
+            }
         }
     });
     let mut yaml = Yaml {

@@ -62,6 +62,25 @@ fn a_file_without_variables_stays_as_it_is() {
 }
 
 #[test]
+fn the_usual_mistakes_with_variables_are_explained() {
+    for line in ["env: {A: ${{ a }}}", "after: [${{ stage }}/db]"] {
+        let text = format!("service: web\n{line}\ncommand: a");
+        let error = Document::parse(text.as_bytes()).err().unwrap();
+        assert_eq!(error.line, 2);
+        assert!(error.message.contains("needs quotes"), "{}", error.message);
+    }
+
+    let mistakes = expand("vars: {a: 1}\nservice: web\ncommand: a", &[]).unwrap_err();
+    assert_eq!(mistakes[0].path, "/vars");
+    assert!(mistakes[0].message.contains("`---`"));
+
+    let mut variables = Variables::default();
+    let mistake = variables.set_all(&parse("a: 1\nstage:")).unwrap_err();
+    assert_eq!(mistake.path, "/stage");
+    variables.set_all(&parse("stage: ''")).unwrap();
+}
+
+#[test]
 fn variables_can_not_grow_a_file_without_limit() {
     let text = format!("service: web\ncommand: {}", "${{ a }}".repeat(1000));
     let mistakes = expand(&text, &[("a", &"x".repeat(1 << 20))]).unwrap_err();
