@@ -118,8 +118,15 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
 pub(crate) fn find<'a>(state: &'a State, path: &[&str]) -> Result<&'a Workload, Error> {
     let name = name(path)?;
     let unknown = || {
-        let advice = similar_name(&name, state.workloads.keys());
-        let advice = advice.map(|it| format!(". Did you mean '{it}'?"));
+        let mut present = state.workloads.values().filter(|it| !it.is_removed);
+        let advice = match present.find(|it| it.name.is_within(&name)) {
+            Some(member) => Some(format!(
+                ". It is a group: name one of its members, such as '{}'",
+                member.name
+            )),
+            None => similar_name(&name, state.workloads.keys())
+                .map(|it| format!(". Did you mean '{it}'?")),
+        };
         let advice = advice.unwrap_or_default();
         Error::new(404, format!("No service or job is called '{name}'{advice}"))
     };

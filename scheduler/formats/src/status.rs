@@ -370,7 +370,12 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
             ));
         }
         Obstacle::PortTaken { port, .. } => {
-            return Some(format!("Free port {port}, or choose another number."));
+            return Some(match port {
+                ..1024 => format!(
+                    "Port {port} must be free, and needs a scheduler with --user=root. Or choose a number from 1024."
+                ),
+                _ => format!("Free port {port}, or choose another number."),
+            });
         }
         Obstacle::UnknownTask(task) if spec.job().is_some() => {
             return Some(format!(

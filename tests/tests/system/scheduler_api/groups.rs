@@ -57,6 +57,8 @@ fn a_folder_is_deployed_changed_and_removed_as_a_group() {
     assert_has(&history, "by the scheduler, succeeded");
     assert_has(&history, "command: \"sleep 600\" -> \"sleep 700\"");
 
+    assert_has(&site.mesos(1, "history test", ""), "It is a group");
+
     site.mesos(0, "restart test", "");
     assert_ne!(tasks()["tasks"][0]["id"], before["tasks"][0]["id"]);
     assert_eq!(site.mesos(0, "status test", "").lines().count(), 4);
