@@ -437,6 +437,7 @@ fn waiting_summary(workload: &Workload, waiting: &Waiting, now: Timestamp) -> Op
         Shortage::Volume => "the agent with the volumes",
         Shortage::Proxy => "a proxy that serves what it uses: see `mesos status`",
         Shortage::Maintenance => "an agent without maintenance",
+        Shortage::CallSize => "the next offer",
     };
     Some(format!("{} waiting for {wanted}", waiting.count))
 }

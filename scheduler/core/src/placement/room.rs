@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use messages::binary::encoded_size;
 use messages::v1::offer::{Operation, operation};
 use messages::v1::{self, Offer, OfferId, TaskInfo};
 use model::resources::{Resource, Scalar, Value, ValueRef};
@@ -14,6 +15,10 @@ use super::volumes::{disk_of, volume_of};
 use crate::VolumeId;
 use crate::spec::{self, HostPort, Port, Task};
 use crate::state::{Agent, Disk, Shortage};
+
+/// Size of the launches on one offer from which it takes no more. The master refuses a call of more
+/// than 64 MB.
+const MAX_LAUNCH_BYTES: usize = 16 << 20;
 
 /// An offer, with what is left of it and the operations that use the rest.
 pub(crate) struct Room {
@@ -29,6 +34,8 @@ pub(crate) struct Room {
     pub(super) reserved: BTreeMap<VolumeId, Resources>,
     pub(super) operations: Vec<Operation>,
     tasks: Vec<TaskInfo>,
+    /// The encoded size of its launches.
+    launch_bytes: usize,
 }
 
 /// The resources that a task gets.
@@ -75,6 +82,7 @@ impl Room {
             reserved: BTreeMap::new(),
             operations: Vec::new(),
             tasks: Vec::new(),
+            launch_bytes: 0,
         };
         for resource in offered.iter().filter(|it| !it.is_revocable()).cloned() {
             match volume_of(&resource).map(VolumeId::from) {
@@ -96,6 +104,9 @@ impl Room {
         volumes: &BTreeMap<String, VolumeId>,
         env: &mut Env<'_>,
     ) -> Result<Allotment, Shortage> {
+        if self.is_full() {
+            return Err(Shortage::CallSize);
+        }
         let mut allotment = Allotment {
             volumes: volumes.clone(),
             ..Allotment::default()
@@ -177,13 +188,20 @@ impl Room {
         shortage(task, &self.free).is_none()
     }
 
+    /// Returns whether further launches must wait for the agent's next offer.
+    pub(crate) fn is_full(&self) -> bool {
+        self.launch_bytes >= MAX_LAUNCH_BYTES
+    }
+
     /// Adds a task whose resources were taken.
     pub(crate) fn launch(&mut self, task: TaskInfo) {
+        self.launch_bytes += encoded_size(&task);
         self.tasks.push(task);
     }
 
     /// Adds a group of tasks whose resources were taken.
     pub(crate) fn launch_group(&mut self, group: operation::LaunchGroup) {
+        self.launch_bytes += encoded_size(&group);
         self.operations.push(Operation {
             launch_group: Some(group),
             ..of(operation::Type::LaunchGroup)

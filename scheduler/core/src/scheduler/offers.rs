@@ -156,6 +156,9 @@ impl Scheduler {
         }
         let mut unused = Vec::new();
         for room in markets.into_values().flat_map(|it| it.rooms) {
+            if room.is_full() {
+                self.timers.insert((turn.now + REVIVE_DELAY, Timer::Revive));
+            }
             match (room.offer.clone(), room.into_operations()) {
                 (offer, operations) if operations.is_empty() => unused.push(offer),
                 (offer, operations) => turn.effects.push(Effect::Accept(offer, operations)),

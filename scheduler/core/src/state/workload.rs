@@ -217,6 +217,8 @@ pub enum Shortage {
     Proxy,
     /// The agent is scheduled for maintenance.
     Maintenance,
+    /// The launches on the offer are as large as one call to the master may be.
+    CallSize,
 }
 
 /// Numbers of a workload's tasks.

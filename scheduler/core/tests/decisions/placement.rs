@@ -3,7 +3,8 @@
 use messages::v1::{TaskInfo, container_info};
 use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{
-    Constraint, Container, Count, Engine, EnvValue, HostPort, ImageRules, Network, Operator, Port,
+    Constraint, Container, Count, Engine, EnvValue, File, FileContent, HostPort, ImageRules,
+    Network, Operator, Port,
 };
 use scheduler_core::state::Outcome;
 
@@ -241,4 +242,24 @@ fn many_services_are_placed_on_one_round_of_offers() {
     assert_eq!(cluster.running.len(), services * 10);
     cluster.pass(5);
     assert!(cluster.scheduler.state().deployments.is_empty());
+}
+
+#[test]
+fn large_launches_are_divided_among_offers() {
+    let mut cluster = Cluster::new(1);
+    let mut spec = service("web", 110, |_| {});
+    (spec.task.resources.cpus, spec.task.resources.mem) = (0.01, 8.0);
+    spec.task.files.push(File {
+        path: "large".to_owned(),
+        mode: File::DEFAULT_MODE,
+        content: FileContent::Text("x".repeat(120 << 10)),
+    });
+    cluster.start(put("web", spec));
+    while cluster.launched.is_empty() {
+        cluster.step();
+    }
+    // In base64, each task's file has 160 kB.
+    assert!((100..=103).contains(&cluster.launched.len()));
+    cluster.pass(5);
+    assert_eq!(cluster.count("web"), 110);
 }

@@ -232,7 +232,7 @@ pub fn queue_item(workload: &Workload, now: Timestamp) -> Option<Value> {
         .unwrap_or_default();
     let reasons = waiting.declined.iter().map(|(shortage, count)| {
         let reason = match shortage {
-            Shortage::Constraint | Shortage::Ability(_) | Shortage::Proxy => {
+            Shortage::Constraint | Shortage::Ability(_) | Shortage::Proxy | Shortage::CallSize => {
                 "UnfulfilledConstraint"
             }
             Shortage::Cpus => "InsufficientCpus",
