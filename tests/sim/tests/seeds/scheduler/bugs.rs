@@ -40,7 +40,7 @@ macro_rules! planted {
 }
 
 const BUGS: &[Planted] = planted![
-    ignores_min_healthy at 10 with ["Short"] => "capacity",
+    ignores_min_healthy at 5 with ["Short"] => "capacity",
     kills_after_one_failed_check at 30 with ["Scheduler", "Hiccup"] => "doubt",
     forgets_its_instances at 18 with ["Service", "true)"] => "doubt",
     destroys_what_a_group_leaves_out at 21 with ["Retire"] => "data",
@@ -52,9 +52,9 @@ const BUGS: &[Planted] = planted![
     ignores_zones at 39 with ["Short, layout: Zones"] => "spread",
     ignores_after at 5 with ["after: Some"] => "changes",
     ignores_a_pause at 48 with ["Periodic", "PauseJob"] => "changes",
-    skips_the_job at 1 with ["after: None, job: Some"] => "gates",
-    skips_the_promotion at 1 with ["canary: 1"] => "gates",
-    stops_an_old_instance_for_a_canary at 1 with ["canary: 1"] => "gates",
+    skips_the_job at 4 with ["after: None, job: Some"] => "gates",
+    skips_the_promotion at 28 with ["canary: 1"] => "gates",
+    stops_an_old_instance_for_a_canary at 61 with ["canary: 1"] => "gates",
     retries_at_once at 8 with ["retries: 2", "Crashes"] => "clocks",
 ];
 
