@@ -58,6 +58,16 @@ fn a_service_is_deployed_changed_reverted_and_removed() {
     assert_has(&site.mesos(0, "exec shop/web cat index.html", ""), "1\n");
     assert_has(&site.mesos(1, "trigger shop/web", ""), "is a service");
     site.mesos(0, "remove shop/web", "");
+
+    // A canary that was stopped is no target either, since it would need no promotion then.
+    let idle = |seconds: u32| {
+        format!("service: idle\ncommand: sleep {seconds}\nrollout: {{canary: 1, min_uptime: 0}}")
+    };
+    site.deploy(0, &idle(600));
+    assert_has(&site.deploy(0, &idle(601)), "`mesos promote idle`");
+    site.mesos(0, "rollback idle", "");
+    assert_has(&site.mesos(1, "rollback idle", ""), "no other version");
+    site.mesos(0, "remove idle", "");
     assert_has(&site.mesos(0, "status", ""), "no services or jobs");
 }
 
