@@ -41,8 +41,8 @@ macro_rules! planted {
 
 const BUGS: &[Planted] = planted![
     ignores_min_healthy at 5 with ["Short"] => "capacity",
-    kills_after_one_failed_check at 30 with ["Scheduler", "Hiccup"] => "doubt",
-    forgets_its_instances at 18 with ["Service", "true)"] => "doubt",
+    kills_after_one_failed_check at 22 with ["Scheduler", "Hiccup"] => "doubt",
+    forgets_its_instances at 58 with ["Service", "true)"] => "doubt",
     destroys_what_a_group_leaves_out at 21 with ["Retire"] => "data",
     replaces_an_unreachable_singleton at 1388 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
     forgets_its_runs at 41 with ["Job"] => "once",
