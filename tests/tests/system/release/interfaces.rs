@@ -65,11 +65,6 @@ fn their_routes_and_metrics_are_still_there() {
     // Some metrics exist only for a framework and its role.
     let mut scheduler = Scheduler::subscribe(cluster.address, &framework_info("name"));
     scheduler.offer();
-    // The allocator updates its metrics at intervals.
-    let deadline = Instant::now() + EVENT_TIMEOUT;
-    while cluster.get("/metrics/snapshot")["allocator/mesos/roles/*/shares/dominant"].is_null() {
-        assert!(Instant::now() < deadline, "the role has no metrics");
-    }
     let mut command = Command::new(program("mesos-scheduler"));
     command
         .args(["--ip=127.0.0.1", "--port=0"])
@@ -77,6 +72,14 @@ fn their_routes_and_metrics_are_still_there() {
     let work_dir = cluster.folder.path().join("scheduler");
     let process = Process::start(command.arg(format!("--work_dir={}", work_dir.display())));
     process.wait_for_line("subscribed");
+    // The allocator updates its metrics at intervals. A timer has statistics from its second run on,
+    // which the second framework causes.
+    let deadline = Instant::now() + EVENT_TIMEOUT;
+    for name in ["roles/*/shares/dominant", "allocation_run_latency_ms/count"] {
+        while cluster.get("/metrics/snapshot")[format!("allocator/mesos/{name}")].is_null() {
+            assert!(Instant::now() < deadline, "the allocator has no {name}");
+        }
+    }
     let daemons = [
         ("master", cluster.address),
         ("agent", cluster.agents[0].1),
