@@ -1,6 +1,6 @@
 //! `bench`: measures what users of a cluster notice, and compares our master with others.
 //!
-//! See `docs/performance.md`.
+//! See `docs/reference/performance.md`.
 
 mod agents;
 mod cases;

@@ -140,7 +140,7 @@ impl Address {
         gauge.set(f64::from(u8::from(is_open)));
         if is_open && !self.listen.ip().is_loopback() {
             warn!(
-                "whoever reaches {} can run commands on this cluster's machines; see docs/security.md",
+                "whoever reaches {} can run commands on this cluster's machines; see docs/operate/security.md",
                 self.listen
             );
         }

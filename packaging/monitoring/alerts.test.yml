@@ -339,7 +339,7 @@ tests:
               description: "It finds no agent, its previous run hangs, or no scheduler leads. See `mesos status`."
           - exp_labels: {severity: critical, cluster: "dead", name: "backup"}
             exp_annotations: *overdue
-  # The rule in docs/monitoring.md: a job succeeds once, and another is removed.
+  # The rule in docs/operate/monitoring.md: a job succeeds once, and another is removed.
   - interval: 5m
     input_series:
       - {series: 'mesos_scheduler_job_last_success_timestamp_seconds{name="shop/backup"}', values: 0x340}

@@ -38,9 +38,9 @@ pub use tasks::{Task, Tasks};
 /// Runs the code in the documentation as tests.
 #[cfg(doctest)]
 mod documentation {
-    #[doc = include_str!("../../../docs/frameworks.md")]
+    #[doc = include_str!("../../../docs/frameworks/rust.md")]
     struct Frameworks;
 
-    #[doc = include_str!("../../../docs/actors.md")]
+    #[doc = include_str!("../../../docs/frameworks/actors.md")]
     struct Actors;
 }

@@ -7,7 +7,7 @@ use std::fs;
 
 use daemon::flags::{Flag, Support};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/flags.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/flags.md");
 
 /// Returns the flags of one class, each with its daemon.
 fn flags(support: Support) -> impl Iterator<Item = (&'static str, &'static Flag)> {
@@ -36,7 +36,7 @@ fn all_flags() -> String {
     let mut page = "\
 # Flags
 
-The flags of the master, the agent and the scheduler. [Configuration](configuration.md) explains where to set them, and the forms
+The flags of the master, the agent and the scheduler. [Configuration](../operate/configuration.md) explains where to set them, and the forms
 of their values. The [other flags of Apache Mesos](#flags-without-effect) are known, but have no effect.
 
 | flag | of | meaning |
@@ -72,7 +72,7 @@ fn apache_flags() -> String {
 ## Flags without effect
 
 The daemons know every flag of Apache Mesos 1.11, as argument, variable or file. Those below have no
-effect. [Isolation](isolation.md) lists the isolators in the same way.
+effect. [Isolation](../operate/isolation.md) lists the isolators in the same way.
 
 ### Refused
 
@@ -104,6 +104,6 @@ fn the_page_lists_all_flags() {
     }
     assert!(
         fs::read_to_string(PAGE).unwrap_or_default() == page,
-        "docs/flags.md is old: run `UPDATE_DOCS=1 cargo test -p cli --test flags_page`"
+        "docs/reference/flags.md is old: run `UPDATE_DOCS=1 cargo test -p cli --test flags_page`"
     );
 }

@@ -30,7 +30,9 @@ pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
         }
     }
     if flags.iter().any(|it| it.support != Support::Implemented) {
-        text.push_str("\nOther flags of Apache Mesos have no effect. See docs/flags.md.\n");
+        text.push_str(
+            "\nOther flags of Apache Mesos have no effect. See docs/reference/flags.md.\n",
+        );
     }
     text
 }

@@ -101,7 +101,7 @@ const ROUTES: &[(&str, Handler, &str)] = &[
     ),
 ];
 
-const DETAILS: &str = "See docs/deploying.md and docs/marathon-and-chronos.md.";
+const DETAILS: &str = "See docs/run/deploying.md and docs/migrate/marathon-and-chronos.md.";
 
 /// Returns all routes. They read from `backend`, and send changes to `leader`.
 pub fn routes(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Vec<Route> {

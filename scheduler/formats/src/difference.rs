@@ -31,7 +31,7 @@ fn of_image_rules(old: &Spec, new: &Spec) -> Option<&'static str> {
     match (rules(old)?, rules(new)?) {
         (ImageRules::Apache, ImageRules::Docker) => Some(
             "rules for the image: Apache Mesos -> Docker. Without WORKDIR, the command starts in /, not in \
-             $MESOS_SANDBOX, which has fetched files and relative volumes. See docs/images.md",
+             $MESOS_SANDBOX, which has fetched files and relative volumes. See docs/run/images.md",
         ),
         (ImageRules::Docker, ImageRules::Apache) => {
             Some("rules for the image: Docker -> Apache Mesos")

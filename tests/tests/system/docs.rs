@@ -38,10 +38,22 @@ fn repository() -> PathBuf {
 
 /// Returns the paths of the pages in `docs` and of the README.
 fn pages() -> Vec<PathBuf> {
-    let docs = fs::read_dir(repository().join("docs")).unwrap();
-    let docs = docs.map(|entry| entry.unwrap().path());
-    let docs = docs.filter(|path| path.extension().is_some_and(|it| it == "md"));
-    docs.chain([repository().join("README.md")]).collect()
+    let mut pages = vec![repository().join("README.md")];
+    files(&repository().join("docs"), &mut pages);
+    pages.retain(|path| path.extension().is_some_and(|it| it == "md"));
+    pages
+}
+
+/// Collects the files below a folder, except for hidden ones and those of builds.
+fn files(folder: &Path, found: &mut Vec<PathBuf>) {
+    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if entry.file_type().unwrap().is_file() {
+            found.push(entry.path());
+        } else if entry.path().is_dir() && name != "target" && !name.starts_with('.') {
+            files(&entry.path(), found);
+        }
+    }
 }
 
 /// Returns an error text if a command of the page fails or prints something else.

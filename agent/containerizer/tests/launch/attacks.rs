@@ -205,7 +205,7 @@ async fn only_a_task_of_root_can_overwrite_its_executor() {
     }
     assert!(!overwrites_its_program("daemon", false).await);
     assert!(!overwrites_its_program("root", true).await);
-    // Containers share the machine's files, as `docs/security.md` says.
+    // Containers share the machine's files, as `docs/operate/security.md` says.
     assert!(overwrites_its_program("root", false).await);
 }
 

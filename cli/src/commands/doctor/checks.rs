@@ -439,7 +439,7 @@ fn access(facts: &Facts) -> Vec<Finding> {
             let is_open = metrics(it)?.open_to_all == Some(1.0) && !is_local(&it.address);
             is_open.then(|| it.address.clone())
         }),
-        "Require credentials or certificates (docs/security.md), or close the ports to others.",
+        "Require credentials or certificates (docs/operate/security.md), or close the ports to others.",
     );
     let unprotected = facts.ensemble.iter().filter(|it| !it.has_credentials);
     let servers = unprotected

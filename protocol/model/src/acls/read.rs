@@ -70,7 +70,7 @@ impl<'de> Visitor<'de> for AclsVisitor {
                 (_, Other::Rules(rules))
                     if !rules.is_empty() && !FORMER_ACTIONS.contains(&key.as_str()) =>
                 {
-                    format!("there is no action '{key}'; docs/access-control.md lists them")
+                    format!("there is no action '{key}'; docs/operate/access-control.md lists them")
                 }
                 _ => {
                     acls.ignored_keys.insert(key);

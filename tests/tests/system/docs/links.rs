@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use regex::Regex;
 
-use super::{pages, repository};
+use super::{files, pages, repository};
 
 /// Returns the lines of a page that are not in a block of code.
 fn prose(page: &Path) -> Vec<String> {
@@ -53,18 +53,6 @@ fn resolves(page: &Path, target: &str) -> bool {
     file.exists() && (anchor.is_empty() || anchors(&file).contains(anchor))
 }
 
-/// Collects the files below a folder, except for hidden ones and those of builds.
-fn files(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if entry.file_type().unwrap().is_file() {
-            found.push(entry.path());
-        } else if entry.path().is_dir() && name != "target" && !name.starts_with('.') {
-            files(&entry.path(), found);
-        }
-    }
-}
-
 #[test]
 fn links_lead_to_pages_and_headings() {
     let mut broken = Vec::new();
@@ -87,7 +75,7 @@ fn the_readme_lists_every_page() {
 
 #[test]
 fn pages_that_the_code_names_exist() {
-    let name = Regex::new(r"\bdocs/[a-z-]+\.md(#[a-z0-9_-]+)?").unwrap();
+    let name = Regex::new(r"\bdocs/[a-z/-]+\.md(#[a-z0-9_-]+)?").unwrap();
     let readme = repository().join("README.md");
     let mut all = Vec::new();
     files(&repository(), &mut all);

@@ -155,7 +155,7 @@ fn daemons_serve_all_that_alerts_dashboard_and_docs_use() {
     for file in [
         "packaging/monitoring/alerts.yml",
         "packaging/monitoring/dashboard.json",
-        "docs/monitoring.md",
+        "docs/operate/monitoring.md",
     ] {
         let text = read(file);
         let used: BTreeSet<_> = name.find_iter(&text).map(|it| it.as_str()).collect();

@@ -115,7 +115,7 @@ fn the_guide_works_on_a_clean_machine() {
     }
     packages();
     let folder = tempfile::tempdir().unwrap();
-    let guide = fs::read_to_string(repository().join("docs/installing.md")).unwrap();
+    let guide = fs::read_to_string(repository().join("docs/operate/installing.md")).unwrap();
     let (_, guide) = guide
         .split_once("<!-- runs in: a virtual machine -->")
         .unwrap();

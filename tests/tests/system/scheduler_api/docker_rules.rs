@@ -189,7 +189,7 @@ fn images_behave_alike_with_docker_and_without() {
 
 #[test]
 fn the_manual_lists_the_differences_of_the_table() {
-    let manual = fs::read_to_string("../docs/images.md").unwrap();
+    let manual = fs::read_to_string("../docs/run/images.md").unwrap();
     let (_, listed) = manual.split_once("## Differences from Docker").unwrap();
     for (_, subject) in cases().iter().filter_map(|it| it.difference) {
         assert_has(listed, &format!("| {subject} |"));

@@ -13,7 +13,7 @@ pub(super) struct Case {
     /// The words of the output, the task's last state, and an exit status other than 0. `*` stands for a status
     /// that depends on Docker's version.
     pub(super) expected: &'static str,
-    /// The other result of the Mesos containerizer, and its row in `docs/images.md`.
+    /// The other result of the Mesos containerizer, and its row in `docs/run/images.md`.
     pub(super) difference: Option<(&'static str, &'static str)>,
 }
 
