@@ -19,6 +19,8 @@ pub struct Scheduler {
     pub framework: String,
     /// Events that were skipped while waiting for others.
     pub passed: Vec<Value>,
+    /// UUIDs of the statuses that were acknowledged.
+    acknowledged: Vec<Value>,
 }
 
 /// Returns a minimal valid `FrameworkInfo`.
@@ -85,6 +87,7 @@ impl Scheduler {
             stream_id,
             framework: String::new(),
             passed: Vec::new(),
+            acknowledged: Vec::new(),
         }
     }
 
@@ -115,6 +118,11 @@ impl Scheduler {
             if event["type"] == kind && wanted(&event) {
                 return event;
             }
+            // An agent that was killed before it had stored an acknowledgement sends the status again.
+            let status = &event["update"]["status"];
+            if self.acknowledged.contains(&status["uuid"]) {
+                self.acknowledge(status);
+            }
             self.passed.push(event);
         }
     }
@@ -131,18 +139,23 @@ impl Scheduler {
             event["update"]["status"]["task_id"]["value"] == task
         });
         let status = event["update"]["status"].clone();
-        if status.get("uuid").is_some() {
-            let answer = self.call(json!({
-                "type": "ACKNOWLEDGE",
-                "acknowledge": {
-                    "agent_id": status["agent_id"],
-                    "task_id": status["task_id"],
-                    "uuid": status["uuid"],
-                },
-            }));
-            assert_eq!(answer.status, 202, "{}", answer.text());
+        if let Some(uuid) = status.get("uuid") {
+            self.acknowledge(&status);
+            self.acknowledged.push(uuid.clone());
         }
         status
+    }
+
+    fn acknowledge(&self, status: &Value) {
+        let answer = self.call(json!({
+            "type": "ACKNOWLEDGE",
+            "acknowledge": {
+                "agent_id": status["agent_id"],
+                "task_id": status["task_id"],
+                "uuid": status["uuid"],
+            },
+        }));
+        assert_eq!(answer.status, 202, "{}", answer.text());
     }
 
     /// Waits until a task is in this state, and returns that status.
