@@ -10,7 +10,7 @@ use std::hash::{DefaultHasher, Hasher as _};
 use serde_json::Value;
 use thiserror::Error;
 
-use crate::Finding;
+use crate::{Finding, hints};
 
 /// Maximum size of a document.
 pub const MAX_DOCUMENT_BYTES: usize = 16 << 20;
@@ -44,7 +44,7 @@ pub struct Document {
     /// and `no` stay as they were written; the field that reads one decides its type.
     pub value: Value,
     /// The keys that a JSON object has more than once. The last value counts, as in Marathon. In
-    /// YAML that is a mistake.
+    /// YAML that is a mistake. For YAML, the values that keep a backslash from the end of a line.
     pub warnings: Vec<Finding>,
     lines: Lines,
     /// The start of all paths in `lines`.
@@ -64,10 +64,14 @@ impl Document {
     /// Returns the first syntax error, or the place at which the values take too much memory.
     pub fn parse(bytes: &[u8]) -> Result<Self, SyntaxError> {
         let text = decode(bytes)?;
-        match text.trim_start().starts_with(['{', '[', '/']) {
-            true => json::parse(&text),
+        let parsed = match text.trim_start().starts_with(['{', '[', '/']) {
+            true => json::parse(&text).map_err(advise_on_json),
             false => yaml::parse(&text),
-        }
+        };
+        parsed.or_else(|cause| match hints::foreign::of_text(&text) {
+            Some(advice) => error(1, advice),
+            None => Err(cause),
+        })
     }
 
     /// Returns the line of a field, or that of the nearest one around it if it is missing.
@@ -79,6 +83,15 @@ impl Document {
             path = path.get(..path.rfind(['/', '('])?)?;
         }
     }
+}
+
+/// Explains the error of YAML in brackets, which is taken for JSON.
+fn advise_on_json(mut error: SyntaxError) -> SyntaxError {
+    if error.message.contains("key must be a string") {
+        error.message +=
+            ". Put keys in double quotes, or for YAML start the file with a line `---`";
+    }
+    error
 }
 
 fn decode(bytes: &[u8]) -> Result<String, SyntaxError> {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::budget::{Budget, ITEM_BYTES, TEXT_BYTES, json_bytes};
-use crate::{Finding, Origins};
+use crate::{Finding, Origins, hints};
 
 /// Maximum number of services and jobs in a document. A scheduler holds no more.
 pub(crate) const MAX_DEFINITIONS: usize = 20_000;
@@ -50,6 +50,11 @@ struct Keys {
 impl Keys {
     /// Returns the message for an unknown key.
     fn advice(&self, key: &str) -> String {
+        if self.is_strict
+            && let Some(advice) = hints::keys::advice(key, &self.known)
+        {
+            return format!("is not known here: {advice}");
+        }
         let key = key.to_lowercase();
         let similarity = |known: &&str| strsim::jaro_winkler(known, &key);
         let known = self.known.iter().copied();
@@ -329,9 +334,20 @@ impl<'a> Field<'a> {
     fn expect<T>(&self, wanted: &str, convert: impl FnOnce(&'a Value) -> Option<T>) -> Option<T> {
         let converted = convert(self.value);
         if converted.is_none() && self.is_set() {
-            self.refuse(format!("must be {wanted}"));
+            self.refuse_value(wanted);
         }
         converted
+    }
+
+    /// Records that the value must be `wanted`, or for a usual mistake what to write instead.
+    pub(crate) fn refuse_value(&self, wanted: &str) {
+        let is_short_form = self.reader.is_strict.get();
+        let advice = is_short_form.then(|| hints::values::advice(&self.path, self.value));
+        self.refuse(
+            advice
+                .flatten()
+                .unwrap_or_else(|| format!("must be {wanted}")),
+        );
     }
 
     /// Converts the text of a scalar, or records that it must be `wanted`.

@@ -15,6 +15,7 @@ mod difference;
 mod document;
 mod field;
 mod finding;
+mod hints;
 pub mod marathon;
 mod scope;
 mod short;
@@ -36,6 +37,9 @@ use field::Field;
 use scheduler_core::Name;
 use scope::Scope;
 use serde_json::Value;
+
+/// The JSON Schema of the short form, with which editors complete and check files.
+pub const SCHEMA: &str = include_str!("../schema.json");
 
 /// Reads a file in any of the three formats: one definition, a list of them, or an export of
 /// Marathon or Chronos.
@@ -94,6 +98,8 @@ fn read_one(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions) {
         marathon::add_app(field, "", found);
     } else if has(&["name"]) && has(&["schedule", "parents"]) {
         chronos::add_job(field, found);
+    } else if let Some(advice) = hints::foreign::of_value(field.value) {
+        field.refuse(advice);
     } else {
         field.refuse(
             "needs 'service: NAME' or 'job: NAME' (or Marathon's 'id', or Chronos' 'name' with \

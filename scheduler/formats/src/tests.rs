@@ -1,8 +1,10 @@
 mod applications;
 mod apps;
 mod files;
+mod hints;
 mod jobs;
 mod pods;
+mod schema;
 
 use std::sync::Arc;
 

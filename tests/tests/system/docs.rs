@@ -5,6 +5,7 @@
 //! in the page, which `tests::page` explains, tell what a reader does besides.
 
 mod links;
+mod schema;
 
 use std::fs;
 use std::os::unix::fs::symlink;

@@ -2,11 +2,15 @@
 
 use std::cell::Cell;
 use std::collections::HashMap;
+use std::ops::Range;
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use serde_json::{Map, Value};
 
 use super::{Document, Lines, OBJECT_BYTES, Size, SyntaxError, VALUE_BYTES, error};
+use crate::Finding;
+use crate::field::MAX_FINDINGS;
+use crate::hints::syntax;
 
 /// Maximum nesting.
 const MAX_DEPTH: usize = 32;
@@ -17,15 +21,6 @@ const INDICATORS: &str = ",:?-[]{}&*!#%\"'";
 /// Maximum number of [`INDICATORS`] that the parser may read for one event. It keeps all tokens
 /// between two brackets until it knows whether they are a key.
 const MAX_INDICATORS_AHEAD: usize = 400_000;
-
-/// Explains an error between brackets on a line with a variable, whose braces YAML takes for its own.
-fn advice_on_variables(text: &str, line: usize, cause: &str) -> &'static str {
-    let written = text.lines().nth(line.saturating_sub(1));
-    match cause.contains("flow") && written.is_some_and(|it| it.contains("${{")) {
-        true => ". Between { } or [ ], a value with a variable needs quotes: \"${{ name }}\"",
-        false => "",
-    }
-}
 
 pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
     let ahead = Cell::new(0);
@@ -43,18 +38,23 @@ pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
             return error(line, format!("has too many values in brackets: {advice}"));
         }
         match next {
-            Ok((event, _)) => Ok((event, line)),
+            Ok((event, span)) => Ok((event, line..span.end.line())),
             Err(cause) => {
-                let advice = advice_on_variables(text, line, cause.info());
-                error(line, format!("invalid YAML: {}{advice}", cause.info()))
+                let (line, advice) = syntax::advice(text, line, cause.info());
+                error(line, advice)
             }
         }
     });
+    let continued = (1..).zip(text.lines());
+    let continued = continued.filter(|it| it.1.trim_end().ends_with('\\'));
     let mut yaml = Yaml {
         events: Box::new(events),
         lines: Lines::default(),
         anchors: HashMap::new(),
         size: Size::default(),
+        continued: continued.map(|it| it.0).collect(),
+        last_lines: 0..0,
+        warnings: Vec::new(),
     };
     let mut documents = Vec::new();
     loop {
@@ -75,9 +75,14 @@ pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
         Ok([only]) => (only, "(0)"),
         Err(all) => (Value::Array(all), ""),
     };
+    for warning in &mut yaml.warnings {
+        if let Some(path) = warning.path.strip_prefix(root) {
+            warning.path = path.to_owned();
+        }
+    }
     Ok(Document {
         value,
-        warnings: Vec::new(),
+        warnings: yaml.warnings,
         lines: yaml.lines,
         root,
     })
@@ -91,8 +96,8 @@ fn height(value: &Value) -> usize {
     highest.map_or(0, |it| it + 1)
 }
 
-/// An event of the YAML parser, with its line.
-type Next<'a> = Result<(Event<'a>, usize), SyntaxError>;
+/// An event of the YAML parser, with its lines: from the first up to the last, which is left out.
+type Next<'a> = Result<(Event<'a>, Range<usize>), SyntaxError>;
 
 /// Builds values from the events of the YAML parser.
 struct Yaml<'a, 'text> {
@@ -101,11 +106,36 @@ struct Yaml<'a, 'text> {
     /// The value and memory of each anchor.
     anchors: HashMap<usize, (Value, usize)>,
     size: Size,
+    /// The numbers of the lines that end with a backslash.
+    continued: Vec<usize>,
+    /// The lines of the latest event.
+    last_lines: Range<usize>,
+    warnings: Vec<Finding>,
 }
 
 impl<'text> Yaml<'_, 'text> {
-    fn next(&mut self) -> Next<'text> {
-        self.events.next().unwrap_or(Ok((Event::StreamEnd, 1)))
+    /// Returns the next event with its first line.
+    fn next(&mut self) -> Result<(Event<'text>, usize), SyntaxError> {
+        let (event, lines) = self.events.next().unwrap_or(Ok((Event::StreamEnd, 1..1)))?;
+        self.last_lines = lines;
+        Ok((event, self.last_lines.start))
+    }
+
+    /// Warns if the latest scalar was continued as in a shell. YAML joins its lines with a space, which
+    /// the backslash then makes part of a word.
+    fn check_backslashes(&mut self, text: &str, style: ScalarStyle, path: &str) {
+        let Range { start, end } = self.last_lines;
+        let next = self.continued.partition_point(|it| *it < start);
+        let is_kept = match (self.continued.get(next), style) {
+            (None, _) | (_, ScalarStyle::Literal | ScalarStyle::DoubleQuoted) => false,
+            (Some(line), _) if *line < end => text.contains("\\ "),
+            (Some(line), _) => *line == end && text.ends_with(" \\"),
+        };
+        if is_kept && self.warnings.len() < MAX_FINDINGS {
+            let message = format!("keeps its backslash: {}", syntax::BACKSLASH);
+            let path = path.to_owned();
+            self.warnings.push(Finding { path, message });
+        }
     }
 
     fn value(
@@ -124,6 +154,7 @@ impl<'text> Yaml<'_, 'text> {
         let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, None) => {
                 self.size.add(text.len(), line)?;
+                self.check_backslashes(&text, style, path);
                 let is_null = style == ScalarStyle::Plain && matches!(&*text, "" | "~" | "null");
                 // A copy, since the parser's text has spare capacity.
                 (Value::from((!is_null).then_some(&*text)), anchor)

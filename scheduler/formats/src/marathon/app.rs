@@ -157,7 +157,7 @@ fn command(app: &Field<'_>) -> Command {
     }
 }
 
-pub(crate) fn limits(field: &Field<'_>) -> BTreeMap<String, Option<f64>> {
+pub(super) fn limits(field: &Field<'_>) -> BTreeMap<String, Option<f64>> {
     let parse = |text: &str| match text {
         "unlimited" => Some(None),
         text => number(text).map(Some),

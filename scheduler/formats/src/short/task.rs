@@ -10,7 +10,6 @@ use scheduler_core::spec::{
 use super::files;
 use crate::constraints;
 use crate::field::{Field, number};
-use crate::marathon::app::limits;
 use crate::marathon::container::{ENGINES, described_port, download, dynamic_port};
 
 pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
@@ -65,18 +64,34 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
     }
 }
 
-/// Reads megabytes, or a size with a unit. As everywhere in Mesos, 1 GB is 1024 MB.
 fn megabytes(field: &Field<'_>) -> Option<f64> {
-    field.parse("megabytes, or a size such as 2GB", |text| {
-        let (amount, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-        let factor = match &*unit.to_lowercase() {
-            "" | "m" | "mb" | "mi" | "mib" => 1.0,
-            "g" | "gb" | "gi" | "gib" => 1024.0,
-            "t" | "tb" | "ti" | "tib" => 1024.0 * 1024.0,
-            _ => return None,
-        };
-        Some(number(amount)? * factor)
-    })
+    field.parse("megabytes, or a size such as 2GB", size)
+}
+
+/// Parses megabytes, or a size with a unit. As everywhere in Mesos, 1 GB is 1024 MB.
+fn size(text: &str) -> Option<f64> {
+    let (amount, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let factor = match &*unit.to_lowercase() {
+        "" | "m" | "mb" | "mi" | "mib" => 1.0,
+        "g" | "gb" | "gi" | "gib" => 1024.0,
+        "t" | "tb" | "ti" | "tib" => 1024.0 * 1024.0,
+        _ => return None,
+    };
+    Some(number(amount)? * factor)
+}
+
+fn limits(field: &Field<'_>) -> BTreeMap<String, Option<f64>> {
+    let read = |key: &'static str, wanted: &str, parse: fn(&str) -> Option<f64>| {
+        let limit = field.get(key).gives(&format!("limits/{key}"));
+        let limit = limit.parse(wanted, |text| match text {
+            "unlimited" => Some(None),
+            text => number(text).or_else(|| parse(text)).map(Some),
+        });
+        Some((key.to_owned(), limit?))
+    };
+    let cpus = read("cpus", "a number or 'unlimited'", number);
+    let mem = read("mem", "megabytes, a size such as 2GB, or 'unlimited'", size);
+    cpus.into_iter().chain(mem).collect()
 }
 
 fn container(field: &Field<'_>, volumes: &[Volume], network: &Network) -> Option<Container> {
@@ -204,6 +219,10 @@ pub(super) fn folder_for(path: &str) -> String {
 }
 
 fn volume(field: &Field<'_>) -> Option<Volume> {
+    if field.is_set() && !field.value.is_object() {
+        field.refuse_value("{path, size}, {path, host} or {path, secret}");
+        return None;
+    }
     let (path, read_only) = (
         field.get("path").required().text(),
         field.get("read_only").is_on(),
