@@ -58,7 +58,7 @@ pub(crate) const PROGRAM: Program = Program {
 const PASSED_FLAGS_HELP: &str = "\
 All other flags are passed on to the masters and agents. See
 `mesos-master --help` and `mesos-agent --help`. For example:
-  mesos-local --num_agents=2 --resources='cpus:8;mem:4096' --allocation_interval=100ms";
+  mesos-local --num_agents=2 --resources='cpus:8;mem:4096'";
 
 /// Appends a note about the flags of the daemons to the help. Returns other texts unchanged.
 pub(crate) fn with_others(text: &str) -> String {

@@ -2,8 +2,14 @@
 
 use super::{Flag, Kind, Program, Support};
 
-/// Number of spaces between the columns.
-const COLUMN_GAP: usize = 5;
+/// Width of the help. It fits the usual terminal.
+const COLUMNS: usize = 80;
+
+/// The column in which descriptions start. `help2man` needs at least 20 below a long flag.
+const INDENT: usize = 24;
+
+/// Minimum number of spaces between a flag and its description.
+const COLUMN_GAP: usize = 2;
 
 /// Returns the usage of a program: its flags in a column, sorted by name, and their help beside.
 pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
@@ -13,18 +19,16 @@ pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
         .map(|flag| (format!("  {}", flag.usage()), flag.description(), flag.name))
         .collect();
     rows.sort_by_key(|(_, _, name)| *name);
-    let width = rows
-        .iter()
-        .map(|(left, _, _)| left.len())
-        .max()
-        .unwrap_or_default()
-        + COLUMN_GAP;
     let usage = format!("Usage: {} [options] {}", program.name, program.arguments);
     let mut text = format!("{}\n\n", usage.trim_end());
     for (left, right, _) in rows {
         let mut left = left.as_str();
-        for line in right.lines() {
-            text.push_str(format!("{left:width$}{line}").trim_end());
+        if left.len() + COLUMN_GAP > INDENT {
+            text.extend([left, "\n"]);
+            left = "";
+        }
+        for line in fill(&right) {
+            text.push_str(format!("{left:INDENT$}{line}").trim_end());
             text.push('\n');
             left = "";
         }
@@ -35,6 +39,26 @@ pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
         );
     }
     text
+}
+
+/// Breaks a description into lines that fit beside the flags. An indented line, or one that starts with
+/// a bracket, belongs to an example: it stays a line of its own.
+fn fill(description: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for written in description.lines() {
+        let words = written.trim_start();
+        let indent = " ".repeat(written.len() - words.len());
+        let mut starts_line = written.starts_with([' ', '{', '}', '[', ']']);
+        for word in words.split(' ') {
+            let fits = |line: &String| INDENT + line.len() + 1 + word.len() <= COLUMNS;
+            match lines.last_mut() {
+                Some(line) if !starts_line && fits(line) => line.extend([" ", word]),
+                _ => lines.push(format!("{indent}{word}")),
+            }
+            starts_line = false;
+        }
+    }
+    lines
 }
 
 impl Flag {
@@ -68,7 +92,11 @@ mod tests {
     #[test]
     fn two_columns_sorted_by_name() {
         let flags = [
-            Flag::text("zk", "Where ZooKeeper is.\nSeveral lines.").required(),
+            Flag::text(
+                "zk",
+                "The servers of ZooKeeper,\nand the path of the cluster, as in\n  zk://host/mesos",
+            )
+            .required(),
             Flag::bool("quiet", "Be quiet.")
                 .default("false")
                 .aliases(&["silent"]),
@@ -83,9 +111,11 @@ mod tests {
         assert_eq!(
             usage(&program, &flags.iter().collect::<Vec<_>>()),
             "Usage: x [options] [FILE]\n\n\
-             \x20 --[no-]quiet, --[no-]silent     Be quiet. (default: false)\n\
-             \x20 --zk=VALUE                      Where ZooKeeper is.\n\
-             \x20                                 Several lines. (required)\n"
+             \x20 --[no-]quiet, --[no-]silent\n\
+             \x20                       Be quiet. (default: false)\n\
+             \x20 --zk=VALUE            The servers of ZooKeeper, and the path of the cluster,\n\
+             \x20                       as in\n\
+             \x20                         zk://host/mesos (required)\n"
         );
     }
 }
