@@ -8,6 +8,7 @@ mod doctor;
 mod drain;
 mod exec;
 mod explain_task;
+mod help;
 mod inspect;
 mod introspection;
 mod inventory;
@@ -25,6 +26,7 @@ mod stop;
 mod top;
 mod usage;
 mod volumes;
+mod watch;
 mod why;
 mod workloads;
 
@@ -37,7 +39,7 @@ use std::process::{Command as Process, ExitCode};
 use std::time::{SystemTime, UNIX_EPOCH};
 use std::{env, fs};
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use client::cluster::Cluster;
 use client::login::Login;
@@ -46,12 +48,10 @@ use serde::Serialize;
 use zookeeper::detector::default_master;
 
 use crate::suggest::did_you_mean;
+use help::PROGRAMS;
 
 /// Exit status if a request failed or something was not found.
 const FAILURE: u8 = 1;
-
-/// The commands that are separate programs.
-const PROGRAMS: [&str; 4] = ["run", "services", "jobs", "execute"];
 
 /// Inspects and operates a Mesos cluster.
 #[derive(Debug, Parser)]
@@ -59,21 +59,15 @@ const PROGRAMS: [&str; 4] = ["run", "services", "jobs", "execute"];
 struct Arguments {
     /// The master, as host:port or zk://host:port/path. By default MESOS_MASTER, the content of
     /// /etc/mesos/zk, or 127.0.0.1:5050.
-    #[arg(long, global = true)]
+    #[arg(long, global = true, display_order = 900)]
     master: Option<String>,
     #[command(subcommand)]
     command: Command,
 }
 
 const AFTER_HELP: &str = "\
-These are separate programs. `mesos NAME --help` lists their flags:
-  run          Runs commands until they end
-  services     Keeps services running. Frozen: use `mesos deploy` for new ones
-  jobs         Runs jobs at intervals, or after others. Frozen: use `mesos deploy` for new ones
-  execute      Runs a task or a group of tasks, like Apache Mesos' mesos-execute
-
+`mesos COMMAND --help` lists the flags of a command.
 Tasks and frameworks are given by name, or by the start or end of their ID.
-
 Set MESOS_PRINCIPAL and MESOS_SECRET if the cluster requires authentication.";
 
 #[derive(Debug, Subcommand)]
@@ -102,27 +96,27 @@ enum Command {
     Logs(logs::Logs),
     /// Shows a task or an agent, with its use of resources.
     Inspect(inspect::Inspect),
-    /// Explains why a task, service or job fails, or why a framework gets no offers.
+    /// Explains why a service, job, task or framework fails or waits.
     Why(why::Why),
-    /// Shows the actors of a daemon: their mailboxes, their work, and who sends to whom.
+    /// Shows a daemon's actors with their mailboxes, work and messages.
     Actors(introspection::Actors),
-    /// Follows the launch of a task through the cluster, and shows where the time went.
+    /// Follows the launch of a task, and shows where the time went.
     Trace(introspection::Trace),
     /// Kills a task, and waits until it has ended.
     Kill(stop::Kill),
     /// Removes a framework with all its tasks.
     Teardown(stop::Teardown),
-    /// Lists roles with their weights, quota, use and shares, or sets a weight.
+    /// Lists roles with their quota, use and shares, or sets a weight.
     Roles(roles::Roles),
     /// Lists, sets or removes the guarantees and limits of roles.
     Quota(quota::Quota),
-    /// Reserves resources of an agent for a role. Without arguments, lists the reservations.
+    /// Lists reservations, or reserves an agent's resources for a role.
     Reserve(reserve::Reserve),
     /// Releases reserved resources.
     Unreserve(reserve::Unreserve),
     /// Lists, creates, resizes or destroys persistent volumes.
     Volumes(volumes::Volumes),
-    /// Moves services off an agent, kills its other tasks, and stops offering it.
+    /// Empties an agent: moves its services, and kills its other tasks.
     Drain(drain::Drain),
     /// Stops offering an agent, and leaves its tasks running.
     Deactivate(drain::Host),
@@ -130,7 +124,7 @@ enum Command {
     Reactivate(drain::Host),
     /// Lists or schedules maintenance, and takes machines down and up.
     Maintenance(maintenance::Maintenance),
-    /// Shows, exports or restores the registry, which lists a cluster's agents.
+    /// Shows, exports or restores the masters' registry of agents.
     #[command(subcommand)]
     Registry(registry::Registry),
     /// Prints a script that completes commands in a shell.
@@ -138,6 +132,8 @@ enum Command {
         /// The shell.
         shell: Shell,
     },
+    /// Prints the JSON Schema of `mesos deploy`'s files, for editors.
+    Schema,
     /// Prints a file of a task, as Apache Mesos' mesos-cat.
     #[command(hide = true)]
     Cat(scripts::File),
@@ -154,18 +150,21 @@ enum Command {
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let Arguments { master, command } = Arguments::parse_from(arguments());
+    let matches = help::with_groups(Arguments::command()).get_matches_from(arguments());
+    let Arguments { master, command } =
+        Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let master = master.unwrap_or_else(default_master);
     let result = match command {
         Command::Completions { shell } => {
             let mut script = Vec::new();
             let mut command = Arguments::command();
-            for name in PROGRAMS {
-                command = command.subcommand(clap::Command::new(name));
+            for (name, description) in PROGRAMS {
+                command = command.subcommand(clap::Command::new(name).about(description));
             }
             clap_complete::generate(shell, &mut command, "mesos", &mut script);
             print(&script)
         }
+        Command::Schema => print_text(scheduler_formats::SCHEMA),
         Command::Program(arguments) => run_program(&arguments, &master),
         Command::Exec(command) => {
             match runtime::run(async { command.run(&connect(&master)?).await }) {
@@ -192,6 +191,13 @@ fn arguments() -> Vec<OsString> {
     let command = program.and_then(|name| name.to_str()?.strip_prefix("mesos-"));
     if let Some(command) = command.map(OsString::from) {
         arguments.insert(1, command);
+    }
+    // Only the separate programs know their own flags.
+    if let [_, first, name] = &mut arguments[..]
+        && *first == "help"
+        && PROGRAMS.iter().any(|it| *name == it.0)
+    {
+        *first = std::mem::replace(name, "--help".into());
     }
     arguments
 }
@@ -234,7 +240,9 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         Command::Cat(file) => file.print(false, &cluster).await,
         Command::Tail(file) => file.print(true, &cluster).await,
         Command::Resolve(command) => command.run(cluster.authorization).await,
-        Command::Completions { .. } | Command::Program(_) | Command::Exec(_) => Ok(()),
+        Command::Completions { .. } | Command::Schema | Command::Program(_) | Command::Exec(_) => {
+            Ok(())
+        }
     }
 }
 
@@ -296,7 +304,7 @@ fn run_program(arguments: &[OsString], master: &str) -> Result<(), Box<dyn Error
             let known = all.get_subcommands().map(clap::Command::get_name);
             format!(
                 "There is no command '{name}', and no program 'mesos-{name}'. See mesos --help{}",
-                did_you_mean(&name, known.chain(PROGRAMS))
+                did_you_mean(&name, known.chain(PROGRAMS.map(|it| it.0)))
             )
         }
         _ => format!("Can't run {}: {error}", found.display()),

@@ -193,6 +193,7 @@ fn find<'a, T>(
     id_and_name: impl Fn(&'a T) -> (&'a str, &'a str),
     line: impl Fn(&'a T) -> String,
 ) -> Result<Option<&'a T>, FindError> {
+    let text = crate::table::pasted(text);
     let rules: [fn(&str, &str, &str) -> bool; 3] = [
         |id, _, text| id == text,
         |_, name, text| name == text,

@@ -8,3 +8,4 @@ pub mod find;
 pub mod local;
 mod suggest;
 pub mod table;
+mod terminal;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::commands::workloads::by_name;
 use crate::find::{TaskArguments, is_active};
+use crate::terminal::{EndingSignals, Mode, SIGNAL_STATUS};
 use clap::Args;
 use client::agent_client::{AgentClient, Output};
 use client::cluster::Cluster;
@@ -15,7 +16,7 @@ use messages::v1::agent::{Call, ProcessIo, call, process_io};
 use messages::v1::tty_info::WindowSize;
 use messages::v1::{CommandInfo, ContainerId, ContainerInfo, Task, TtyInfo, container_info};
 use runtime::{Node, World};
-use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetwinsize, tcsetattr};
+use rustix::termios::{Termios, tcgetwinsize};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
@@ -25,8 +26,6 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 /// Maximum size of a piece of input.
 const MAX_PIECE_BYTES: usize = 16 << 10;
-/// Exit status that stands for a signal, as in shells: 128 and the signal's number.
-const SIGNAL_STATUS: i32 = 128;
 
 /// Runs a command or a shell in the container of a running task.
 #[derive(Debug, Args)]
@@ -62,11 +61,25 @@ impl Exec {
             value: Node::offline(World::Real).uuid().to_string(),
             parent: Some(Box::new(parent)),
         };
-        let terminal = match !self.no_tty && io::stdin().is_terminal() && io::stdout().is_terminal()
-        {
-            true => Some(RawTerminal::enter()?),
-            false => None,
-        };
+        if self.no_tty || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
+            return self.session(&agent, container, None).await;
+        }
+        let mut ending = EndingSignals::catch()?;
+        // The command gets every key, also Ctrl-C.
+        let terminal = Mode::enter(Termios::make_raw)?;
+        tokio::select! {
+            result = self.session(&agent, container, Some(terminal)) => result,
+            status = ending.exit_status() => Ok(u8::try_from(status)?),
+        }
+    }
+
+    /// Runs the command in a new container, and returns its exit status.
+    async fn session(
+        &self,
+        agent: &AgentClient,
+        container: ContainerId,
+        terminal: Option<Mode>,
+    ) -> Result<u8, Box<dyn Error>> {
         let mut words = self.command.clone();
         if words.is_empty() {
             words.push("/bin/sh".to_owned());
@@ -99,7 +112,7 @@ impl Exec {
         std::thread::spawn(move || forward_input(&input));
         print_output(output).await?;
         drop(terminal);
-        exit_status(&agent, container).await
+        exit_status(agent, container).await
     }
 }
 
@@ -242,24 +255,5 @@ fn window() -> TtyInfo {
             rows: size.ws_row.into(),
             columns: size.ws_col.into(),
         }),
-    }
-}
-
-/// This terminal while it passes on every key, also Ctrl-C. Dropping it restores the settings.
-struct RawTerminal(Termios);
-
-impl RawTerminal {
-    fn enter() -> io::Result<Self> {
-        let before = tcgetattr(io::stdin())?;
-        let mut raw = before.clone();
-        raw.make_raw();
-        tcsetattr(io::stdin(), OptionalActions::Now, &raw)?;
-        Ok(Self(before))
-    }
-}
-
-impl Drop for RawTerminal {
-    fn drop(&mut self) {
-        let _ = tcsetattr(io::stdin(), OptionalActions::Now, &self.0);
     }
 }

@@ -1,8 +1,8 @@
 //! `mesos top`.
 
+use std::collections::HashSet;
 use std::error::Error;
 use std::fmt::Write as _;
-use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use clap::Args;
@@ -13,9 +13,9 @@ use runtime_core::percent::encode;
 
 use crate::commands::agent_name::{find_agent, id_of};
 use crate::commands::usage::{self, Measure, agent_query, task_query};
-use crate::commands::{print, print_text};
+use crate::commands::{print, print_text, watch};
 use crate::find;
-use crate::table::table;
+use crate::table::Narrowing;
 
 /// Time between two tables of `--watch`. Agents take a sample as often.
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
@@ -25,9 +25,6 @@ const MAX_GRAPHS: usize = 30;
 
 /// Number of characters of a graph.
 const GRAPH_WIDTH: usize = 15;
-
-/// Moves a terminal's cursor to the top, and clears the screen.
-const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J";
 
 /// Lists the tasks or agents that use most.
 #[derive(Debug, Args)]
@@ -47,7 +44,7 @@ pub(crate) struct Top {
     /// Only this agent and its tasks: its host name or ID.
     #[arg(long)]
     host: Option<String>,
-    /// Repeats the list until it is interrupted.
+    /// Repeats the list until you type q.
     #[arg(short, long)]
     watch: bool,
     /// Prints JSON with tasks and agents, in processors and bytes.
@@ -65,27 +62,18 @@ impl Top {
         if self.json {
             return print(format!("{}\n", serde_json::to_string(&usage)?).as_bytes());
         }
-        let mut text = self.text(cluster, &usage).await?;
+        let text = self.text(cluster, &usage).await?;
         if !self.watch {
             return print_text(&text);
         }
-        loop {
-            let separator = match io::stdout().is_terminal() {
-                true => CLEAR_SCREEN,
-                false => b"\n",
-            };
-            // Unlike `print`, this fails when the reader has gone.
-            if io::Write::write_all(&mut io::stdout(), separator).is_err() {
-                return Ok(());
-            }
-            print_text(&text)?;
-            tokio::time::sleep(WATCH_INTERVAL).await;
+        let next = async || {
             // The master may be failing over.
-            text = match latest(cluster, &query).await {
-                Ok(usage) => self.text(cluster, &usage).await?,
-                Err(error) => format!("{error}\n"),
-            };
-        }
+            Ok(match latest(cluster, &query).await {
+                Ok(usage) => format!("\n{}", self.text(cluster, &usage).await?),
+                Err(error) => format!("\n{error}\n"),
+            })
+        };
+        watch::repeat(WATCH_INTERVAL, format!("\n{text}"), next).await
     }
 
     async fn query(&self, cluster: &Cluster) -> Result<String, Box<dyn Error>> {
@@ -170,7 +158,20 @@ impl Top {
             &graph,
             "ID",
         ];
-        table(titles, &join_all(rows).await)
+        // Commands need an ID only if names repeat.
+        let names = HashSet::<_>::from_iter(usage.tasks.iter().map(|it| &it.name));
+        let optional = [
+            ("THROTTLED", self.sort != Measure::Throttled),
+            ("ID", names.len() == usage.tasks.len()),
+            ("DISK", self.sort != Measure::Disk),
+            (&graph, true),
+        ];
+        let optional = optional.into_iter().filter(|it| it.1).map(|it| it.0);
+        let narrowing = Narrowing {
+            hide_first: &Vec::from_iter(optional),
+            cut: &[],
+        };
+        narrowing.table(titles, &join_all(rows).await)
     }
 
     async fn agent_table(&self, cluster: &Cluster, usage: &ClusterUsage) -> String {
@@ -202,7 +203,11 @@ impl Top {
         let titles = [
             "HOST", "CPUS", asked, "MEMORY", asked, "DISK", asked, &graph,
         ];
-        table(titles, &join_all(rows).await)
+        let narrowing = Narrowing {
+            hide_first: &[&graph],
+            cut: &[],
+        };
+        narrowing.table(titles, &join_all(rows).await)
     }
 
     fn graph_title(&self) -> String {

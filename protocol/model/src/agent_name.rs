@@ -24,9 +24,11 @@ pub struct AgentNames<'a> {
 impl AgentNames<'_> {
     /// Returns whether `name` is one of them.
     pub fn contains(&self, name: &str) -> bool {
+        // A narrow table shows the end of an ID after an ellipsis.
+        let before_end = self.id.strip_suffix(name.trim_start_matches('…'));
         !name.is_empty()
             && (self.id == name
-                || self.id.rsplit_once('-').is_some_and(|(_, end)| end == name)
+                || before_end.is_some_and(|it| it.ends_with('-'))
                 || self.hostname.eq_ignore_ascii_case(name)
                 || self.ip.is_some_and(|ip| name.parse() == Ok(ip)))
     }
@@ -84,6 +86,7 @@ mod tests {
         for name in ["Node1", "10.0.0.2", "db12-S13", "S13"] {
             assert!(names.contains(name), "{name}");
         }
+        assert!(agent("41aa-db12-S13", "node1", "").contains("…db12-S13"));
         for name in ["", "db1", "3", "node", "10.0.0"] {
             assert!(!names.contains(name), "{name}");
         }

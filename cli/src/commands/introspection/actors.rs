@@ -2,7 +2,6 @@
 
 use std::error::Error;
 use std::fmt::Write as _;
-use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use clap::Args;
@@ -12,8 +11,8 @@ use runtime::inspect::{ActorView, EventView, NodeView, Party, PeerView, WaitKind
 
 use super::node_client::NodeClient;
 use super::time;
-use crate::commands::{print, print_text};
-use crate::table::table;
+use crate::commands::{print, print_text, watch};
+use crate::table::{Narrowing, table};
 
 /// Time without an answer from which a peer counts as silent.
 const MIN_SILENCE_MS: f64 = 1e3;
@@ -23,8 +22,11 @@ const MAX_SILENT_PEERS: usize = 5;
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of rows in each table but that of the actors.
 const MAX_ROWS: usize = 10;
-/// Moves the cursor to the top of the terminal, and clears it.
-const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J";
+/// Keeps a row on one line of a narrow terminal, and the rates in view.
+const NARROWING: Narrowing<'static> = Narrowing {
+    hide_first: &["MEAN WAIT", "SLOWEST"],
+    cut: &["EVENT", "FROM", "TO", "DROPPED MESSAGE"],
+};
 
 #[derive(Debug, Args)]
 pub(crate) struct Actors {
@@ -33,7 +35,7 @@ pub(crate) struct Actors {
     /// Show all events of this actor, and all that it waits for.
     #[arg(long, value_name = "NAME")]
     actor: Option<String>,
-    /// Show it again each second.
+    /// Show it again each second, until you type q.
     #[arg(short, long)]
     watch: bool,
     /// Print the totals as JSON.
@@ -53,8 +55,7 @@ impl Actors {
             return print(b"\n");
         }
         let mut before: NodeView = node.get("data").await?;
-        loop {
-            tokio::time::sleep(SAMPLE_INTERVAL).await;
+        let mut next = async || -> Result<String, Box<dyn Error>> {
             let now: NodeView = node.get("data").await?;
             let samples = Samples {
                 before: &before,
@@ -64,18 +65,14 @@ impl Actors {
                 Some(name) => samples.one_actor(name)?,
                 None => samples.overview(),
             };
-            if !self.watch {
-                return print_text(&text);
-            }
-            if io::stdout().is_terminal() {
-                print(CLEAR_SCREEN)?;
-            }
-            // Unlike `print_text`, this ends when the reader has gone.
-            let text = crate::commands::printable(&text);
-            if io::Write::write_all(&mut io::stdout(), text.as_bytes()).is_err() {
-                return Ok(());
-            }
             before = now;
+            Ok(text)
+        };
+        tokio::time::sleep(SAMPLE_INTERVAL).await;
+        let text = next().await?;
+        match self.watch {
+            true => watch::repeat(SAMPLE_INTERVAL, text, next).await,
+            false => print_text(&text),
         }
     }
 }
@@ -316,7 +313,11 @@ fn section<const N: usize>(
 ) -> String {
     match rows.get(..limit).unwrap_or(rows) {
         [] => String::new(),
-        rows => format!("\n{}{}", table(titles, rows), omitted(rows.len(), all)),
+        rows => format!(
+            "\n{}{}",
+            NARROWING.table(titles, rows),
+            omitted(rows.len(), all)
+        ),
     }
 }
 

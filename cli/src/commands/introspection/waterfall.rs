@@ -5,10 +5,18 @@ use std::fmt::Write as _;
 use runtime::inspect::{Phase, Row, Waterfall};
 
 use super::time;
-use crate::table::table;
+use crate::table::{Narrowing, table};
+use crate::terminal;
 
-/// Number of characters for the whole time.
-const WIDTH: i64 = 40;
+/// Maximum number of characters for the whole time. A pipe gets these.
+const MAX_WIDTH: i64 = 40;
+/// Minimum number of characters for the whole time: those of the column's title.
+const MIN_WIDTH: i64 = 16;
+/// Keeps a row on one line of a narrow terminal, and the bars in view.
+const NARROWING: Narrowing<'static> = Narrowing {
+    hide_first: &["TIME", "ACTOR"],
+    cut: &["ACTOR", "EVENT"],
+};
 /// Number of the longest parts that are listed.
 const MAX_SHARES: usize = 6;
 
@@ -21,9 +29,11 @@ pub(super) fn format(waterfall: &Waterfall, shows_all: bool) -> String {
     let rows = waterfall.rows.iter();
     let rows: Vec<_> = rows.filter(|it| shows_all || it.is_critical).collect();
     let total = rows.iter().map(|row| range(row).1).max().unwrap_or(0);
+    let quarter = terminal::size().map(|it| it.columns as i64 / 4);
+    let width = quarter.map_or(MAX_WIDTH, |it| it.clamp(MIN_WIDTH, MAX_WIDTH));
     let rows = rows.iter().map(|row| {
         let (start, end) = range(row);
-        let bar = bar(row, total.max(1));
+        let bar = bar(row, total.max(1), width);
         [
             row.actor.clone(),
             row.name.clone(),
@@ -32,7 +42,7 @@ pub(super) fn format(waterfall: &Waterfall, shows_all: bool) -> String {
         ]
     });
     let titles = ["ACTOR", "EVENT", "TIME", "█ works  ░ waits"];
-    let mut text = table(titles, &rows.collect::<Vec<_>>());
+    let mut text = NARROWING.table(titles, &rows.collect::<Vec<_>>());
     let state = match waterfall.is_complete {
         true => "",
         false => " so far, not finished",
@@ -67,18 +77,18 @@ fn range(row: &Row) -> (i64, i64) {
 }
 
 /// Draws a row with at least one character. Each shows the span at its middle.
-fn bar(row: &Row, total: i64) -> String {
+fn bar(row: &Row, total: i64, width: i64) -> String {
     let (start, end) = range(row);
-    let column = |time: i64| (time.saturating_mul(WIDTH) / total).clamp(0, WIDTH - 1);
+    let column = |time: i64| (time.saturating_mul(width) / total).clamp(0, width - 1);
     let draw = |at: i64| {
-        let middle = total.saturating_mul(2 * at + 1) / (2 * WIDTH);
+        let middle = total.saturating_mul(2 * at + 1) / (2 * width);
         let span = row
             .spans
             .iter()
             .find(|it| middle < it.start_us + it.took_us);
         match span.or(row.spans.last()).map(|it| it.phase) {
             _ if at < column(start) => ' ',
-            _ if end - start < total / WIDTH && at == column(start) => '|',
+            _ if end - start < total / width && at == column(start) => '|',
             Some(Phase::Handler) if middle < end => '█',
             _ if middle >= end => ' ',
             _ => '░',

@@ -25,19 +25,19 @@ use scheduler::Scheduler;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Creates or changes the services and jobs in files, and follows the rollout.
+    /// Creates or changes the services and jobs in files.
     Deploy(deploy::Deploy),
     /// Lists services and jobs, or shows one, or those of a group.
     Status(status::Show),
-    /// Prints the definition of a service or job, as a file for `mesos deploy`.
+    /// Prints a service or job as a file for `mesos deploy`.
     Show(versions::Show),
-    /// Lists the versions of a service or job, with their authors, outcomes and differences.
+    /// Lists the versions of a service or job, and what each changed.
     History(versions::History),
     /// Lists the addresses of a service's available instances.
     Addresses(addresses::Addresses),
     /// Sets the number of instances of a service.
     Scale(change::Scale),
-    /// Replaces the instances of a service, or of a group's services, by new ones.
+    /// Replaces the instances of a service or a group by new ones.
     Restart(change::Restart),
     /// Rolls out the version of a service's canaries.
     Promote(change::Promote),
@@ -45,13 +45,13 @@ pub(super) enum Command {
     Rollback(change::Rollback),
     /// Removes a service, a job or a group, and kills its tasks.
     Remove(change::Remove),
-    /// Gives up a service's instances whose agents are away, so that others start. Deletes no data.
+    /// Replaces instances whose agents are away. Deletes no data.
     Abandon(change::Abandon),
     /// Runs a job now, and waits for its result.
     Trigger(change::Trigger),
     /// Lists, sets or removes the secrets that services and jobs use.
     Secret(secret::Secret),
-    /// Shows, exports or restores the scheduler's state, which has all services, jobs and secrets.
+    /// Shows, exports or restores all services, jobs and secrets.
     #[command(subcommand)]
     State(state::Command),
 }

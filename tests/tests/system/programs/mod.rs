@@ -3,6 +3,7 @@
 mod chassis;
 mod names;
 mod settings;
+mod terminal;
 
 use std::process::Command;
 

@@ -1,0 +1,118 @@
+//! The list of commands in `mesos --help`, grouped by purpose.
+
+use std::fmt::Write as _;
+
+use clap::Command;
+
+use crate::table::wrap;
+use crate::terminal;
+
+/// Width of the list if the output is no terminal.
+const DEFAULT_COLUMNS: usize = 80;
+
+/// Width of a command's name, with the gap after it.
+const NAME_WIDTH: usize = 13;
+
+/// Minimum width of a command's description.
+const MIN_TEXT_WIDTH: usize = 20;
+
+/// The commands that are separate programs, with their descriptions.
+pub(super) const PROGRAMS: [(&str, &str); 4] = [
+    (
+        "run",
+        "Runs one command or thousands, and prints their output",
+    ),
+    (
+        "execute",
+        "Runs a task or a group of tasks, as in Apache Mesos",
+    ),
+    (
+        "services",
+        "Keeps services running, as long as it runs itself",
+    ),
+    ("jobs", "Runs jobs at intervals, as long as it runs itself"),
+];
+
+/// The titles of the groups, and the names of their commands.
+const GROUPS: [(&str, &str); 9] = [
+    (
+        "Run services and jobs",
+        "deploy scale restart promote rollback trigger remove secret",
+    ),
+    ("See what runs", "status ps top logs addresses show history"),
+    (
+        "Find and fix a problem",
+        "why doctor inspect exec attach kill abandon trace actors",
+    ),
+    ("Run commands until they end", "run execute"),
+    (
+        "Operate machines",
+        "agents masters drain deactivate reactivate maintenance",
+    ),
+    (
+        "Share the cluster",
+        "frameworks teardown roles quota reserve unreserve volumes access",
+    ),
+    ("Back up and restore", "state registry"),
+    ("Set up your tools", "completions schema"),
+    ("The old way (use `mesos deploy` instead)", "services jobs"),
+];
+
+/// Returns the command with a help that lists its subcommands in groups.
+pub(super) fn with_groups(mesos: Command) -> Command {
+    let columns = terminal::size().map_or(DEFAULT_COLUMNS, |it| it.columns);
+    let groups = groups(&mesos, columns);
+    mesos.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}Options:\n{{options}}{{after-help}}"
+    ))
+}
+
+fn groups(mesos: &Command, columns: usize) -> String {
+    let width = columns.saturating_sub(2 + NAME_WIDTH).max(MIN_TEXT_WIDTH);
+    let mut text = String::new();
+    for (title, names) in GROUPS {
+        let _ = writeln!(text, "{title}:");
+        for mut name in names.split(' ') {
+            let description = description(mesos, name).unwrap_or_default();
+            for line in wrap(&description, width) {
+                let _ = writeln!(text, "  {name:NAME_WIDTH$}{line}");
+                name = "";
+            }
+        }
+        text.push('\n');
+    }
+    text
+}
+
+fn description(mesos: &Command, name: &str) -> Option<String> {
+    match PROGRAMS.iter().find(|it| it.0 == name) {
+        Some((_, description)) => Some((*description).to_owned()),
+        None => Some(mesos.find_subcommand(name)?.get_about()?.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    use super::*;
+    use crate::commands::Arguments;
+
+    #[test]
+    fn each_command_is_in_one_group() {
+        let mesos = Arguments::command();
+        let visible = mesos.get_subcommands().filter(|it| !it.is_hide_set());
+        let mut all = Vec::from_iter(visible.map(Command::get_name));
+        all.extend(PROGRAMS.map(|it| it.0));
+        all.sort_unstable();
+        let mut grouped = Vec::from_iter(GROUPS.iter().flat_map(|it| it.1.split(' ')));
+        grouped.sort_unstable();
+        assert_eq!(grouped, all);
+    }
+
+    #[test]
+    fn the_list_fits_a_narrow_terminal() {
+        let text = groups(&Arguments::command(), 50);
+        assert!(text.lines().all(|it| it.len() <= 50), "{text}");
+    }
+}
