@@ -47,6 +47,18 @@ impl<A: Actor> Declaration<A> {
         self.add_message(help, handler)
     }
 
+    /// Handles [requests](crate::Request) of type `R`. The handler returns the response.
+    pub fn on_request<R: crate::Request>(
+        &mut self,
+        help: &'static str,
+        handler: fn(&mut A, &Pid, R, &mut Context<'_, A>) -> R::Response,
+    ) -> &mut Self {
+        self.add_message::<R>(help, move |actor, from, request, context| {
+            let response = handler(actor, from, request, context);
+            context.send(from, response);
+        })
+    }
+
     /// Handles all messages of a set.
     pub fn on_any<S: MessageSet>(
         &mut self,

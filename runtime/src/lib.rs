@@ -12,6 +12,7 @@
 //! | [`http`] endpoints and streams | `http/server.rs`, `hosted.rs` |
 //! | [`tls`], and the simulator's [`World`] | `tls/connections.rs` |
 //! | [`metrics`] | `metrics.rs` |
+//! | [requests](Request) with a response | `request.rs` |
 //! | [traces](Trace) | `trace.rs` |
 //! | [filters](MessageFilter) for tests | `node/sending.rs` |
 //! | the page `/__actors__/` and other built-in endpoints | `start.rs` |
@@ -62,10 +63,12 @@ pub mod limits;
 pub mod metrics;
 mod node;
 mod page;
+mod request;
 mod start;
 pub mod system;
 pub mod tls;
 mod trace;
+mod wait;
 mod world;
 
 pub use actor::{Actor, Declaration};
@@ -77,6 +80,7 @@ pub use handle::Handle;
 pub use introspection::publish_version;
 pub use limits::Limits;
 pub use node::{Node, NodeConfig, NodeError};
+pub use request::{Request, RequestError};
 pub use runtime_actors::inspect::Queued;
 pub use runtime_actors::mark::Causes;
 pub use runtime_actors::{Placement, SpawnError, Timer, open_files, run};

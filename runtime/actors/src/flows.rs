@@ -42,6 +42,13 @@ pub struct Flows(pub Vec<Flow>);
 impl Flows {
     /// Counts a message. Actors of other nodes are counted together if their names differ only by a number or a UUID.
     pub(crate) fn count(&mut self, own: &str, other: &str, place: Place) {
+        // Each request has a short-lived actor, and these would soon fill the table.
+        let place = match place {
+            Place::Here if other.strip_prefix("request").is_some_and(is_uuid_suffix) => {
+                Place::Outside
+            }
+            place => place,
+        };
         let is_here = place == Place::Here;
         let other = clip(if is_here { other } else { family(other) });
         let is_it = |flow: &&mut Flow| {
@@ -99,11 +106,17 @@ mod tests {
         flows.count("a", "slave(1)", node(1));
         flows.count("a", "slave(2)", node(2));
         flows.count("a", "slave(1)", Place::Here);
+        flows.count(
+            "a",
+            "request-67e55044-10b1-426f-9247-bb680e5fe0c8",
+            Place::Here,
+        );
         flows.count("a", "driver-67e55044-10b1-426f-9247-bb680e5fe0c8", node(3));
         let found = flows.0.iter().map(|it| (&*it.other, it.place, it.count));
         let expected = [
             ("slave", Place::Outside, 2),
             ("slave(1)", Place::Here, 1),
+            ("request", Place::Outside, 1),
             ("driver", node(3), 1),
         ];
         assert_eq!(found.collect::<Vec<_>>(), expected);

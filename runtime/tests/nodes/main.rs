@@ -12,6 +12,7 @@ mod actors;
 mod links;
 mod looking;
 mod page;
+mod requests;
 mod responses;
 mod simulated;
 mod small;

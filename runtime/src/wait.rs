@@ -1,0 +1,48 @@
+//! Waiting for the end of an actor, from code that is no actor.
+
+use runtime_core::Pid;
+use tokio::sync::oneshot;
+
+use crate::Placement;
+use crate::actor::{Actor, Declaration};
+use crate::context::Context;
+use crate::node::Node;
+use crate::request::EndOnDrop;
+
+impl Node {
+    /// Waits until an actor has ended, or the connection to its node has broken. Returns at once if this node
+    /// is the actor's and has no such actor.
+    pub async fn wait(&self, actor: &Pid) {
+        let (sender, ended) = oneshot::channel();
+        let waiter = Waiter {
+            actor: actor.clone(),
+            _ended: sender,
+        };
+        // A new name is never in use.
+        if let Ok(waiter) = self.spawn(self.next_id("__waiter__"), waiter, Placement::Here) {
+            let _waiter = EndOnDrop(self.clone(), waiter.pid().clone());
+            let _ = ended.await;
+        }
+    }
+}
+
+/// An actor that ends with another one.
+struct Waiter {
+    actor: Pid,
+    /// Closes its channel when this actor is dropped.
+    _ended: oneshot::Sender<()>,
+}
+
+impl Actor for Waiter {
+    const KIND: &'static str = "waiter";
+
+    fn declare(_: &mut Declaration<Self>) {}
+
+    fn initialize(&mut self, context: &mut Context<'_, Self>) {
+        context.link(&self.actor);
+    }
+
+    fn exited(&mut self, _: &Pid, context: &mut Context<'_, Self>) {
+        context.stop();
+    }
+}
