@@ -70,6 +70,12 @@ pub const CASES: &[Case] = &[
         run: run_batch::run_large,
     },
     Case {
+        name: "run.batch.isolated",
+        about: "run.batch on an agent with cgroups/cpu and cgroups/mem, which needs root",
+        has_reference: false,
+        run: run_batch::run_isolated,
+    },
+    Case {
         name: "agent.launch",
         about: "processes run to their ends as tasks of one agent, beside the machine's own rate",
         has_reference: false,

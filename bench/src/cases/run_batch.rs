@@ -5,24 +5,38 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use crate::Result;
-use crate::master::{Master, Side, start_agent};
+use crate::master::{Master, Side, start_agent_with};
 use crate::report::Figures;
 
+const COMMANDS: usize = 2_000;
 const AT_ONCE: usize = 32;
+const ISOLATION: &str = "--isolation=cgroups/cpu,cgroups/mem";
 const HYPERQUEUE_SCRIPT: &str = include_str!("../../hyperqueue_batch.py");
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
-    compare(side, 2_000)
+    compare(side, COMMANDS)
 }
 
 pub fn run_large(side: Side<'_>) -> Result<Figures> {
     compare(side, 100_000)
 }
 
+pub fn run_isolated(side: Side<'_>) -> Result<Figures> {
+    let isolated = own(side, COMMANDS, &[ISOLATION], &[])?;
+    let peer = hyperqueue(side.folder, COMMANDS)?;
+    let plain = own(side, COMMANDS, &[], &[])?;
+    let mut figures = Figures::new();
+    figures.insert("commands/s".to_owned(), isolated);
+    figures.insert("times run.batch".to_owned(), isolated / plain);
+    figures.extend(peer.map(|peer| ("times HyperQueue".to_owned(), isolated / peer)));
+    figures.extend(peer.map(|peer| ("commands/s of HyperQueue".to_owned(), peer)));
+    Ok(figures)
+}
+
 fn compare(side: Side<'_>, commands: usize) -> Result<Figures> {
-    let plain = own(side, commands, &[])?;
+    let plain = own(side, commands, &[], &[])?;
     let peer = hyperqueue(side.folder, commands)?;
-    let stored = own(side, commands, &["--state=state"])?;
+    let stored = own(side, commands, &[], &["--state=state"])?;
     let mut figures = Figures::new();
     for (name, rate) in [("", plain), (" with --state", stored)] {
         figures.insert(format!("commands/s{name}"), rate);
@@ -33,9 +47,9 @@ fn compare(side: Side<'_>, commands: usize) -> Result<Figures> {
 }
 
 /// Returns the commands per second from the start of `mesos run` to its end, on a new cluster.
-fn own(side: Side<'_>, commands: usize, flags: &[&str]) -> Result<f64> {
+fn own(side: Side<'_>, commands: usize, agent_flags: &[&str], flags: &[&str]) -> Result<f64> {
     let master = Master::start(side)?;
-    let _agent = start_agent(side.folder, &master.address.to_string())?;
+    let _agent = start_agent_with(side.folder, &master.address.to_string(), agent_flags)?;
     master.wait_for("master/slaves_active", 1)?;
     let folder = tempfile::tempdir_in(side.folder)?;
     let file = folder.path().join("commands");
