@@ -127,7 +127,7 @@ impl Agent {
     ) {
         if let Some(update) = &call.update {
             let state = update.status.state();
-            self.check_limits(&call.framework_id, &call.executor_id, state, context);
+            self.inspect_container(&call.framework_id, &call.executor_id, state, context);
         }
         let call_id = CallId(self.calls.add(waiting));
         let (is_update, before) = (call.update.is_some(), self.batch.effects().len());
@@ -250,7 +250,7 @@ impl Actor for Agent {
                     {
                         let framework_id = &message.update.framework_id;
                         let state = message.update.status.state();
-                        agent.check_limits(framework_id, executor_id, state, context);
+                        agent.inspect_container(framework_id, executor_id, state, context);
                     }
                     let input = Input::Driver {
                         from: from.clone(),

@@ -153,9 +153,9 @@ impl Agent {
         );
     }
 
-    /// Looks for an exceeded limit if an executor reports a task's end. The agent may not have noticed yet that
-    /// the kernel has killed the task.
-    pub(crate) fn check_limits(
+    /// Looks at the container if an executor reports a task's end. The agent may not have noticed yet that the kernel
+    /// has killed the task, and a shared executor only gets another task if this one has left nothing behind.
+    pub(crate) fn inspect_container(
         &mut self,
         framework_id: &v1::FrameworkId,
         executor_id: &v1::ExecutorId,
@@ -166,9 +166,13 @@ impl Agent {
             return;
         }
         let (framework, executor) = (framework_id.into(), executor_id.into());
-        if let Some(container_id) = self.core.container_of(&framework, &executor) {
-            self.report_limitation(container_id.clone(), context);
+        let Some(id) = self.core.container_of(&framework, &executor).cloned() else {
+            return;
+        };
+        if self.core.is_shared(&id) && self.ports.containerizer.is_vacant(&id) {
+            self.input(Input::ContainerVacated(id.clone()), context);
         }
+        self.report_limitation(id, context);
     }
 
     /// Tells the core if a container has exceeded a limit. This is the only way by which a limit reaches a status,

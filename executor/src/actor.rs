@@ -105,6 +105,9 @@ impl<M: Machine> TaskExecutor<M> {
                 if let Some(container) = self.group.container_of(&id) {
                     machine.set_container(container);
                 }
+                if let Err(message) = machine.prepare(&task) {
+                    return self.handle(GroupInput::Task(id, Input::NotPrepared(message)), context);
+                }
                 let starting = machine.start(&task);
                 self.machines.insert(id.value.clone(), machine);
                 context.run(starting, |executor: &mut Self, result, context| {

@@ -124,25 +124,6 @@ impl Command {
             variables,
         })
     }
-
-    /// Returns a shell command without the shell, if that would only split it into words and start the program at
-    /// a path. A name without a slash could be a built-in command.
-    pub(crate) fn without_shell(&self) -> Option<Self> {
-        let [_, option, text] = &self.arguments[..] else {
-            return None;
-        };
-        let is_plain = |it: char| it.is_ascii_alphanumeric() || " /._-+=,:@%".contains(it);
-        if self.program != SHELL || option != "-c" || !text.chars().all(is_plain) {
-            return None;
-        }
-        let arguments: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
-        let is_path = |word: &&String| word.contains('/') && !word.contains('=');
-        Some(Self {
-            program: arguments.first().filter(is_path)?.clone(),
-            arguments,
-            variables: self.variables.clone(),
-        })
-    }
 }
 
 /// Returns the role to which the resources of a task are allocated.
@@ -258,34 +239,6 @@ mod tests {
         let command = setting().command_of(&task(info)).unwrap();
         assert_eq!(command.program, "/bin/sh");
         assert_eq!(command.arguments, ["sh", "-c", "echo 'a b'"]);
-    }
-
-    #[test]
-    fn only_a_path_with_plain_words_needs_no_shell() {
-        let words = |text: &str| {
-            let info = CommandInfo {
-                value: Some(text.to_owned()),
-                ..CommandInfo::default()
-            };
-            let command = Command::new(&info, Variables::new()).unwrap();
-            command.without_shell().map(|it| it.arguments.join("|"))
-        };
-        let plain = words(" ./run  --seed=5 in/a.txt");
-        assert_eq!(plain.unwrap(), "./run|--seed=5|in/a.txt");
-        for text in [
-            "",
-            "echo a/b",
-            "A=/b ./run",
-            "./run $A",
-            "./run *",
-            "./run ~",
-            "./run 'a b'",
-            "./run > a",
-            "./run # a",
-            "./run\n./other",
-        ] {
-            assert_eq!(words(text), None, "{text}");
-        }
     }
 
     #[test]

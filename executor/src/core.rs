@@ -54,6 +54,8 @@ pub enum Input {
     Acknowledged(TaskState),
     /// The task has started.
     Started(Box<Started>),
+    /// The task's folder could not be created.
+    NotPrepared(String),
     /// The task could not be started.
     NotStarted(String),
     /// The task has ended. Contains an error if its exit status is unknown.
@@ -86,7 +88,7 @@ pub enum Timer {
 pub enum Effect {
     /// Send a status update.
     Update(Box<TaskStatus>),
-    /// Start the task. The result is [`Input::Started`] or [`Input::NotStarted`].
+    /// Start the task. The result is [`Input::Started`], [`Input::NotPrepared`] or [`Input::NotStarted`].
     Start(Box<TaskInfo>),
     /// Look at the running task. The result is [`Input::Probed`].
     Probe(CheckKind, Box<Probe>),
@@ -229,6 +231,10 @@ impl Core {
             Input::Shutdown { is_agent_there } => self.shutdown(turn, is_agent_there),
             Input::Acknowledged(state) => self.acknowledged(turn, state),
             Input::Started(started) => self.started(turn, *started),
+            Input::NotPrepared(message) => {
+                let reason = Some(Reason::ContainerLaunchFailed);
+                self.end(turn, TaskState::TaskFailed, reason, message);
+            }
             Input::NotStarted(reason) => self.not_started(turn, reason),
             Input::Exited(exit) => self.exited(turn, exit),
             Input::Probed(kind, result) => self.probed(turn, kind, result),

@@ -1,5 +1,5 @@
 //! The tasks of an executor. Most executors run one. The default executor runs groups of tasks, which live
-//! and die together. A shared command executor runs unrelated tasks, one group each.
+//! and die together. A shared command executor runs unrelated tasks, one after another.
 
 use std::collections::BTreeMap;
 
@@ -131,8 +131,15 @@ impl Group {
     }
 
     fn launch(&mut self, tasks: Vec<TaskInfo>, env: &mut Env<'_>, effects: &mut Vec<GroupEffect>) {
-        let takes_many = self.properties.runs_groups || self.is_shared;
-        if !takes_many && (!self.members.is_empty() || tasks.len() > 1) {
+        if self.is_shared {
+            // The agent has the end of the last task. Its clean-up must not come after the start of the next one.
+            self.tell_all(
+                || Input::Acknowledged(TaskState::TaskFinished),
+                env,
+                effects,
+            );
+        }
+        if !self.properties.runs_groups && (!self.members.is_empty() || tasks.len() > 1) {
             for task in tasks {
                 effects.push(GroupEffect::Refuse(Box::new(TaskStatus {
                     task_id: task.task_id,
@@ -367,12 +374,11 @@ mod tests {
         let mut group = group(false);
         group.share();
         run(&mut group, &["a"]);
+        exits(&mut group, "a", 1);
         run(&mut group, &["b"]);
-        assert!(!exits(&mut group, "a", 1).contains(&terminated("b")));
         exits(&mut group, "b", 0);
         let acknowledged = |value| GroupInput::Acknowledged(id(value), TaskState::TaskFinished);
         let exit = GroupEffect::Exit(SUCCESS);
-        handle(&mut group, acknowledged("a"));
         assert!(!handle(&mut group, acknowledged("b")).contains(&exit));
         assert_eq!(handle(&mut group, GroupInput::Kill(id("b"), None)), []);
 
@@ -382,6 +388,22 @@ mod tests {
         assert!(effects.contains(&terminated("c")));
         exits(&mut group, "c", 1);
         assert!(handle(&mut group, acknowledged("c")).contains(&exit));
+    }
+
+    #[test]
+    fn a_shared_executor_cleans_up_after_a_task_before_it_starts_the_next() {
+        let mut group = group(false);
+        group.share();
+        run(&mut group, &["a"]);
+        let effects = handle(&mut group, tasks(&["early"]));
+        assert!(matches!(effects[..], [GroupEffect::Refuse(_)]));
+        exits(&mut group, "a", 0);
+        let effects = handle(&mut group, tasks(&["b"]));
+        assert_eq!(
+            effects[0],
+            GroupEffect::Task(id("a"), Effect::Exit(SUCCESS))
+        );
+        assert!(matches!(effects[1], GroupEffect::Task(_, Effect::Start(_))));
     }
 
     #[test]
@@ -395,15 +417,17 @@ mod tests {
         };
         let mut group = group(false);
         group.share();
-        for task in ["short", "long"] {
-            assert_eq!(states(handle(&mut group, tasks(&[task]))), []);
+        let start = |group: &mut Group, task| {
+            assert_eq!(states(handle(group, tasks(&[task]))), []);
             let started = GroupInput::Task(id(task), Input::Started(Box::default()));
-            assert_eq!(states(handle(&mut group, started)), []);
-        }
+            assert_eq!(states(handle(group, started)), []);
+        };
+        start(&mut group, "short");
         let ended = exits(&mut group, "short", 0);
         assert_eq!(states(ended), [TaskState::TaskFinished]);
         let timer = |task| GroupInput::Task(id(task), Input::Timer(Timer::Running));
         assert_eq!(states(handle(&mut group, timer("short"))), []);
+        start(&mut group, "long");
         let running = handle(&mut group, timer("long"));
         assert_eq!(states(running), [TaskState::TaskRunning]);
     }

@@ -23,7 +23,7 @@ pub mod process_tree;
 pub mod processes;
 mod program;
 mod program_search;
-mod shared_volume;
+mod shell;
 mod signals;
 
 pub use program::{default_main, docker_main, main};

@@ -49,6 +49,11 @@ pub trait Machine: Send + 'static {
     /// Sets the ID for the container of a task in a group, before its start.
     fn set_container(&mut self, _id: &ContainerId) {}
 
+    /// Creates what the agent would create for a task with its own executor. An error is no fault of the task.
+    fn prepare(&mut self, _task: &TaskInfo) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Starts the task. The error is a message for users. A [`signal`](Self::signal) can end the attempt.
     fn start(&mut self, task: &TaskInfo) -> Pending<Result<Running, String>>;
 

@@ -49,12 +49,11 @@ pub fn descendants(root: u32, all: &[Process]) -> Vec<Process> {
 
 /// Returns the processes of a group with their descendants, parents first.
 pub fn of_group(leader: u32, all: &[Process]) -> Vec<Process> {
-    with_descendants(all, |it| it.group == leader)
-}
-
-/// Returns the selected processes with their descendants, parents first.
-pub(crate) fn with_descendants(all: &[Process], select: impl Fn(&Process) -> bool) -> Vec<Process> {
-    let mut found: Vec<Process> = all.iter().copied().filter(select).collect();
+    let mut found: Vec<Process> = all
+        .iter()
+        .copied()
+        .filter(|it| it.group == leader)
+        .collect();
     let parents = found.iter().map(|it| it.pid).collect();
     found.extend(children_of(parents, all));
     found

@@ -1,6 +1,5 @@
 //! Runs a task as a command on this machine.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
@@ -8,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 
 use messages::v1::TaskInfo;
 use rustix::process::Signal;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, OnceCell, oneshot};
 use tokio::time::timeout;
 use tracing::{info, warn};
 
@@ -16,10 +15,11 @@ use crate::check::{Finding, Probe, ProbeResult, Target};
 use crate::children::Children;
 use crate::command::{Command, Setting, Variables};
 use crate::exit::Exit;
-use crate::folder::{self, Folder};
+use crate::folder::Folder;
 use crate::machine::{KillSignal, Machine, Pending, Running, Started};
 use crate::output::Output;
 use crate::process_tree::{self, Process};
+use crate::shell::{self, Shell};
 use crate::{network_probe, program_search, signals};
 
 /// Runs a task as processes of this machine.
@@ -31,8 +31,10 @@ pub struct Processes {
     own_output: Arc<Output>,
     /// Variables of the task, for its checks.
     variables: Variables,
-    /// Set if the executor has other tasks, too.
+    /// Set if the executor runs other tasks before and after this one.
     shared: Option<Arc<SharedSandbox>>,
+    /// The kind of this machine's shell, from the time when a shared executor first needs it.
+    shell: Arc<OnceCell<Option<Shell>>>,
     /// The signal that asks the task's first process to end. Without one, all its processes get SIGTERM.
     stop_signal: Option<Signal>,
     task: Arc<TaskProcesses>,
@@ -41,14 +43,14 @@ pub struct Processes {
 /// The part of a task's state that changes while it runs.
 #[derive(Debug, Default)]
 struct TaskProcesses {
-    /// The first process, which leads the task's process group.
+    /// The first process. It leads the task's process group, unless that is the executor's.
     leader: OnceLock<u32>,
-    /// Set if the executor has other tasks, too.
+    /// Set if the executor is shared.
     folder: OnceLock<Folder>,
-    /// Tells the fetcher of such a task to stop.
-    fetch_cancelled: Notify,
-    /// Identities of the processes that got SIGTERM.
-    terminated: OnceLock<BTreeSet<(u32, u64)>>,
+    /// The shell that the command was started without.
+    bypassed: OnceLock<Shell>,
+    /// Set once the processes got SIGTERM.
+    terminated: OnceLock<()>,
     /// Signals that the processes got SIGKILL.
     killed: Notify,
 }
@@ -57,19 +59,23 @@ struct TaskProcesses {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Task,
+    /// A task's program in the place of a shell's child. The executor takes the shell's part as the group's leader.
+    ShellChild,
     /// All its output goes to `stderr`, so that `stdout` has only that of the task.
     Check,
 }
 
-/// A sandbox with folders for several tasks, which are processes of one container. The default executor uses nested
-/// containers instead.
-#[derive(Debug)]
+/// A sandbox with folders for several tasks, which run in one container, one after another. The default executor uses
+/// nested containers instead.
+#[derive(Debug, Default)]
 pub struct SharedSandbox {
     /// The sandbox.
     pub path: PathBuf,
-    /// The folder with Mesos' programs.
+    /// Without effect: tasks that fetch files don't share an executor.
+    #[doc(hidden)]
     pub launcher_dir: PathBuf,
-    /// Whether tasks can't name another user. Otherwise the agent runs everything as its own.
+    /// Without effect: tasks that name a user don't share an executor.
+    #[doc(hidden)]
     pub minds_user: bool,
 }
 
@@ -86,6 +92,7 @@ impl Processes {
             own_output: Arc::new(Output::of_executor()?),
             variables: Variables::new(),
             shared: shared.map(Arc::new),
+            shell: Arc::default(),
             stop_signal: None,
             task: Arc::default(),
         })
@@ -114,46 +121,32 @@ impl Processes {
         folder.map_or(&self.own_output, |folder| &folder.output)
     }
 
-    /// Creates the task's folder if it needs one, and downloads its files. The agent does that for executors.
-    async fn prepare(&self, task: &TaskInfo) -> Result<(), String> {
-        let Some(shared) = &self.shared else {
-            return Ok(());
-        };
-        if shared.minds_user {
-            folder::check_user(task)?;
-        }
-        let folder = Folder::create(&shared.path, task)?;
-        let folder = self.task.folder.get_or_init(|| folder);
-        let Some(command) = &task.command else {
-            return Ok(());
-        };
-        let cancelled = &self.task.fetch_cancelled;
-        let fetching = folder.fetch(command, &shared.launcher_dir, &self.children, cancelled);
-        fetching.await.inspect_err(|_| folder.output.flush())
-    }
-
-    /// Returns whether a task would have had a command executor of its own, but shares one.
-    const fn is_shared_by(&self, task: &TaskInfo) -> bool {
-        self.shared.is_some() && task.executor.is_none()
-    }
-
-    /// Starts a task's command. As make(1) does, a shared executor saves the shell if the command needs none. If
-    /// that fails, the shell reports why, with its usual message and status.
-    fn spawn_task(
+    /// Starts a task's command. A shared executor saves the shell if the command needs none. If that fails, the shell
+    /// reports why, with its usual message and status.
+    async fn spawn_task(
         &self,
         command: &Command,
-        task: &TaskInfo,
     ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
-        if self.is_shared_by(task)
-            && let Some(direct) = command.without_shell()
-            && let Ok(started) = self.spawn(&direct, Purpose::Task)
+        if let Some(folder) = self.task.folder.get()
+            && let Some(direct) = shell::bypass(command, &folder.path)
+            && let Some(shell) = *self
+                .shell
+                .get_or_init(|| Shell::detect(&self.children))
+                .await
         {
-            return Ok(started);
+            let purpose = match shell {
+                Shell::Executes => Purpose::Task,
+                Shell::Forks => Purpose::ShellChild,
+            };
+            if let Ok(started) = self.spawn(&direct, purpose) {
+                self.task.bypassed.get_or_init(|| shell);
+                return Ok(started);
+            }
         }
         self.spawn(command, Purpose::Task)
     }
 
-    /// Starts a command in a new process group, and in the folder of its task if that has one.
+    /// Starts a command, in the folder of its task if that has one.
     fn spawn(
         &self,
         command: &Command,
@@ -167,13 +160,13 @@ impl Processes {
             if let [name, arguments @ ..] = arguments {
                 starting.arg0(name).args(arguments);
             }
-            starting
-                .env_clear()
-                .envs(&command.variables)
-                .process_group(0);
+            starting.env_clear().envs(&command.variables);
+            if purpose != Purpose::ShellChild {
+                starting.process_group(0);
+            }
             let Output { stdout, stderr } = self.output();
             let stdout = match purpose {
-                Purpose::Task => stdout,
+                Purpose::Task | Purpose::ShellChild => stdout,
                 Purpose::Check => stderr,
             };
             starting.stdout(stdout.writer()?).stderr(stderr.writer()?);
@@ -188,35 +181,10 @@ impl Processes {
         started.map_err(|error| format!("Failed to launch '{}': {error}", command.program))
     }
 
-    /// Selects the task's processes among all of this machine.
-    fn select(&self, all: &[Process]) -> Vec<Process> {
-        let own = process_tree::descendants(std::process::id(), all);
-        if self.shared.is_none() {
-            return own;
-        }
-        let Some(leader) = self.task.leader.get() else {
-            return Vec::new();
-        };
-        let terminated = self.task.terminated.get();
-        process_tree::with_descendants(&own, |process| {
-            process.group == *leader
-                // It may have lost its parent since.
-                || terminated.is_some_and(|it| it.contains(&process.identity()))
-        })
-    }
-
-    fn has_processes(&self) -> bool {
-        match self.shared {
-            None => Children::exist(),
-            Some(_) => process_tree::all().is_ok_and(|all| !self.select(&all).is_empty()),
-        }
-    }
-
     /// Asks the task's processes to end, unless they were asked before. Returns their number.
     fn terminate(&self, leader: u32) -> io::Result<usize> {
-        let processes = self.select(&process_tree::all()?);
-        let identities = processes.iter().map(Process::identity).collect();
-        if self.task.terminated.set(identities).is_ok() {
+        let processes = task_processes(&process_tree::all()?);
+        if self.task.terminated.set(()).is_ok() {
             match self.stop_signal {
                 None => signals::terminate(&processes, leader),
                 Some(signal) => {
@@ -238,13 +206,16 @@ impl Processes {
         let has_handled = self.stop_signal.is_some() && matches!(exit, Exit::Status(_));
         if self.task.terminated.get().is_some() && !has_handled {
             tokio::select! {
-                () = self.children.wait_until(|| !self.has_processes()) => {}
+                () = self.children.wait_until(|| !Children::exist()) => {}
                 () = self.task.killed.notified() => {}
             }
         }
         // A framework may read the logs as soon as it learns of the end.
         self.output().flush();
-        Ok(exit)
+        // A kill would have ended the shell, too.
+        let shell = self.task.bypassed.get();
+        let shell = shell.filter(|_| self.task.terminated.get().is_none());
+        Ok(shell.map_or(exit, |shell| shell.exit_after(exit)))
     }
 
     /// Runs a command beside the task. Kills it if it takes too long.
@@ -265,14 +236,27 @@ impl Processes {
     }
 }
 
+/// Selects the task's processes among all of this machine. An executor has one task at a time.
+fn task_processes(all: &[Process]) -> Vec<Process> {
+    process_tree::descendants(std::process::id(), all)
+}
+
 impl Machine for Processes {
     const NOUN: &'static str = "Command";
+
+    fn prepare(&mut self, task: &TaskInfo) -> Result<(), String> {
+        if let Some(shared) = &self.shared {
+            let folder = Folder::create(&shared.path, &task.task_id)?;
+            self.task.folder.get_or_init(|| folder);
+        }
+        Ok(())
+    }
 
     fn start(&mut self, task: &TaskInfo) -> Pending<Result<Running, String>> {
         let mut command = self.setting.command_of(task);
         if let Ok(command) = &mut command {
             // Scripts use this to tell command tasks apart, since their own executors have their IDs.
-            if self.is_shared_by(task) {
+            if self.shared.is_some() {
                 let id = task.task_id.value.clone();
                 command
                     .variables
@@ -280,13 +264,12 @@ impl Machine for Processes {
             }
             self.variables.clone_from(&command.variables);
         }
-        let (processes, task) = (self.clone(), task.clone());
+        let processes = self.clone();
         Box::pin(async move {
             let command = command.map_err(|error| error.to_string())?;
             // Starting the command blocks this thread for a while, so send the TASK_STARTING update first.
             tokio::task::yield_now().await;
-            processes.prepare(&task).await?;
-            let (pid, exit) = processes.spawn_task(&command, &task)?;
+            let (pid, exit) = processes.spawn_task(&command).await?;
             // Each machine starts one task.
             let _ = processes.task.leader.set(pid);
             let name = format!("process {pid}");
@@ -302,13 +285,13 @@ impl Machine for Processes {
 
     fn signal(&mut self, signal: KillSignal) {
         let Some(&leader) = self.task.leader.get() else {
-            return self.task.fetch_cancelled.notify_one();
+            return;
         };
         let signalled = match signal {
             KillSignal::Terminate => self.terminate(leader),
             KillSignal::Kill => {
                 self.task.killed.notify_one();
-                signals::kill_all(|all| self.select(all))
+                signals::kill_all(task_processes)
             }
         };
         match signalled {
@@ -328,14 +311,8 @@ impl Machine for Processes {
     }
 
     fn clean_up(&mut self) -> Pending<()> {
-        // These questions are much cheaper than a search for processes, and mostly nothing is left.
-        let may_have_processes = match (&self.shared, self.task.leader.get()) {
-            (Some(_), Some(&leader)) => {
-                signals::group_exists(leader) || self.task.terminated.get().is_some()
-            }
-            _ => Children::exist(),
-        };
-        if may_have_processes {
+        // This question is much cheaper than a search for processes, and mostly nothing is left.
+        if Children::exist() {
             self.signal(KillSignal::Kill);
         }
         self.output().flush();

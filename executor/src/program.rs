@@ -57,8 +57,8 @@ const PROGRAM: Program = Program {
         ),
         Flag::bool(
             SHARED,
-            "Run many tasks, each in a folder of the sandbox, until the agent shuts the\n\
-         executor down.",
+            "Run tasks one after another, each in a folder of the sandbox, until the agent\n\
+         shuts the executor down.",
         )
         .default("false"),
         Flag::integer(
@@ -154,8 +154,7 @@ pub fn main() -> u8 {
         let sandbox = variables.get(OsStr::new("MESOS_SANDBOX"));
         let shared = is_shared(flags).then(|| SharedSandbox {
             path: sandbox.map(PathBuf::from).unwrap_or_default(),
-            launcher_dir: flags.get("launcher_dir").unwrap_or_default(),
-            minds_user: true,
+            ..SharedSandbox::default()
         });
         let setting = Setting {
             variables,

@@ -7,7 +7,6 @@ use std::ops::RangeInclusive;
 use rustix::io::Errno;
 use rustix::process::{
     Pid, PidfdFlags, Signal, kill_process, kill_process_group, pidfd_open, pidfd_send_signal,
-    test_kill_process_group,
 };
 
 use crate::process_tree::{self, Process};
@@ -60,11 +59,6 @@ pub(crate) fn kill_all(find: impl Fn(&[Process]) -> Vec<Process>) -> io::Result<
         }
     }
     Ok(killed.len())
-}
-
-/// Returns whether a process group has members.
-pub(crate) fn group_exists(group: u32) -> bool {
-    pid(group).is_some_and(|group| test_kill_process_group(group) != Err(Errno::SRCH))
 }
 
 /// Signals exactly this process. A file descriptor holds the process while its start time is checked, so that the

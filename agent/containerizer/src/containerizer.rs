@@ -77,6 +77,12 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
     /// its failed launch, or while the agent was down.
     fn limitation(&self, container: &ContainerId) -> Option<Limitation>;
 
+    /// Returns whether a running container could serve another command like a new one: its first process has no
+    /// children, and earlier commands have left no memory in use that would count against the limit.
+    fn is_vacant(&self, container: &ContainerId) -> bool {
+        self.runs(container)
+    }
+
     /// Measures containers. Those that don't run are left out.
     fn usage(&self, containers: &[ContainerId]) -> Answer<Result<Usages, UsageError>>;
 

@@ -450,6 +450,10 @@ impl Containerizer for DockerContainerizer {
         self.mesos.limitation(container)
     }
 
+    fn is_vacant(&self, container: &ContainerId) -> bool {
+        self.mesos.is_vacant(container)
+    }
+
     fn usage(&self, containers: &[ContainerId]) -> Answer<Result<Usages, UsageError>> {
         let measuring = self.mesos.usage(containers);
         let ids = containers.iter().filter(|id| self.is_docker(id));

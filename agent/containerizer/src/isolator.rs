@@ -82,6 +82,11 @@ pub(crate) trait Isolator: Send + Sync + fmt::Debug {
         None
     }
 
+    /// Returns `false` if a command that has ended has left something that would affect the next one in the container.
+    fn is_vacant(&self, _container: &Container) -> bool {
+        true
+    }
+
     /// Adds measurements of a container with these processes.
     fn usage(
         &self,

@@ -11,6 +11,7 @@ mod watch;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::future::ready;
+use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -35,7 +36,7 @@ use crate::launcher::Processes;
 use crate::logs::Logrotate;
 use crate::machine;
 use crate::process::ProcessId;
-use crate::process_table::ProcessTable;
+use crate::process_table::{ProcessTable, first_child};
 use crate::provisioner::{ImageError, ImageOptions, Provisioner};
 use crate::records::{RecordError, Records};
 use crate::remove_tree::RemoveError;
@@ -344,6 +345,20 @@ impl Containerizer for MesosContainerizer {
             Some(container) => self.shared.limitation(&container),
             None => self.shared.table().ended(id)?.limitation,
         }
+    }
+
+    fn is_vacant(&self, id: &ContainerId) -> bool {
+        let Some(container) = self.running(id) else {
+            return false;
+        };
+        // An executor adopts the orphans of its task, so any process that is left descends from one of its children.
+        let child = first_process(&container).map(|it| first_child(it.pid));
+        matches!(child, Some(Err(error)) if error.kind() == ErrorKind::NotFound)
+            && self
+                .shared
+                .isolators
+                .all()
+                .all(|it| it.is_vacant(&container))
     }
 
     fn usage(&self, ids: &[ContainerId]) -> Answer<Result<Usages, UsageError>> {

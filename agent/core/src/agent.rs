@@ -155,6 +155,7 @@ impl Agent {
                 container_id,
                 termination,
             } => self.container_limited(&container_id, *termination),
+            Input::ContainerVacated(id) => self.container_vacated(&id),
             Input::MasterDetected(master) => self.master_detected(turn, master),
             Input::MasterLost => self.master_lost(turn),
             Input::Master { from, message } => self.master_message(turn, &from, *message),

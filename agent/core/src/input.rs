@@ -61,6 +61,8 @@ pub enum Input {
         /// The exceeded limit.
         termination: Box<Termination>,
     },
+    /// The task of a shared executor has left nothing in this container. Comes before the task's last update.
+    ContainerVacated(ContainerId),
     /// A container is running. Result of
     /// [`Effect::LaunchContainer`](crate::Effect::LaunchContainer).
     ContainerLaunched {

@@ -51,7 +51,6 @@ fn each_command_has_its_own_folder_output_and_end() {
     ] {
         run.wait_for_lines(1, &[&format!("command-{task}."), &format!("TASK_{state}")]);
     }
-    assert_eq!(metric(agent, "slave/executors_running"), 1.0);
     assert_eq!(
         printed(&cluster, &["logs", "command-1"]),
         "command-1.1 me command-1.1 command-1.1 stderr stdout"
@@ -67,7 +66,7 @@ fn each_command_has_its_own_folder_output_and_end() {
     printed(&cluster, &["kill", "command-5"]);
     assert_eq!(run.wait().code(), Some(2));
     assert!(run.printed().contains("3 of 7 commands finished"));
-    wait_for_metric(agent, "slave/executors_terminated", |count| count == 1.0);
+    wait_for_metric(agent, "slave/executors_running", |count| count == 0.0);
 }
 
 #[test]
@@ -86,7 +85,7 @@ fn a_large_batch_survives_restarts_of_its_agent() {
         &["run", "--commands=commands", &at_most, "--no-quiet"],
     );
     run.wait_for_lines(AT_ONCE, &["TASK_RUNNING"]);
-    assert_eq!(metric(at, "slave/executors_running"), 1.0);
+    assert_eq!(metric(at, "slave/executors_running"), AT_ONCE as f64);
 
     // The first commands end while there is no agent. Later kills come at any step.
     let (agent, _) = &mut cluster.agents[0];

@@ -35,6 +35,7 @@ mod refused_tasks;
 mod registry;
 mod release;
 mod scheduler_api;
+mod shared_executors;
 mod shortages;
 mod soak;
 mod tasks;

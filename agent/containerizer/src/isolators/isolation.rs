@@ -112,11 +112,9 @@ impl Isolation {
         self.contains("cgroups/mem")
     }
 
-    /// Returns whether an isolator gives each container limits or namespaces of its own.
+    /// Returns whether an isolator gives each container namespaces of its own, which no later task may find.
     pub fn separates_containers(&self) -> bool {
-        let separates =
-            |name: &&str| name.starts_with("cgroups/") || name.starts_with("namespaces/");
-        self.names.iter().any(separates)
+        self.names.iter().any(|it| it.starts_with("namespaces/"))
     }
 
     /// Returns whether an isolator assigns GPUs to containers.

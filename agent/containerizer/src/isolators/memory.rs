@@ -25,6 +25,9 @@ use crate::resources::ContainerResources;
 /// Smallest limit. Hardly any program starts with less.
 const MIN_LIMIT_BYTES: u64 = 32 << 20;
 
+/// Maximum usage of a container that gets another command: half of what its limit has for the executor.
+const MAX_VACANT_BYTES: u64 = 16 << 20;
+
 /// Distance from the limit within which a container counts as having reached it: a huge page.
 const LIMIT_TOLERANCE_BYTES: u64 = 2 << 20;
 
@@ -198,6 +201,13 @@ impl Isolator for Memory {
     fn limitation(&self, container: &Container) -> Option<Limitation> {
         let id = &container.id;
         self.has_killed(id).then(|| self.explain(id))
+    }
+
+    /// Cached files and those in `/dev/shm` stay charged to the container, and an operator's limit stays in force.
+    fn is_vacant(&self, container: &Container) -> bool {
+        let usage = self.read(&container.id, self.files().usage);
+        usage.is_some_and(|bytes| bytes <= MAX_VACANT_BYTES)
+            && container.record.get().memory_limit.is_none()
     }
 
     fn usage(&self, container: &Container, _: &[&Entry], usage: &mut ResourceStatistics) {

@@ -44,6 +44,31 @@ async fn a_container_that_needs_too_much_memory_is_killed() {
 }
 
 #[tokio::test]
+async fn a_container_is_vacant_unless_processes_or_memory_are_left() {
+    let Some(fixture) = limited("cgroups/cpu,cgroups/mem") else {
+        return;
+    };
+    let file = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
+    let fill = format!("head -c 20m /dev/zero > {};", file.path().display());
+    for (id, before) in [
+        ("tidy", "true;"),
+        ("process", "sleep 1000 3>&- &"),
+        ("memory", &fill),
+    ] {
+        let up = fixture.fifo(id);
+        let command = format!("exec 3> {}; {before} exec sleep 1000 3>&-", up.display());
+        let containerizer = &fixture.containerizer;
+        containerizer
+            .launch(fixture.config(id, &command))
+            .await
+            .unwrap();
+        until_closed(up).await;
+        assert_eq!(containerizer.is_vacant(&id.into()), id == "tidy", "{id}");
+        containerizer.destroy(&id.into()).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn the_memory_limit_holds_after_a_large_file_was_fetched() {
     if limited("cgroups/mem").is_none() {
         return;

@@ -33,8 +33,8 @@ impl Agent {
         if executor.phase != ExecutorPhase::Running {
             return;
         }
-        // Executors are only shared where no isolator enforces their resources.
-        if executor.allocated != executor.granted && !executor.is_shared() {
+        // A shared executor keeps the limits of its last task, since the next one mostly needs the same.
+        if !executor.is_between_tasks() && executor.allocated != executor.granted {
             executor.last_update += 1;
             executor.granted = executor.allocated.clone();
             turn.push(Effect::UpdateContainer {
@@ -194,6 +194,7 @@ impl Executor {
     /// Adds work to the launched tasks. It must have been taken off the queue before.
     fn mark_launched(&mut self, queued: &Queued) {
         self.ever_sent_task = true;
+        self.is_vacant = false;
         for info in queued.work.tasks() {
             let task = task::from_info(info, v1::TaskState::TaskStaging, &self.framework_id);
             self.launched

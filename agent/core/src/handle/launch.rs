@@ -255,6 +255,7 @@ impl Agent {
             phase: ExecutorPhase::Registering,
             connection: ExecutorConnection::None,
             ever_sent_task: false,
+            is_vacant: false,
             kill_deadline: None,
             queued: Vector::new(),
             launched: OrdMap::new(),

@@ -171,6 +171,7 @@ impl Agent {
                 ExecutorConnection::Driver(Box::new(Driver { pid, agent_id }))
             }),
             ever_sent_task: record.ever_sent_task,
+            is_vacant: false,
             kill_deadline: None,
             queued: Vector::new(),
             launched: OrdMap::new(),

@@ -1,8 +1,11 @@
-//! Command executors that run many tasks of a framework.
+//! Command executors that run many tasks of a framework, one after another.
 //!
-//! A container and an executor cost several times as much as a short command. So a task can ask by a label to be
-//! just a process of an executor that it shares with others. The agent alone decides that: for the master it is a
-//! command task like any other, and an agent that can't or won't share gives it an executor of its own.
+//! A container and an executor cost several times as much as a short command. So a task can ask by a label to take
+//! over those of a task that has ended. The agent alone decides that: for the master it is a command task like any
+//! other, and an agent that can't or won't share gives it an executor of its own.
+//!
+//! While a task runs, it has the container to itself. So its cgroups, limits and figures of use are those of any
+//! container, and no task can harm another through their executor.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +17,7 @@ use model::sandbox::SHARE_EXECUTOR_LABEL;
 use crate::agent::Agent;
 use crate::command_executor::{self, SHARED_FLAG};
 use crate::limits::{MAX_TASKS_PER_SHARED_EXECUTOR, SHARED_EXECUTOR_IDLE_TIME};
-use crate::state::Executor;
+use crate::state::{Executor, ExecutorConnection, ExecutorPhase};
 use crate::timer::Timer;
 use crate::turn::Turn;
 
@@ -27,12 +30,28 @@ pub(crate) struct Sharing {
 }
 
 impl Agent {
-    /// Gives each further command task its own container, for an operator who limits or separates containers.
+    /// Gives each further command task a new container, for an operator whose settings need that.
     pub const fn forbid_shared_executors(&mut self) {
         self.sharing.is_forbidden = true;
     }
 
-    /// Returns the executor that a command task shares with others: one that has room, or else a new one. Returns
+    /// Returns whether a container is that of a shared executor.
+    pub fn is_shared(&self, container_id: &ContainerId) -> bool {
+        let owner = self.containers.get(container_id);
+        let executor = owner.and_then(|(framework, executor)| self.executor(framework, executor));
+        executor.is_some_and(Executor::is_shared)
+    }
+
+    /// Lets a shared executor take another task, once the last one has ended.
+    pub(crate) fn container_vacated(&mut self, container_id: &ContainerId) {
+        if let Some((framework_id, executor_id)) = self.owner_of(container_id)
+            && let Some(executor) = self.executor_mut(&framework_id, &executor_id)
+        {
+            executor.is_vacant = true;
+        }
+    }
+
+    /// Returns the executor that a command task shares with others: a vacant one, or else a new one. Returns
     /// `None` if the task needs its own.
     pub(crate) fn shared_executor(
         &self,
@@ -127,14 +146,21 @@ impl Executor {
     }
 
     fn has_room_for(&self, task: &v1::TaskInfo) -> bool {
-        let tasks =
-            self.queued.len() + self.launched.len() + self.terminated.len() + self.completed.len();
+        let tasks = self.terminated.len() + self.completed.len();
         // A task that reuses an ID must not find the folder of its predecessor.
         let is_new = || self.completed.iter().all(|it| it.task_id != task.task_id);
-        self.is_shared()
-            && self.phase.is_live()
+        self.is_vacant
+            && self.is_between_tasks()
+            && self.phase == ExecutorPhase::Running
+            && self.connection != ExecutorConnection::None
+            && self.limitation.is_none()
             && tasks < MAX_TASKS_PER_SHARED_EXECUTOR
             && is_new()
+    }
+
+    /// Returns whether this is a shared executor whose tasks have all ended.
+    pub(crate) fn is_between_tasks(&self) -> bool {
+        self.launched.is_empty() && self.queued.is_empty() && self.is_shared()
     }
 
     fn is_idle(&self) -> bool {
@@ -167,8 +193,9 @@ mod tests {
     use v1::executor::event::Type;
 
     use super::*;
-    use crate::state::ExecutorPhase;
-    use crate::testing::{World, command_task, uuid};
+    use crate::effect::Effect;
+    use crate::input::Input;
+    use crate::testing::{World, command_task, resources, uuid};
 
     fn sharing(id: &str) -> v1::TaskInfo {
         let labels = vec![v1::Label {
@@ -196,20 +223,77 @@ mod tests {
         (world, executor, container)
     }
 
+    /// Ends a task that leaves nothing behind.
+    fn finish(world: &mut World, task: &str) {
+        let executor = executor_of(world, task);
+        let container = world.executor(&executor).container_id.clone();
+        world.input(Input::ContainerVacated(container));
+        world.update(&executor, task, TaskFinished, uuid(1));
+        world.acknowledge(task, uuid(1));
+    }
+
+    fn updates_container(world: &World) -> bool {
+        let mut effects = world.effects.iter();
+        effects.any(|it| matches!(it, Effect::UpdateContainer { .. }))
+    }
+
     #[test]
-    fn a_further_task_goes_straight_to_the_executor() {
+    fn the_next_task_goes_straight_to_a_vacant_executor() {
         let (mut world, executor, _) = running();
+        finish(&mut world, "a");
+        assert!(!updates_container(&world));
+        world.take();
         world.run(sharing("b"));
         assert_eq!(executor_of(&world, "b"), executor);
-        assert!(world.launches().is_empty());
+        assert!(world.launches().is_empty() && !updates_container(&world));
         assert_eq!(world.event_types(), [Type::Launch]);
+    }
+
+    #[test]
+    fn a_task_with_other_resources_waits_for_its_limits() {
+        let (mut world, executor, container_id) = running();
+        finish(&mut world, "a");
+        world.take();
+        world.run(v1::TaskInfo {
+            resources: resources("cpus:1;mem:200").to_proto(),
+            ..sharing("b")
+        });
+        assert!(updates_container(&world) && world.event_types().is_empty());
+        assert_eq!(world.executor(&executor).granted.mem().to_f64(), 232.0);
+        world.input(Input::ContainerUpdated {
+            container_id,
+            sequence: 1,
+            result: Ok(()),
+        });
+        assert_eq!(world.event_types(), [Type::Launch]);
+    }
+
+    #[test]
+    fn no_task_joins_a_running_one_or_its_remains() {
+        let (mut world, executor, container) = running();
+        world.run(sharing("beside"));
+        finish(&mut world, "a");
+        world.run(sharing("untidy"));
+        world.update(&executor, "untidy", TaskFinished, uuid(1));
+        world.run(sharing("after"));
+        world.input(Input::ContainerVacated(container.clone()));
+        world.input(Input::ContainerLimited {
+            container_id: container,
+            termination: Box::default(),
+        });
+        world.run(sharing("limited"));
+        for task in ["beside", "after", "limited"] {
+            assert_ne!(executor_of(&world, task), executor, "{task}");
+        }
     }
 
     #[test]
     fn a_full_executor_is_followed_by_another() {
         let (mut world, executor, _) = running();
+        finish(&mut world, "a");
         for number in 1..MAX_TASKS_PER_SHARED_EXECUTOR {
             world.run(sharing(&number.to_string()));
+            finish(&mut world, &number.to_string());
         }
         assert_eq!(world.framework().executors.len(), 1);
         world.run(sharing("b"));
@@ -235,17 +319,13 @@ mod tests {
     fn the_executor_is_shut_down_after_some_time_without_tasks() {
         let (mut world, executor, container) = running();
         let timer = Timer::ExecutorIdle(container);
-        let finish = |world: &mut World, task, number| {
-            world.update(&executor, task, TaskFinished, uuid(number));
-            world.acknowledge(task, uuid(number));
-            assert!(world.timer_set(&timer).is_some());
-            world.take();
-        };
-        finish(&mut world, "a", 1);
+        finish(&mut world, "a");
+        assert!(world.timer_set(&timer).is_some());
         world.run(sharing("b"));
         world.timer(timer.clone());
         assert_eq!(world.executor(&executor).phase, ExecutorPhase::Running);
-        finish(&mut world, "b", 2);
+        finish(&mut world, "b");
+        world.take();
         world.timer(timer.clone());
         assert_eq!(world.event_types(), [Type::Shutdown]);
         world.run(sharing("c"));
@@ -254,24 +334,23 @@ mod tests {
 
     #[test]
     fn the_container_is_destroyed_only_if_a_task_outlives_its_kill() {
-        let (mut world, executor, container) = running();
-        world.run(sharing("b"));
-        let deadline = |task: &str| Timer::SharedTaskKill(container.clone(), task.into());
-        world.kill("a");
-        world.update(&executor, "a", TaskKilled, uuid(1));
-        world.timer(deadline("a"));
-        assert!(!world.destroyed(&container));
-        world.kill("b");
-        assert!(world.timer_set(&deadline("b")).is_some());
-        world.timer(deadline("b"));
-        assert!(world.destroyed(&container));
+        for outlives in [false, true] {
+            let (mut world, executor, container) = running();
+            let deadline = Timer::SharedTaskKill(container.clone(), "a".into());
+            world.kill("a");
+            assert!(world.timer_set(&deadline).is_some());
+            if !outlives {
+                world.update(&executor, "a", TaskKilled, uuid(1));
+            }
+            world.timer(deadline);
+            assert_eq!(world.destroyed(&container), outlives);
+        }
     }
 
     #[test]
     fn a_reused_task_id_gets_another_executor() {
         let (mut world, executor, _) = running();
-        world.update(&executor, "a", TaskFinished, uuid(1));
-        world.acknowledge("a", uuid(1));
+        finish(&mut world, "a");
         world.run(sharing("a"));
         assert_ne!(executor_of(&world, "a"), executor);
     }
@@ -283,15 +362,14 @@ mod tests {
             ..crate::testing::config()
         });
         world.running_command_task("keeps the framework");
-        for tasks in [["a", "b"], ["c", "d"], ["e", "f"]] {
-            tasks.iter().for_each(|task| world.run(sharing(task)));
-            let executor = executor_of(&world, tasks[0]);
+        for [first, second] in [["a", "b"], ["c", "d"], ["e", "f"]] {
+            world.run(sharing(first));
+            let executor = executor_of(&world, first);
             let container = world.launched(&executor);
             world.subscribe(&executor);
-            for task in tasks {
-                world.update(&executor, task, TaskFinished, uuid(1));
-                world.acknowledge(task, uuid(1));
-            }
+            finish(&mut world, first);
+            world.run(sharing(second));
+            finish(&mut world, second);
             world.exited(container, Default::default());
         }
         assert_eq!(world.framework().completed_executors.len(), 2);

@@ -102,6 +102,8 @@ pub struct Executor {
     /// If not, it is shut down when its queue
     /// becomes empty, because nothing else would end it.
     pub ever_sent_task: bool,
+    /// Whether the last task of a shared executor is known to have left nothing in the container.
+    pub is_vacant: bool,
     /// Time at which [`Timer::TaskKill`](crate::Timer::TaskKill) fires, if it is set.
     pub kill_deadline: Option<Duration>,
     /// Work to deliver when the executor subscribes, or when its container has enough resources.

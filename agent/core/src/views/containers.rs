@@ -51,7 +51,7 @@ pub fn containers<'a>(
             executor_id: executor.id.as_str(),
             executor_name: executor.info.name(),
             framework_id: executor.framework_id.as_str(),
-            source: executor.info.source(),
+            source: source(executor),
             statistics: figures.get(&executor.container_id),
             status: executor.container_status.as_deref(),
         })
@@ -66,7 +66,7 @@ pub fn statistics<'a>(snapshot: &'a Snapshot, figures: &'a Figures) -> Vec<Stati
                 executor_id: executor.id.as_str(),
                 executor_name: executor.info.name(),
                 framework_id: executor.framework_id.as_str(),
-                source: executor.info.source(),
+                source: source(executor),
                 statistics: figures.get(&executor.container_id)?,
             })
         })
@@ -91,6 +91,13 @@ pub fn get_containers(snapshot: &Snapshot, figures: &Figures) -> v1::agent::Resp
         get_containers: (!containers.is_empty()).then_some(response::GetContainers { containers }),
         ..Default::default()
     }
+}
+
+/// Returns the `source` of an executor. That of a command executor is its task's ID, also if it is shared.
+fn source(executor: &Executor) -> &str {
+    let task = executor.launched.keys().next();
+    let task = task.filter(|_| executor.is_shared());
+    task.map_or_else(|| executor.info.source(), |task| task.as_str())
 }
 
 /// Returns the executors whose containers have not ended.

@@ -1,0 +1,134 @@
+//! Starts simple shell commands without the shell, as make(1) does. The shell costs more than a short program.
+//!
+//! The status must be the one that the shell would give. Shells differ in that, so a shared executor tries its own once.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+use std::process::Stdio;
+
+use rustix::process::Signal;
+
+use crate::children::Children;
+use crate::command::{Command, SHELL};
+use crate::exit::Exit;
+
+/// The first bytes of a compiled program.
+const ELF_MAGIC: [u8; 4] = *b"\x7fELF";
+
+/// A shell adds this to the number of the signal that has ended its child.
+const SIGNAL_STATUS_BASE: i32 = 128;
+
+/// The way in which `sh -c` runs a single program.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Shell {
+    /// It becomes the program, as bash does.
+    Executes,
+    /// It waits for the program, as Debian's dash does. So the program doesn't lead its process group, which matters to
+    /// setsid(1), and its end by a signal becomes an exit status.
+    Forks,
+}
+
+impl Shell {
+    /// Lets this machine's shell run a program that kills itself. Returns `None` if the result is neither kind's.
+    pub(crate) async fn detect(children: &Children) -> Option<Self> {
+        let mut shell = std::process::Command::new(SHELL);
+        shell.args(["-c", &format!("{SHELL} -c 'kill -9 $$'")]);
+        let (_, exit) = children.spawn(shell.stderr(Stdio::null())).ok()?;
+        let exit = exit.await.ok()?;
+        let killed = Exit::Signal {
+            number: Signal::KILL.as_raw(),
+            core_dumped: false,
+        };
+        let mut kinds = [Self::Executes, Self::Forks].into_iter();
+        kinds.find(|kind| kind.exit_after(killed) == exit)
+    }
+
+    /// Returns the end of the shell whose program has ended in this way.
+    pub(crate) const fn exit_after(self, program: Exit) -> Exit {
+        match (self, program) {
+            (Self::Forks, Exit::Signal { number, .. }) => Exit::Status(SIGNAL_STATUS_BASE + number),
+            _ => program,
+        }
+    }
+}
+
+/// Returns a shell command without the shell, if that would only split it into words and start a compiled program.
+/// Scripts keep the shell, since many signal their parent or their process group. `folder` is the working directory.
+pub(crate) fn bypass(command: &Command, folder: &Path) -> Option<Command> {
+    let arguments = plain_words(command)?;
+    let program = arguments.first()?.clone();
+    is_compiled(&folder.join(&program)).then(|| Command {
+        program,
+        arguments,
+        variables: command.variables.clone(),
+    })
+}
+
+/// Returns the words of a shell command that has no syntax and starts with a path. A name without a slash could be a
+/// built-in command.
+fn plain_words(command: &Command) -> Option<Vec<String>> {
+    let [_, option, text] = &command.arguments[..] else {
+        return None;
+    };
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || " /._-+=,:@%".contains(it);
+    if command.program != SHELL || option != "-c" || !text.chars().all(is_plain) {
+        return None;
+    }
+    let words: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
+    let first = words.first()?;
+    (first.contains('/') && !first.contains('=')).then_some(words)
+}
+
+fn is_compiled(program: &Path) -> bool {
+    // Opening anything but a regular file can block, or have effects.
+    if !program.is_file() {
+        return false;
+    }
+    let mut start = [0; ELF_MAGIC.len()];
+    let read = File::open(program).and_then(|mut file| file.read_exact(&mut start));
+    read.is_ok() && start == ELF_MAGIC
+}
+
+#[cfg(test)]
+mod tests {
+    use messages::v1::CommandInfo;
+
+    use super::*;
+    use crate::command::Variables;
+
+    fn command(text: &str) -> Command {
+        let info = CommandInfo {
+            value: Some(text.to_owned()),
+            ..CommandInfo::default()
+        };
+        Command::new(&info, Variables::new()).unwrap()
+    }
+
+    #[test]
+    fn only_a_compiled_program_with_plain_words_needs_no_shell() {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, content) in [("run", &ELF_MAGIC), ("script", b"#!/b")] {
+            std::fs::write(folder.path().join(name), content).unwrap();
+        }
+        let words = |text| bypass(&command(text), folder.path()).map(|it| it.arguments.join("|"));
+        let plain = words(" ./run  --seed=5 in/a.txt");
+        assert_eq!(plain.unwrap(), "./run|--seed=5|in/a.txt");
+        for text in [
+            "",
+            "run a/b",
+            "./script",
+            "./missing",
+            "A=/b ./run",
+            "./run $A",
+            "./run *",
+            "./run ~",
+            "./run 'a b'",
+            "./run > a",
+            "./run # a",
+            "./run\n./other",
+        ] {
+            assert_eq!(words(text), None, "{text}");
+        }
+    }
+}
