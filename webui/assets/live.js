@@ -1,7 +1,7 @@
 // Updates the page every two seconds while it is visible.
 (() => {
   const root = new URL("..", document.currentScript.src);
-  const page = document.getElementById("page");
+  const main = document.querySelector("main");
   const live = document.getElementById("live");
   const every = 2000;
   let failures = 0;
@@ -9,7 +9,9 @@
   let otherMasters = [];
   let mastersRead = -Infinity;
 
-  function show(content) {
+  // Replaces a part of the page. Between the parts stands what scripts keep up to date.
+  function show(page, content) {
+    if (!page || !content) return;
     // Replacing the page would lose a click or a selection.
     const selection = window.getSelection();
     if (isPressed || (!selection.isCollapsed && page.contains(selection.anchorNode))) return;
@@ -29,13 +31,12 @@
     // Another daemon leads. Scripts may not read from it, but the browser can go there.
     if (answer.type === "opaqueredirect") return location.reload();
     const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
-    const content = fresh.getElementById("page");
-    if (!content) throw new Error(answer.status);
+    if (!fresh.getElementById("page")) throw new Error(answer.status);
     // The page of something that was unknown lacks its scripts.
     if (answer.ok && document.getElementById("unknown") && document.scripts.length < fresh.scripts.length) {
       return location.reload();
     }
-    show(content);
+    for (const id of ["page", "more"]) show(document.getElementById(id), fresh.getElementById(id));
   }
 
   // Notes the other masters, once a minute. Behind a proxy, it is the proxy that finds the leader.
@@ -80,11 +81,11 @@
     setTimeout(renew, Math.max(pause, every * Math.min(2 ** failures, 4)));
   }
 
-  page.addEventListener("pointerdown", (event) => { isPressed = event.button === 0; });
+  main.addEventListener("pointerdown", (event) => { isPressed = event.button === 0; });
   for (const end of ["pointerup", "pointercancel"]) window.addEventListener(end, () => { isPressed = false; });
 
   // Buttons that end something ask first.
-  page.addEventListener("click", async (event) => {
+  main.addEventListener("click", async (event) => {
     const { question, call } = event.target.dataset;
     if (!call || !window.confirm(question)) return;
     const answer = await fetch(`${root}api/v1`, {

@@ -1,58 +1,20 @@
 // Shows the output and the files of a task. The master reads them from the agent.
-import { Terminal } from "./ansi.js";
+import { ask, follow } from "./output.js";
 
 (() => {
   const root = new URL("..", import.meta.url);
   const sandbox = document.getElementById("sandbox");
-  const output = new Terminal(document.getElementById("output"));
   const trail = document.getElementById("folder");
   const files = document.querySelector("#files tbody");
   const { agent, path } = sandbox.dataset;
   const every = 1000;
-  const mostCharacters = 200000;
   const mostFiles = 1000;
-  // The reason of a failure is usually in the standard error.
-  let file = document.querySelector("#page .state.failed") ? "stderr" : "stdout";
-  let position = null;
   // The names of the folders from the sandbox to the open one.
   let folder = [];
   let listed = "";
 
-  const address = (kind, wanted, more = "") =>
-    `${root}master/files/${kind}?agent_id=${encodeURIComponent(agent)}&path=${encodeURIComponent(wanted)}${more}`;
-
-  async function ask(url) {
-    const answer = await fetch(url, { cache: "no-store" });
-    if (!answer.ok) throw new Error((await answer.text()) || `There is no such file (${answer.status}).`);
-    return answer.json();
-  }
-
-  // Appends what was written since the last call.
-  async function read() {
-    const wanted = file;
-    const from = `${path}/${wanted}`;
-    if (position === null) {
-      const size = (await ask(address("read", from, "&offset=-1"))).offset;
-      if (wanted !== file || position !== null) return;
-      position = Math.max(0, size - mostCharacters);
-      output.clear();
-    }
-    const start = position;
-    const part = await ask(address("read", from, `&offset=${start}`));
-    if (wanted !== file || start !== position) return;
-    // The file was rotated.
-    if (part.next_offset < position) position = 0;
-    if (!part.data) return;
-    position = part.next_offset ?? position + new TextEncoder().encode(part.data).length;
-    output.write(part.data);
-    await read();
-  }
-
-  function fail(error) {
-    if (position !== null) return;
-    output.clear();
-    output.write(error.message);
-  }
+  const address = (kind, wanted) =>
+    `${root}master/files/${kind}?agent_id=${encodeURIComponent(agent)}&path=${encodeURIComponent(wanted)}`;
 
   function link(text, href) {
     return Object.assign(document.createElement("a"), { textContent: text, href });
@@ -103,22 +65,11 @@ import { Terminal } from "./ansi.js";
   }
 
   async function renew() {
-    if (!document.hidden) {
-      await read().catch(fail);
-      await list();
-    }
+    if (!document.hidden) await list();
     setTimeout(renew, every);
   }
 
-  for (const tab of sandbox.querySelectorAll("[data-file]")) {
-    tab.addEventListener("click", () => {
-      sandbox.querySelector(".chosen").classList.remove("chosen");
-      tab.classList.add("chosen");
-      file = tab.dataset.file;
-      position = null;
-      read().catch(fail);
-    });
-  }
-  sandbox.querySelector(`[data-file=${file}]`).classList.add("chosen");
+  const task = { address: address("read", `${path}/`), hasFailed: Boolean(document.querySelector("#page .state.failed")) };
+  follow(sandbox, () => task);
   renew();
 })();

@@ -2,8 +2,9 @@
 
 use model::usage::{Amounts, Sample};
 
+use crate::cell::Cell;
 use crate::format::{bytes, cpus};
-use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};
+use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 use crate::tasks::float;
 
 /// An agent in a table. Sorting calls one method for all agents, and the others only for those that
@@ -44,7 +45,7 @@ pub fn agent_table<T: ListedAgent>(
             ("missing", is_missing),
             ("out_of_service", is_out_of_service),
         ],
-        texts: T::agent,
+        is_found: |it, search| any_contains(&it.agent(), search),
     };
     listing.table(agents, query, frame)
 }

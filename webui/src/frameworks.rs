@@ -1,7 +1,8 @@
 //! The table of frameworks.
 
+use crate::cell::Cell;
 use crate::format::{amount, megabytes};
-use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};
+use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 use crate::tasks::or_id;
 
 /// A framework in the list.
@@ -37,7 +38,7 @@ pub fn is_scheduler(framework: &messages::v1::FrameworkInfo) -> bool {
 
 impl FrameworkRow {
     /// Returns the framework's URL if it is HTTP or HTTPS. Other schemes could run scripts.
-    pub(crate) fn link(&self) -> Option<&str> {
+    pub fn link(&self) -> Option<&str> {
         self.url
             .as_deref()
             .filter(|url| url.starts_with("http://") || url.starts_with("https://"))
@@ -50,15 +51,33 @@ pub fn framework_table(
     query: &Query,
     frame: &Frame<'_>,
 ) -> Table {
-    let listing: Listing<FrameworkRow> = Listing {
+    listing().table(frameworks, query, frame)
+}
+
+/// Returns the same for schedulers, whose names lead to their own pages.
+pub fn scheduler_table(
+    schedulers: impl Iterator<Item = FrameworkRow>,
+    query: &Query,
+    frame: &Frame<'_>,
+) -> Table {
+    let mut listing = listing();
+    listing.noun = "schedulers";
+    if let Some(name) = listing.columns.first_mut() {
+        name.title = "Scheduler";
+        name.cell = |it, _| Cell::link(or_id(&it.name, &it.id), it.link().map(str::to_owned));
+    }
+    listing.table(schedulers, query, frame)
+}
+
+fn listing() -> Listing<FrameworkRow> {
+    Listing {
         noun: "frameworks",
         columns: columns(),
         default_sort: "tasks",
         state: |it| it.state,
         groups: &[("registered", |state| state != "completed")],
-        texts: |it| [&it.id, &it.name],
-    };
-    listing.table(frameworks, query, frame)
+        is_found: |it, search| any_contains(&[&it.id, &it.name], search),
+    }
 }
 
 fn columns() -> Vec<Column<FrameworkRow>> {

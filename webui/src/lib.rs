@@ -3,6 +3,7 @@
 //! the pages below any path.
 
 mod agents;
+mod cell;
 pub mod facts;
 pub mod format;
 mod former_paths;
@@ -12,13 +13,15 @@ pub mod links;
 mod maintenance;
 mod pages;
 mod roles;
+mod services;
 mod table;
 mod tasks;
 
 pub use agents::{ListedAgent, agent_table};
+pub use cell::{Button, Cell};
 #[doc(hidden)]
 pub use former_paths::{AgentPage, FrameworkPage, Overview, TaskPage, TaskRow, render_overview};
-pub use frameworks::{FrameworkRow, framework_table, is_scheduler};
+pub use frameworks::{FrameworkRow, framework_table, is_scheduler, scheduler_table};
 pub use graphs::Graphs;
 pub use maintenance::{AgentRow, MachineRow, MaintenancePage};
 pub use pages::{
@@ -26,7 +29,8 @@ pub use pages::{
     TaskView, Tasks, UnknownView, render,
 };
 pub use roles::{Amounts, RoleRow, RolesPage};
-pub use table::{Frame, Query, Table};
+pub use services::{InstanceView, SchedulerView, SchedulersView};
+pub use table::{Column, Frame, Group, Key, Listing, Query, Table, any_contains};
 pub use tasks::{ListedTask, task_table};
 
 /// Returns the media type and content of a file below `/assets/`, or `None` if it doesn't exist.
@@ -35,9 +39,12 @@ pub fn asset(name: &str) -> Option<(&'static str, &'static [u8])> {
     const STYLE: &str = "text/css; charset=utf-8";
     Some(match name {
         "style.css" => (STYLE, include_bytes!("../assets/style.css")),
+        "actions.js" => (SCRIPT, include_bytes!("../assets/actions.js")),
         "ansi.js" => (SCRIPT, include_bytes!("../assets/ansi.js")),
         "explain.js" => (SCRIPT, include_bytes!("../assets/explain.js")),
         "live.js" => (SCRIPT, include_bytes!("../assets/live.js")),
+        "log.js" => (SCRIPT, include_bytes!("../assets/log.js")),
+        "output.js" => (SCRIPT, include_bytes!("../assets/output.js")),
         "sandbox.js" => (SCRIPT, include_bytes!("../assets/sandbox.js")),
         "shell.js" => (SCRIPT, include_bytes!("../assets/shell.js")),
         "icon.svg" => ("image/svg+xml", include_bytes!("../assets/icon.svg")),

@@ -1,4 +1,6 @@
-//! The beginning of the links in web pages, which a reverse proxy may serve below a path.
+//! Links in web pages, which a reverse proxy may serve below a path.
+
+use runtime_core::percent;
 
 /// Returns the address of a daemon's `/` as seen from the page at `target`. `prefix` is the header
 /// `X-Forwarded-Prefix`.
@@ -6,6 +8,16 @@ pub fn root(target: &str, prefix: Option<&str>) -> String {
     prefix
         .and_then(prefixed_root)
         .unwrap_or_else(|| relative_root(target))
+}
+
+/// Returns the path of a service's or job's page, relative to its scheduler's `/`.
+pub fn workload_path(name: &str) -> String {
+    format!("ui/{}", encode_path(name))
+}
+
+/// Encodes the parts of a path for a URL.
+pub fn encode_path(path: &str) -> String {
+    Vec::from_iter(path.split('/').map(percent::encode)).join("/")
 }
 
 /// Returns the root below the path that a proxy names. Relative links would leave that path if the

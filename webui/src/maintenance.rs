@@ -2,8 +2,9 @@
 
 use askama::Template;
 
+use crate::cell::Cell;
 use crate::format::{ago, short, utc};
-use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};
+use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 use crate::{ResourceRow, render};
 
 /// The page of maintenance.
@@ -100,7 +101,7 @@ impl MaintenancePage {
             default_sort: "host",
             state: |it| it.state,
             groups: &[],
-            texts: |it| [&it.id, &it.hostname],
+            is_found: |it, search| any_contains(&[&it.id, &it.hostname], search),
         };
         let machines: Listing<&MachineRow> = Listing {
             noun: "machines",
@@ -108,7 +109,7 @@ impl MaintenancePage {
             default_sort: "start",
             state: |it| it.state(),
             groups: &[],
-            texts: |it| [&it.ip, &it.hostname],
+            is_found: |it, search| any_contains(&[&it.ip, &it.hostname], search),
         };
         let of_agents = Query::parse(base.to_owned(), &parameter);
         let of_machines = Query::parse_section(base.to_owned(), Some("schedule"), &parameter);

@@ -8,8 +8,7 @@ use messages::v1::{TaskState, TaskStatus};
 use serde_json::json;
 
 use crate::format::{ago, amount, megabytes};
-use crate::table::{Cell, Table};
-use crate::{FrameworkRow, Graphs};
+use crate::{Cell, FrameworkRow, Graphs, Table};
 
 /// The overview at the master's `/`.
 #[derive(Debug, Clone, Default, Template)]
@@ -268,12 +267,12 @@ pub struct TaskView {
 }
 
 impl TaskView {
-    fn badge(&self) -> Cell {
+    pub(crate) fn badge(&self) -> Cell {
         crate::tasks::state(self.state, self.status.as_ref())
     }
 
     /// Returns the call that kills the task.
-    fn kill(&self) -> String {
+    pub(crate) fn kill(&self) -> String {
         let (framework, task) = (&self.framework_id, &self.id);
         let kill = json!({"framework_id": {"value": framework}, "task_id": {"value": task}});
         json!({"type": "KILL_TASK", "kill_task": kill}).to_string()
@@ -300,7 +299,7 @@ pub struct UnknownView {
 }
 
 /// Formats the time from an event until now, for templates.
-fn since(now: &f64, time: &f64) -> String {
+pub(crate) fn since(now: &f64, time: &f64) -> String {
     ago(now - time)
 }
 

@@ -2,9 +2,10 @@
 
 use askama::Template;
 
+use crate::cell::Cell;
 use crate::format::{amounts, percent};
 use crate::render;
-use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};
+use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 
 /// Amounts by resource name.
 pub type Amounts = Vec<(String, f64)>;
@@ -63,7 +64,7 @@ impl RolesPage {
             default_sort: "name",
             state: |it| if it.used.is_empty() { "idle" } else { "in_use" },
             groups: &[],
-            texts: |it| [&it.name, ""],
+            is_found: |it, search| any_contains(&[&it.name], search),
         };
         let root = self.root.as_str();
         let frame = Frame {

@@ -1,10 +1,15 @@
 //! Tables that are filtered, sorted and paged on the server. A page is chosen in linear time, and only
 //! its rows are formatted.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::fmt;
 
+use askama::Template;
 use runtime_core::percent;
+
+use crate::Cell;
 
 /// Number of rows on a page of a table.
 const PAGE_ROWS: usize = 50;
@@ -103,9 +108,12 @@ fn parameter_name(section: Option<&str>, name: &str) -> String {
 }
 
 /// The value by which a column sorts a row.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Key<'a> {
+#[derive(Debug, Clone)]
+pub enum Key<'a> {
+    /// Sorts by bytes.
     Text(&'a str),
+    /// A text that the row may have to derive.
+    Derived(Cow<'a, str>),
     /// Sorts by components, so that `a-b` doesn't come between `a` and `a/b`.
     Path(&'a str),
     /// `None` comes last in both orders.
@@ -116,6 +124,7 @@ impl Key<'_> {
     fn compare(&self, other: &Self, is_descending: bool) -> Ordering {
         let order = match (self, other) {
             (Self::Text(a), Self::Text(b)) => a.cmp(b),
+            (Self::Derived(a), Self::Derived(b)) => a.cmp(b),
             (Self::Path(a), Self::Path(b)) => a.split('/').cmp(b.split('/')),
             (Self::Number(Some(a)), Self::Number(Some(b))) => a.total_cmp(b),
             _ => return self.is_missing().cmp(&other.is_missing()),
@@ -149,79 +158,18 @@ impl Frame<'_> {
     }
 }
 
-/// The content of a cell.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Cell {
-    pub(crate) text: String,
-    pub(crate) href: Option<String>,
-    /// CSS classes of the text.
-    pub(crate) class: String,
-    /// The whole of which the text is a part.
-    pub(crate) whole: String,
-    /// A small second line.
-    pub(crate) note: String,
-    pub(crate) tooltip: String,
-    /// Length of a bar below the text, in percent. It can exceed 100.
-    pub(crate) bar: Option<f64>,
-    /// Address of a page elsewhere.
-    pub(crate) external: Option<String>,
-}
-
-impl Cell {
-    pub(crate) fn text(text: impl ToString) -> Self {
-        Self {
-            text: text.to_string(),
-            ..Self::default()
-        }
-    }
-
-    pub(crate) fn link(text: impl ToString, href: Option<String>) -> Self {
-        Self {
-            href,
-            ..Self::text(text)
-        }
-    }
-
-    pub(crate) fn state(word: &str) -> Self {
-        Self {
-            class: format!("state {word}"),
-            ..Self::text(word.replace('_', " "))
-        }
-    }
-
-    /// Creates a cell with a part of a whole. A part that is not known is a dash.
-    pub(crate) fn meter(part: Option<f64>, whole: f64, show: fn(f64) -> String) -> Self {
-        let text = part.map_or_else(|| "–".to_owned(), show);
-        match whole > 0.0 {
-            true => Self {
-                bar: part.map(|part| (part / whole * 100.0).round()),
-                whole: show(whole),
-                ..Self::text(text)
-            },
-            false => Self::text(text),
-        }
-    }
-
-    pub(crate) fn is_exceeded(&self) -> bool {
-        self.bar.is_some_and(|length| length > 100.0)
-    }
-
-    /// Creates a cell with the time that has passed since an event.
-    pub(crate) fn age(time: Option<f64>, frame: &Frame<'_>) -> Self {
-        let age = time.map(|time| crate::format::ago(frame.now - time));
-        Self::text(age.as_deref().unwrap_or("–"))
-    }
-}
-
 /// A column of a table of `T`.
-pub(crate) struct Column<T> {
+pub struct Column<T> {
     /// Its value of the parameter `sort`.
-    pub(crate) name: &'static str,
-    pub(crate) title: &'static str,
+    pub name: &'static str,
+    /// Its heading. A column of links or buttons has none.
+    pub title: &'static str,
     /// CSS classes. Columns of numbers have `n`, and begin with the highest. Narrow windows hide `extra`.
-    pub(crate) class: &'static str,
-    pub(crate) key: fn(&T) -> Key<'_>,
-    pub(crate) cell: fn(&T, &Frame<'_>) -> Cell,
+    pub class: &'static str,
+    /// Returns the value that a row is sorted by.
+    pub key: fn(&T) -> Key<'_>,
+    /// Returns the cell of a row that is shown.
+    pub cell: fn(&T, &Frame<'_>) -> Cell,
 }
 
 impl<T> Column<T> {
@@ -231,18 +179,22 @@ impl<T> Column<T> {
 }
 
 /// A filter that lets several states pass.
-pub(crate) type Group = (&'static str, fn(&str) -> bool);
+pub type Group = (&'static str, fn(&str) -> bool);
 
 /// The definition of a table of `T`.
-pub(crate) struct Listing<T> {
+pub struct Listing<T> {
     /// The name of the rows, in the plural.
-    pub(crate) noun: &'static str,
-    pub(crate) columns: Vec<Column<T>>,
-    pub(crate) default_sort: &'static str,
-    pub(crate) state: fn(&T) -> &'static str,
-    pub(crate) groups: &'static [Group],
-    /// The texts in which a search looks.
-    pub(crate) texts: fn(&T) -> [&str; 2],
+    pub noun: &'static str,
+    /// The columns, from the left.
+    pub columns: Vec<Column<T>>,
+    /// The name of the column that sorts unless the query names another.
+    pub default_sort: &'static str,
+    /// Returns the state of a row as a word. Each state gets a filter.
+    pub state: fn(&T) -> &'static str,
+    /// Further filters.
+    pub groups: &'static [Group],
+    /// Returns whether a search, which is in lower case and not empty, finds a row.
+    pub is_found: fn(&T, &str) -> bool,
 }
 
 /// A page of a table, ready to be shown.
@@ -281,17 +233,37 @@ pub(crate) struct Heading {
     pub(crate) order: &'static str,
 }
 
+impl Table {
+    /// Returns whether no row has passed the search and the filter.
+    pub fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+}
+
+/// Writes the table as HTML, in which the texts of its cells are escaped.
+impl fmt::Display for Table {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        #[derive(Template)]
+        #[template(path = "table.html")]
+        struct Html<'a> {
+            table: &'a Table,
+        }
+        Html { table: self }.fmt(f)
+    }
+}
+
+/// Returns whether one of the texts contains a search, which is in lower case.
+pub fn any_contains(texts: &[&str], search: &str) -> bool {
+    texts.iter().any(|it| it.to_lowercase().contains(search))
+}
+
 impl<T> Listing<T> {
-    pub(crate) fn table(
-        &self,
-        items: impl Iterator<Item = T>,
-        query: &Query,
-        frame: &Frame<'_>,
-    ) -> Table {
+    /// Returns the part of a table of `items` that a query asks for.
+    pub fn table(&self, items: impl Iterator<Item = T>, query: &Query, frame: &Frame<'_>) -> Table {
         let state = query.state.as_deref().unwrap_or(ALL);
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         let items: Vec<T> = items
-            .filter(|item| self.is_found(item, &query.search))
+            .filter(|item| query.search.is_empty() || (self.is_found)(item, &query.search))
             .inspect(|item| *counts.entry((self.state)(item)).or_default() += 1)
             .filter(|item| self.passes(state, (self.state)(item)))
             .collect();
@@ -328,11 +300,6 @@ impl<T> Listing<T> {
             next: (has_more && !query.is_preview).then(|| turn_to(page + 1)),
             whole: (has_more && query.is_preview).then(|| query.href()),
         }
-    }
-
-    fn is_found(&self, item: &T, search: &str) -> bool {
-        let contains = |text: &&str| text.to_lowercase().contains(search);
-        search.is_empty() || (self.texts)(item).iter().any(contains)
     }
 
     fn passes(&self, filter: &str, state: &str) -> bool {

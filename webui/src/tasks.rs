@@ -1,11 +1,15 @@
 //! The table of tasks.
 
+use std::borrow::Cow;
+
 use messages::v1::{TaskState, TaskStatus};
 use model::task_reason;
 use model::usage::{Amounts, Sample};
+use task_names::TaskName;
 
+use crate::cell::Cell;
 use crate::format::{bytes, cpus, percent};
-use crate::table::{Cell, Column, Frame, Key, Listing, Query, Table};
+use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 
 /// A task in a table. Sorting calls one method for all tasks, and the others only for those that are
 /// shown.
@@ -26,6 +30,17 @@ pub trait ListedTask {
     fn requested(&self) -> Amounts;
     /// Returns its latest sample, which has no figures if there is none.
     fn used(&self) -> Sample;
+
+    /// Returns the name in its `DiscoveryInfo`, if it has one.
+    fn discovery_name(&self) -> Option<&str> {
+        None
+    }
+
+    /// Returns its name as an instance of a service or a run of a job, if it is one.
+    fn instance_name(&self) -> Option<TaskName> {
+        let [id, name] = self.task();
+        TaskName::from_wire(id, self.discovery_name().unwrap_or(name))
+    }
 }
 
 /// Returns the part of a table of tasks that a query asks for.
@@ -40,7 +55,7 @@ pub fn task_table<T: ListedTask>(
         default_sort: "since",
         state: |it| word(it.state()),
         groups: &[("active", is_active), ("completed", |it| !is_active(it))],
-        texts: T::task,
+        is_found,
     };
     listing.table(tasks, query, frame)
 }
@@ -51,7 +66,7 @@ fn columns<T: ListedTask>() -> Vec<Column<T>> {
             name: "name",
             title: "Task",
             class: "name",
-            key: |it| Key::Text(it.task()[1]),
+            key: |it| Key::Derived(shown_name(it)),
             cell: name,
         },
         Column {
@@ -127,13 +142,28 @@ fn columns<T: ListedTask>() -> Vec<Column<T>> {
 }
 
 fn name<T: ListedTask>(task: &T, frame: &Frame<'_>) -> Cell {
-    let ([id, name], [framework, _]) = (task.task(), task.framework());
-    let name = or_id(name, id);
+    let ([id, _], [framework, _]) = (task.task(), task.framework());
+    let name = shown_name(task);
+    // The name of an instance identifies it.
+    let needs_id = name != id && task.instance_name().is_none();
     Cell {
-        note: if id == name { "" } else { id }.to_owned(),
+        note: if needs_id { id } else { "" }.to_owned(),
         tooltip: id.to_owned(),
         ..Cell::link(name, frame.link("task", &[framework, id]))
     }
+}
+
+fn shown_name<T: ListedTask>(task: &T) -> Cow<'_, str> {
+    let [id, name] = task.task();
+    let instance = task.instance_name();
+    instance.map_or(or_id(name, id).into(), |it| it.to_string().into())
+}
+
+fn is_found<T: ListedTask>(task: &T, search: &str) -> bool {
+    // Without these characters, a part of an instance's name is also a part of its ID.
+    let instance = search.contains(['/', '@']).then(|| task.instance_name());
+    let has_search = |it: TaskName| any_contains(&[&format!("/{it}")], search);
+    any_contains(&task.task(), search) || instance.flatten().is_some_and(has_search)
 }
 
 /// Returns a name, or the ID if the name is empty and so can't be clicked.

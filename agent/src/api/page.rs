@@ -153,6 +153,7 @@ fn describe(state: &State, now: f64) -> Vec<(String, String)> {
 struct Entry<'a> {
     id: &'a str,
     name: &'a str,
+    discovery: Option<&'a v1::DiscoveryInfo>,
     framework: [&'a str; 2],
     agent: [&'a str; 2],
     state: TaskState,
@@ -173,6 +174,7 @@ fn entries<'a>(
     let staging = Entry {
         id: "",
         name: "",
+        discovery: None,
         framework: [executor.framework_id.as_str(), &framework.info.name],
         agent: [agent, &state.info.hostname],
         state: TaskState::TaskStaging,
@@ -184,6 +186,7 @@ fn entries<'a>(
     let queued = executor.queued_tasks().map(move |task| Entry {
         id: &task.task_id.value,
         name: &task.name,
+        discovery: task.discovery.as_ref(),
         resources: &task.resources,
         ..staging
     });
@@ -193,6 +196,7 @@ fn entries<'a>(
     queued.chain(delivered.map(move |(task, is_launched)| Entry {
         id: &task.task_id.value,
         name: &task.name,
+        discovery: task.discovery.as_ref(),
         resources: &task.resources,
         state: task.state(),
         is_launched,
@@ -232,5 +236,9 @@ impl ListedTask for Entry<'_> {
 
     fn used(&self) -> Sample {
         self.used
+    }
+
+    fn discovery_name(&self) -> Option<&str> {
+        self.discovery?.name.as_deref()
     }
 }

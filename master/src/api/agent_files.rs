@@ -13,11 +13,14 @@ use http_body_util::BodyExt as _;
 use master_core::Snapshot;
 use model::acls::Action;
 use model::ids::FrameworkId;
+use model::sandbox;
 use runtime::http::{Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Node};
 use runtime_core::percent;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::seen::Seen;
+use super::usage::requested_task;
 use super::{About, agent_name};
 use crate::actor::{Master, SharedSnapshot};
 
@@ -41,7 +44,8 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
         (
             "files/read",
             "Reads a part of a file on an agent.",
-            "`?agent_id=&path=&offset=&length=`: as the agent's `/files/read`.",
+            "`?agent_id=&path=&offset=&length=`: as the agent's `/files/read`. With \
+             `framework_id=&task_id=` for `agent_id=`, the path starts in that task's sandbox.",
         ),
         (
             "files/download",
@@ -102,10 +106,18 @@ fn address(
     request: &Request,
 ) -> Result<Address, Box<Response>> {
     let missing = |name: &str| Response::text(400, format!("Expecting '{name}=value' in query.\n"));
-    let agent = request
-        .query("agent_id")
-        .ok_or_else(|| missing("agent_id"))?;
-    let file = request.query("path").ok_or_else(|| missing("path"))?;
+    let file = request.query("path").ok_or_else(|| missing("path"));
+    let (agent, file) = match (request.query("agent_id"), request.query("task_id")) {
+        (Some(agent), _) => (agent.to_owned(), file?.to_owned()),
+        (None, Some(_)) => {
+            let seen = Seen::new(published, Arc::default(), request);
+            let task = requested_task(&seen, request, &[])?.task.to_proto();
+            let file = format!("{}/{}", sandbox::path(&task), file?);
+            (task.agent_id.value, file)
+        }
+        (None, None) => return Err(missing("agent_id").into()),
+    };
+    let (agent, file) = (agent.as_str(), file.as_str());
     let snapshot = published.load();
     let principal = request.principal();
     let (acls, action) = (&snapshot.acls, Action::AccessSandboxes);

@@ -5,6 +5,7 @@ mod lists;
 mod maintenance;
 mod masters;
 mod roles;
+mod services;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,6 @@ use std::time::Duration;
 use model::usage::History;
 use runtime::http::{Access, Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Node};
-use runtime_core::percent;
 use webui::{Frame, Query, UnknownView, links};
 
 use super::About;
@@ -29,10 +29,15 @@ const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
 type Render = fn(&Visit<'_>) -> Option<String>;
 
 /// The pages. Those of lists are below `ui`, because the API has their names.
-const PAGES: [(&str, &str, Render); 9] = [
+const PAGES: [(&str, &str, Render); 10] = [
     ("", "The cluster at a glance.", lists::overview),
     ("ui/agents", "All agents, also missing ones.", lists::agents),
     ("ui/frameworks", "All frameworks.", lists::frameworks),
+    (
+        services::PATH,
+        "Leads to the services and jobs of a scheduler.",
+        services::render,
+    ),
     ("ui/tasks", "All tasks with their usage.", lists::tasks),
     (
         "ui/roles",
@@ -118,6 +123,12 @@ impl Site {
         {
             return responder.answer(*refusal);
         }
+        if kind == services::PATH
+            && let Some(redirect) =
+                services::redirect(&super::visible(&self.published, &request), &request)
+        {
+            return responder.answer(redirect);
+        }
         let reports = self.usage.reports(REPORTS_TIMEOUT).await;
         // The page decides whether the client may see the history.
         let mut history = None;
@@ -164,13 +175,7 @@ impl Visit<'_> {
 
     /// Returns the address of the page, without parameters.
     fn base(&self) -> String {
-        let path: Vec<_> = self
-            .request
-            .path()
-            .split('/')
-            .map(percent::encode)
-            .collect();
-        format!("{}{}", self.root, path.join("/"))
+        format!("{}{}", self.root, links::encode_path(self.request.path()))
     }
 
     /// Returns the part of the page's table that the client asks for.

@@ -241,6 +241,10 @@ impl ListedTask for SeenTask<'_> {
     fn used(&self) -> Sample {
         self.report().map(|it| it.used).unwrap_or_default()
     }
+
+    fn discovery_name(&self) -> Option<&str> {
+        self.task.details().discovery.as_ref()?.name.as_deref()
+    }
 }
 
 /// Returns the state of a registered agent as a word.

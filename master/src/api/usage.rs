@@ -37,7 +37,7 @@ pub(super) fn publish(
     let help = Help::new(
         "Lists the tasks and agents that use most.",
         "`?sort=mem|cpu|disk|throttled`, `limit=` (50, at most 1000), `framework_id=`, `agent_id=`, \
-         `task_id=`.",
+         `task_id=`, `name=` (a service, a job or an instance).",
     );
     let top = Endpoint::later(help, move |request, responder| {
         let (published, usage, node) = sources.clone();
@@ -148,8 +148,8 @@ fn top(seen: &Seen, request: &Request) -> Result<Response, Box<Response>> {
         .ok()
         .filter(|it| *it <= MAX_LIMIT)
         .ok_or_else(invalid)?;
-    let [framework, agent, id] =
-        ["framework_id", "agent_id", "task_id"].map(|it| request.query(it));
+    let [framework, agent, id, name] =
+        ["framework_id", "agent_id", "task_id", "name"].map(|it| request.query(it));
     let agent = agent
         .map(|it| agent_name::resolve(&seen.snapshot, it))
         .transpose()?;
@@ -160,6 +160,9 @@ fn top(seen: &Seen, request: &Request) -> Result<Response, Box<Response>> {
         .filter(|it| it.task.is_live() && is_wanted(framework, it.framework.id().as_str()))
         .filter(|it| {
             is_wanted(agent, it.task.agent().as_str()) && is_wanted(id, it.task.id().as_str())
+        })
+        .filter(|it| {
+            name.is_none_or(|name| it.instance_name().is_some_and(|it| it.is_selected_by(name)))
         })
         .map(|it| (figure(&it.used()), it))
         .collect();

@@ -120,14 +120,19 @@ impl Call<'_> {
         }
     }
 
-    /// Returns the error for a method or path that a route doesn't have.
+    /// Refuses a method or path that a route doesn't have.
     pub(crate) fn unknown(&self) -> Handled {
+        Err(self.unsupported())
+    }
+
+    /// Returns the error for such a request.
+    pub(crate) fn unsupported(&self) -> Error {
         let (method, path) = (self.method(), self.request.path());
         let status = if method == "GET" { 404 } else { 405 };
-        Err(Error::new(
+        Error::new(
             status,
             format!("{method} /{path} is not supported: see /help"),
-        ))
+        )
     }
 }
 

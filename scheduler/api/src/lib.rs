@@ -8,7 +8,7 @@
 //! | `native` | `/v1` | the `mesos` command and the pages' buttons |
 //! | `marathon` | `/v2` | Marathon's clients |
 //! | `chronos` | `/scheduler`, `/v1/scheduler` | Chronos' clients |
-//! | `pages` | `/`, `/ui` | browsers |
+//! | `pages` | `/`, `/ui`, `/services`, `/jobs`, `/deployments`, `/output` | browsers |
 
 mod audit;
 mod call;
@@ -51,16 +51,9 @@ type Handler = fn(&Call<'_>, &[&str]) -> Handled;
 
 /// The path, handler and summary of each route.
 const ROUTES: &[(&str, Handler, &str)] = &[
-    ("", pages::overview, "Shows services, jobs and deployments."),
     ("assets", pages::asset, "Serves the files of the pages."),
-    (
-        "evacuate",
-        pages::evacuation,
-        "Shows the tasks that a drain of an agent waits for.",
-    ),
     ("ping", marathon::info::ping, "Answers 'pong'."),
     ("scheduler", chronos::serve, "The API of Chronos 2."),
-    ("ui", pages::workload, "Shows a service or job."),
     ("v1", native::serve, "The API of the `mesos` command."),
     ("v1/scheduler", chronos::serve, "The API of Chronos 3."),
     (
@@ -131,7 +124,8 @@ pub fn routes(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Vec<Route> 
             }),
         }
     };
-    ROUTES.iter().map(route).chain([events]).collect()
+    let apis = ROUTES.iter().map(route).chain([events]);
+    apis.chain(pages::routes(backend, leader)).collect()
 }
 
 fn serve(
@@ -146,6 +140,30 @@ fn serve(
         true => Dialect::Chronos,
         false => Dialect::Marathon,
     };
+    with_call(
+        backend,
+        leader,
+        path,
+        request,
+        |call, segments| match handler(call, segments).and_then(|reply| call.check_dry_run(reply)) {
+            Ok(Reply::Now(response)) => responder.answer(response),
+            Ok(Reply::Later(submission)) => submission.submit(call, dialect, responder),
+            Err(error) => {
+                audit::Entry::new(request).refused(&error);
+                responder.answer(error.response(dialect));
+            }
+        },
+    );
+}
+
+/// Calls `handle` with the client's view of the latest snapshot, and the segments below `path`.
+fn with_call<T>(
+    backend: &dyn Backend,
+    leader: &LeaderMailbox,
+    path: &str,
+    request: &Request,
+    handle: impl FnOnce(&Call<'_>, &[&str]) -> T,
+) -> T {
     // Clients send `/v2/apps//web`.
     let rest = request.path().strip_prefix(path).unwrap_or_default();
     let segments: Vec<_> = rest.split('/').filter(|it| !it.is_empty()).collect();
@@ -159,14 +177,7 @@ fn serve(
         now: now(),
         warnings: RefCell::default(),
     };
-    match handler(&call, &segments).and_then(|reply| call.check_dry_run(reply)) {
-        Ok(Reply::Now(response)) => responder.answer(response),
-        Ok(Reply::Later(submission)) => submission.submit(&call, dialect, responder),
-        Err(error) => {
-            audit::Entry::new(request).refused(&error);
-            responder.answer(error.response(dialect));
-        }
-    }
+    handle(&call, &segments)
 }
 
 fn now() -> scheduler_core::Timestamp {

@@ -20,7 +20,7 @@ fn table(parameters: &[(&str, &'static str)]) -> Table {
             Some(_) => "large",
         },
         groups: &[("known", |state| state != "unknown")],
-        texts: |item| [&item.0, ""],
+        is_found: |item, search| any_contains(&[&item.0], search),
     };
     let size = |number: u32| (number != 1).then_some(f64::from(number * 7 % 120));
     let items = (0..120).map(|number| (format!("Item {number}"), size(number)));

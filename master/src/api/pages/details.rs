@@ -14,8 +14,8 @@ use model::{sandbox, task_reason};
 use webui::format::ago;
 use webui::is_scheduler;
 use webui::{
-    AgentView, FrameworkView, Graphs, HistoryEntry, ListedAgent as _, ListedTask as _, TaskView,
-    facts, task_table,
+    AgentView, FrameworkView, Graphs, HistoryEntry, InstanceView, ListedAgent as _,
+    ListedTask as _, TaskView, facts, task_table,
 };
 
 use super::lists::framework_row;
@@ -124,9 +124,10 @@ pub(super) fn task(visit: &Visit<'_>) -> Option<String> {
         time: status.timestamp.unwrap_or(visit.now),
         text: task_reason::describe(status),
     });
-    Some(webui::render(&TaskView {
+    let instance = task.instance_name();
+    let view = TaskView {
         id,
-        name,
+        name: instance.as_ref().map_or(name, ToString::to_string),
         framework_id,
         framework,
         agent_id,
@@ -146,5 +147,15 @@ pub(super) fn task(visit: &Visit<'_>) -> Option<String> {
         sandbox: sandbox::path(&proto),
         now: visit.now,
         root: visit.root.clone(),
-    }))
+    };
+    let owner = framework_row(&visit.seen.snapshot, task.framework);
+    let url = owner.link().filter(|_| is_scheduler(task.framework.info()));
+    Some(match instance.zip(url) {
+        Some((instance, url)) => webui::render(&InstanceView {
+            task: view,
+            instance,
+            scheduler_url: url.to_owned(),
+        }),
+        None => webui::render(&view),
+    })
 }

@@ -65,6 +65,14 @@ impl Scheduler {
 }
 
 impl Rights {
+    /// Returns whether the client may change a service or job. A change may need further rights.
+    pub fn may_change(&self, name: &Name) -> bool {
+        match has_scheduler_rules(&self.acls) {
+            true => self.change(name).is_ok(),
+            false => self.check_rules_of_master().is_ok(),
+        }
+    }
+
     fn change(&self, name: &Name) -> Result<(), Refusal> {
         self.allow(Action::ChangeGroups, name.top_group())?;
         Ok(self.allow(Action::ViewGroups, name.top_group())?)

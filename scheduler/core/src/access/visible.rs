@@ -54,6 +54,11 @@ impl Rights {
         }
     }
 
+    /// Returns whether the client may see a service or job.
+    pub fn may_view(&self, name: &Name) -> bool {
+        self.sees_all() || self.sees(name)
+    }
+
     fn sees_all(&self) -> bool {
         self.acls.allows_all(self.principal(), Action::ViewGroups)
             || !has_scheduler_rules(&self.acls)

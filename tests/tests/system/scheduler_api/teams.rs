@@ -84,6 +84,9 @@ fn rules_hold_in_all_apis_events_and_pages() {
 
     for path in [
         "/",
+        "/services",
+        "/jobs",
+        "/deployments",
         "/v1/workloads",
         "/v1/secrets",
         "/v2/apps",
@@ -100,6 +103,7 @@ fn rules_hold_in_all_apis_events_and_pages() {
     }
     for (call, status) in [
         ("GET /ui/blog/web", 404),
+        ("GET /ui/blog", 404),
         ("GET /v1/addresses/blog/web", 404),
         ("GET /v1/definitions/blog/web", 404),
         ("DELETE /v2/apps/blog/app", 404),
@@ -114,6 +118,18 @@ fn rules_hold_in_all_apis_events_and_pages() {
     assert_eq!(site.call_as(OPS, "GET /v1/evacuate/S0", &none).status, 200);
     let history = site.call_as(ANN, "GET /v1/history/shop/web", &none).json();
     assert_eq!(history[0]["author"], "ann");
+
+    site.call_as(OPS, "POST /v1/trigger/blog/job", &json!({}));
+    let mut output = String::new();
+    eventually("the output of a run can be read", || {
+        let status = site
+            .call_as(OPS, "GET /v1/workloads/blog/job", &none)
+            .json();
+        let task = status["runs"][0]["task_id"].as_str().unwrap_or_default();
+        output = format!("GET /output/blog/job?task={task}&file=stdout");
+        site.call_as(OPS, &output, &none).status == 200
+    });
+    assert_eq!(site.call_as(ANN, &output, &none).status, 404);
 
     let mut read_until = |words| {
         let mut seen = String::new();

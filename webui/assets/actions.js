@@ -3,9 +3,23 @@
   const script = /** @type {HTMLScriptElement} */ (document.currentScript);
   const root = new URL("..", script.src);
 
+  /**
+   * Returns the words of a refusal, which is JSON unless it comes from a proxy or is about the login.
+   * @param {string} text
+   */
+  function reason(text) {
+    try {
+      /** @type {{message: string, details?: {errors: string[]}[]}} */
+      const { message, details = [] } = JSON.parse(text);
+      return [message, ...details.flatMap((it) => it.errors)].join("\n");
+    } catch {
+      return text;
+    }
+  }
+
   document.addEventListener("click", async (event) => {
     if (!(event.target instanceof HTMLElement)) return;
-    const { method = "POST", path, question, parameter, repeat } = event.target.dataset;
+    const { method = "POST", path, question, parameter, repeat, leaves } = event.target.dataset;
     if (!path) return;
     const url = new URL(path, root);
     if (parameter) {
@@ -17,8 +31,8 @@
     }
     try {
       const answer = await fetch(url, { method });
-      if (!answer.ok) window.alert(await answer.text());
-      else if (method === "DELETE") location.assign(root);
+      if (!answer.ok) window.alert(reason(await answer.text()));
+      else if (leaves) location.assign(root);
       // The scheduler forgets an evacuation after a minute.
       else if (repeat) setInterval(() => fetch(url, { method }).catch(() => {}), 10000);
     } catch {

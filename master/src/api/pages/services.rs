@@ -1,0 +1,53 @@
+//! The page "Services". The master knows only the tasks of services, so it leads to their schedulers.
+
+use master_core::Snapshot;
+use runtime::http::{Request, Response};
+use runtime_core::percent;
+use webui::{FrameworkRow, Query, SchedulersView, is_scheduler, scheduler_table};
+
+use super::Visit;
+use super::lists::framework_row;
+
+pub(super) const PATH: &str = "ui/services";
+
+fn schedulers(snapshot: &Snapshot) -> impl Iterator<Item = FrameworkRow> {
+    let all = snapshot.frameworks.registered().values();
+    all.filter(|it| is_scheduler(it.info()))
+        .map(|it| framework_row(snapshot, it))
+}
+
+/// Returns the way to the only scheduler, unless the request is about the list of schedulers.
+pub(super) fn redirect(snapshot: &Snapshot, request: &Request) -> Option<Response> {
+    let is_about_list = ["state", "sort"]
+        .into_iter()
+        .any(|it| request.query(it).is_some());
+    let mut connected = schedulers(snapshot).filter(|it| it.state != "disconnected");
+    let (Some(only), None, false) = (connected.next(), connected.next(), is_about_list) else {
+        return None;
+    };
+    // A header can't hold all that a framework can register.
+    let url = only
+        .link()
+        .filter(|url| url.bytes().all(|it| it.is_ascii_graphic()))?;
+    let search = request
+        .query("q")
+        .map(|it| format!("?q={}", percent::encode(it)));
+    let location = format!(
+        "{}/{}",
+        url.trim_end_matches('/'),
+        search.unwrap_or_default()
+    );
+    // Not 307, which proxies take for the way to the leading master.
+    Some(Response::empty(302).with("Location", location))
+}
+
+pub(super) fn render(visit: &Visit<'_>) -> Option<String> {
+    // A search is meant for the services.
+    let parameter = |name: &str| visit.request.query(name).filter(|_| name != "q");
+    let query = Query::parse(visit.base(), parameter);
+    Some(webui::render(&SchedulersView {
+        table: scheduler_table(schedulers(&visit.seen.snapshot), &query, &visit.frame()),
+        leader: visit.site.node.address().to_string(),
+        root: visit.root.clone(),
+    }))
+}

@@ -1,0 +1,289 @@
+//! The tables of a workload's instances and of their volumes.
+
+use std::collections::HashMap;
+
+use model::usage::TaskUsage;
+use runtime_core::percent;
+use scheduler_core::state::Instance;
+use scheduler_formats::status::{InstanceStatus, VolumeStatus};
+use task_names::shown_in;
+use webui::format::{bytes, cpus, megabytes};
+use webui::{Button, Cell, Column, Key, Listing, Table, any_contains};
+
+use super::seconds;
+use super::workload::Subject;
+
+/// The states of instances, the most urgent first.
+const STATES: [&str; 9] = [
+    "failed",
+    "unhealthy",
+    "unreachable",
+    "starting",
+    "stopping",
+    "healthy",
+    "running",
+    "finished",
+    "stopped",
+];
+
+/// The states of volumes, each with its word in the style sheet.
+const VOLUME_STATES: [(&str, &str); 4] = [
+    ("in use", "in_use"),
+    ("spare", "spare"),
+    ("left", "left"),
+    ("abandoned", "abandoned"),
+];
+
+/// An instance, or one container of a pod's instance.
+struct Row<'a> {
+    subject: &'a Subject<'a>,
+    status: &'a InstanceStatus,
+    instance: &'a Instance,
+    usage: Option<&'a TaskUsage>,
+}
+
+impl Row<'_> {
+    /// Returns the index of its state in [`STATES`].
+    fn rank(&self) -> Option<usize> {
+        STATES.iter().position(|it| *it == self.status.state)
+    }
+
+    fn word(&self) -> &'static str {
+        self.rank()
+            .and_then(|it| STATES.get(it))
+            .unwrap_or(&"unknown")
+    }
+
+    fn cpus(&self) -> Option<f64> {
+        self.usage?.used.cpus
+    }
+
+    fn mem(&self) -> Option<f64> {
+        self.usage?.used.mem_bytes.map(|it| it as f64)
+    }
+
+    fn version(&self) -> Cell {
+        let workload = self.subject.workload;
+        let cell = match (
+            self.instance.config == workload.current.config,
+            workload.canary(),
+        ) {
+            (true, Some(_)) => Cell::state("canary"),
+            (true, None) => Cell::text("current"),
+            (false, _) => Cell::text("old"),
+        };
+        Cell {
+            tooltip: self.status.version.clone(),
+            ..cell
+        }
+    }
+}
+
+pub(super) fn table(subject: &Subject<'_>) -> Table {
+    let (visit, mut instances) = (subject.visit, HashMap::new());
+    for instance in subject.workload.instances.values() {
+        instances.extend(instance.task_ids().map(|id| (id, &**instance)));
+    }
+    let usage = visit.usage.as_ref().ok();
+    let rows = subject.status.instances.iter().filter_map(|status| {
+        Some(Row {
+            subject,
+            status,
+            instance: instances.get(&status.task_id)?,
+            usage: usage.and_then(|it| it.get(status.task_id.as_str())),
+        })
+    });
+    let listing: Listing<Row<'_>> = Listing {
+        noun: "instances",
+        columns: columns(),
+        default_sort: "state",
+        state: |it| it.word(),
+        groups: &[],
+        is_found: |it, search| {
+            let name = it.subject.task_name(&it.status.task_id);
+            any_contains(&[&name, &it.instance.agent.host], search)
+        },
+    };
+    listing.table(rows, &visit.query(Some("instances")), &visit.frame())
+}
+
+fn columns<'a>() -> Vec<Column<Row<'a>>> {
+    vec![
+        Column {
+            name: "name",
+            title: "Instance",
+            class: "name long",
+            key: |it| Key::Text(it.status.task_id.as_str()),
+            cell: |it, frame| {
+                let id = &it.status.task_id;
+                Cell {
+                    tooltip: id.to_string(),
+                    ..Cell::link(it.subject.task_name(id), it.subject.task_page(id, frame))
+                }
+            },
+        },
+        Column {
+            name: "state",
+            title: "State",
+            class: "wrap",
+            key: |it| Key::Number(it.rank().map(|rank| rank as f64)),
+            cell: |it, _| {
+                let problem = it.status.problem.as_deref().unwrap_or_default();
+                Cell::state(&it.status.state).with_note(problem)
+            },
+        },
+        Column {
+            name: "version",
+            title: "Version",
+            class: "extra",
+            key: |it| Key::Text(&it.status.version),
+            cell: |it, _| it.version(),
+        },
+        Column {
+            name: "cpu",
+            title: "CPUs used",
+            class: "n extra",
+            key: |it| Key::Number(it.cpus()),
+            cell: |it, _| {
+                Cell::meter(
+                    it.cpus(),
+                    it.usage.map_or(0.0, |it| it.requested.cpus),
+                    cpus,
+                )
+            },
+        },
+        Column {
+            name: "mem",
+            title: "Memory used",
+            class: "n",
+            key: |it| Key::Number(it.mem()),
+            cell: |it, _| {
+                let requested = it.usage.map_or(0, |it| it.requested.mem_bytes);
+                Cell::meter(it.mem(), requested as f64, bytes)
+            },
+        },
+        Column {
+            name: "host",
+            title: "Address",
+            class: "wrap extra",
+            key: |it| Key::Text(&it.instance.agent.host),
+            cell: |it, frame| {
+                let page = frame.link("agent", &[it.instance.agent.id.as_str()]);
+                Cell::link(it.status.addresses.join(", "), page)
+            },
+        },
+        Column {
+            name: "since",
+            title: "Since",
+            class: "n extra",
+            key: |it| Key::Number(Some(seconds(it.instance.staged))),
+            cell: |it, frame| Cell::age(Some(seconds(it.instance.staged)), frame),
+        },
+        Column {
+            name: "",
+            title: "",
+            class: "n",
+            key: |_| Key::Number(None),
+            cell: |it, _| Cell::link("Output", Some(it.subject.output_link(&it.status.task_id))),
+        },
+    ]
+}
+
+struct Volume<'a> {
+    subject: &'a Subject<'a>,
+    status: &'a VolumeStatus,
+}
+
+impl Volume<'_> {
+    fn word(&self) -> &'static str {
+        let found = VOLUME_STATES
+            .iter()
+            .find(|(state, _)| *state == self.status.state);
+        found.map_or("unknown", |(_, word)| word)
+    }
+
+    fn instance(&self) -> String {
+        shown_in(&self.status.service, self.status.instance.as_str())
+    }
+
+    fn destroy(&self) -> Option<Button> {
+        let may_change = self.subject.visit.may_change(&self.subject.workload.name);
+        (may_change && self.word() != "in_use").then(|| Button {
+            label: "Destroy",
+            method: "DELETE",
+            path: format!("v1/volumes/{}", percent::encode(self.status.id.as_str())),
+            question: format!(
+                "Delete the data in all volumes of {} for good?",
+                self.instance()
+            ),
+            ..Button::default()
+        })
+    }
+}
+
+/// Returns the table of a service's volumes, if it has any.
+pub(super) fn volume_table(subject: &Subject<'_>) -> Option<Table> {
+    let (visit, volumes) = (subject.visit, &subject.status.volumes);
+    let listing: Listing<Volume<'_>> = Listing {
+        noun: "volumes",
+        columns: volume_columns(),
+        default_sort: "instance",
+        state: |it| it.word(),
+        groups: &[],
+        is_found: |it, search| any_contains(&[&it.instance(), &it.status.host], search),
+    };
+    let rows = volumes.iter().map(|status| Volume { subject, status });
+    let query = visit.query(Some("volumes"));
+    (!volumes.is_empty()).then(|| listing.table(rows, &query, &visit.frame()))
+}
+
+fn volume_columns<'a>() -> Vec<Column<Volume<'a>>> {
+    vec![
+        Column {
+            name: "instance",
+            title: "Instance",
+            class: "wrap",
+            key: |it| Key::Text(it.status.instance.as_str()),
+            cell: |it, _| Cell::text(it.instance()),
+        },
+        Column {
+            name: "path",
+            title: "Path",
+            class: "name",
+            key: |it| Key::Path(&it.status.path),
+            cell: |it, _| Cell::text(&it.status.path),
+        },
+        Column {
+            name: "state",
+            title: "State",
+            class: "",
+            key: |it| Key::Text(it.word()),
+            cell: |it, _| Cell::state(it.word()),
+        },
+        Column {
+            name: "size",
+            title: "Size",
+            class: "n extra",
+            key: |it| Key::Number(it.status.megabytes.map(|size| size as f64)),
+            cell: |it, _| Cell::meter(it.status.megabytes.map(|size| size as f64), 0.0, megabytes),
+        },
+        Column {
+            name: "host",
+            title: "Host and folder",
+            class: "wrap extra",
+            key: |it| Key::Text(&it.status.host),
+            cell: |it, frame| {
+                let page = frame.link("agent", &[it.status.agent_id.as_str()]);
+                let folder = it.status.folder.as_deref().unwrap_or(it.status.id.as_str());
+                Cell::link(&it.status.host, page).with_note(folder)
+            },
+        },
+        Column {
+            name: "",
+            title: "",
+            class: "n",
+            key: |_| Key::Number(None),
+            cell: |it, _| Cell::button(it.destroy()),
+        },
+    ]
+}

@@ -1,0 +1,158 @@
+//! The usage and the output of tasks, which the master knows.
+//!
+//! The scheduler asks with its client's credentials and never with its own. So a client gets only what
+//! the rules of both daemons allow.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::http_client::{Client, Endpoint};
+use http::header::AUTHORIZATION;
+use model::usage::ClusterUsage;
+use runtime::Node;
+use runtime::http::{Help, Request, Response};
+use runtime_core::percent;
+use scheduler_core::backend::Backend;
+use scheduler_core::state::Workload;
+
+use super::{Usage, workload};
+use crate::Route;
+use crate::error::Error;
+
+/// Maximum time that a page waits for the usage. It asks again when it renews itself.
+const USAGE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum time for a part of the output. The master waits 10 seconds for the agent.
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(12);
+/// Maximum size of the master's response.
+const MAX_RESPONSE_BYTES: usize = 8 << 20;
+/// Maximum number of tasks whose usage the master lists.
+pub(super) const MAX_MEASURED_TASKS: usize = 1000;
+
+/// Returns the usage of the tasks on a workload's page. Other pages have none.
+pub(super) async fn usage(
+    backend: &dyn Backend,
+    node: &Node,
+    request: &Request,
+) -> Result<Usage, String> {
+    let workload = requested_workload(backend, request, "ui/");
+    let tasks = workload.iter().flat_map(|it| it.tasks());
+    let count = tasks.flat_map(|it| it.task_ids()).count();
+    let Some(workload) = workload.filter(|_| count > 0) else {
+        return Ok(Usage::new());
+    };
+    let name = percent::encode(workload.name.as_str());
+    let target = format!("usage?name={name}&limit={}", count.min(MAX_MEASURED_TASKS));
+    let body = ask(backend, node, request, &target, USAGE_TIMEOUT).await;
+    let body = body.map_err(|error| error.message)?;
+    let usage: ClusterUsage = serde_json::from_slice(&body)
+        .map_err(|error| format!("The master's answer can't be read: {error}."))?;
+    let tasks = usage.tasks.into_iter();
+    Ok(tasks.map(|it| (it.task_id.clone(), it)).collect())
+}
+
+pub(super) fn output_route(backend: Arc<dyn Backend>, node: Node) -> Route {
+    Route {
+        path: "output",
+        help: Help::new(
+            "Reads a part of a task's output, for the pages.",
+            "`/output/NAME?task=ID&file=stdout|stderr&offset=`: as the master's `/files/read`.",
+        ),
+        is_open: false,
+        serve: Arc::new(move |request, responder| {
+            let (backend, node) = (Arc::clone(&backend), node.clone());
+            tokio::task::spawn_local(async move {
+                let response = match output(&*backend, &node, &request).await {
+                    Ok(body) => Response::json_bytes(body),
+                    Err(error) => Response::text(error.status, error.message),
+                };
+                responder.answer(response.with("X-Content-Type-Options", "nosniff"));
+            });
+        }),
+    }
+}
+
+async fn output(backend: &dyn Backend, node: &Node, request: &Request) -> Result<Bytes, Error> {
+    let id = request.query("task").unwrap_or_default();
+    let has_task = |it: &Arc<Workload>| workload::known_tasks(it).any(|it| it.as_str() == id);
+    if !requested_workload(backend, request, "output/").is_some_and(|it| has_task(&it)) {
+        return Err(Error::new(404, "The scheduler doesn't know this task."));
+    }
+    let Some(file @ ("stdout" | "stderr")) = request.query("file") else {
+        return Err(Error::new(400, "'file' is stdout or stderr."));
+    };
+    let offset = percent::encode(request.query("offset").unwrap_or("0"));
+    let id = percent::encode(id);
+    let target = format!("files/read?task_id={id}&path={file}&offset={offset}");
+    let result = ask(backend, node, request, &target, OUTPUT_TIMEOUT).await;
+    result.map_err(|error| match error.status {
+        404 => Error::new(
+            404,
+            "There is no output. The task has not started, its agent is away, or it has ended too long ago.",
+        ),
+        _ => error,
+    })
+}
+
+/// Returns the workload that the path names after `prefix`, if the client may see it.
+fn requested_workload(
+    backend: &dyn Backend,
+    request: &Request,
+    prefix: &str,
+) -> Option<Arc<Workload>> {
+    let (name, _) = workload::split_name(request.path().strip_prefix(prefix)?);
+    let name = name.parse().ok()?;
+    let workload = backend.snapshot().workloads.get(&name).cloned();
+    workload.filter(|_| backend.rights(request.principal()).may_view(&name))
+}
+
+/// Reads a path below `/master/` about the scheduler's framework. `target` must have a query.
+async fn ask(
+    backend: &dyn Backend,
+    node: &Node,
+    request: &Request,
+    target: &str,
+    timeout: Duration,
+) -> Result<Bytes, Error> {
+    let connection = (backend.info().master_url).zip(backend.snapshot().framework_id.clone());
+    let absent = || Error::new(503, "The scheduler is not connected to a master.");
+    let (url, framework) = connection.ok_or_else(absent)?;
+    let failed = |error: &dyn std::fmt::Display| {
+        Error::new(502, format!("Can't read from the master: {error}."))
+    };
+    let framework = percent::encode(framework.as_str());
+    let endpoint = Endpoint::at(
+        url.trim_start_matches("http://").trim_end_matches('/'),
+        format!("/master/{target}&framework_id={framework}"),
+    );
+    let endpoint = endpoint.map_err(|error| failed(&error))?;
+    let mut question = http::Request::new(Bytes::new());
+    if let Some(Ok(credentials)) = request.header("authorization").map(str::parse) {
+        question.headers_mut().insert(AUTHORIZATION, credentials);
+    }
+    let client = Client::new(node.clone(), None)
+        .with_timeout(timeout)
+        .with_max_response_bytes(MAX_RESPONSE_BYTES);
+    let response = client.send(&endpoint, question).await;
+    let response = response.map_err(|error| failed(&error))?;
+    match response.status().as_u16() {
+        200 => Ok(response.into_body()),
+        // After a 401 the browser would ask for another login at the scheduler.
+        401 => Err(Error::new(
+            403,
+            "The master needs a login. Use the same one for both daemons, or open the instance's own page.",
+        )),
+        status => {
+            let text = String::from_utf8_lossy(response.body());
+            let status = if matches!(status, 400..500) {
+                status
+            } else {
+                502
+            };
+            Err(Error::new(
+                status,
+                format!("The master refuses: {}", text.trim()),
+            ))
+        }
+    }
+}

@@ -1,0 +1,204 @@
+//! The pages. `webui` has their layout, their tables and their scripts, which are the master's.
+
+mod deployments;
+mod evacuation;
+mod history;
+mod instances;
+mod master;
+mod overview;
+mod rollout;
+mod workload;
+mod workloads;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use askama::Template;
+use model::usage::TaskUsage;
+use runtime::http::{Help, Request, Responder, Response};
+use scheduler_core::backend::Backend;
+use scheduler_core::{Name, Timestamp};
+use webui::{Frame, Query, SchedulerView, links, render};
+
+use crate::call::{Call, Handled};
+use crate::error::{Dialect, Error};
+use crate::submission::{LeaderMailbox, Reply};
+use crate::{DETAILS, Route, audit, with_call};
+
+/// Responds with a page. It gets the segments of the path below its route.
+type Page = fn(&Visit<'_>, &[&str]) -> Result<Response, Error>;
+
+/// The path, function and summary of each page. All below `ui` are names of services and jobs.
+const PAGES: [(&str, Page, &str); 6] = [
+    (
+        "",
+        overview::overview,
+        "Shows services, jobs and deployments.",
+    ),
+    ("services", overview::services, "Shows all services."),
+    ("jobs", overview::jobs, "Shows all jobs."),
+    (
+        "deployments",
+        overview::deployments,
+        "Shows the latest deployments.",
+    ),
+    ("ui", workload::page, "Shows a service or job."),
+    (
+        "evacuate",
+        evacuation::page,
+        "Shows the tasks that a drain of an agent waits for.",
+    ),
+];
+
+/// The latest usage of a workload's tasks, by their IDs.
+type Usage = HashMap<String, TaskUsage>;
+
+/// A request for a page, with all that the page is made of.
+struct Visit<'a> {
+    call: &'a Call<'a>,
+    /// The address of `/` as seen from the page, so that a proxy can serve the pages below any path.
+    root: String,
+    /// The address of the master's `/`, while the scheduler is connected.
+    master_url: Option<String>,
+    /// The usage on the page of a workload, or the reason why it is not known.
+    usage: Result<Usage, String>,
+}
+
+/// A page that can't be shown.
+#[derive(Template)]
+#[template(path = "problem.html")]
+struct Problem<'a> {
+    title: &'static str,
+    message: &'a str,
+}
+
+/// Returns the routes of the pages, and of the output that they show.
+pub(crate) fn routes(backend: &Arc<dyn Backend>, leader: &LeaderMailbox) -> Vec<Route> {
+    let route = |(path, page, summary): (&'static str, Page, &'static str)| {
+        let (backend, leader) = (Arc::clone(backend), leader.clone());
+        Route {
+            path,
+            help: Help::new(summary, DETAILS),
+            is_open: false,
+            serve: Arc::new(move |request, responder| {
+                let (backend, leader) = (Arc::clone(&backend), leader.clone());
+                tokio::task::spawn_local(serve(backend, leader, path, page, request, responder));
+            }),
+        }
+    };
+    let output = master::output_route(Arc::clone(backend), leader.node.clone());
+    PAGES.into_iter().map(route).chain([output]).collect()
+}
+
+/// Makes a page on a thread with a low priority, since a list looks at all workloads.
+async fn serve(
+    backend: Arc<dyn Backend>,
+    leader: LeaderMailbox,
+    path: &'static str,
+    page: Page,
+    request: Request,
+    responder: Responder,
+) {
+    let usage = master::usage(&*backend, &leader.node, &request).await;
+    leader.node.clone().compute_response(responder, move || {
+        with_call(&*backend, &leader, path, &request, |call, segments| {
+            if call.method() != "GET" {
+                return call.unsupported().response(Dialect::Marathon);
+            }
+            let visit = Visit {
+                call,
+                root: links::root(request.target(), request.header("x-forwarded-prefix")),
+                master_url: backend.info().master_url,
+                usage,
+            };
+            page(&visit, segments).unwrap_or_else(|error| visit.problem(&error))
+        })
+    });
+}
+
+pub(crate) fn asset(call: &Call<'_>, path: &[&str]) -> Handled {
+    let Some((media_type, content)) = webui::asset(&path.join("/")) else {
+        return call.unknown();
+    };
+    let response = Response::of(200, media_type, content);
+    Ok(Reply::Now(response.with("Cache-Control", "max-age=300")))
+}
+
+impl Visit<'_> {
+    /// Returns a page with this content. `list` is the path of the list that it belongs to.
+    fn view(&self, title: &str, list: &'static str, content: &impl Template) -> SchedulerView {
+        SchedulerView {
+            title: title.to_owned(),
+            list,
+            content: render(content),
+            after_output: None,
+            search: self.search().to_owned(),
+            master_url: self.master_url.clone(),
+            root: self.root.clone(),
+        }
+    }
+
+    fn problem(&self, error: &Error) -> Response {
+        audit::Entry::new(self.call.request).refused(error);
+        let title = match error.status {
+            403 => "Not allowed",
+            _ => "Not found",
+        };
+        let message = &error.message;
+        Response {
+            status: error.status,
+            ..respond(&self.view(title, "", &Problem { title, message }))
+        }
+    }
+
+    /// Sends the browser to a path below the root.
+    fn redirect(&self, path: &str) -> Response {
+        Response::empty(302).with("Location", format!("{}{path}", self.root))
+    }
+
+    fn search(&self) -> &str {
+        self.call.request.query("q").unwrap_or_default().trim()
+    }
+
+    fn frame(&self) -> Frame<'_> {
+        Frame {
+            root: self.master_url.as_deref(),
+            now: seconds(self.call.now),
+        }
+    }
+
+    /// Returns the part of a table that the client asks for. Each but the first has a `section`.
+    fn query(&self, section: Option<&'static str>) -> Query {
+        let request = self.call.request;
+        let base = format!("{}{}", self.root, links::encode_path(request.path()));
+        Query::parse_section(base, section, |name| request.query(name))
+    }
+
+    /// Returns the address of a workload's page.
+    fn link(&self, name: &Name) -> String {
+        format!("{}{}", self.root, links::workload_path(name.as_str()))
+    }
+
+    /// Returns whether the page has buttons for a workload. A client that needs no login to read
+    /// may still have one for changes.
+    fn may_change(&self, name: &Name) -> bool {
+        self.call.rights.principal.is_none() || self.call.rights.may_change(name)
+    }
+}
+
+fn respond(view: &SchedulerView) -> Response {
+    Response::html(render(view))
+        // Another site must not frame the buttons.
+        .with("X-Frame-Options", "SAMEORIGIN")
+        .with("Cache-Control", "no-store")
+}
+
+/// Converts a time to seconds since 1970, which tables count in.
+fn seconds(time: Timestamp) -> f64 {
+    time.0 as f64 / 1000.0
+}
+
+/// Formats the time from an event until `now`: `3 min 5 s ago`.
+fn ago(now: Timestamp, time: Timestamp) -> String {
+    format!("{} ago", webui::format::ago(now.since(time).as_secs_f64()))
+}

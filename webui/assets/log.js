@@ -1,0 +1,10 @@
+// Shows the output of the task that the page of a service or job names. That changes as the page renews itself.
+import { follow } from "./output.js";
+
+const section = /** @type {HTMLElement} */ (document.getElementById("follower"));
+
+follow(section, () => {
+  const { address, failed } = document.getElementById("log")?.dataset ?? {};
+  section.hidden = !address;
+  return address ? { address, hasFailed: failed === "true" } : undefined;
+});

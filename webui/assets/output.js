@@ -1,0 +1,82 @@
+// Follows the standard output or the standard error of a task.
+import { Terminal } from "./ansi.js";
+
+const INTERVAL_MS = 1000;
+/** Maximum number of bytes that are read of what was written before. */
+const MAX_EARLIER_BYTES = 200000;
+
+/**
+ * Reads JSON. Throws the daemon's reason if it refuses.
+ * @param {string} url
+ */
+export async function ask(url) {
+  const answer = await fetch(url, { cache: "no-store" });
+  if (!answer.ok) throw new Error((await answer.text()) || `There is no such file (${answer.status}).`);
+  return answer.json();
+}
+
+/**
+ * Keeps the tabs and the terminal in a section up to date.
+ * @param {HTMLElement} section
+ * @param {() => {address: string, hasFailed: boolean} | undefined} findTask Returns the task to show. The name of
+ *   a file completes its address.
+ */
+export function follow(section, findTask) {
+  const output = new Terminal(/** @type {HTMLElement} */ (section.querySelector(".terminal")));
+  const tabs = [...section.querySelectorAll("button")].filter((it) => it.dataset.file);
+  /** @type {string | undefined} The file whose tab the user has clicked. */
+  let chosen;
+  /** @type {{url: string, position?: number, isBusy?: boolean}} */
+  let shown = { url: "" };
+
+  /**
+   * Appends what was written since the last call.
+   * @param {typeof shown} file
+   */
+  async function read(file) {
+    if (file.position === undefined) {
+      const { offset } = await ask(`${file.url}&offset=-1`);
+      if (file !== shown) return;
+      file.position = Math.max(0, offset - MAX_EARLIER_BYTES);
+      output.clear();
+    }
+    const part = await ask(`${file.url}&offset=${file.position}`);
+    if (file !== shown) return;
+    // The file was rotated.
+    if (part.next_offset < file.position) file.position = 0;
+    if (!part.data) return;
+    file.position = part.next_offset ?? file.position + new TextEncoder().encode(part.data).length;
+    output.write(part.data);
+    await read(file);
+  }
+
+  async function renew() {
+    const task = findTask();
+    if (!task || document.hidden) return;
+    // The reason of a failure is usually in the standard error.
+    const name = chosen ?? (task.hasFailed ? "stderr" : "stdout");
+    if (shown.url !== task.address + name) {
+      shown = { url: task.address + name };
+      output.clear();
+      for (const tab of tabs) tab.classList.toggle("chosen", tab.dataset.file === name);
+    }
+    const file = shown;
+    if (file.isBusy) return;
+    file.isBusy = true;
+    await read(file).catch((error) => {
+      if (file !== shown || file.position !== undefined) return;
+      output.clear();
+      output.write(error.message);
+    });
+    file.isBusy = false;
+  }
+
+  for (const tab of tabs) {
+    tab.addEventListener("click", () => {
+      chosen = tab.dataset.file;
+      renew();
+    });
+  }
+  renew();
+  setInterval(renew, INTERVAL_MS);
+}
