@@ -6,13 +6,15 @@ use runtime_core::text_file::check_json;
 
 use super::given::Given;
 use super::refusal::Problem;
-use super::{Flag, FlagError, Kind, Support, Value, file};
+use super::{Flag, FlagError, FromValue, Kind, Support, Value, file};
 
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) flag: &'static Flag,
     /// The given value or the default.
     pub(super) value: Option<Value>,
+    /// Earlier uses of a repeatable flag.
+    pub(super) earlier: Vec<Self>,
     /// The text that was given, such as `file:///path`.
     pub(super) given: Option<String>,
     /// The text of JSON, and its file if it is in one.
@@ -31,6 +33,7 @@ impl Entry {
         Ok(Self {
             flag,
             value: value.transpose()?,
+            earlier: Vec::new(),
             given: None,
             json: None,
             loaded_as: None,
@@ -73,13 +76,28 @@ impl Entry {
             Some(_) => Some(text.clone()),
             None => given.file.as_ref().map(|file| file.display().to_string()),
         };
+        let earlier = given.earlier.iter();
+        let earlier = earlier.map(|given| Self::load(flag, given, warnings));
         Ok(Self {
             flag,
+            earlier: earlier.collect::<Result<_, _>>()?,
             json: matches!(value, Value::Json(_)).then_some((content, file)),
             value: Some(value),
             given: Some(text),
             loaded_as: Some(name),
         })
+    }
+
+    /// Returns the value as a type.
+    pub(super) fn get<T: FromValue>(&self) -> Result<T, FlagError> {
+        match &self.value {
+            None => T::unset().ok_or(FlagError::Unset(self.flag.name)),
+            Some(value) => T::from_value(value).ok_or_else(|| FlagError::WrongType {
+                name: self.flag.name,
+                shown: self.shown().unwrap_or_default(),
+                expected: T::EXPECTED,
+            }),
+        }
     }
 
     /// Returns the value without its secrets.

@@ -16,6 +16,8 @@ pub(super) struct Given {
     pub(super) value: Option<String>,
     /// The file in a configuration folder.
     pub(super) file: Option<PathBuf>,
+    /// Earlier uses of a repeatable flag.
+    pub(super) earlier: Vec<Self>,
 }
 
 impl Given {
@@ -27,6 +29,7 @@ impl Given {
             negated: positive.is_some(),
             value,
             file: None,
+            earlier: Vec::new(),
         }
     }
 

@@ -227,7 +227,7 @@ fn by_flag(
     source
 }
 
-fn add(source: &mut Source, names: &Names, given: Given) -> Result<(), FlagError> {
+fn add(source: &mut Source, names: &Names, mut given: Given) -> Result<(), FlagError> {
     let Some(flag) = names.get(given.name.as_str()) else {
         let name = given.name.clone();
         return Err(given.locate(match similar(names, &name, MIN_SIMILARITY) {
@@ -235,6 +235,12 @@ fn add(source: &mut Source, names: &Names, given: Given) -> Result<(), FlagError
             None => FlagError::Unknown(name),
         }));
     };
+    if flag.is_repeatable
+        && let Some(mut previous) = source.remove(flag.name)
+    {
+        given.earlier = std::mem::take(&mut previous.earlier);
+        given.earlier.push(previous);
+    }
     // `/etc/mesos-agent` is often a copy of `/etc/mesos-slave`, or a link to it.
     if let Some(other) = source.get(flag.name).filter(|it| !it.is_copy_of(&given)) {
         return Err(match (&other.file, &given.file) {

@@ -20,18 +20,19 @@ pub struct Flags {
 impl Flags {
     /// Returns the value of a flag. Flags that may be missing are read as an `Option`.
     pub fn get<T: FromValue>(&self, name: &str) -> Result<T, FlagError> {
-        let entry = self
-            .entries
-            .get(name)
-            .ok_or_else(|| FlagError::Undeclared(name.to_owned()))?;
-        match &entry.value {
-            None => T::unset().ok_or(FlagError::Unset(entry.flag.name)),
-            Some(value) => T::from_value(value).ok_or_else(|| FlagError::WrongType {
-                name: entry.flag.name,
-                shown: entry.shown().unwrap_or_default(),
-                expected: T::EXPECTED,
-            }),
-        }
+        self.entry(name)?.get()
+    }
+
+    /// Returns the values of a [repeatable](super::Flag::repeatable) flag, in the order in which they were given.
+    pub fn get_all<T: FromValue>(&self, name: &str) -> Result<Vec<T>, FlagError> {
+        let last = self.entry(name)?;
+        let all = last.earlier.iter().chain([last]);
+        all.filter_map(|entry| entry.get().transpose()).collect()
+    }
+
+    fn entry(&self, name: &str) -> Result<&Entry, FlagError> {
+        let entry = self.entries.get(name);
+        entry.ok_or_else(|| FlagError::Undeclared(name.to_owned()))
     }
 
     /// Reads the JSON of a flag as a type. Errors tell the file, the keys and the line.

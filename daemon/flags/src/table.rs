@@ -51,6 +51,8 @@ pub struct Flag {
     pub(super) required: bool,
     /// Whether a configuration folder can have a folder for this flag.
     pub(super) folder: bool,
+    /// Whether the flag can be given several times.
+    pub(super) is_repeatable: bool,
     pub(super) help: &'static str,
     pub(super) secret: Secret,
     pub(super) support: Support,
@@ -69,6 +71,7 @@ impl Flag {
             default: None,
             required: false,
             folder: false,
+            is_repeatable: false,
             help,
             secret: Secret::No,
             support: Support::Implemented,
@@ -133,6 +136,12 @@ impl Flag {
     /// A file can have a line for each name.
     pub const fn folder(mut self) -> Self {
         self.folder = true;
+        self
+    }
+
+    /// Lets the flag be given several times. [`Flags::get_all`](super::Flags::get_all) returns its values.
+    pub const fn repeatable(mut self) -> Self {
+        self.is_repeatable = true;
         self
     }
 

@@ -31,7 +31,7 @@ const NOT_TEXT: char = '\0';
 #[derive(Clone, PartialEq, Eq)]
 pub struct TextFile(String);
 
-/// A line of a file, without white space around it.
+/// A line of a file, usually without white space around it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Line<'a> {
     /// Position in the file, from 1.
@@ -130,6 +130,12 @@ impl TextFile {
     /// Returns the lines that are not empty, including comments. They may not be text.
     pub fn raw_lines(&self) -> impl Iterator<Item = Line<'_>> {
         numbered(&self.0).filter(|line| !line.text.is_empty())
+    }
+
+    /// Returns every line with the white space around it, for a file in which that is data.
+    pub fn untrimmed_lines(&self) -> impl Iterator<Item = Line<'_>> {
+        let lines = numbered(&self.0).zip(self.0.lines());
+        lines.map(|(line, text)| Line { text, ..line })
     }
 
     fn content(&self) -> impl Iterator<Item = Line<'_>> {
