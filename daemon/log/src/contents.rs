@@ -88,7 +88,7 @@ pub struct Subject {
     pub name: &'static str,
     /// The daemon's name in messages, such as `master`.
     pub daemon: &'static str,
-    /// The command that has `show`, `export` and `restore`.
+    /// The command that has `show`, `export` and `restore`. Empty if there is none.
     pub command: &'static str,
     /// Version of the format of exports.
     pub export_format: u32,
@@ -146,6 +146,14 @@ impl Subject {
             url.path = format!("{}{}", url.path.trim_end_matches('/'), self.folder);
         }
         url
+    }
+
+    /// Returns the means by which an operator replaces a damaged log.
+    pub(crate) fn remedy(&self) -> String {
+        match self.command {
+            "" => format!("the {}'s backup", self.daemon),
+            command => format!("a copy with '{command} restore --force'"),
+        }
     }
 }
 

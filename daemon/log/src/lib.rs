@@ -1,4 +1,5 @@
-//! The durable log of a daemon. The master keeps its registry in one, and the scheduler its state.
+//! The durable log of a daemon. The master keeps its registry in one, the scheduler its state,
+//! and `libmesos.so` the logs of Java frameworks.
 //!
 //! A [`Log`] has one writer at a time. It appends entries, and replaces the oldest ones by a snapshot
 //! when [`Compaction`] says so. The log treats entries as bytes: [`Contents`] gives them a meaning.
@@ -10,6 +11,7 @@
 //! | [`MemoryLog`], [`LeasedLog`] | contents that may end with the process |
 //!
 //! [`export`] reads a log without taking it over, and [`restore`] writes an export to a new one.
+//! A [`Follower`] reads one in ZooKeeper again whenever it has changed.
 
 mod compaction;
 mod contents;
@@ -27,4 +29,4 @@ pub use self::contents::{Contents, FormerHead, Predecessor, Stamp, Subject};
 pub use self::log::{Log, LogError, Pending, Position};
 pub use self::memory_log::MemoryLog;
 pub use self::redb_log::RedbLog;
-pub use self::zookeeper::{Copier, LeasedLog, LocalCopy, ZooKeeperLog};
+pub use self::zookeeper::{Copier, Follower, LeasedLog, LocalCopy, ZooKeeperLog};

@@ -73,7 +73,8 @@ impl Head {
         let foreign = |error: serde_json::Error| {
             format!(
                 "it is not the head of a {name}: {error}. Check the path in --zk. If the {name} is \
-                 damaged, replace it by a copy with '{command} restore --force'"
+                 damaged, replace it by {}",
+                subject.remedy()
             )
         };
         let Format { format } = serde_json::from_slice(data).map_err(foreign)?;

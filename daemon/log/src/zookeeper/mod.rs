@@ -16,6 +16,7 @@ mod copy;
 mod entries;
 #[cfg(test)]
 mod fake;
+mod follower;
 mod head;
 mod leased;
 mod nodes;
@@ -35,6 +36,7 @@ use zookeeper::{Version, ZkError, ZooKeeper};
 
 pub use copier::Copier;
 pub use copy::LocalCopy;
+pub use follower::Follower;
 pub(crate) use head::Head;
 pub use leased::LeasedLog;
 pub(crate) use nodes::Nodes;

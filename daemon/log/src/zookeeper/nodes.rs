@@ -219,8 +219,8 @@ impl Nodes {
 
     fn damaged(&self, path: &str, reason: &impl ToString) -> LogError {
         let reason = reason.to_string();
-        let Subject { name, command, .. } = self.subject;
-        let advice = format!("Replace the {name} by a copy with '{command} restore --force'");
+        let (name, remedy) = (self.subject.name, self.subject.remedy());
+        let advice = format!("Replace the {name} by {remedy}");
         self.unusable(path, &format!("{reason}. {advice}"))
     }
 
