@@ -1,8 +1,12 @@
-//! Conversion of protobuf messages. They cross the boundary in their binary form.
+//! Conversion of values and exceptions. Protobuf messages cross the boundary in their binary form.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use jni::errors::{Error, Result};
 use jni::objects::{JByteArray, JCollection, JObject};
+use jni::strings::{JNIStr, JNIString};
+use jni::sys::jlong;
 use jni::{Env, JValue, JValueOwned, jni_sig, jni_str};
 use messages::binary;
 use messages::table::Described;
@@ -10,7 +14,7 @@ use messages::table::Described;
 use crate::library::class;
 
 /// Local references that an element of a collection needs while it is converted.
-const REFERENCES_PER_ELEMENT: usize = 4;
+const REFERENCES_PER_ELEMENT: usize = 16;
 
 /// An argument of a callback, or another value for Java.
 #[derive(Debug, Clone, PartialEq)]
@@ -77,7 +81,7 @@ impl Argument {
 }
 
 /// Returns a `java.util.List` of converted elements.
-fn list<'l, T>(
+pub(crate) fn list<'l, T>(
     env: &mut Env<'l>,
     elements: &[T],
     convert: impl for<'e> Fn(&T, &mut Env<'e>) -> Result<JObject<'e>>,
@@ -118,6 +122,19 @@ pub(crate) fn throw(env: &mut Env<'_>, error: &impl ToString) -> Error {
     env.throw(error.to_string())
         .err()
         .unwrap_or(Error::JavaException)
+}
+
+/// Throws an exception of a class, and returns the error that says so.
+pub(crate) fn throw_new(env: &mut Env<'_>, class: &JNIStr, message: &str) -> Error {
+    let thrown = env.throw_new(class, JNIString::from(message));
+    thrown.err().unwrap_or(Error::JavaException)
+}
+
+/// Converts a number and its `TimeUnit`. A negative time is zero.
+pub(crate) fn duration(env: &mut Env<'_>, time: jlong, unit: &JObject<'_>) -> Result<Duration> {
+    let time = [JValue::Long(time)];
+    let nanos = env.call_method(unit, jni_str!("toNanos"), jni_sig!("(J)J"), &time)?;
+    Ok(Duration::from_nanos(nanos.j()?.try_into().unwrap_or(0)))
 }
 
 /// Reads a Java protobuf message that may be null.

@@ -9,7 +9,7 @@
 //!   (`scheduler/framework.rs`).
 //! - A thread that calls the methods of the user's object, one at a time ([`callbacks`]).
 //!
-//! The library also has the storage that some frameworks use ([`state`]).
+//! The library also has the storage that some frameworks use ([`state`], [`log`]).
 //!
 //! Protobuf messages cross the boundary in their binary form, so that the library doesn't depend on the
 //! program's version of protobuf. A panic becomes a Java exception. This needs the build profile `java`.
@@ -17,10 +17,12 @@
 mod callbacks;
 mod convert;
 mod driver_methods;
+mod ensemble;
 mod executor;
 mod host;
 mod library;
 mod life;
+mod log;
 mod object;
 mod scheduler;
 mod settings;

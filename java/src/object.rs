@@ -9,9 +9,9 @@ use jni::objects::JObject;
 use jni::refs::Weak;
 use jni::signature::{FieldSignature, MethodSignature};
 use jni::strings::JNIStr;
-use jni::{Env, EnvUnowned, JValue, JValueOwned, jni_sig};
+use jni::{Env, EnvUnowned, JValue, JValueOwned, jni_sig, jni_str};
 
-use crate::convert::Argument;
+use crate::convert::{Argument, throw, throw_new};
 use crate::life::{Life, Status};
 
 type Result<T, E = Error> = std::result::Result<T, E>;
@@ -156,6 +156,12 @@ impl<T: Send + Sync> NativeField<T> {
         }))
     }
 
+    /// Returns the native part. Throws an exception if there is none.
+    pub(crate) fn require(&self, env: &mut Env<'_>, object: &JObject<'_>) -> Result<Arc<T>> {
+        let reason = "the object was not made by libmesos.so, or was finalized";
+        self.get(env, object)?.ok_or_else(|| throw(env, &reason))
+    }
+
     /// Runs a native method that returns nothing. Errors and panics become Java exceptions.
     pub(crate) fn run<'l>(
         &self,
@@ -215,6 +221,12 @@ pub(crate) fn guarded<'l, T: Default>(
     method: impl FnOnce(&mut Env<'l>) -> Result<T>,
 ) -> T {
     env.with_env(method).resolve::<ThrowRuntimeExAndDefault>()
+}
+
+/// Runs a native method that this library doesn't support. `message` says what to use instead.
+pub(crate) fn refuse(env: EnvUnowned<'_>, message: &str) {
+    let class = jni_str!("java/lang/UnsupportedOperationException");
+    guarded::<()>(env, |env| Err(throw_new(env, class, message)));
 }
 
 /// Returns an object from a field that older classes don't have.

@@ -5,20 +5,21 @@
 mod futures;
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use jni::errors::{Error, Result, ThrowRuntimeExAndDefault};
+use jni::errors::{Result, ThrowRuntimeExAndDefault};
 use jni::objects::{JByteArray, JObject, JString};
-use jni::strings::{JNIStr, JNIString};
 use jni::sys::jlong;
-use jni::{Env, EnvUnowned, JValue, jni_mangle, jni_sig, jni_str};
+use jni::{Env, EnvUnowned, jni_mangle, jni_sig, jni_str};
 use messages::internal::state::Entry;
 
 use super::future::Handle;
-use super::{OpenError, Operation, State, url};
-use crate::convert::throw;
+use super::logged::LogStorage;
+use super::nodes::NodeStorage;
+use super::{Operation, State};
+use crate::ensemble::Ensemble;
 use crate::library::class;
-use crate::object::{NativeField, guarded};
+use crate::log::Log;
+use crate::object::{NativeField, guarded, refuse};
 
 /// The native part of `AbstractState`.
 // SAFETY: nobody else writes the field.
@@ -29,34 +30,6 @@ const STATE: NativeField<State> = unsafe { NativeField::new(jni_str!("__state"))
 // SAFETY: nobody else writes the field.
 #[allow(unsafe_code, reason = "Java can only keep a pointer")]
 const VARIABLE: NativeField<Entry> = unsafe { NativeField::new(jni_str!("__variable")) };
-
-/// Throws an exception of a class of the JDK, and returns the error that says so.
-fn throw_new(env: &mut Env<'_>, class: &JNIStr, message: &str) -> Error {
-    let thrown = env.throw_new(class, JNIString::from(message));
-    thrown.err().unwrap_or(Error::JavaException)
-}
-
-/// Returns the native part of an object. Throws an exception if it has none.
-fn native<T: Send + Sync>(
-    env: &mut Env<'_>,
-    field: &NativeField<T>,
-    object: &JObject<'_>,
-) -> Result<Arc<T>> {
-    let native = field.get(env, object)?;
-    native.ok_or_else(|| {
-        throw(
-            env,
-            &"the object was not made by libmesos.so, or was finalized",
-        )
-    })
-}
-
-/// Converts a number and its `TimeUnit`. A negative time is zero.
-fn duration(env: &mut Env<'_>, time: jlong, unit: &JObject<'_>) -> Result<Duration> {
-    let time = [JValue::Long(time)];
-    let nanos = env.call_method(unit, jni_str!("toNanos"), jni_sig!("(J)J"), &time)?;
-    Ok(Duration::from_nanos(nanos.j()?.try_into().unwrap_or(0)))
-}
 
 fn new_variable<'l>(env: &mut Env<'l>, entry: Arc<Entry>) -> Result<JObject<'l>> {
     let class = class(env, "org.apache.mesos.state.Variable")?;
@@ -108,46 +81,49 @@ pub fn initialize_with_login<'l>(
     credentials: JByteArray<'l>,
 ) {
     guarded(env, |env| {
-        let (servers, znode) = (servers.try_to_string(env)?, znode.try_to_string(env)?);
-        let timeout = duration(env, timeout, &unit)?;
-        let login = match scheme.is_null() || credentials.is_null() {
-            true => None,
-            false => Some((
-                scheme.try_to_string(env)?,
-                env.convert_byte_array(&credentials)?,
-            )),
-        };
-        match url(&servers, &znode, login).and_then(|url| State::open(url, timeout)) {
-            Ok(state) => STATE.set(env, &this, Arc::new(state)),
-            Err(error @ (OpenError::Settings(_) | OpenError::Thread(_))) => Err(throw(env, &error)),
-            Err(error) => {
-                let class = jni_str!("java/lang/IllegalArgumentException");
-                Err(throw_new(env, class, &error.to_string()))
-            }
-        }
-    });
-}
-
-fn refuse(env: EnvUnowned<'_>, state: &str) {
-    guarded::<()>(env, |env| {
-        let class = jni_str!("java/lang/UnsupportedOperationException");
-        let message = format!("This libmesos.so has no {state}. Use ZooKeeperState");
-        Err(throw_new(env, class, &message))
+        let login = (scheme, credentials);
+        let ensemble = Ensemble::from_java(env, &servers, (timeout, &unit), &znode, login)?;
+        let state = State::open(NodeStorage::new(ensemble)).map_err(|error| error.throw(env))?;
+        STATE.set(env, &this, Arc::new(state))
     });
 }
 
 #[jni_mangle("org.apache.mesos.state.LevelDBState", "initialize")]
 pub fn initialize_level_db(env: EnvUnowned<'_>) {
-    refuse(env, "LevelDBState");
+    refuse(
+        env,
+        "This libmesos.so has no LevelDBState. Use ZooKeeperState",
+    );
 }
 
+/// The quorum is needless, since ZooKeeper has its own. So is the number of diffs between snapshots,
+/// which follows the path.
 #[jni_mangle("org.apache.mesos.state.LogState", "initialize")]
-pub fn initialize_log(env: EnvUnowned<'_>) {
-    refuse(env, "LogState");
+#[allow(clippy::too_many_arguments, reason = "those of the Java method")]
+pub fn initialize_log_state<'l>(
+    env: EnvUnowned<'l>,
+    this: JObject<'l>,
+    servers: JString<'l>,
+    timeout: jlong,
+    unit: JObject<'l>,
+    znode: JString<'l>,
+    _quorum: jlong,
+    path: JString<'l>,
+) {
+    guarded(env, |env| {
+        let no_login = Default::default();
+        let ensemble = Ensemble::from_java(env, &servers, (timeout, &unit), &znode, no_login)?;
+        let log = Log::open(ensemble, path.try_to_string(env)?);
+        let state = log.and_then(|log| State::open(LogStorage::new(log)));
+        let state = state.map_err(|error| error.throw(env))?;
+        STATE.set(env, &this, Arc::new(state))
+    });
 }
 
 #[jni_mangle("org.apache.mesos.state.LogState", "finalize")]
-pub fn finalize_log() {}
+pub fn finalize_log_state<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
+    finalize_state(env, this);
+}
 
 #[jni_mangle("org.apache.mesos.state.AbstractState", "finalize")]
 pub fn finalize_state<'l>(env: EnvUnowned<'l>, this: JObject<'l>) {
@@ -160,7 +136,7 @@ fn start<'l>(
     this: &JObject<'l>,
     operation: impl FnOnce(&mut Env<'l>) -> Result<Operation>,
 ) -> Handle {
-    env.with_env(|env| -> Result<_> { Ok(native(env, &STATE, this)?.start(operation(env)?)) })
+    env.with_env(|env| -> Result<_> { Ok(STATE.require(env, this)?.start(operation(env)?)) })
         .resolve::<ThrowRuntimeExAndDefault>()
 }
 
@@ -174,14 +150,14 @@ pub fn fetch<'l>(env: EnvUnowned<'l>, this: JObject<'l>, name: JString<'l>) -> H
 #[jni_mangle("org.apache.mesos.state.AbstractState", "__store")]
 pub fn store<'l>(env: EnvUnowned<'l>, this: JObject<'l>, variable: JObject<'l>) -> Handle {
     start(env, &this, |env| {
-        native(env, &VARIABLE, &variable).map(Operation::Store)
+        VARIABLE.require(env, &variable).map(Operation::Store)
     })
 }
 
 #[jni_mangle("org.apache.mesos.state.AbstractState", "__expunge")]
 pub fn expunge<'l>(env: EnvUnowned<'l>, this: JObject<'l>, variable: JObject<'l>) -> Handle {
     start(env, &this, |env| {
-        native(env, &VARIABLE, &variable).map(Operation::Expunge)
+        VARIABLE.require(env, &variable).map(Operation::Expunge)
     })
 }
 
@@ -193,7 +169,7 @@ pub fn names<'l>(env: EnvUnowned<'l>, this: JObject<'l>) -> Handle {
 #[jni_mangle("org.apache.mesos.state.Variable")]
 pub fn value<'l>(mut env: EnvUnowned<'l>, this: JObject<'l>) -> JByteArray<'l> {
     env.with_env(|env| {
-        let entry = native(env, &VARIABLE, &this)?;
+        let entry = VARIABLE.require(env, &this)?;
         env.byte_array_from_slice(&entry.value)
     })
     .resolve::<ThrowRuntimeExAndDefault>()
@@ -208,7 +184,7 @@ pub fn mutate<'l>(
     env.with_env(|env| {
         let entry = Entry {
             value: env.convert_byte_array(&value)?.into(),
-            ..Entry::clone(&*native(env, &VARIABLE, &this)?)
+            ..Entry::clone(&*VARIABLE.require(env, &this)?)
         };
         new_variable(env, Arc::new(entry))
     })

@@ -10,8 +10,8 @@ use jni::objects::JObject;
 use jni::sys::{jboolean, jlong};
 use jni::{Env, EnvUnowned, JValue, jni_mangle, jni_sig, jni_str};
 
-use super::{duration, new_variable, throw_new};
-use crate::convert::Argument;
+use super::new_variable;
+use crate::convert::{Argument, duration, throw_new};
 use crate::object::guarded;
 use crate::state::Outcome;
 use crate::state::future::{self, Handle};
