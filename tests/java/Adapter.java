@@ -19,6 +19,9 @@ public final class Adapter implements Scheduler {
         this.fails = fails;
     }
 
+    /** Whether to reserve resources instead of launching a task. */
+    static final boolean RESERVES = System.getenv("ADAPTER_RESERVES") != null;
+
     public static void main(String[] arguments) throws Exception {
         Adapter scheduler = new Adapter(arguments[2]);
         Class<?> type = Class.forName("org.apache.mesos.v1.scheduler." + arguments[0]);
@@ -35,7 +38,8 @@ public final class Adapter implements Scheduler {
     }
 
     FrameworkInfo framework() {
-        return FrameworkInfo.newBuilder().setUser(System.getProperty("user.name")).setName("adapter").build();
+        return FrameworkInfo.newBuilder().setUser(System.getProperty("user.name")).setName("adapter")
+            .setRole(RESERVES ? "ads" : "*").build();
     }
 
     Call.Builder call(Call.Type type) {
@@ -62,7 +66,11 @@ public final class Adapter implements Scheduler {
             case OFFERS:
                 if (!launched) {
                     launched = true;
-                    launch(mesos, event.getOffers().getOffers(0));
+                    if (RESERVES) {
+                        reserve(mesos, event.getOffers().getOffers(0));
+                    } else {
+                        launch(mesos, event.getOffers().getOffers(0));
+                    }
                 }
                 break;
             case UPDATE: {
@@ -75,6 +83,9 @@ public final class Adapter implements Scheduler {
                 }
                 break;
             }
+            case UPDATE_OPERATION_STATUS:
+                operationUpdate(mesos, event.getUpdateOperationStatus().getStatus());
+                break;
             case ERROR:
                 System.out.println(event.getError().getMessage());
                 id = null;
@@ -97,6 +108,31 @@ public final class Adapter implements Scheduler {
             .setLaunch(Offer.Operation.Launch.newBuilder().addTaskInfos(task)).build();
         mesos.send(call(Call.Type.ACCEPT)
             .setAccept(Call.Accept.newBuilder().addOfferIds(offer.getId()).addOperations(launch)).build());
+    }
+
+    void reserve(Mesos mesos, Offer offer) {
+        Resource.Builder cpus = resource("cpus", 1).toBuilder().setRole("ads")
+            .setReservation(Resource.ReservationInfo.newBuilder());
+        Offer.Operation.Builder reserve = Offer.Operation.newBuilder().setType(Offer.Operation.Type.RESERVE)
+            .setId(OperationID.newBuilder().setValue("reserve"))
+            .setReserve(Offer.Operation.Reserve.newBuilder().addResources(cpus));
+        mesos.send(call(Call.Type.ACCEPT)
+            .setAccept(Call.Accept.newBuilder().addOfferIds(offer.getId()).addOperations(reserve)).build());
+    }
+
+    /** Acknowledges the agent's status and asks for it again. The master's answer has no UUID. */
+    void operationUpdate(Mesos mesos, OperationStatus status) {
+        System.out.println(status.getState());
+        if (!status.hasUuid()) {
+            ended.countDown();
+            return;
+        }
+        mesos.send(call(Call.Type.ACKNOWLEDGE_OPERATION_STATUS)
+            .setAcknowledgeOperationStatus(Call.AcknowledgeOperationStatus.newBuilder().setAgentId(status.getAgentId())
+                .setOperationId(status.getOperationId()).setUuid(status.getUuid().getValue())).build());
+        mesos.send(call(Call.Type.RECONCILE_OPERATIONS)
+            .setReconcileOperations(Call.ReconcileOperations.newBuilder().addOperations(
+                Call.ReconcileOperations.Operation.newBuilder().setOperationId(status.getOperationId()))).build());
     }
 
     static Resource resource(String name, double value) {

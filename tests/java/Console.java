@@ -1,3 +1,4 @@
+import com.google.protobuf.ByteString;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
@@ -14,7 +15,9 @@ import org.apache.mesos.MesosSchedulerDriver;
 import org.apache.mesos.Protos.*;
 import org.apache.mesos.Scheduler;
 import org.apache.mesos.SchedulerDriver;
-import org.apache.mesos.protobuf.ByteString;
+import org.apache.mesos.scheduler.Protos.AttributeConstraint;
+import org.apache.mesos.scheduler.Protos.OfferConstraints;
+import org.apache.mesos.scheduler.Protos.OfferConstraints.RoleConstraints;
 
 /**
  * Frameworks that a test controls by lines on standard input, such as "launch a t1 sleep 9", where "a" is the
@@ -60,6 +63,16 @@ public final class Console {
             .addResources(mem.setScalar(Value.Scalar.newBuilder().setValue(32)));
     }
 
+    /** Returns the constraints by which a role is only offered agents that have an attribute. */
+    static OfferConstraints having(String role, String attribute) {
+        AttributeConstraint.Builder constraint = AttributeConstraint.newBuilder();
+        constraint.getSelectorBuilder().setAttributeName(attribute);
+        constraint.getPredicateBuilder().getExistsBuilder();
+        RoleConstraints.Builder constraints = RoleConstraints.newBuilder();
+        constraints.addGroupsBuilder().addAttributeConstraints(constraint);
+        return OfferConstraints.newBuilder().putRoleConstraints(role, constraints.build()).build();
+    }
+
     /** A driver that tells when it is no longer in use. */
     static final class Driver extends MesosSchedulerDriver {
         static volatile int finalized;
@@ -82,6 +95,7 @@ public final class Console {
     static final class Framework implements Scheduler {
         final String name;
         final String fails;
+        final FrameworkInfo info;
         final MesosSchedulerDriver driver;
         final ArrayDeque<Offer> offers = new ArrayDeque<>();
         final ArrayDeque<TaskStatus> updates = new ArrayDeque<>();
@@ -91,8 +105,17 @@ public final class Console {
         Framework(String name, String master, String acknowledgements, String fails) {
             this.name = name;
             this.fails = fails;
-            FrameworkInfo info = FrameworkInfo.newBuilder().setUser("").setName(name).setPrincipal("java").build();
+            FrameworkInfo.Builder builder = FrameworkInfo.newBuilder().setUser("").setName(name).setPrincipal("java");
             boolean isImplicit = acknowledgements.equals("implicit");
+            String suppressed = System.getenv("SUPPRESSED_ROLES");
+            if (suppressed != null) {
+                List<String> roles = Arrays.asList(suppressed.split(","));
+                info = builder.addAllRoles(roles).addCapabilities(
+                    FrameworkInfo.Capability.newBuilder().setType(FrameworkInfo.Capability.Type.MULTI_ROLE)).build();
+                driver = new MesosSchedulerDriver(this, info, roles, master, isImplicit);
+                return;
+            }
+            info = builder.build();
             Credential.Builder credential = Credential.newBuilder().setPrincipal("java");
             String secret = System.getenv("SECRET");
             driver = secret == null
@@ -106,7 +129,10 @@ public final class Console {
                 case "join": print("= " + driver.join()); break;
                 case "stop": print("= " + driver.stop(words.length > 2)); break;
                 case "abort": print("= " + driver.abort()); break;
-                case "revive": print("= " + driver.reviveOffers()); break;
+                case "revive": driver.reviveOffers(Arrays.asList(words[2])); break;
+                case "suppress": driver.suppressOffers(Arrays.asList(words[2])); break;
+                case "update": driver.updateFramework(info, Arrays.asList(words[2])); break;
+                case "constrain": driver.updateFramework(info, Arrays.asList(words[2]), having(words[2], words[3])); break;
                 case "kill": driver.killTask(TaskID.newBuilder().setValue(words[2]).build()); break;
                 case "reconcile": driver.reconcileTasks(Collections.emptyList()); break;
                 case "acknowledge": driver.acknowledgeStatusUpdate(take(updates)); break;

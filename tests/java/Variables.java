@@ -20,11 +20,14 @@ import org.apache.mesos.state.ZooKeeperState;
 
 /**
  * Uses a state as lines on standard input say, such as "store a text", where "a" is the name of a variable that was
- * fetched. Prints each result or exception as "= RESULT". The argument is the list of ZooKeeper's servers.
+ * fetched. Prints each result or exception as "= RESULT". The arguments are the list of ZooKeeper's servers, and a
+ * folder for the path of a log.
  */
 public final class Variables {
     static final Map<String, Variable> variables = new HashMap<>();
     static State state;
+    /** The state before the latest "log" or "swap". */
+    static State former;
     static Future<?> pending;
     /** Whether to call the native methods as classes before Mesos 0.22.1 do. */
     static boolean isOld;
@@ -33,14 +36,14 @@ public final class Variables {
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in, UTF_8));
         for (String line = input.readLine(); line != null; line = input.readLine()) {
             try {
-                System.out.println("= " + show(call(arguments[0], line.split(" "))));
+                System.out.println("= " + show(call(arguments[0], arguments[1], line.split(" "))));
             } catch (Exception exception) {
                 System.out.println("= " + exception);
             }
         }
     }
 
-    static Object call(String servers, String[] words) throws Exception {
+    static Object call(String servers, String folder, String[] words) throws Exception {
         switch (words[0]) {
             case "open":
                 state = words.length == 2
@@ -48,8 +51,17 @@ public final class Variables {
                     : new ZooKeeperState(servers, 0, SECONDS, words[1], words[2], words[3].getBytes(UTF_8));
                 return "open";
             case "leveldb": return new LevelDBState("/nonexistent");
-            case "log": return new LogState(servers, 10, SECONDS, "/log", 1, "/nonexistent");
-            case "old": return isOld = true;
+            case "log":
+                former = state;
+                state = new LogState(servers, 10, SECONDS, words[1], 1, folder + "/state");
+                return "open";
+            case "swap": {
+                State other = former;
+                former = state;
+                state = other;
+                return "swapped";
+            }
+            case "old": return isOld = Boolean.parseBoolean(words[1]);
             case "fetch":
                 variables.put(words[1], (Variable) (isOld ? old("fetch", words[1]) : state.fetch(words[1]).get()));
                 return variables.get(words[1]);
@@ -72,7 +84,7 @@ public final class Variables {
             case "status": return pending.cancel(true) + " " + pending.isCancelled() + " " + pending.isDone();
             case "await": return pending.get();
             case "forget":
-                state = null;
+                state = former = null;
                 pending = null;
                 variables.clear();
                 System.gc();

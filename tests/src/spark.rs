@@ -1,4 +1,4 @@
-//! Unmodified Apache Spark, which `./test` installs. It also brings the Java classes of Apache Mesos.
+//! Unmodified Apache Spark, which `./test` installs. It also brings old Java classes of Apache Mesos.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};

@@ -1,14 +1,19 @@
 //! Tests of `V1Mesos` and `V0Mesos`.
 
+use std::process::Command;
+
 use tests::cluster::Cluster;
 use tests::process::Process;
 use tests::spark::assert_no_jni_warnings;
 
-use crate::java::console::java;
+use crate::java::programs::java;
 
 /// Runs a framework that throws an exception at the event `fails`.
 fn run(adapter: &str, fails: &str) -> Option<Process> {
-    let mut command = java("Adapter")?;
+    Some(run_command(&mut java("Adapter")?, adapter, fails))
+}
+
+fn run_command(command: &mut Command, adapter: &str, fails: &str) -> Process {
     let cluster = Cluster::start();
     let master = cluster.address.to_string();
     let mut framework = Process::start(command.args([adapter, &master, fails]));
@@ -16,7 +21,7 @@ fn run(adapter: &str, fails: &str) -> Option<Process> {
     assert!(framework.wait().success());
     assert_no_jni_warnings(&framework);
     cluster.master.wait_for_line("removing a framework");
-    Some(framework)
+    framework
 }
 
 #[test]
@@ -27,6 +32,17 @@ fn frameworks_of_the_v1_api_run_tasks() {
         };
         framework.wait_for_line("TASK_FINISHED");
     }
+}
+
+#[test]
+fn an_operation_is_reported_acknowledged_and_reconciled() {
+    let Some(mut command) = java("Adapter") else {
+        return;
+    };
+    let framework = run_command(command.env("ADAPTER_RESERVES", "1"), "V1Mesos", "none");
+    framework.wait_for_line("OPERATION_FINISHED");
+    // The master forgets an operation when its end is acknowledged.
+    framework.wait_for_line("OPERATION_UNKNOWN");
 }
 
 #[test]

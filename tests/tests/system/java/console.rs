@@ -2,47 +2,12 @@
 
 use std::io::Write as _;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command, ExitStatus};
-use std::sync::OnceLock;
 
-use tests::process::{Process, program};
-use tests::skip;
-use tests::spark::{Spark, assert_no_jni_warnings};
+use tests::process::Process;
+use tests::spark::assert_no_jni_warnings;
 
-/// Returns the class path of the programs in `java`, which are compiled once.
-fn class_path() -> Option<String> {
-    static CLASS_PATH: OnceLock<Option<String>> = OnceLock::new();
-    let compile = || {
-        let jar = Spark::find()?.mesos_jar();
-        if !skip::has("javac") {
-            return None;
-        }
-        let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("java");
-        let classes: PathBuf = program("mesos-master").with_file_name("java-classes");
-        let compiled = Command::new("javac")
-            .args(["-nowarn", "-Xlint:-options", "-cp"])
-            .arg(&jar)
-            .arg("-d")
-            .arg(&classes)
-            .args(["Console.java", "Adapter.java", "Variables.java"].map(|name| sources.join(name)))
-            .status();
-        assert!(compiled.unwrap().success());
-        Some(format!("{}:{}", jar.display(), classes.display()))
-    };
-    CLASS_PATH.get_or_init(compile).clone()
-}
-
-/// Returns the command that starts a Java program, in which the JVM checks the library.
-pub(crate) fn java(class: &str) -> Option<Command> {
-    let mut command = Command::new("java");
-    command
-        .env("MESOS_NATIVE_JAVA_LIBRARY", program("libmesos.so"))
-        .env("LIBPROCESS_IP", "127.0.0.1")
-        .args(["-Xcheck:jni", "-XX:TieredStopAtLevel=1", "-cp"])
-        .args([&class_path()?, class]);
-    Some(command)
-}
+use crate::java::programs::java;
 
 /// A JVM with frameworks.
 pub(crate) struct Console {
@@ -63,7 +28,8 @@ impl Console {
         Self::run(command, master, transport)
     }
 
-    fn run(mut command: Command, master: SocketAddr, transport: &str) -> Option<Self> {
+    /// Starts one by a command of the caller.
+    pub(crate) fn run(mut command: Command, master: SocketAddr, transport: &str) -> Option<Self> {
         command
             .env("MESOS_TRANSPORT", transport)
             .arg(master.to_string());

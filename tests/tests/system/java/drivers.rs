@@ -1,10 +1,15 @@
 //! Tests of `MesosSchedulerDriver` and `MesosExecutorDriver`.
 
+use std::time::Instant;
+
 use serde_json::json;
 use tests::cluster::{Cluster, start_agent, write_credentials};
 use tests::http;
+use tests::process::EVENT_TIMEOUT;
+use tests::spark::Spark;
 
-use crate::java::console::{Console, java};
+use crate::java::console::Console;
+use crate::java::programs::{java, java_with};
 
 #[test]
 fn a_framework_acknowledges_updates_itself() {
@@ -25,6 +30,44 @@ fn a_framework_acknowledges_updates_itself() {
     java.call("join a");
     assert!(java.end().success());
     cluster.master.wait_for_line("removing a framework");
+}
+
+/// Uses the methods that Mesos 1.9 and 1.11 have added.
+#[test]
+fn a_framework_suppresses_and_updates_its_roles() {
+    for transport in ["libprocess", "http"] {
+        let cluster = Cluster::start();
+        let Some(mut command) = java("Console") else {
+            return;
+        };
+        command.env("SUPPRESSED_ROLES", "ads,web");
+        let mut java = Console::run(command, cluster.address, transport).unwrap();
+        java.call("new a implicit none");
+        java.call("start a");
+        let registered = java.process.wait_for_line("a: registered");
+        let id = registered.split(' ').nth(2).unwrap();
+        cluster.wait_for_metric("master/frameworks_active", |count| count == 1.0);
+        for (line, ads, web) in [
+            // The driver has begun with both roles suppressed.
+            ("revive a web", 1.0, 0.0),
+            ("update a web", 0.0, 1.0),
+            ("suppress a ads", 1.0, 1.0),
+            ("constrain a ads rack", 1.0, 0.0),
+        ] {
+            java.call(line);
+            for (role, expected) in [("ads", ads), ("web", web)] {
+                let metric = format!("master/frameworks/a/{id}/roles/{role}/suppressed");
+                cluster.wait_for_metric(&metric, |value| value == expected);
+            }
+        }
+        let deadline = Instant::now() + EVENT_TIMEOUT;
+        let constraints =
+            || cluster.get("/state")["frameworks"][0]["offer_constraints"].to_string();
+        while !constraints().contains("rack") {
+            assert!(Instant::now() < deadline, "{}", constraints());
+        }
+        assert!(java.end().success());
+    }
 }
 
 #[test]
@@ -114,8 +157,11 @@ fn an_exception_in_a_callback_aborts_the_driver() {
 
 #[test]
 fn offers_that_the_program_cannot_read_are_an_error() {
+    let Some(old) = Spark::find().and_then(|spark| java_with(&spark.mesos_jar(), "Console")) else {
+        return;
+    };
     let cluster = Cluster::master(&[]);
-    // The program's classes don't know disks of this type.
+    // The classes of Mesos 1.4.3 don't know disks of this type.
     let disk = json!([
         {"name": "cpus", "type": "SCALAR", "scalar": {"value": 1}},
         {"name": "disk", "type": "SCALAR", "scalar": {"value": 100}, "disk": {"source": {"type": "RAW"}}}
@@ -123,7 +169,7 @@ fn offers_that_the_program_cannot_read_are_an_error() {
     let resources = format!("--resources={disk}");
     let work_dir = cluster.folder.path().join("agent");
     let _agent = start_agent(cluster.address, &work_dir, &[&resources]);
-    let Some(mut java) = Console::start(cluster.address, "libprocess") else {
+    let Some(mut java) = Console::run(old, cluster.address, "libprocess") else {
         return;
     };
     java.call("new a implicit none");

@@ -1,17 +1,10 @@
 //! Tests of `org.apache.mesos.state` with a real ZooKeeper server.
 
-use std::io::Write as _;
-use std::process::ChildStdin;
-use std::sync::Arc;
-use std::time::Duration;
-
 use actors::runtime::run;
-use tests::process::Process;
-use tests::spark::assert_no_jni_warnings;
 use tests::zookeeper::ZooKeeperServer;
-use zookeeper::{NodeKind, Session, ZkError, open};
+use zookeeper::{NodeKind, ZkError};
 
-use crate::java::console::java;
+use crate::java::calls::{Calls, connect};
 
 /// The node of the variable `J_backup` with the value `{"name":"backup"}`, as Apache Mesos writes it:
 /// the name, a UUID and the value are the fields 1 to 3 of a protobuf message.
@@ -21,72 +14,24 @@ const APACHE_NODE: &[u8] = b"\x0a\x08J_backup\
 /// The position of the UUID in that node.
 const UUID: std::ops::Range<usize> = 12..28;
 
-/// A JVM that runs `java/Variables.java`.
-struct Variables {
-    process: Process,
-    input: ChildStdin,
-    calls: usize,
-}
-
-impl Variables {
-    fn start(server: &ZooKeeperServer) -> Option<Self> {
-        let mut command = java("Variables")?;
-        let (process, input) = Process::start_with_input(command.arg(server.address().to_string()));
-        Some(Self {
-            process,
-            input,
-            calls: 0,
-        })
-    }
-
-    /// Has the program carry out a line, and returns the result.
-    fn call(&mut self, line: &str) -> String {
-        writeln!(self.input, "{line}").unwrap();
-        self.calls += 1;
-        let mut results = self.process.wait_for_lines(self.calls, &["= "]);
-        results.pop().unwrap().split_off(2)
-    }
-
-    /// Asserts the result of each line.
-    fn expect(&mut self, calls: &[(&str, &str)]) {
-        for (line, expected) in calls {
-            assert_eq!(self.call(line), *expected, "{line}");
-        }
-    }
-
-    /// Asserts that a line throws an exception whose message contains `words`.
-    fn expect_exception(&mut self, line: &str, class: &str, words: &str) {
-        let result = self.call(line);
-        let is_expected = result.contains(&format!(".{class}: ")) && result.contains(words);
-        assert!(is_expected, "{line}: {result}");
-    }
-
-    fn end(mut self) {
-        self.call("forget");
-        drop(self.input);
-        assert!(self.process.wait().success());
-        assert_no_jni_warnings(&self.process);
-        assert!(!self.process.printed().contains("WARNING: JNI"));
-    }
-}
-
-fn connect(server: &ZooKeeperServer, path: &str) -> Arc<dyn Session> {
-    let zookeeper = open(&server.url(path).parse().unwrap(), Duration::from_secs(10));
-    run(zookeeper.connect()).unwrap()
-}
-
 #[test]
 fn variables_have_versions_for_new_and_old_classes() {
     // Frameworks that use the state often run beside an old server.
     let Some(server) = ZooKeeperServer::version_3_4() else {
         return;
     };
-    let Some(mut java) = Variables::start(&server) else {
+    let folder = tempfile::tempdir().unwrap();
+    let Some(mut java) = Calls::start("Variables", &server, folder.path()) else {
         return;
     };
-    for path in ["/new/state", "/old/state/"] {
+    for (open, is_old) in [
+        ("open /new/state", "false"),
+        ("open /old/state/", "true"),
+        ("log /logged", "false"),
+    ] {
         java.expect(&[
-            (&format!("open {path}"), "open"),
+            (&format!("old {is_old}"), is_old),
+            (open, "open"),
             ("names", "[]"),
             ("fetch b", "''"),
             ("expunge b", "false"),
@@ -103,9 +48,23 @@ fn variables_have_versions_for_new_and_old_classes() {
             ("expunge b", "true"),
             ("expunge b", "false"),
             ("names", "[a]"),
-            ("old", "true"),
         ]);
     }
+    // A second state takes the log over. The first one's write fails, and then it takes the log back.
+    java.expect(&[
+        ("log /logged", "open"),
+        ("names", "[a]"),
+        ("fetch a", "'three'"),
+        ("swap", "swapped"),
+        ("store a lost", "null"),
+        ("store a four", "'four'"),
+        ("swap", "swapped"),
+        ("expunge a", "false"),
+        ("fetch a", "'four'"),
+    ]);
+    java.expect_exception("fill a 33554432", "ExecutionException", "exceed the limit");
+    // The limit of a node doesn't apply.
+    java.expect(&[("fill a 2000000", "2000000")]);
     java.end();
 }
 
@@ -114,7 +73,8 @@ fn nodes_have_the_format_of_apache_mesos() {
     let Some(server) = ZooKeeperServer::start() else {
         return;
     };
-    let Some(mut java) = Variables::start(&server) else {
+    let folder = tempfile::tempdir().unwrap();
+    let Some(mut java) = Calls::start("Variables", &server, folder.path()) else {
         return;
     };
     let session = connect(&server, "/chronos");
@@ -159,11 +119,12 @@ fn nodes_have_the_format_of_apache_mesos() {
 }
 
 #[test]
-fn credentials_protect_variables_and_other_states_are_refused() {
+fn credentials_protect_variables_and_level_db_is_refused() {
     let Some(server) = ZooKeeperServer::start() else {
         return;
     };
-    let Some(mut java) = Variables::start(&server) else {
+    let folder = tempfile::tempdir().unwrap();
+    let Some(mut java) = Calls::start("Variables", &server, folder.path()) else {
         return;
     };
     let stranger = connect(&server, "/state");
@@ -184,9 +145,11 @@ fn credentials_protect_variables_and_other_states_are_refused() {
 
     java.expect_exception("open /state sasl x", "IllegalArgumentException", "'digest'");
     java.expect_exception("open state", "IllegalArgumentException", "begin with '/'");
-    for line in ["leveldb", "log"] {
-        java.expect_exception(line, "UnsupportedOperationException", "Use ZooKeeperState");
-    }
+    java.expect_exception(
+        "leveldb",
+        "UnsupportedOperationException",
+        "Use ZooKeeperState",
+    );
     java.end();
 }
 
@@ -195,7 +158,8 @@ fn operations_wait_for_zookeeper() {
     let Some(mut server) = ZooKeeperServer::start() else {
         return;
     };
-    let Some(mut java) = Variables::start(&server) else {
+    let folder = tempfile::tempdir().unwrap();
+    let Some(mut java) = Calls::start("Variables", &server, folder.path()) else {
         return;
     };
     java.expect(&[("open /state digest a:b", "open"), ("fetch a", "''")]);
