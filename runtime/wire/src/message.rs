@@ -168,14 +168,14 @@ macro_rules! message {
                 &self,
                 codec: $crate::Codec,
                 out: &mut Vec<u8>,
-            ) -> Result<(), $crate::EncodeError> {
+            ) -> ::std::result::Result<(), $crate::EncodeError> {
                 $crate::message::encode_serde(self, codec, out)
             }
 
             fn decode(
                 codec: $crate::Codec,
                 body: &[u8],
-            ) -> Result<Self, $crate::DecodeError> {
+            ) -> ::std::result::Result<Self, $crate::DecodeError> {
                 $crate::message::decode_serde(codec, body)
             }
         }
