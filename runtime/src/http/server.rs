@@ -17,8 +17,8 @@ use crate::world::{Listener, Socket};
 const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https, and set \
                              LIBPROCESS_SSL_ENABLED=true for programs of Mesos.\n";
 
-/// Serves a node's port. Each thread accepts connections and serves them to their end. A simulation
-/// has one thread.
+/// Serves a node's port. Each thread accepts connections and serves them to their end. Without threads, as in a
+/// simulation, the node's own thread does.
 pub(crate) fn serve(node: &Node, listener: Listener, threads: usize) -> io::Result<()> {
     let limit = node.max_connections();
     if limit < node.limits().connections {
@@ -28,9 +28,9 @@ pub(crate) fn serve(node: &Node, listener: Listener, threads: usize) -> io::Resu
         );
     }
     match listener {
-        Listener::Real(listener) => {
+        Listener::Real(listener) if threads > 0 => {
             let listener = listener.into_std()?;
-            for _ in 0..threads.max(1) {
+            for _ in 0..threads {
                 let (listener, owner) = (listener.try_clone()?, node.clone());
                 node.actors()
                     .run_on_thread(move || match TcpListener::from_std(listener) {

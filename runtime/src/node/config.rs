@@ -25,7 +25,8 @@ pub struct NodeConfig {
     /// The actor that paths without an actor's name belong to: with `master`, `/state` is
     /// `/master/state`.
     pub delegate: Option<ActorId>,
-    /// Number of threads that serve connections. A simulation has none.
+    /// Number of threads that serve connections. With 0, and in a simulation, the node's own thread does: a message
+    /// then reaches the actors there sooner, but no endpoint responds while one of them hangs.
     pub http_threads: usize,
     /// Refuse messages whose sender's address is not that of the connection.
     pub require_peer_address_match: bool,

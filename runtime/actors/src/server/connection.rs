@@ -24,6 +24,9 @@ use crate::platform::Transport;
 pub const LINGER_TIME: Duration = Duration::from_secs(2);
 /// Number of bytes to read at once.
 const READ_BYTES: usize = 16 << 10;
+/// Minimum time between two writes of responses to libprocess, which only discards them. A write for each message
+/// would double the system calls and wake-ups of a quick exchange.
+const RESPONSE_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The reason why no more messages are read.
 enum End {
@@ -43,6 +46,8 @@ pub struct Connection<'n, S> {
     reader: MessageReader,
     /// Responses that have not been written yet.
     responses: Vec<u8>,
+    /// Time of the last write of responses.
+    responded: Option<Instant>,
 }
 
 impl<'n, S: Transport> Connection<'n, S> {
@@ -56,6 +61,7 @@ impl<'n, S: Transport> Connection<'n, S> {
             buffer: BytesMut::new(),
             reader: MessageReader::new(node.limits().request()),
             responses: Vec::new(),
+            responded: None,
         }
     }
 
@@ -109,7 +115,6 @@ impl<'n, S: Transport> Connection<'n, S> {
                     return Ok(End::Http);
                 }
                 Ok(Received::Incomplete) => {
-                    self.respond().await?;
                     let is_idle = self.reader.is_between_messages(&self.buffer);
                     let deadline = if is_idle {
                         // A link says nothing by itself, and its peer relies on it being open.
@@ -122,7 +127,11 @@ impl<'n, S: Transport> Connection<'n, S> {
                         self.refuse(503, "Too many large requests at once. Try again.");
                         return Ok(End::Last);
                     }
-                    match self.receive(deadline).await {
+                    let received = match self.receive_or_respond().await? {
+                        Some(bytes) => Ok(bytes),
+                        None => self.receive(deadline).await,
+                    };
+                    match received {
                         Ok(0) => return Ok(End::Last),
                         Ok(_) => {}
                         Err(error) if error.kind() == io::ErrorKind::TimedOut && !is_idle => {
@@ -214,6 +223,19 @@ impl<'n, S: Transport> Connection<'n, S> {
         }
     }
 
+    /// Reads what arrives before the responses are due. If nothing does, writes them and returns `None`.
+    async fn receive_or_respond(&mut self) -> io::Result<Option<usize>> {
+        if let Some(due) = self.responded.map(|at| at + RESPONSE_INTERVAL)
+            && self.reader.is_from_libprocess()
+            && !self.responses.is_empty()
+            && Instant::now() < due
+            && let Ok(received) = timeout_at(due, self.receive(None)).await
+        {
+            return received.map(Some);
+        }
+        self.respond().await.map(|()| None)
+    }
+
     /// Writes the responses.
     async fn respond(&mut self) -> io::Result<()> {
         if !self.responses.is_empty() {
@@ -226,6 +248,7 @@ impl<'n, S: Transport> Connection<'n, S> {
             };
             timeout(self.node.limits().write_time, write).await??;
             self.responses.clear();
+            self.responded = Some(Instant::now());
         }
         Ok(())
     }

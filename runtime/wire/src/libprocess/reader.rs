@@ -81,10 +81,14 @@ pub enum Received {
 /// Returns whether a request is a libprocess message. Requests of web pages are not, whatever they
 /// claim: they are checked like any other request.
 pub fn is_message(head: &Head<'_>) -> bool {
-    let is_libprocess = |agent: &str| agent.starts_with("libprocess/");
     head.method == "POST"
         && head.origin.is_none()
-        && (head.libprocess_from.is_some() || head.user_agent.is_some_and(is_libprocess))
+        && (head.libprocess_from.is_some() || is_libprocess(head))
+}
+
+fn is_libprocess(head: &Head<'_>) -> bool {
+    head.user_agent
+        .is_some_and(|agent| agent.starts_with("libprocess/"))
 }
 
 /// Takes messages out of a connection's buffer, however the bytes are split.
@@ -92,6 +96,7 @@ pub fn is_message(head: &Head<'_>) -> bool {
 pub struct MessageReader {
     limits: Limits,
     state: State,
+    is_from_libprocess: bool,
 }
 
 #[derive(Debug)]
@@ -114,8 +119,11 @@ struct Pending {
 impl MessageReader {
     /// Creates a reader for one connection.
     pub fn new(limits: Limits) -> Self {
-        let state = State::Head(HeadScan::default());
-        Self { limits, state }
+        Self {
+            limits,
+            state: State::Head(HeadScan::default()),
+            is_from_libprocess: false,
+        }
     }
 
     /// Removes the next message from the front of `buffer`. Between calls only append to the
@@ -144,6 +152,7 @@ impl MessageReader {
                 decoder: BodyDecoder::new(head.framing, self.limits.body_bytes),
                 body: BytesMut::new(),
             };
+            self.is_from_libprocess = is_libprocess(&head);
             buffer.advance(length);
             self.state = State::Body(Box::new(pending));
         }
@@ -166,6 +175,11 @@ impl MessageReader {
     /// Returns whether no message has arrived in part.
     pub fn is_between_messages(&self, buffer: &BytesMut) -> bool {
         matches!(self.state, State::Head(_)) && buffer.is_empty()
+    }
+
+    /// Returns whether the last message's `User-Agent` was libprocess. Such a sender doesn't wait for responses.
+    pub fn is_from_libprocess(&self) -> bool {
+        self.is_from_libprocess
     }
 
     /// Returns the size of the body read so far.
