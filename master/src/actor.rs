@@ -1,5 +1,5 @@
-//! The master's actor. It passes events to the core, and after each batch publishes a snapshot and
-//! carries out the core's effects.
+//! The master's actor. It passes events to the core, and after each batch carries
+//! out the core's effects.
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -24,10 +24,13 @@ use crate::election::{Election, Leader};
 use crate::launch_trace;
 use crate::rate_limits::{Admission, Throttle};
 use crate::registrar::messages::{Applied, Failed, Recovered};
+use crate::snapshots::{ReaderWaits, Snapshots};
 use crate::streams::Streams;
 
 /// Number of effects after which a batch ends early.
 const MAX_WAITING_EFFECTS: usize = 1000;
+/// Number of offers after which other events get their turn.
+const OFFERS_AT_ONCE: usize = 100;
 
 /// The latest snapshot, read by every thread that serves HTTP.
 pub(crate) type SharedSnapshot = daemon::SharedSnapshot<Snapshot>;
@@ -41,6 +44,7 @@ local_message!(AclsChanged = "master.AclsChanged");
 pub(crate) struct Master {
     core: Core,
     batch: Batch<Effect, Snapshot>,
+    pub(crate) snapshots: Snapshots,
     pub(crate) calls: Calls,
     pub(crate) streams: Streams,
     pub(crate) busy: BusyFrameworks,
@@ -86,6 +90,7 @@ impl Master {
         Self {
             core,
             batch: Batch::new(published),
+            snapshots: Snapshots::default(),
             calls: Calls::default(),
             streams: Streams::default(),
             busy: BusyFrameworks::default(),
@@ -117,7 +122,7 @@ impl Master {
     }
 
     /// Passes an input to the core. Its effects are carried out at the end of the batch, so that
-    /// their receivers find the change in the published snapshot.
+    /// their receivers find the change in a snapshot.
     pub(crate) fn input(&mut self, input: Input, context: &mut Context<'_, Self>) {
         self.input_from(context.peer(), input, context);
     }
@@ -135,7 +140,7 @@ impl Master {
         let is_subscription = |effect: &Effect| matches!(effect, Effect::OperatorSubscribed { .. });
         // An operator's stream starts with the current state, so the batch must end here.
         if added.iter().any(is_subscription) {
-            self.end_batch(context);
+            self.publish(context);
         }
     }
 
@@ -167,6 +172,16 @@ impl Master {
         let client = call.responder.peer().map(|peer| peer.ip());
         let token = self.calls.add(call);
         self.receive_from(client, input(token), context);
+    }
+
+    /// Makes some offers, and leaves the rest until after the events that wait. Thousands at once would delay launches.
+    fn make_offers(&mut self, mut offers: allocator::Offers, context: &mut Context<'_, Self>) {
+        let some = offers.take_frameworks(OFFERS_AT_ONCE);
+        self.input(Input::Offers(some), context);
+        if !offers.offers.is_empty() {
+            self.end_batch(context);
+            context.send_local(context.me(), offers);
+        }
     }
 
     /// Returns the message that is being handled, unless the core refuses its sender.
@@ -237,7 +252,7 @@ impl Actor for Master {
                 |master: &mut Self, _, recovered: Recovered, context| {
                     let registry = Registry::from_proto(*recovered.registry);
                     master.input(Input::Recovered(Box::new(registry)), context);
-                    master.end_batch(context);
+                    master.publish(context);
                     context.trace().offer(launch_trace::TOPIC);
                     info!(id = master.info.id, "elected: the registry is recovered");
                 },
@@ -263,15 +278,17 @@ impl Actor for Master {
             )
             .on_local(
                 "The allocator found offers.",
-                |master, _, offers: allocator::Offers, context| {
-                    master.input(Input::Offers(offers), context);
-                },
+                |master, _, offers, context| master.make_offers(offers, context),
+            )
+            .on_local(
+                "A reader waits for a snapshot.",
+                |master, _, _reader: ReaderWaits, context| master.publish(context),
             )
             .on_local(
                 "The ACLs have changed.",
                 |master, _, AclsChanged(acls), context| {
                     master.input(Input::AclsChanged(acls), context);
-                    master.end_batch(context);
+                    master.publish(context);
                     info!("the ACLs have changed");
                 },
             );
@@ -279,6 +296,7 @@ impl Actor for Master {
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         crate::api::publish(self.batch.published(), &self.about, context);
+        self.snapshots.hold_readers(context);
         self.stand_for_election(context);
     }
 
@@ -304,6 +322,10 @@ impl BatchActor for Master {
 
     fn snapshot(&self) -> Snapshot {
         self.core.snapshot()
+    }
+
+    fn needs_snapshot(&mut self, context: &mut Context<'_, Self>) -> bool {
+        self.is_snapshot_due(context)
     }
 
     fn take_writes(&mut self, _: &mut Context<'_, Self>) -> Option<Infallible> {

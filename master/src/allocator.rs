@@ -132,7 +132,7 @@ impl Allocator {
         self.is_prompt = false;
         self.last_run = Some(started);
         if !offers.is_empty() {
-            context.send_local(&self.master, Offers { offers });
+            context.send_local(&self.master, Offers::by_framework(offers));
         }
         self.renew_figures(started);
         self.wake_at_deadline(context);

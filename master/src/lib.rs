@@ -18,6 +18,7 @@ mod metrics;
 mod program;
 mod rate_limits;
 pub mod registrar;
+mod snapshots;
 mod streams;
 mod unimplemented;
 mod usage;

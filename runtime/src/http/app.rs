@@ -149,6 +149,9 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
         Ok(principal) => request.principal = principal,
         Err(refusal) => return refusal,
     }
+    if let Some(preparation) = node.inner.site.preparation(&target) {
+        preparation.await;
+    }
     let cause = request.header("traceparent").and_then(Mark::parse);
     match target {
         Target::Published {

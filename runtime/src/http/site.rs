@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
 
+use futures_core::future::BoxFuture;
 use runtime_actors::Node;
 use runtime_actors::inspect::Mailbox;
 use runtime_actors::sync::{read, write};
@@ -16,6 +17,7 @@ use crate::http::request::{Method, Request, decode_component};
 use crate::http::response::Response;
 
 type Interceptor = dyn Fn(&Request) -> Option<Response> + Send + Sync;
+type Preparation = dyn Fn(&str) -> Option<BoxFuture<'static, ()>> + Send + Sync;
 
 /// The endpoints of a node that belong to no actor.
 #[derive(Default)]
@@ -23,6 +25,7 @@ pub(crate) struct Site {
     services: RwLock<BTreeMap<(String, String), Published>>,
     interceptor: RwLock<Option<Arc<Interceptor>>>,
     guard: RwLock<Option<Arc<Guard>>>,
+    preparation: RwLock<Option<Arc<Preparation>>>,
 }
 
 /// The receiver of a request.
@@ -100,9 +103,21 @@ impl Site {
         })
     }
 
+    /// Sets the function that prepares for each admitted request.
+    pub(crate) fn set_preparation(&self, preparation: Arc<Preparation>) {
+        *write(&self.preparation) = Some(preparation);
+    }
+
+    /// Returns the work that must be done before a request reaches `target`.
+    pub(crate) fn preparation(&self, target: &Target) -> Option<BoxFuture<'static, ()>> {
+        let prepare = read(&self.preparation).clone()?;
+        prepare(&target.endpoint())
+    }
+
     /// Removes all endpoints.
     pub(crate) fn clear(&self) {
         drop(write(&self.interceptor).take());
+        drop(write(&self.preparation).take());
         let services = std::mem::take(&mut *write(&self.services));
         drop(services);
     }

@@ -231,8 +231,24 @@ pub struct Offered {
 /// The result of an allocation run, sent to the master.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Offers {
-    /// The offers, in the order of allocation.
+    /// The offers. Those of one framework are in the order of allocation.
     pub offers: Vec<Offered>,
+}
+
+impl Offers {
+    /// Puts the offers of each framework next to each other.
+    pub fn by_framework(mut offers: Vec<Offered>) -> Self {
+        offers.sort_by(|a, b| a.framework_id.cmp(&b.framework_id));
+        Self { offers }
+    }
+
+    /// Removes the last `count` offers, and the others of their frameworks, since a framework gets one event for a run.
+    pub fn take_frameworks(&mut self, count: usize) -> Self {
+        let first = self.offers.get(self.offers.len().saturating_sub(count));
+        let stays = |it: &Offered| first.is_none_or(|first| it.framework_id < first.framework_id);
+        let offers = self.offers.split_off(self.offers.partition_point(stays));
+        Self { offers }
+    }
 }
 
 runtime_core::local_message!(
@@ -296,3 +312,24 @@ inputs!(
     UpdateMaintenance,
     AwaitAgents,
 );
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offers_are_taken_by_whole_frameworks() {
+        let offered = |name: &str| Offered {
+            framework_id: name[..1].into(),
+            role: "web".parse().unwrap(),
+            agent_id: name.into(),
+            resources: Resources::default(),
+        };
+        let all = ["b2", "c1", "a1", "b1", "b3"].map(offered);
+        let mut offers = Offers::by_framework(all.into());
+        let mut take = |count| offers.take_frameworks(count).offers;
+        assert_eq!(take(2), ["b2", "b1", "b3", "c1"].map(offered));
+        assert_eq!(take(2), [offered("a1")]);
+        assert_eq!(take(2), []);
+    }
+}
