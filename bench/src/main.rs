@@ -14,7 +14,7 @@ use std::num::NonZeroUsize;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use cases::{CASES, Case};
+use cases::{CASES, Case, messages};
 use master::{Scale, Side};
 use report::Report;
 
@@ -107,19 +107,25 @@ fn run(options: &Options) -> Result<()> {
     Ok(())
 }
 
+fn obey(arguments: &[String]) -> Result<()> {
+    if let [first, threads] = arguments
+        && first == messages::ECHO_ARGUMENT
+    {
+        return messages::serve(threads);
+    }
+    if let Some(options) = options(arguments.iter().cloned())? {
+        return run(&options);
+    }
+    print!("{USAGE}");
+    for case in CASES {
+        println!("  {:18} {}", case.name, case.about);
+    }
+    Ok(())
+}
+
 fn main() -> ExitCode {
-    let result = match options(std::env::args().skip(1)) {
-        Ok(Some(options)) => run(&options),
-        Ok(None) => {
-            print!("{USAGE}");
-            for case in CASES {
-                println!("  {:14} {}", case.name, case.about);
-            }
-            Ok(())
-        }
-        Err(error) => Err(error),
-    };
-    match result {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    match obey(&arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("bench: {error}");

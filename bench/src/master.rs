@@ -1,7 +1,7 @@
 //! Starts the masters to measure, and agents of this project.
 
 use std::fs::{self, File};
-use std::net::{SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
@@ -16,6 +16,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Maximum time for a daemon to stop before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+const OUR_MASTER: &str = "our master";
+const REFERENCE_ATTEMPTS: usize = 3;
 
 /// One of the masters to compare.
 #[derive(Debug, Clone, Copy)]
@@ -43,18 +46,29 @@ pub struct Master {
 }
 
 impl Master {
-    /// Starts a master and waits until it leads.
+    /// Starts a master and waits until it leads. The reference gets further attempts, since a failed start of it says
+    /// nothing about what is measured.
     pub fn start(side: Side<'_>) -> Result<Self> {
+        for _ in 1..side.reference.map_or(1, |_| REFERENCE_ATTEMPTS) {
+            match Self::start_once(side) {
+                Ok(master) => return Ok(master),
+                Err(error) => eprintln!("bench: {error}; trying again"),
+            }
+        }
+        Self::start_once(side)
+    }
+
+    fn start_once(side: Side<'_>) -> Result<Self> {
         let address = free_address()?;
-        let command = match side.reference {
+        let (name, command) = match side.reference {
             Some(text) => {
                 let mut command = Command::new("sh");
                 command.args(["-c", text]);
-                command
+                ("the reference master", command)
             }
-            None => program("mesos-master", address.port())?,
+            None => (OUR_MASTER, program("mesos-master", address.port())?),
         };
-        let daemon = Daemon::start(command, side.folder, address.port())?;
+        let daemon = Daemon::start(name, command, side.folder, address.port())?;
         let mut master = Self { address, daemon };
         master.wait_until_leading()?;
         Ok(master)
@@ -65,7 +79,7 @@ impl Master {
         let address = free_address()?;
         let mut command = program("mesos-master", address.port())?;
         command.arg(format!("--zk={zookeeper}")).args(flags);
-        let daemon = Daemon::start(command, folder, address.port())?;
+        let daemon = Daemon::start(OUR_MASTER, command, folder, address.port())?;
         Ok(Self { address, daemon })
     }
 
@@ -83,7 +97,8 @@ impl Master {
         while let Err(error) = leads() {
             self.daemon.check()?;
             if started.elapsed() > PEER_TIMEOUT {
-                return Err(format!("a master does not begin to lead: {error}").into());
+                let (name, last) = (self.daemon.name, self.daemon.last_line());
+                return Err(format!("{name} doesn't lead: {error}. It said: {last}").into());
             }
             sleep(POLL_INTERVAL);
         }
@@ -168,7 +183,7 @@ pub fn start_agent_with(folder: &Path, master: &str, flags: &[&str]) -> Result<D
         .args(flags)
         .arg(format!("--master={master}"))
         .arg("--resources=cpus:64;mem:65536;disk:65536");
-    let mut agent = Daemon::start(command, folder, port)?;
+    let mut agent = Daemon::start("the agent", command, folder, port)?;
     agent.leaves_tasks = true;
     Ok(agent)
 }
@@ -178,12 +193,25 @@ pub fn start_scheduler(folder: &Path, master: SocketAddr) -> Result<(SocketAddr,
     let address = free_address()?;
     let mut command = program("mesos-scheduler", address.port())?;
     command.arg(format!("--master={master}"));
-    Ok((address, Daemon::start(command, folder, address.port())?))
+    let daemon = Daemon::start("the scheduler", command, folder, address.port())?;
+    Ok((address, daemon))
 }
 
 /// Returns an address whose port is free until somebody uses it.
 pub fn free_address() -> Result<SocketAddr> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
+}
+
+/// Waits until an address accepts connections.
+pub fn wait_for_listener(address: SocketAddr) -> Result<()> {
+    let started = Instant::now();
+    while TcpStream::connect(address).is_err() {
+        if started.elapsed() > PEER_TIMEOUT {
+            return Err(format!("nothing listens at {address}").into());
+        }
+        sleep(POLL_INTERVAL);
+    }
+    Ok(())
 }
 
 /// Returns the command for a daemon of this project, which must be in the same folder as this
@@ -202,6 +230,7 @@ fn program(name: &str, port: u16) -> Result<Command> {
 
 /// A running process. Dropping it stops the process.
 pub struct Daemon {
+    name: &'static str,
     command: Command,
     child: Child,
     /// Whether it is an agent, whose tasks go on when it stops.
@@ -210,7 +239,13 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    fn start(mut command: Command, folder: &Path, port: u16) -> Result<Self> {
+    /// Starts a process in a new folder below `folder`, with `port` in `$PORT`. Errors call it `name`.
+    pub fn start(
+        name: &'static str,
+        mut command: Command,
+        folder: &Path,
+        port: u16,
+    ) -> Result<Self> {
         // Keep the folder until the benchmark ends. After removing many files, ext4 without a
         // journal takes much longer to create new ones for some minutes.
         let folder = tempfile::tempdir_in(folder)?.keep();
@@ -224,6 +259,7 @@ impl Daemon {
             .stdout(file.try_clone()?)
             .stderr(file);
         Ok(Self {
+            name,
             child: command.spawn()?,
             command,
             leaves_tasks: false,
@@ -254,9 +290,12 @@ impl Daemon {
         let Some(status) = self.child.try_wait()? else {
             return Ok(());
         };
+        Err(format!("{} has ended ({status}): {}", self.name, self.last_line()).into())
+    }
+
+    fn last_line(&self) -> String {
         let output = fs::read_to_string(&self.output).unwrap_or_default();
-        let last = output.lines().last().unwrap_or_default();
-        Err(format!("a master has ended ({status}): {last}").into())
+        output.lines().last().unwrap_or_default().to_owned()
     }
 }
 

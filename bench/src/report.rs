@@ -25,7 +25,7 @@ impl Report {
                 |rounds: &[Figures]| rounds.iter().filter_map(|f| f.get(name)).copied().collect();
             let ours: Vec<f64> = column(&self.ours);
             let reference: Vec<f64> = column(&self.reference);
-            let _ = write!(text, "{case:14} {name:40} ours {:24}", summary(&ours));
+            let _ = write!(text, "{case:18} {name:40} ours {:24}", summary(&ours));
             if !reference.is_empty() {
                 let ratios = ours
                     .iter()

@@ -8,6 +8,7 @@ mod failover;
 mod failover_mttr;
 mod image_start;
 mod mem_master;
+pub mod messages;
 mod proxy_forward;
 mod run_batch;
 mod scheduler_deploy;
@@ -33,6 +34,18 @@ pub struct Case {
 
 /// All cases.
 pub const CASES: &[Case] = &[
+    Case {
+        name: "message.latency",
+        about: "round trips between actors in two processes, one at a time, beside Erlang/OTP",
+        has_reference: false,
+        run: messages::run_latency,
+    },
+    Case {
+        name: "message.rate",
+        about: "the same with 1,000 on their way",
+        has_reference: false,
+        run: messages::run_rate,
+    },
     Case {
         name: "task.rate",
         about: "tasks run to their ends on 200 simulated agents, per second",

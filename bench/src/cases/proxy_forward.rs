@@ -1,18 +1,16 @@
 //! Measures requests through a published port with `wrk`, and the same through HAProxy in TCP mode.
 
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::process::Command;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use serde_json::json;
 
 use crate::Result;
 use crate::http::{Connection, PEER_TIMEOUT, put_post};
-use crate::master::{Master, Side, free_address, resident_bytes_at, start_agent, start_scheduler};
+use crate::master::{
+    Master, Side, free_address, resident_bytes_at, start_agent, start_scheduler, wait_for_listener,
+};
 use crate::report::Figures;
-
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
     let master = Master::start(side)?;
@@ -48,7 +46,8 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
     connection.send(&request)?;
     connection.response("200", &mut Vec::new())?;
     for address in [web, ours, peer] {
-        wait_for(address)?;
+        wait_for_listener(address)
+            .map_err(|error| format!("{error}: install nginx and haproxy"))?;
     }
     Connection::open(ours, PEER_TIMEOUT)?.get("/", &mut Vec::new())?;
 
@@ -63,17 +62,6 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
     }
     figures.insert("MB".to_owned(), resident_bytes_at(ours.port())? / 1e6);
     Ok(figures)
-}
-
-fn wait_for(address: SocketAddr) -> Result<()> {
-    let started = Instant::now();
-    while TcpStream::connect(address).is_err() {
-        if started.elapsed() > PEER_TIMEOUT {
-            return Err(format!("nothing listens at {address}: install nginx and haproxy").into());
-        }
-        sleep(POLL_INTERVAL);
-    }
-    Ok(())
 }
 
 /// Returns the requests per second of 50 clients with this `Connection` header. All must succeed.

@@ -1,0 +1,38 @@
+%% The peer of the cases message.latency and message.rate: an echo between two nodes of Erlang/OTP.
+-module(echo).
+-export([main/1, start/0, measure/3]).
+
+%% Prints the round trips per second. The nodes meet at Port, so they need no port mapper.
+main([Port, OnTheirWay, Milliseconds]) ->
+    {Server, Node} = start_node(server, Port, []),
+    {Client, _} = start_node(client, Port, ["-dist_listen", "false"]),
+    peer:call(Server, echo, start, []),
+    Work = [Node, list_to_integer(OnTheirWay), list_to_integer(Milliseconds)],
+    io:format("~p~n", [peer:call(Client, echo, measure, Work, infinity)]),
+    halt().
+
+start_node(Name, Port, More) ->
+    Arguments = ["-start_epmd", "false", "-erl_epmd_port", Port, "-setcookie", Port,
+                 "-kernel", "inet_dist_use_interface", "{127,0,0,1}" | More],
+    {ok, Peer, Node} = peer:start_link(#{name => Name, host => "127.0.0.1", longnames => true,
+                                         connection => standard_io, args => Arguments}),
+    {Peer, Node}.
+
+start() -> register(echo, spawn(fun echo/0)).
+
+echo() ->
+    receive {From, Text} -> From ! Text end,
+    echo().
+
+measure(Node, OnTheirWay, Milliseconds) ->
+    pong = net_adm:ping(Node),
+    Text = binary:copy(<<"x">>, 100),
+    erlang:send_after(Milliseconds, self(), stop),
+    [{echo, Node} ! {self(), Text} || _ <- lists:seq(1, OnTheirWay)],
+    count(Node, Text, 0) * 1000 / Milliseconds.
+
+count(Node, Text, Count) ->
+    receive
+        stop -> Count;
+        Text -> {echo, Node} ! {self(), Text}, count(Node, Text, Count + 1)
+    end.
