@@ -278,3 +278,24 @@ fn a_body_that_takes_long_to_write_holds_up_no_other_connection() {
         assert_eq!(split(&slow).1, b"at last");
     });
 }
+
+#[test]
+fn libprocess_gets_a_response_for_each_message_of_a_quick_series() {
+    runtime::run(async {
+        let mut config = NodeConfig::new(([127, 0, 0, 1], 0).into());
+        config.http_threads = 0;
+        let node = Node::start(config).await.unwrap();
+        node.spawn("server", Server::default(), Placement::Here)
+            .unwrap();
+        let message = "POST /server/name HTTP/1.1\r\nUser-Agent: libprocess/a@127.0.0.1:1\r\n\r\n";
+        let mut socket = TcpStream::connect(node.address()).await.unwrap();
+        for _ in 0..10 {
+            socket.write_all(message.as_bytes()).await.unwrap();
+            let mut head = Vec::new();
+            while !head.ends_with(b"\r\n\r\n") {
+                head.push(socket.read_u8().await.unwrap());
+            }
+            assert!(head.starts_with(b"HTTP/1.1 202 "));
+        }
+    });
+}

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 
 use serde_json::{Value, json};
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, metric};
 use tests::http::{self, Connection};
 use tests::scheduler::{Scheduler, command_task, framework_info};
 
@@ -374,4 +374,21 @@ fn operators_receive_events() {
     );
     scheduler.teardown();
     assert_eq!(event()["type"], "FRAMEWORK_REMOVED");
+}
+
+/// Each call is a batch of its own, so the master soon publishes snapshots only on demand.
+#[test]
+fn a_busy_master_shows_what_it_has_answered() {
+    let cluster = Cluster::master(&[]);
+    let mut scheduler = Scheduler::subscribe(cluster.address, &framework_info("busy"));
+    let tasks = json!([{"task_id": {"value": "unknown"}}]);
+    let reconcile = json!({"type": "RECONCILE", "reconcile": {"tasks": tasks}});
+    for count in 1..=900 {
+        assert_eq!(scheduler.call(reconcile.clone()).status, 202);
+        scheduler.status("unknown");
+        if count % 150 == 0 {
+            let shown = metric(cluster.address, "master/messages_reconcile_tasks");
+            assert_eq!(shown, f64::from(count));
+        }
+    }
 }
