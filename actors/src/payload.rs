@@ -57,6 +57,19 @@ impl Payload {
         rmp_serde::from_slice(data).map_err(|error| DecodeError::Malformed(error.to_string()))
     }
 
+    /// Decodes data that can only be an `M`.
+    ///
+    /// # Errors
+    ///
+    /// If the data is malformed, or another message.
+    pub fn decode<M: Message>(data: &[u8]) -> Result<M, DecodeError> {
+        let payload = Self::read(data)?;
+        payload.get().unwrap_or_else(|| {
+            let text = format!("expected {}, but got {}", M::NAME, payload.name);
+            Err(DecodeError::Malformed(text))
+        })
+    }
+
     /// Returns the name of the message.
     pub fn name(&self) -> &str {
         &self.name
@@ -99,6 +112,20 @@ mod binary {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Start(u8);
+    #[derive(Debug, Serialize, Deserialize)]
+    struct Stop(u8);
+    runtime::message!(Start = "test.Start", Stop = "test.Stop");
+
+    #[test]
+    fn another_message_is_an_error() {
+        let data = Payload::write(&Start(1)).unwrap();
+        assert_eq!(Payload::decode::<Start>(&data).unwrap(), Start(1));
+        let error = Payload::decode::<Stop>(&data).unwrap_err();
+        assert_eq!(error.to_string(), "expected test.Stop, but got test.Start");
+    }
 
     #[test]
     fn data_without_an_envelope_is_refused() {

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use messages::v1::executor::{Call, Event, event};
-use messages::v1::{KillPolicy, TaskGroupInfo, TaskId, TaskInfo, TaskStatus, task_status::Source};
+use messages::v1::{
+    KillPolicy, TaskGroupInfo, TaskId, TaskInfo, TaskState, TaskStatus, task_status::Source,
+};
 use runtime::{Actor, Context, EncodeError, Handle, Message};
 use tracing::{debug, warn};
 
@@ -31,8 +33,20 @@ pub trait ExecutorActor: Actor {
     /// Called to launch a task.
     fn launch(&mut self, task: TaskInfo, context: &mut Context<'_, Self>);
 
-    /// Called to launch a group of tasks: either all of them or none.
-    fn launch_group(&mut self, group: TaskGroupInfo, context: &mut Context<'_, Self>);
+    /// Called to launch a group of tasks: either all of them or none. By default, they fail.
+    fn launch_group(&mut self, group: TaskGroupInfo, context: &mut Context<'_, Self>) {
+        for task in group.tasks {
+            let status = TaskStatus {
+                task_id: task.task_id,
+                state: TaskState::TaskFailed.into(),
+                message: Some("The executor does not run groups of tasks".to_owned()),
+                ..TaskStatus::default()
+            };
+            if let Err(error) = self.driver().update(status, context) {
+                warn!(%error, "can't refuse a group of tasks");
+            }
+        }
+    }
 
     /// Called to kill a task.
     fn kill(&mut self, task: TaskId, policy: Option<KillPolicy>, context: &mut Context<'_, Self>);
@@ -86,6 +100,11 @@ impl ExecutorDriver {
     /// Subscribes. Call it once, in the actor's `initialize`.
     pub fn start<A: ExecutorActor>(&mut self, context: &mut Context<'_, A>) {
         self.handle(Input::Start, context);
+    }
+
+    /// Returns the values that the agent has set for the executor.
+    pub fn environment(&self) -> &ExecutorEnvironment {
+        &self.environment
     }
 
     /// Returns whether the agent accepts calls now.

@@ -7,7 +7,9 @@ use messages::v1::{FrameworkId, InverseOffer, Offer, OfferId, OperationStatus, T
 use runtime::{Actor, Context, Declaration};
 use tokio::sync::oneshot;
 
+use super::inbox::Inbox;
 use super::scheduler::{Driver, Scheduler};
+use super::timers::{Timer, Timers};
 use crate::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
 
 /// The actor around a [`Scheduler`].
@@ -15,6 +17,9 @@ pub(super) struct Framework<S: Scheduler> {
     driver: SchedulerDriver,
     /// Taken when the framework has ended.
     scheduler: Option<S>,
+    /// Taken at the start.
+    inbox: Option<Inbox<S>>,
+    timers: Timers,
     refusal: Option<Refusal>,
     is_finished: bool,
     outcome: Option<oneshot::Sender<Result<S, Refusal>>>,
@@ -25,11 +30,14 @@ impl<S: Scheduler> Framework<S> {
     pub(super) fn new(
         driver: SchedulerDriver,
         scheduler: S,
+        inbox: Option<Inbox<S>>,
         outcome: oneshot::Sender<Result<S, Refusal>>,
     ) -> Self {
         Self {
             driver,
             scheduler: Some(scheduler),
+            inbox,
+            timers: Timers::default(),
             refusal: None,
             is_finished: false,
             outcome: Some(outcome),
@@ -49,13 +57,34 @@ impl<S: Scheduler> Framework<S> {
             let driver = &mut Driver {
                 driver: &mut self.driver,
                 is_finished: &mut self.is_finished,
+                timers: &mut self.timers,
+                now: context.now(),
             };
             call(scheduler, driver);
         }
+        self.timers.apply(context, Self::timer_fired);
         if self.is_finished {
             // After the acknowledgement of the update that is being handled.
             context.after(Duration::ZERO, Self::finish);
         }
+    }
+
+    fn timer_fired(&mut self, timer: Timer, context: &mut Context<'_, Self>) {
+        self.timers.remove(timer);
+        self.call(context, |scheduler, driver| scheduler.timer(timer, driver));
+    }
+
+    /// Passes messages on one by one, so that the others wait in their bounded channel.
+    fn receive(inbox: Inbox<S>, context: &mut Context<'_, Self>) {
+        context.run(inbox.next(), |framework, next, context| {
+            let Some((delivery, inbox)) = next else {
+                return;
+            };
+            framework.call(context, delivery);
+            if !framework.is_finished {
+                Self::receive(inbox, context);
+            }
+        });
     }
 
     /// Ends the framework with its tasks.
@@ -74,6 +103,10 @@ impl<S: Scheduler> Actor for Framework<S> {
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         self.driver.start(context);
+        self.call(context, S::started);
+        if let Some(inbox) = self.inbox.take() {
+            Self::receive(inbox, context);
+        }
     }
 }
 

@@ -1,13 +1,13 @@
 //! Frameworks with little code: implement [`Scheduler`] and call [`run`].
 //!
 //! ```no_run
-//! use actors::framework::{Driver, Needs, Room, Scheduler, run};
+//! use actors::framework::{Driver, Room, Scheduler, TaskSpec, run};
 //! use actors::messages::v1::{FrameworkInfo, Offer, TaskStatus};
 //! use actors::model::{Role, task_state::TaskStateExt as _};
 //!
 //! /// Runs one command.
 //! struct Once {
-//!     needs: Needs,
+//!     task: TaskSpec,
 //!     is_launched: bool,
 //! }
 //!
@@ -15,7 +15,7 @@
 //!     fn offers(&mut self, offers: Vec<Offer>, driver: &mut Driver<'_>) {
 //!         for offer in offers {
 //!             let mut room = Room::of(&offer, &Role::any());
-//!             let task = self.needs.command_task("hello", "echo hello", &mut room);
+//!             let task = self.task.place("hello", &mut room);
 //!             if !self.is_launched && let Some(task) = task {
 //!                 self.is_launched = driver.launch(vec![offer.id], vec![task], None).is_ok();
 //!             }
@@ -31,23 +31,39 @@
 //! }
 //!
 //! let info = FrameworkInfo { name: "once".into(), ..Default::default() };
-//! let needs = "cpus:0.1;mem:32".parse().unwrap();
-//! run("127.0.0.1:5050", info, Once { needs, is_launched: false }).unwrap();
+//! let task = TaskSpec::new("cpus:0.1;mem:32".parse().unwrap()).command("echo hello");
+//! run("127.0.0.1:5050", info, Once { task, is_launched: false }).unwrap();
 //! ```
 //!
-//! A [`Runner`] logs in, and can leave logging and Ctrl-C to the program.
-//!
-//! A framework that also receives messages, serves HTTP, sets timers or outlives its process is an
-//! actor: see [`SchedulerActor`](crate::scheduler_driver::SchedulerActor).
+//! | to | use |
+//! | --- | --- |
+//! | describe a task with an image, ports, a check or an executor | [`TaskSpec`] |
+//! | wait | [`Driver::after`] |
+//! | receive messages from other threads | [`Receive`] |
+//! | log in, or leave logging and Ctrl-C to the program | [`Runner`] |
+//! | serve HTTP, talk to executors, or outlive the process | a [`SchedulerActor`](crate::scheduler_driver::SchedulerActor) and [`Runner::serve`] |
+//! | test with a simulated cluster | the crate `simulator` |
 
 mod actor;
+mod check;
+mod inbox;
 mod needs;
 mod runner;
 mod scheduler;
+mod task_spec;
+mod timers;
 mod user;
 
 pub use crate::scheduler_driver::Room;
+pub use check::Check;
+#[doc(hidden)]
+pub use inbox::Inbox;
+pub use inbox::Receive;
 pub use needs::{NEEDS_LABEL, Needs, NeedsError, command_task, needs_labels};
-pub use runner::{RunError, Runner, Stopper, run};
+pub use runner::{RunError, Runner, ServeError, Stopper, run};
 pub use scheduler::{Driver, Scheduler};
+pub use task_spec::{TaskSpec, port_of};
+pub use timers::Timer;
+#[doc(no_inline)]
+pub use tokio::sync::mpsc::{Receiver, Sender, channel};
 pub use user::{UnknownUser, current_user};

@@ -1,5 +1,6 @@
 //! Runs a framework on the calling thread.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use client::http_client::ContentType;
@@ -7,16 +8,20 @@ use client::login::Login;
 use daemon::flags::LocatorError;
 use daemon::{interrupted, logging};
 use messages::v1::FrameworkInfo;
-use runtime::{Node, Placement, SpawnError, World};
+use runtime::{Node, NodeConfig, NodeError, Placement, SpawnError, World};
 use thiserror::Error;
+use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, oneshot};
-use tracing::Level;
+use tracing::{Level, info};
 use zookeeper::detector::detector;
 
 use super::actor::Framework;
+use super::inbox::{Inbox, Receive};
 use super::scheduler::Scheduler;
 use super::user::{UnknownUser, current_user};
-use crate::scheduler_driver::{Refusal, SchedulerConfig, SchedulerDriver, Transport};
+use crate::scheduler_driver::{
+    Refusal, SchedulerActor, SchedulerConfig, SchedulerDriver, Transport,
+};
 
 /// The reason why a framework could not run to its end.
 #[derive(Debug, Error)]
@@ -37,6 +42,18 @@ pub enum RunError {
     /// tasks were ended.
     #[error("the framework was interrupted")]
     Interrupted,
+}
+
+/// The reason why [`Runner::serve`] has failed.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ServeError {
+    /// The address can't be listened on.
+    #[error(transparent)]
+    Node(#[from] NodeError),
+    /// The framework could not start, or the master refused it.
+    #[error(transparent)]
+    Run(#[from] RunError),
 }
 
 /// Runs a framework until it calls [`Driver::finish`](super::Driver::finish), and returns it. Logs to
@@ -84,7 +101,7 @@ pub struct Stopper(Arc<Notify>);
 
 impl Stopper {
     /// Ends the framework with its tasks, now or as soon as it runs. [`Runner::run`] then returns
-    /// [`RunError::Interrupted`].
+    /// [`RunError::Interrupted`]. [`Runner::serve`] returns without ending the tasks.
     pub fn stop(&self) {
         self.0.notify_one();
     }
@@ -136,27 +153,110 @@ impl Runner {
     /// If the master's address is invalid, the master refuses the framework or its login, or it is
     /// interrupted.
     pub fn run<S: Scheduler>(self, scheduler: S) -> Result<S, RunError> {
+        self.run_here(scheduler, None)
+    }
+
+    /// Does the same as [`run`](Self::run), and passes the messages of a [`channel`](super::channel) to the
+    /// scheduler. When the framework ends, sending fails, and messages that still wait are dropped.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`run`](Self::run).
+    pub fn run_with<S: Receive<M>, M: Send + 'static>(
+        self,
+        scheduler: S,
+        inbox: Receiver<M>,
+    ) -> Result<S, RunError> {
+        self.run_here(scheduler, Some(Inbox::new(inbox)))
+    }
+
+    /// Runs the framework actor that `create` returns, until it stops or is interrupted. The actor's messages
+    /// and endpoints are served at `address`, below its [`KIND`](runtime::Actor::KIND). Its tasks outlive
+    /// this call by the `failover_timeout`.
+    ///
+    /// # Errors
+    ///
+    /// If an address is unusable, or the actor stops because the master has refused it.
+    pub fn serve<A: SchedulerActor>(
+        self,
+        address: SocketAddr,
+        create: impl FnOnce(SchedulerDriver) -> A,
+    ) -> Result<(), ServeError> {
+        self.set_up_logging();
+        runtime::run(async {
+            let node = Node::start(NodeConfig::new(address)).await?;
+            Ok(self.serve_on(&node, create).await?)
+        })
+    }
+
+    fn run_here<S: Scheduler>(self, scheduler: S, inbox: Option<Inbox<S>>) -> Result<S, RunError> {
+        self.set_up_logging();
+        runtime::run(async {
+            let node = Node::offline(World::Real);
+            self.run_on(&node, scheduler, inbox).await
+        })
+    }
+
+    /// Does the work of [`run`](Self::run) on a given node, for the simulator.
+    #[doc(hidden)]
+    pub async fn run_on<S: Scheduler>(
+        self,
+        node: &Node,
+        scheduler: S,
+        inbox: Option<Inbox<S>>,
+    ) -> Result<S, RunError> {
+        let driver = SchedulerDriver::new(self.config()?);
+        let (outcome, mut ended) = oneshot::channel();
+        let framework = Framework::new(driver, scheduler, inbox, outcome);
+        let framework = node.spawn("framework", framework, Placement::Here)?;
+        tokio::select! {
+            biased;
+            () = self.interrupted() => {}
+            outcome = &mut ended => {
+                return outcome.map_err(|_| RunError::Interrupted)?.map_err(RunError::Refused);
+            }
+        }
+        framework.call(Framework::finish);
+        let _ = ended.await;
+        Err(RunError::Interrupted)
+    }
+
+    /// Does the work of [`serve`](Self::serve) on a given node, for the simulator.
+    #[doc(hidden)]
+    pub async fn serve_on<A: SchedulerActor>(
+        self,
+        node: &Node,
+        create: impl FnOnce(SchedulerDriver) -> A,
+    ) -> Result<(), RunError> {
+        let driver = SchedulerDriver::new(self.config()?);
+        let refusal = driver.watch_refusal();
+        let framework = node.spawn(A::KIND, create(driver), Placement::Here)?;
+        info!("listening at http://{}", node.address());
+        tokio::select! {
+            biased;
+            () = self.interrupted() => node.terminate(framework.pid()),
+            () = node.wait(framework.pid()) => {}
+        }
+        // An actor that was interrupted still runs its `finalize`.
+        node.wait(framework.pid()).await;
+        let refusal = refusal.borrow().clone();
+        refusal.map_or(Ok(()), |refusal| Err(RunError::Refused(refusal)))
+    }
+
+    fn set_up_logging(&self) {
         if self.sets_up_logging {
             // Fails only if the caller has already set up logging.
             let _ = logging::to_stderr(Level::INFO);
         }
-        let driver = SchedulerDriver::new(self.config()?);
-        let (outcome, mut ended) = oneshot::channel();
-        let framework = Framework::new(driver, scheduler, outcome);
-        runtime::run(async {
-            let node = Node::offline(World::Real);
-            let framework = node.spawn("framework", framework, Placement::Here)?;
-            tokio::select! {
-                outcome = &mut ended => {
-                    return outcome.map_err(|_| RunError::Interrupted)?.map_err(RunError::Refused);
-                }
-                () = async { interrupted().await }, if self.handles_signals => {}
-                () = self.stopper.0.notified() => {}
-            }
-            framework.call(Framework::finish);
-            let _ = ended.await;
-            Err(RunError::Interrupted)
-        })
+    }
+
+    /// Waits for a signal or the [`Stopper`].
+    async fn interrupted(&self) {
+        tokio::select! {
+            biased;
+            () = interrupted(), if self.handles_signals => {}
+            () = self.stopper.0.notified() => {}
+        }
     }
 
     fn config(&self) -> Result<SchedulerConfig, RunError> {

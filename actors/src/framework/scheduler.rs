@@ -1,10 +1,13 @@
 //! The trait that a framework implements, and the driver that its methods receive.
 
 use std::ops::{Deref, DerefMut};
+use std::time::Duration;
 
 use messages::v1::scheduler::event::Failure;
 use messages::v1::{FrameworkId, InverseOffer, Offer, OfferId, OperationStatus, TaskStatus};
+use runtime::Instant;
 
+use super::timers::{Timer, Timers};
 use crate::scheduler_driver::SchedulerDriver;
 
 /// Decides what a framework runs. The methods are called one at a time.
@@ -14,6 +17,17 @@ pub trait Scheduler: Send + 'static {
 
     /// Called with a task's new state. Afterwards the update is acknowledged.
     fn update(&mut self, status: &TaskStatus, driver: &mut Driver<'_>);
+
+    /// Called once, before all other methods. There is no master yet.
+    fn started(&mut self, _driver: &mut Driver<'_>) {}
+
+    /// Called when a timer of [`Driver::after`] is due, also while there is no master.
+    fn timer(&mut self, timer: Timer, _driver: &mut Driver<'_>) {
+        tracing::warn!(
+            ?timer,
+            "a timer is due, but Scheduler::timer is not implemented"
+        );
+    }
 
     /// Called when a master has accepted the framework, for the first time or again.
     fn subscribed(&mut self, _framework_id: &FrameworkId, _driver: &mut Driver<'_>) {}
@@ -40,14 +54,31 @@ pub trait Scheduler: Send + 'static {
     fn failure(&mut self, _failure: Failure, _driver: &mut Driver<'_>) {}
 }
 
-/// The connection to the master. Has all methods of [`SchedulerDriver`].
+/// The connection to the master, and the clock. Has all methods of [`SchedulerDriver`].
 #[derive(Debug)]
 pub struct Driver<'a> {
     pub(super) driver: &'a mut SchedulerDriver,
     pub(super) is_finished: &'a mut bool,
+    pub(super) timers: &'a mut Timers,
+    pub(super) now: Instant,
 }
 
 impl Driver<'_> {
+    /// Sets a timer. After `delay`, [`Scheduler::timer`] is called with it, once.
+    pub fn after(&mut self, delay: Duration) -> Timer {
+        self.timers.set(delay)
+    }
+
+    /// Cancels a timer. Does nothing if it has fired.
+    pub fn cancel(&mut self, timer: Timer) {
+        self.timers.remove(timer);
+    }
+
+    /// Returns the time of the present event on the monotonic clock, which a simulation replaces.
+    pub fn now(&self) -> Instant {
+        self.now
+    }
+
     /// Ends the framework with all its tasks. [`run`](super::run) returns.
     pub fn finish(&mut self) {
         *self.is_finished = true;

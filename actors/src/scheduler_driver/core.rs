@@ -247,6 +247,10 @@ impl Core {
         self.subscribe.suppressed_roles.retain(is_suppressed);
     }
 
+    pub(super) fn set_framework_id(&mut self, id: FrameworkId) {
+        self.subscribe.framework_info.id = Some(id);
+    }
+
     pub(super) fn framework_id(&self) -> Option<&FrameworkId> {
         self.subscribe.framework_info.id.as_ref()
     }

@@ -47,6 +47,7 @@ impl SchedulerDriver {
     /// [removed](Refusal::is_removed).
     pub fn start_anew<A: SchedulerActor>(&mut self, context: &mut Context<'_, A>) {
         self.launched.clear();
+        self.refusal.send_replace(None);
         self.handle(Input::StartAnew, context);
     }
 
@@ -273,7 +274,10 @@ fn handle<A: SchedulerActor>(actor: &mut A, input: Input, context: &mut Context<
             Notification::SubscriptionFailed(reason) => {
                 actor.subscription_failed(&reason, context);
             }
-            Notification::Refused(refusal) => actor.refused(&refusal, context),
+            Notification::Refused(refusal) => {
+                actor.driver().refusal.send_replace(Some(refusal.clone()));
+                actor.refused(&refusal, context);
+            }
         }
     }
 }

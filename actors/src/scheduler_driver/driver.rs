@@ -4,8 +4,9 @@
 use std::sync::Arc;
 
 use messages::v1::scheduler::{Call, call};
-use messages::v1::{FrameworkInfo, MasterInfo};
+use messages::v1::{FrameworkId, FrameworkInfo, MasterInfo};
 use runtime::Handle;
+use tokio::sync::watch;
 use zookeeper::detector::Detector;
 
 use super::call_result::{CallError, CallId, Caller};
@@ -16,6 +17,7 @@ use super::launched_tasks::{LaunchedTasks, launches};
 use super::libprocess::Client;
 use super::recent_updates::RecentUpdates;
 use super::reconciler::Reconciler;
+use super::refusal::Refusal;
 use super::transport::MasterSession;
 
 /// Keeps a framework subscribed to the leading master, and sends its calls.
@@ -36,6 +38,8 @@ pub struct SchedulerDriver {
     calls: u64,
     pub(super) unanswered: usize,
     pub(super) is_leaving: bool,
+    /// The reason why the driver has given up, until it starts anew.
+    pub(super) refusal: watch::Sender<Option<Refusal>>,
 }
 
 impl SchedulerDriver {
@@ -70,7 +74,18 @@ impl SchedulerDriver {
             calls: 0,
             unanswered: 0,
             is_leaving: false,
+            refusal: watch::Sender::new(None),
         }
+    }
+
+    /// Continues as the framework with this id, and takes its tasks over. Call it before [`start`](Self::start).
+    pub fn resume(&mut self, id: FrameworkId) {
+        self.core.set_framework_id(id);
+    }
+
+    /// Returns a view of the driver's refusal that outlives the driver.
+    pub(crate) fn watch_refusal(&self) -> watch::Receiver<Option<Refusal>> {
+        self.refusal.subscribe()
     }
 
     /// Disconnects at once and for good. Without a previous TEARDOWN, the framework continues to

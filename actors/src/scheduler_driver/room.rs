@@ -1,7 +1,7 @@
 //! The remaining resources of an offer while tasks are placed on it.
 
-use messages::v1::{AgentId, Offer, Resource};
-use model::resources::Reservation;
+use messages::v1::{AgentId, ExecutorId, FrameworkId, Offer, Resource};
+use model::resources::{Reservation, Value, ValueRef};
 use model::{Resources, Role};
 
 /// The resources of an offer that no task uses yet.
@@ -22,6 +22,9 @@ use model::{Resources, Role};
 #[derive(Debug, Clone)]
 pub struct Room {
     agent_id: AgentId,
+    framework_id: FrameworkId,
+    /// The executors that run on the agent, or have been placed on this offer.
+    executors: Vec<ExecutorId>,
     left: Resources,
     role: Role,
 }
@@ -34,6 +37,8 @@ impl Room {
         left.unallocate();
         Self {
             agent_id: offer.agent_id.clone(),
+            framework_id: offer.framework_id.clone(),
+            executors: offer.executor_ids.clone(),
             left,
             role: role.clone(),
         }
@@ -63,6 +68,43 @@ impl Room {
         }
         self.left -= found.clone();
         Some(found.to_proto())
+    }
+
+    pub(crate) fn framework_id(&self) -> &FrameworkId {
+        &self.framework_id
+    }
+
+    /// Takes the lowest port.
+    pub(crate) fn take_port(&mut self) -> Option<(u16, Vec<Resource>)> {
+        let ports = self.left.iter().filter(|it| it.name() == "ports");
+        let ranges = ports.flat_map(|ports| match ports.value() {
+            ValueRef::Ranges(ranges) => ranges.as_slice(),
+            _ => &[],
+        });
+        // A program that binds port 0 gets a random one.
+        let usable = ranges.filter(|(_, last)| *last > 0);
+        let number = usable.map(|&(first, _)| first.max(1)).min()?;
+        let range = Value::Ranges([(number, number)].into_iter().collect());
+        let mut port = Resources::new();
+        port.add_one(model::Resource::new("ports", range));
+        Some((number.try_into().ok()?, self.take(&port)?))
+    }
+
+    /// Returns the resources of an executor, and takes them if it is new. They are unreserved, because the
+    /// master refuses a task that describes a running executor with other resources.
+    pub(crate) fn take_for_executor(
+        &mut self,
+        id: &ExecutorId,
+        needs: &Resources,
+    ) -> Option<Vec<Resource>> {
+        if !self.executors.contains(id) {
+            if !self.left.contains(needs) {
+                return None;
+            }
+            self.left -= needs.clone();
+            self.executors.push(id.clone());
+        }
+        Some(needs.to_proto())
     }
 }
 

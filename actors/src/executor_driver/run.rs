@@ -1,0 +1,31 @@
+//! Runs an executor as the main part of a program.
+
+use client::http_client::ContentType;
+use daemon::logging;
+use runtime::{Node, Placement, World};
+use tracing::Level;
+
+use super::actor::{ExecutorActor, ExecutorDriver};
+use super::environment::{EnvironmentError, ExecutorEnvironment};
+
+/// Runs the executor that `create` returns, until it stops. Logs to standard error, unless the program has
+/// set up logging.
+///
+/// # Errors
+///
+/// If the program was not started by an agent.
+pub fn run<A: ExecutorActor>(
+    create: impl FnOnce(ExecutorDriver) -> A,
+) -> Result<(), EnvironmentError> {
+    let _ = logging::to_stderr(Level::INFO);
+    let environment = ExecutorEnvironment::read(|name| std::env::var(name).ok())?;
+    let executor = create(ExecutorDriver::new(&environment, ContentType::Protobuf));
+    runtime::run(async {
+        let node = Node::offline(World::Real);
+        // A new node has no actor with this name.
+        if let Ok(executor) = node.spawn("executor", executor, Placement::Here) {
+            node.wait(executor.pid()).await;
+        }
+    });
+    Ok(())
+}
