@@ -34,13 +34,3 @@ pub use journal::State;
 pub use plan::{Needs, Plan, Run, Tally};
 pub use program::main;
 pub use tasks::{Task, Tasks};
-
-/// Runs the code in the documentation as tests.
-#[cfg(doctest)]
-mod documentation {
-    #[doc = include_str!("../../../docs/frameworks/rust.md")]
-    struct Frameworks;
-
-    #[doc = include_str!("../../../docs/frameworks/actors.md")]
-    struct Actors;
-}

@@ -1,19 +1,22 @@
 //! Tests the kit for frameworks with real daemons.
 
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::process::Command;
 use std::sync::mpsc;
 use std::thread::{self, JoinHandle};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use actors::framework::{Driver, Needs, Room, RunError, Runner, Scheduler, Stopper};
+use actors::framework::{
+    Check, Driver, Needs, Receive, Room, RunError, Runner, Scheduler, Stopper, TaskSpec, channel,
+};
 use actors::messages::v1::{
     FrameworkId, FrameworkInfo, InverseOffer, Offer, OperationStatus, TaskStatus, offer,
 };
 use actors::model::Role;
-use serde_json::json;
-use tests::cluster::{Cluster, write_credentials};
+use actors::model::task_state::TaskStateExt as _;
+use serde_json::{Value, json};
+use tests::cluster::{self, Cluster, write_credentials};
 use tests::http;
 use tests::process::{EVENT_TIMEOUT, Process, program};
 
@@ -47,6 +50,96 @@ fn the_example_logs_in() {
         frameworks.contains(r#""principal":"batch""#),
         "{frameworks}"
     );
+}
+
+/// Asks the example `primes` for its jobs until they are as wanted, and returns them.
+fn wait_for_jobs(framework: SocketAddr, is_wanted: impl Fn(&Value) -> bool) -> Value {
+    let deadline = Instant::now() + EVENT_TIMEOUT;
+    loop {
+        let jobs = http::get(framework, "/primes/jobs").json();
+        if is_wanted(&jobs) {
+            return jobs;
+        }
+        assert!(Instant::now() < deadline, "{jobs:#}");
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+fn the_actor_example_talks_to_its_executor_and_survives_a_restart() {
+    let mut cluster = Cluster::master(&[]);
+    cluster.add_agent(&["--resources=cpus:2;mem:512"]);
+    let start = || {
+        let mut example = Command::new(program("example-primes"));
+        example.args([&cluster.address.to_string(), "127.0.0.1:0"]);
+        let example = Process::start(example.arg(cluster.folder.path().join("primes.json")));
+        (cluster::address(&example), example)
+    };
+    let (address, mut first) = start();
+    // The second job takes hours.
+    for below in ["100", "100000000"] {
+        let answer = http::call(address, "POST", "/primes/jobs", &[], below.as_bytes());
+        assert_eq!(answer.status, 201, "{}", answer.text());
+    }
+    let before = wait_for_jobs(address, |jobs| {
+        jobs[0]["primes"] == 25 && jobs[1]["checked"].is_u64()
+    });
+    assert!(first.terminate().success(), "{}", first.printed());
+
+    let (address, _second) = start();
+    let after = wait_for_jobs(address, |jobs| jobs[1]["checked"].is_u64());
+    assert_eq!(after[0]["primes"], 25);
+    assert_eq!(after[1]["attempts"], before[1]["attempts"]);
+}
+
+/// Runs a task that another thread sends, until it is healthy or has ended.
+#[derive(Default)]
+struct Prober {
+    task: Option<TaskSpec>,
+    last: TaskStatus,
+}
+
+impl Receive<TaskSpec> for Prober {
+    fn receive(&mut self, task: TaskSpec, _: &mut Driver<'_>) {
+        self.task = Some(task);
+    }
+}
+
+impl Scheduler for Prober {
+    fn offers(&mut self, offers: Vec<Offer>, driver: &mut Driver<'_>) {
+        if let Some(task) = self.task.take() {
+            let task = task.place("1", &mut Room::of(&offers[0], &Role::any()));
+            driver
+                .launch(vec![offers[0].id.clone()], vec![task.unwrap()], None)
+                .unwrap();
+        }
+    }
+
+    fn update(&mut self, status: &TaskStatus, driver: &mut Driver<'_>) {
+        self.last = status.clone();
+        if status.healthy() || status.state().is_terminal() {
+            driver.finish();
+        }
+    }
+}
+
+#[test]
+fn a_task_from_another_thread_gets_its_port_and_is_checked() {
+    // Listens in place of the task, so that no other test can take the port.
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let mut cluster = Cluster::master(&[]);
+    cluster.add_agent(&[&format!("--resources=ports:[{port}-{port}]")]);
+    let runner = Runner::new(&cluster.address.to_string(), FrameworkInfo::default());
+    let runner = runner.without_logging().without_signal_handlers();
+    let ((sender, inbox), (outcome, ended)) = (channel(1), mpsc::channel());
+    thread::spawn(move || outcome.send(runner.run_with(Prober::default(), inbox).unwrap().last));
+    let task = TaskSpec::new("cpus:0.1;mem:32".parse().unwrap())
+        .command("exec sleep 1000")
+        .check(Check::tcp("web").interval(Duration::from_millis(200)));
+    sender.blocking_send(task).unwrap();
+    let last = ended.recv_timeout(EVENT_TIMEOUT).unwrap();
+    assert!(last.healthy(), "{last:?}");
 }
 
 /// Reports what it hears. Uses its first offer for `operation`, if there is one.

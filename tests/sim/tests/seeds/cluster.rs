@@ -5,18 +5,18 @@ use std::time::{Duration, SystemTime};
 
 use daemon::store::MemoryStore;
 use runtime::Node;
+use simulator::parts::{EPOCH, Lives, Processes, panics};
 use turmoil::Sim;
 use zookeeper::model::Ensemble;
 
-use crate::auditor::{self, Sight, drains, settled};
+use crate::auditor::{Sight, drains, settled};
 use crate::checkpoints::Disk;
 use crate::faults::{self, Fault, Host, Injector, Kind};
-use crate::hosts::{self, Lives, MasterDisk, Scene};
+use crate::hosts::{self, MasterDisk, Scene};
 use crate::ledger::Ledger;
 use crate::observer::{Hardships, Mode, Observer};
 use crate::operator::{self, Orders};
 use crate::plan::Plan;
-use crate::processes::Processes;
 use crate::scheduler::Site;
 use crate::seams::Seams;
 use crate::storage::Storage;
@@ -24,8 +24,6 @@ use crate::timing::Timing;
 use crate::visible::{Leader, Machines, Visible};
 use crate::volumes::Volumes;
 
-/// Time of the wall clock at the start of a simulation.
-pub const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 /// Number of steps between checks whether the cluster is at rest.
 const STEPS_BETWEEN_CHECKS: u32 = 5;
 /// Maximum time from the last fault until a master leads, in addition to the session timeout.
@@ -161,7 +159,7 @@ pub struct Stage<'a> {
 impl Stage<'_> {
     /// Creates the cluster of a plan. With a `site`, it has schedulers and their operator.
     pub fn new(plan: &Plan, site: Option<Site>, seams: Seams, tells: bool) -> Self {
-        auditor::watch_panics();
+        panics::watch();
         let visible = Visible::new(plan.masters, plan.agents.len());
         let timing = Timing::default();
         let settings = plan.zookeeper.clone().unwrap_or_default();

@@ -5,15 +5,15 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use actors::executor_driver::{ExecutorActor, ExecutorDriver, ExecutorEnvironment, ShutdownReason};
+use actors::executor_driver::{ExecutorActor, ExecutorDriver, ShutdownReason};
 use client::http_client::ContentType;
-use containerizer::ContainerConfig;
-use containerizer::fake::{ContainerEvent, FakeContainerizer};
+use containerizer::fake::FakeContainerizer;
 use messages::v1::{KillPolicy, TaskGroupInfo, TaskId, TaskInfo, TaskState, TaskStatus};
 use model::Resources;
 use model::ids::{ContainerId, FrameworkId};
 use model::task_state::TaskStateExt as _;
 use runtime::{Actor, Context, Declaration, Node, Placement};
+use simulator::parts::{self, Launch};
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::events::Event;
@@ -28,27 +28,6 @@ const IDLE: Duration = Duration::from_secs(3);
 /// Time that an executor takes to shut down.
 pub const SHUTDOWN_TIME: Duration = Duration::from_millis(300);
 
-/// An executor to start.
-pub struct Launch {
-    pub config: ContainerConfig,
-    pub fake: FakeContainerizer,
-}
-
-impl Launch {
-    /// Returns the executor's environment, unless the container was destroyed before its process
-    /// started.
-    pub fn environment(&self) -> Option<ExecutorEnvironment> {
-        let (config, running) = (&self.config, self.fake.running());
-        let mut running = running.iter();
-        running.find(|it| it.container_id == config.container_id)?;
-        let variable = |name: &'static str| {
-            let found = config.environment.iter().find(|(known, _)| known == name);
-            found.map(|(_, value)| value.clone())
-        };
-        Some(ExecutorEnvironment::read(variable).expect("the agent gives executors what they need"))
-    }
-}
-
 /// Creates the containerizer of a machine. Its containers are executors on `node`, which must be started
 /// with [`start`] outside of the agent's process.
 pub fn containerizer(
@@ -56,23 +35,11 @@ pub fn containerizer(
     observer: Observer,
     launches: UnboundedSender<Launch>,
 ) -> FakeContainerizer {
-    FakeContainerizer::observed(move |fake, event| match event {
-        ContainerEvent::Launched(config) => {
-            let launch = Launch {
-                config: (**config).clone(),
-                fake: fake.clone(),
-            };
-            // The receiver lives as long as the machine.
-            let _ = launches.send(launch);
-        }
-        ContainerEvent::Destroyed(container) => {
-            observer.note(Event::Exited {
-                container: container.to_string(),
-                how: "destroyed",
-            });
-            node.terminate(&node.pid(container.to_string().as_str()));
-        }
-        ContainerEvent::Updated(..) => {}
+    parts::containerizer(node, launches, move |container| {
+        observer.note(Event::Exited {
+            container: container.to_string(),
+            how: "destroyed",
+        });
     })
 }
 

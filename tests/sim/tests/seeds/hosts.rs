@@ -1,24 +1,21 @@
 //! The processes on the simulated hosts.
 
 use std::path::PathBuf;
-use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use containerizer::fake::FakeContainerizer;
-use daemon::flags::{Flags, Loaded, Program};
 use daemon::store::MemoryStore;
 use master::registrar::RegistryCopy;
-use runtime::{Limits, Node, NodeConfig, Placement, World};
+use runtime::{Limits, Node, Placement, World};
+use simulator::parts::{EPOCH, Lives, Processes, load, node_config, place, run_agent_process};
 use tokio::sync::mpsc;
-use tokio::task::LocalSet;
 use zookeeper::ZooKeeper;
 use zookeeper::detector::{Detector, FixedDetector};
 use zookeeper::election::ZooKeeperDetector;
 use zookeeper::model::Ensemble;
 
 use crate::checkpoints::Disk;
-use crate::cluster::EPOCH;
 use crate::events::Event;
 use crate::executor;
 use crate::faults;
@@ -27,7 +24,6 @@ use crate::ledger::Ledger;
 use crate::observer::Observer;
 use crate::operator::Orders;
 use crate::plan::{AgentPlan, FrameworkPlan, MasterPlan, Speech};
-use crate::processes::Processes;
 use crate::scheduler::Site;
 use crate::seams::{Seams, Tap};
 use crate::storage::Storage;
@@ -53,24 +49,6 @@ pub struct Scene {
     pub orders: Orders,
     /// The schedulers and their tasks, in a cluster that has them instead of frameworks.
     pub site: Option<Site>,
-}
-
-/// Numbers the lives of all hosts, and provides a random seed for each.
-#[derive(Clone)]
-pub struct Lives(Arc<Mutex<u64>>);
-
-impl Lives {
-    pub fn new(seed: u64) -> Self {
-        Self(Arc::new(Mutex::new(
-            seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 1,
-        )))
-    }
-
-    fn begin(&self) -> u64 {
-        let mut next = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *next += 1;
-        *next
-    }
 }
 
 impl Scene {
@@ -125,32 +103,12 @@ pub struct MasterDisk {
     pub copy: MemoryStore,
 }
 
-pub fn load(program: &Program, args: &[String]) -> Flags {
-    let none: [(String, String); 0] = [];
-    let args = args.iter().cloned();
-    match program.load(args, none) {
-        Ok(Loaded::Run(flags)) => flags,
-        other => panic!("the flags are good: {other:?}"),
-    }
-}
-
 /// Returns shorter timeouts than real daemons have, to shorten the simulation.
 pub fn limits() -> Limits {
     Limits {
         peer_silence: Duration::from_secs(20),
         ..Limits::default()
     }
-}
-
-/// Returns the flags for a daemon's address and folder.
-pub fn place(host: &str, port: u16) -> Vec<String> {
-    vec![
-        "--ip=0.0.0.0".to_owned(),
-        format!("--advertise_ip={}", turmoil::lookup(host)),
-        format!("--hostname={host}"),
-        format!("--port={port}"),
-        "--work_dir=/sim".to_owned(),
-    ]
 }
 
 pub async fn run_master(
@@ -227,25 +185,12 @@ pub async fn run_agent(
     };
     let mut is_running = scene.processes.watch(&host);
     loop {
-        {
-            // Everything in it ends with the process.
-            let process = LocalSet::new();
-            let mut agent = pin!(process.run_until(machine.run_agent(&scene)));
-            loop {
-                tokio::select! {
-                    biased;
-                    _ = is_running.wait_for(|is_running| !is_running) => break,
-                    ended = &mut agent => {
-                        ended?;
-                        break;
-                    }
-                    Some(launch) = launched.recv() => match &scene.site {
-                        Some(site) => site.start_executor(number, launch, &machine.executors, &scene),
-                        None => executor::start(number, launch, &machine.executors, &scene),
-                    }
-                }
-            }
-        }
+        let start = |launch| match &scene.site {
+            Some(site) => site.start_executor(number, launch, &machine.executors, &scene),
+            None => executor::start(number, launch, &machine.executors, &scene),
+        };
+        let agent = machine.run_agent(&scene);
+        run_agent_process(agent, &mut is_running, &mut launched, start).await?;
         scene.visible.set_agent(number, None);
         tokio::time::sleep(SUPERVISOR_PAUSE).await;
         let _ = is_running.wait_for(|is_running| *is_running).await;
@@ -317,9 +262,7 @@ pub async fn run_framework(
     let node = match plan.speech {
         Speech::Protobuf | Speech::Json => Node::offline(scene.world(&host)),
         Speech::Libprocess => {
-            let mut config = NodeConfig::new(([0, 0, 0, 0], 7000).into());
-            config.advertise = Some((turmoil::lookup(host.as_str()), 7000).into());
-            config.world = scene.watched_world("framework", &host);
+            let mut config = node_config(&host, scene.watched_world("framework", &host));
             config.limits = limits();
             Node::start(config).await?
         }

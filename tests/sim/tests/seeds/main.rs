@@ -15,7 +15,6 @@ mod observer;
 mod operations;
 mod operator;
 mod plan;
-mod processes;
 mod scenarios;
 mod scheduler;
 mod seams;
@@ -34,6 +33,7 @@ use cluster::Outcome;
 use observer::Hardships;
 use plan::Plan;
 use seams::Seams;
+use simulator::parts::start_logging;
 
 /// Default number of seeds. `SIM_SEEDS` overrides it.
 const SEEDS: u64 = 100;
@@ -96,19 +96,6 @@ const MAX_FAILURES: u64 = 10;
 
 fn variable(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
-}
-
-/// Prints the logs of the daemons if `SIM_LOG` is set.
-fn start_logging() {
-    if let Ok(level) = std::env::var("SIM_LOG") {
-        let level: tracing::Level = level.parse().expect("SIM_LOG is a level");
-        let _ = tracing_subscriber::fmt()
-            .with_max_level(level)
-            .without_time()
-            .with_ansi(false)
-            .with_writer(std::io::stdout)
-            .try_init();
-    }
 }
 
 /// Calls `work` for each item, using all processors. Returns the results in order.

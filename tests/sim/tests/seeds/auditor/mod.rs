@@ -41,8 +41,6 @@ use crate::ledger::Ledger;
 use crate::plan::Plan;
 use crate::seams::Tap;
 
-pub use panics::watch as watch_panics;
-
 /// State of the cluster between two steps of the simulation.
 pub struct Sight<'a> {
     /// State of the master that was elected last, or `None` while it is down.

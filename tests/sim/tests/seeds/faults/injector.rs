@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use simulator::parts::Processes;
 use turmoil::Sim;
 use zookeeper::model::Ensemble;
 
 use super::{Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
 use crate::events::Event;
 use crate::observer::Observer;
-use crate::processes::Processes;
 use crate::timing::Timing;
 
 /// Time after which a daemon that stopped on its own is restarted.

@@ -1,24 +1,23 @@
 //! Tests that frameworks complete their work although the master, the agents and the framework
 //! crash at random times.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::time::Duration;
 
 use actors::scheduler_driver::{SchedulerConfig, Transport};
 use daemon::store::{MemoryStore, StoreError};
 use frameworks::commands::Commands;
 use frameworks::{Framework, Settings};
-use messages::v1::FrameworkInfo;
 use messages::v1::framework_info::{Capability, capability};
+use messages::v1::{FrameworkInfo, TaskInfo, TaskState};
 use model::Role;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-use runtime::{Placement, World};
+use runtime::{Node, Placement};
+use simulator::{Cluster, Fault, MASTER, Outcome, simulate};
 use zookeeper::detector::FixedDetector;
-
-use super::cluster::{self, cluster};
-use super::executor::{Observed, start};
 
 const SEEDS: u64 = 30;
 const COMMANDS: usize = 30;
@@ -29,10 +28,9 @@ const DONE_WITHIN: Duration = Duration::from_secs(20 * 60);
 async fn run_framework(
     transport: Transport,
     store: MemoryStore,
-    world: World,
-    done: Arc<OnceLock<Commands>>,
+    node: Node,
+    done: &OnceCell<Commands>,
 ) -> turmoil::Result {
-    let node = cluster::node("framework", world).await?;
     let framework_info = FrameworkInfo {
         user: "sim".to_owned(),
         name: "mesos-run".to_owned(),
@@ -42,7 +40,7 @@ async fn run_framework(
         }],
         ..FrameworkInfo::default()
     };
-    let master = FixedDetector::at("master:5050")?;
+    let master = FixedDetector::at(MASTER)?;
     let settings = Settings {
         scheduler: SchedulerConfig {
             transport,
@@ -69,67 +67,49 @@ async fn run_framework(
     Ok(())
 }
 
-/// Runs a cluster with random crashes. Returns the number of completed runs by command.
-fn run(seed: u64) -> BTreeMap<String, u32> {
-    let mut rng = StdRng::seed_from_u64(seed);
-    let (ends, store) = (Arc::<Mutex<Observed>>::default(), MemoryStore::default());
-    let (mut sim, seeds) = {
-        let ends = Arc::clone(&ends);
-        let launch = move |launched| start(launched, Arc::clone(&ends));
-        cluster(seed, AGENTS, Arc::new(launch))
-    };
-    let done = Arc::new(OnceLock::new());
-    {
-        let done = Arc::clone(&done);
-        let transport = match seed % 2 {
-            0 => Transport::default(),
-            _ => Transport::Libprocess { login: None },
-        };
-        sim.host("framework", move || {
-            let world = seeds.world();
-            run_framework(transport.clone(), store.clone(), world, Arc::clone(&done))
-        });
-    }
-    for _ in 0..rng.random_range(0..6) {
-        let host = match rng.random_range(0..4) {
-            0 => "master".to_owned(),
-            1 => format!("agent-{}", rng.random_range(0..AGENTS)),
-            _ => "framework".to_owned(),
-        };
-        advance(&mut sim, rng.random_range(0..12_000), &done);
-        if done.get().is_none() {
-            sim.crash(host.as_str());
-            advance(&mut sim, rng.random_range(0..5_000), &done);
-            sim.bounce(host.as_str());
-        }
-    }
-    let last = sim.elapsed();
-    while done.get().is_none() {
-        assert!(
-            sim.elapsed() < last + DONE_WITHIN,
-            "seed {seed}: not done; came to their ends: {:?}",
-            ends.lock().unwrap()
-        );
-        sim.step().unwrap();
-    }
-    let commands = done.get().unwrap();
-    assert!(commands.succeeded(), "seed {seed}: {}", commands.table());
-    drop(sim);
-    let ends = &ends.lock().unwrap().ends;
-    assert_eq!(ends.len(), COMMANDS, "seed {seed}: {ends:?}");
-    ends.clone()
+fn command_of(task: &TaskInfo) -> String {
+    task.command.as_ref().unwrap().value().to_owned()
 }
 
-fn advance(sim: &mut turmoil::Sim<'_>, millis: u64, done: &OnceLock<Commands>) {
-    let until = sim.elapsed() + Duration::from_millis(millis);
-    while sim.elapsed() < until && done.get().is_none() {
-        sim.step().unwrap();
+fn crash_at_random(cluster: &mut Cluster) {
+    let mut rng = StdRng::seed_from_u64(cluster.seed());
+    cluster.add_agents(AGENTS, "cpus:2;mem:1024");
+    // The last word of a command is its duration in seconds.
+    cluster.commands(|task| {
+        let seconds = command_of(task).rsplit(' ').next().unwrap().parse();
+        Outcome::Finishes(Duration::from_secs(seconds.unwrap()))
+    });
+    let transport = match cluster.seed() % 2 {
+        0 => Transport::default(),
+        _ => Transport::Libprocess { login: None },
+    };
+    let (store, done) = (MemoryStore::default(), Rc::new(OnceCell::new()));
+    let result = Rc::clone(&done);
+    cluster.spawn(async move |node| {
+        run_framework(transport.clone(), store.clone(), node, &result).await
+    });
+    for _ in 0..rng.random_range(0..6) {
+        let fault = match rng.random_range(0..4) {
+            0 => Fault::RestartMaster,
+            1 => Fault::ReplaceAgent(rng.random_range(0..AGENTS)),
+            _ => Fault::RestartFramework,
+        };
+        let outage = Duration::from_millis(rng.random_range(0..5_000));
+        cluster.advance(Duration::from_millis(rng.random_range(0..12_000)));
+        cluster.inject(fault, outage);
+        cluster.advance(outage);
     }
+    cluster.set_time_limit(DONE_WITHIN);
+    cluster.wait_until("all commands", |_| done.get().is_some());
+    let commands = done.get().unwrap();
+    assert!(commands.succeeded(), "{}", commands.table());
+    let mut tasks = cluster.tasks();
+    tasks.retain(|task| task.state == TaskState::TaskFinished);
+    let finished = BTreeSet::from_iter(tasks.iter().map(|task| command_of(&task.info)));
+    assert_eq!(finished.len(), COMMANDS, "{finished:?}");
 }
 
 #[test]
 fn all_commands_complete_despite_crashes() {
-    for seed in 0..SEEDS {
-        run(seed);
-    }
+    simulate(0..SEEDS, crash_at_random);
 }

@@ -6,20 +6,19 @@ use std::time::Duration;
 use actors::executor_driver::{
     ExecutorActor, ExecutorDriver, ShutdownReason, Transport as ExecutorTransport,
 };
+use actors::framework::TaskSpec;
 use actors::payload::Payload;
 use actors::scheduler_driver::{Room, SchedulerActor, SchedulerConfig, SchedulerDriver, Transport};
 use bytes::Bytes;
 use client::http_client::ContentType;
 use messages::v1::{
-    AgentId, CommandInfo, ExecutorId, ExecutorInfo, FrameworkInfo, KillPolicy, Offer,
-    TaskGroupInfo, TaskId, TaskInfo, TaskState, TaskStatus, executor_info,
+    AgentId, ExecutorId, FrameworkInfo, KillPolicy, Offer, TaskId, TaskInfo, TaskState, TaskStatus,
 };
-use model::{Resources, Role};
+use model::Role;
 use runtime::{Actor, Context, Declaration, Placement};
 use serde::{Deserialize, Serialize};
+use simulator::{MASTER, simulate};
 use zookeeper::detector::FixedDetector;
-
-use super::cluster::{self, Launched, cluster};
 
 const ROUNDS: u32 = 5;
 
@@ -64,8 +63,6 @@ impl ExecutorActor for Calculator {
         self.driver.update(status, context).unwrap();
     }
 
-    fn launch_group(&mut self, _: TaskGroupInfo, _: &mut Context<'_, Self>) {}
-
     fn kill(&mut self, _: TaskId, _: Option<KillPolicy>, _: &mut Context<'_, Self>) {}
 
     fn message(&mut self, data: Bytes, context: &mut Context<'_, Self>) {
@@ -88,10 +85,6 @@ struct Pupil {
     heard: Arc<Mutex<Vec<u32>>>,
 }
 
-fn resources(text: &str) -> Resources {
-    Resources::parse(text, &Role::any()).unwrap()
-}
-
 impl Actor for Pupil {
     const KIND: &'static str = "pupil";
 
@@ -112,30 +105,12 @@ impl SchedulerActor for Pupil {
             if std::mem::replace(&mut self.is_launched, true) {
                 continue;
             }
-            let mut room = Room::of(&offer, &Role::any());
-            let executor = ExecutorInfo {
-                r#type: Some(executor_info::Type::Custom.into()),
-                executor_id: ExecutorId {
-                    value: "calculator".to_owned(),
-                },
-                framework_id: self.driver.framework_info().id.clone(),
-                command: Some(CommandInfo {
-                    value: Some("calculator".to_owned()),
-                    ..CommandInfo::default()
-                }),
-                resources: room.take(&resources("cpus:0.1;mem:32")).unwrap(),
-                ..ExecutorInfo::default()
-            };
-            let task = TaskInfo {
-                name: "lesson".to_owned(),
-                task_id: TaskId {
-                    value: "lesson".to_owned(),
-                },
-                agent_id: offer.agent_id.clone(),
-                resources: room.take(&resources("cpus:0.1;mem:32")).unwrap(),
-                executor: Some(executor),
-                ..TaskInfo::default()
-            };
+            let needs = || "cpus:0.1;mem:32".parse().unwrap();
+            let task = TaskSpec::new(needs()).command("calculator");
+            let task = task.executor("calculator", needs());
+            let task = task
+                .place("lesson", &mut Room::of(&offer, &Role::any()))
+                .unwrap();
             self.driver
                 .launch(vec![offer.id], vec![task], None)
                 .unwrap();
@@ -181,50 +156,35 @@ fn executors_respond_over_all_transports() {
 }
 
 fn talk(transport: Transport, executor: ExecutorTransport) {
-    let launch = move |launched: Launched| {
-        let driver = ExecutorDriver::new(&launched.environment, executor);
-        let name = launched.container.to_string();
-        let calculator = Calculator { driver };
-        launched
-            .node
-            .spawn(name.as_str(), calculator, Placement::Here)
-            .unwrap();
-    };
-    let (mut sim, seeds) = cluster(1, 1, Arc::new(launch));
-    let heard = Arc::new(Mutex::new(Vec::new()));
-    {
-        let heard = Arc::clone(&heard);
-        sim.host("framework", move || {
-            let (world, heard) = (seeds.world(), Arc::clone(&heard));
-            let transport = transport.clone();
-            async move {
-                let node = cluster::node("framework", world).await?;
-                let info = FrameworkInfo {
-                    user: "sim".to_owned(),
-                    name: "pupil".to_owned(),
-                    ..FrameworkInfo::default()
-                };
-                let config = SchedulerConfig {
-                    transport,
-                    ..SchedulerConfig::new(FixedDetector::at("master:5050")?, info)
-                };
-                let pupil = Pupil {
-                    driver: SchedulerDriver::new(config),
-                    is_launched: false,
-                    heard,
-                };
-                node.spawn("pupil", pupil, Placement::Here)?;
-                std::future::pending().await
-            }
+    simulate(0..1, |cluster| {
+        cluster.add_agents(1, "cpus:2;mem:1024");
+        cluster.executor("calculator", move |driver| Calculator {
+            driver: ExecutorDriver::new(driver.environment(), executor),
         });
-    }
-    while heard.lock().unwrap().len() < ROUNDS as usize {
-        assert!(
-            sim.elapsed() < Duration::from_secs(120),
-            "{:?}",
-            heard.lock().unwrap()
-        );
-        sim.step().unwrap();
-    }
-    assert_eq!(*heard.lock().unwrap(), [1, 4, 9, 16, 25]);
+        let heard = Arc::new(Mutex::new(Vec::new()));
+        let (transport, record) = (transport.clone(), Arc::clone(&heard));
+        cluster.spawn(async move |node| {
+            let info = FrameworkInfo {
+                user: "sim".to_owned(),
+                name: "pupil".to_owned(),
+                ..FrameworkInfo::default()
+            };
+            let config = SchedulerConfig {
+                transport: transport.clone(),
+                ..SchedulerConfig::new(FixedDetector::at(MASTER)?, info)
+            };
+            let pupil = Pupil {
+                driver: SchedulerDriver::new(config),
+                is_launched: false,
+                heard: Arc::clone(&record),
+            };
+            node.spawn("pupil", pupil, Placement::Here)?;
+            std::future::pending().await
+        });
+        cluster.set_time_limit(Duration::from_secs(120));
+        cluster.wait_until("the answers", |_| {
+            heard.lock().unwrap().len() >= ROUNDS as usize
+        });
+        assert_eq!(*heard.lock().unwrap(), [1, 4, 9, 16, 25]);
+    });
 }

@@ -1,6 +1,9 @@
-//! Tests frameworks that are built on the kit, in small clusters without an auditor.
+//! Tests the kit for authors, with the crate `simulator` that they use. These clusters have no auditor.
 
-mod cluster;
 mod crashes;
-mod executor;
+mod faults;
+mod manual;
 mod messages_between;
+mod recorder;
+mod reports;
+mod scheduler;

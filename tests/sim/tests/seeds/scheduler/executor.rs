@@ -16,6 +16,7 @@ use model::task_state::TaskStateExt as _;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use runtime::{Actor, Context, Declaration, Node, Placement};
+use simulator::parts::Launch;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::{AbortHandle, spawn_local};
 use turmoil::net::TcpListener;
@@ -24,7 +25,7 @@ use super::facts::{self, Fact};
 use super::site::Site;
 use super::workloads::{Checks, Flaw, Program, Workload};
 use crate::events::Event;
-use crate::executor::{Launch, SHUTDOWN_TIME};
+use crate::executor::SHUTDOWN_TIME;
 use crate::observer::Observer;
 use crate::plan::millis;
 

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use scheduler::server::store::Keys;
 use scheduler::server::{self, Options, Ports, Surroundings};
+use simulator::parts::{load, place};
 
 use super::site::Site;
 use super::store::Disk;
 use crate::events::Event;
 use crate::faults;
-use crate::hosts::{Scene, limits, load, place};
+use crate::hosts::{Scene, limits};
 
 pub const PORT: u16 = 8080;
 

@@ -11,6 +11,7 @@ use scheduler_core::backend::Backend;
 use scheduler_core::state::State;
 use scheduler_core::{Name, Timestamp, Version};
 use scheduler_formats::status::Status;
+use simulator::parts::Launch;
 use turmoil::Sim;
 
 use super::facts::Fact;
@@ -19,7 +20,6 @@ use super::store::Disk;
 use super::workloads::Program;
 use super::{executor, host, operator};
 use crate::events::Event;
-use crate::executor::Launch;
 use crate::faults::{self, Kind};
 use crate::hosts::Scene;
 use crate::observer::Observer;

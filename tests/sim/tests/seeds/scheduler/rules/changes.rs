@@ -2,11 +2,11 @@
 //! rollback or a failed deployment, and keeps its count. Pausing, resuming or deploying a job again
 //! starts no run. A service starts only once the one that it waits for is available.
 
+use simulator::parts::EPOCH;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Expectation, Report, Rule};
-use crate::cluster::EPOCH;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact, Launch, Run};
 use crate::scheduler::truth::{Truth, Wish};

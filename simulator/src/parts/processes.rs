@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::watch;
 
 /// The processes of all agents, by host. Clones share them.
-#[derive(Clone, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Processes(Arc<Mutex<BTreeMap<String, watch::Sender<bool>>>>);
 
 impl Processes {

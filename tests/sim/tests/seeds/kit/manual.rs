@@ -1,0 +1,57 @@
+//! Runs the programs of the authors' manual, and holds its other code against the files that it quotes.
+
+use std::fs;
+use std::path::Path;
+
+#[expect(dead_code, reason = "its `main` needs a real master")]
+mod retry;
+
+mod greeter {
+    include!("manual/greeter.rs");
+
+    #[test]
+    fn the_guest_is_greeted() {
+        simulator::parts::panics::watch();
+        main().unwrap();
+        assert_eq!(simulator::parts::panics::take(), [""; 0]);
+    }
+}
+
+const PAGES: [&str; 2] = ["docs/frameworks/rust.md", "docs/frameworks/actors.md"];
+const QUOTED: [&str; 4] = [
+    "tests/sim/tests/seeds/kit/manual/greeter.rs",
+    "tests/sim/tests/seeds/kit/manual/retry.rs",
+    "tests/sim/tests/seeds/kit/scheduler.rs",
+    "examples/primes/tests/primes.rs",
+];
+
+fn read(path: &str) -> String {
+    fs::read_to_string(
+        Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("../..")
+            .join(path),
+    )
+    .unwrap()
+}
+
+fn without_indentation(text: &str) -> String {
+    Vec::from_iter(text.trim().lines().map(str::trim)).join("\n")
+}
+
+#[test]
+fn all_code_of_the_pages_is_compiled() {
+    let sources = QUOTED.map(|path| without_indentation(&read(path)));
+    for path in PAGES {
+        let page = read(path);
+        let blocks = Vec::from_iter(page.split("```rust").skip(1));
+        assert!(!blocks.is_empty(), "{path} has no code");
+        for block in blocks {
+            let code = without_indentation(block.split("```").next().unwrap());
+            let is_quoted = sources.iter().any(|source| source.contains(&code));
+            assert!(
+                is_quoted,
+                "this code of {path} is in none of {QUOTED:?}:\n{code}"
+            );
+        }
+    }
+}
