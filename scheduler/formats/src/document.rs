@@ -44,7 +44,8 @@ pub struct Document {
     /// and `no` stay as they were written; the field that reads one decides its type.
     pub value: Value,
     /// The keys that a JSON object has more than once. The last value counts, as in Marathon. In
-    /// YAML that is a mistake. For YAML, the values that keep a backslash from the end of a line.
+    /// YAML that is a mistake. For YAML, the values that are hardly what was meant, such as
+    /// one that keeps a backslash from the end of a line.
     pub warnings: Vec<Finding>,
     lines: Lines,
     /// The start of all paths in `lines`.

@@ -131,9 +131,14 @@ impl<'text> Yaml<'_, 'text> {
             (Some(line), _) if *line < end => text.contains("\\ "),
             (Some(line), _) => *line == end && text.ends_with(" \\"),
         };
-        if is_kept && self.warnings.len() < MAX_FINDINGS {
-            let message = format!("keeps its backslash: {}", syntax::BACKSLASH);
-            let path = path.to_owned();
+        if is_kept {
+            self.warn(path, format!("keeps its backslash: {}", syntax::BACKSLASH));
+        }
+    }
+
+    fn warn(&mut self, path: &str, message: impl Into<String>) {
+        if self.warnings.len() < MAX_FINDINGS {
+            let (path, message) = (path.to_owned(), message.into());
             self.warnings.push(Finding { path, message });
         }
     }
@@ -155,6 +160,11 @@ impl<'text> Yaml<'_, 'text> {
             Event::Scalar(text, style, anchor, None) => {
                 self.size.add(text.len(), line)?;
                 self.check_backslashes(&text, style, path);
+                if style == ScalarStyle::Plain
+                    && let Some(doubt) = syntax::doubt(&text, anchor != 0)
+                {
+                    self.warn(path, doubt);
+                }
                 let is_null = style == ScalarStyle::Plain && matches!(&*text, "" | "~" | "null");
                 // A copy, since the parser's text has spare capacity.
                 (Value::from((!is_null).then_some(&*text)), anchor)
@@ -211,6 +221,13 @@ impl<'text> Yaml<'_, 'text> {
             match self.value(event, start, &path, depth + 1)? {
                 Value::Object(inherited) if key == "<<" => merged.extend(inherited),
                 _ if map.contains_key(&key) => return error(line, format!("'{key}' is set twice")),
+                Value::Null if key.contains(':') => {
+                    self.warn(
+                        &path,
+                        "is a key without a value: write a space after the ':'",
+                    );
+                    map.insert(key, Value::Null);
+                }
                 value => _ = map.insert(key, value),
             }
             self.lines.insert(&path, line);

@@ -16,6 +16,8 @@ const DOCKERFILE: &str =
 const CRONTAB: &str = "is a crontab: write a document `job: NAME` for each line, with `command` and \
     the five fields in quotes as `schedule`";
 
+const MARKDOWN: &str = "is a block of Markdown: remove the lines with ```";
+
 const SYSTEMD: &str = "is a unit of systemd: write `service: NAME`, with `ExecStart` as `command`";
 
 /// Returns the advice for a parsed document that is in none of our formats.
@@ -59,6 +61,7 @@ pub(crate) fn of_text(text: &str) -> Option<&'static str> {
     let is_time = |word: &str| word.chars().all(|it| "0123456789*/,-".contains(it));
     let times = first.split_whitespace().take_while(|it| is_time(it));
     match first.split(' ').next()? {
+        word if word.starts_with("```") => Some(MARKDOWN),
         "FROM" => Some(DOCKERFILE),
         "[Unit]" | "[Service]" => Some(SYSTEMD),
         _ if times.count() == 5 => Some(CRONTAB),

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::syntax::NO_BREAK_SPACE;
+
 /// Our keys, and the names that other tools have for them, in lower case and without `_` and `-`. A row
 /// applies to the objects that have its key.
 const SYNONYMS: &[(&str, &str)] = &[
@@ -126,6 +128,9 @@ const ADVICE: &[(&str, &str, &str)] = &[
 
 /// Returns the advice for an unknown key of an object that has the `known` ones.
 pub(crate) fn advice(key: &str, known: &BTreeSet<&str>) -> Option<String> {
+    if key.contains('\u{a0}') {
+        return Some(format!("it {NO_BREAK_SPACE}"));
+    }
     let plain = key.to_lowercase().replace(['_', '-'], "");
     let applies =
         |own: &str, keys: &str| known.contains(own) && keys.split(' ').any(|it| it == plain);
@@ -134,6 +139,9 @@ pub(crate) fn advice(key: &str, known: &BTreeSet<&str>) -> Option<String> {
     }
     if let Some((.., advice)) = ADVICE.iter().find(|it| applies(it.0, it.1)) {
         return Some((*advice).to_owned());
+    }
+    if key.strip_prefix('-').is_some_and(|it| known.contains(it)) {
+        return Some("write a space after the '-'".to_owned());
     }
     let (start, _) = key.split_once([':', '='])?;
     known

@@ -6,6 +6,17 @@ use super::MAX_REPEATED_BYTES;
 pub(crate) const BACKSLASH: &str = "YAML does not continue a line after '\\'. Write `|` after the \
     key, and the lines indented below it";
 
+/// The advice for text that was copied from a web page.
+pub(super) const NO_BREAK_SPACE: &str =
+    "has a no-break space, as web pages have them: type an ordinary one";
+
+/// The advice for a value that no quotes can enclose as it is.
+const USE_BLOCK: &str =
+    "Write `|` after the key, and the value indented below it, without outer quotes";
+
+/// The reason why a value with a colon needs quotes.
+const ANOTHER_KEY: &str = "YAML takes ': ' in a value for another key";
+
 /// The characters with which a value without quotes can't start, or means something else.
 const RESERVED_STARTS: [char; 9] = ['*', '@', '`', '%', '&', '|', '>', ',', '?'];
 
@@ -23,22 +34,32 @@ struct Line<'a> {
 
 /// Returns the line of a mistake and the advice for it. `cause` is the parser's own message.
 pub(crate) fn advice(text: &str, number: usize, cause: &str) -> (usize, String) {
-    // The parser may notice a mistake only in the next line that has content.
     let numbered = text.lines().zip(1..=number);
     let content = numbered.filter(|it| !it.0.trim().is_empty() && !it.0.trim().starts_with('#'));
-    let (earlier, last) = content.fold((None, None), |(_, last), it| (last, Some(it)));
-    let [earlier, last] = [earlier, last].map(|it| it.map(Line::new));
-    let of_characters = || [last, earlier].into_iter().flatten().find_map(Line::spaces);
+    let latest = content.fold([None; 3], |[_, a, b], it| [a, b, Some(it)]);
+    let [before, mut earlier, mut last] = latest.map(|it| it.map(Line::new));
+    // The parser notices that a line has no key only in the next one.
+    if cause.contains("simple key") && earlier.is_some_and(|it| it.head.is_empty()) {
+        (earlier, last) = (before, earlier);
+    }
+    let of_spaces = || [last, earlier].into_iter().flatten().find_map(Line::spaces);
     let of_backslash = || {
         let line = earlier.filter(|it| it.value.ends_with('\\'))?;
         Some((line.number, BACKSLASH.to_owned()))
     };
     let of_line = |line: Option<Line<'_>>| Some((line?.number, line?.mistake(cause)?));
-    let of_key = || earlier.filter(|it| it.head.is_empty())?.missing_colon();
-    let found = of_characters().or_else(of_backslash);
-    let found = found.or_else(|| of_line(last)).or_else(of_key);
-    let found = found.or_else(|| of_line(earlier));
+    let found = of_spaces().or_else(of_backslash);
+    let found = found.or_else(|| of_line(last)).or_else(|| of_line(earlier));
     found.unwrap_or_else(|| (last.map_or(number, |it| it.number), reworded(cause)))
+}
+
+/// Returns a warning for a value without quotes that YAML accepts, but hardly as it was meant.
+pub(crate) fn doubt(value: &str, has_anchor: bool) -> Option<&'static str> {
+    if value.is_empty() && has_anchor {
+        return Some("is empty, since '&' starts an anchor: put the value in quotes");
+    }
+    let is_quoted = value.starts_with(['“', '„', '‘']) && value.ends_with(['”', '“', '’']);
+    is_quoted.then_some("keeps its typographic quotes: YAML knows only \" and '")
 }
 
 /// Returns the usual reason for a message of the parser.
@@ -46,7 +67,7 @@ fn reworded(cause: &str) -> String {
     let has = |words: &[&str]| words.iter().any(|it| cause.contains(it));
     let reason = if has(&["quoted scalar"]) {
         "a quote is not closed, here or above"
-    } else if has(&["flow"]) {
+    } else if has(&["flow", "placement of ':'"]) {
         "a bracket is not closed, here or above, or a value between brackets needs quotes"
     } else if has(&["block sequence entries"]) {
         "a list starts on the line below its key, with '- ' before each item"
@@ -62,6 +83,8 @@ fn reworded(cause: &str) -> String {
          key without a value has lines below it"
     } else if has(&["anchor"]) {
         "a value that starts with '*' or '&' needs quotes, unless an anchor above has that name"
+    } else if has(&["unexpected character"]) {
+        "a value that starts with '@', '%' or '`' needs quotes"
     } else if has(&["tab"]) {
         "YAML allows no tab here: use spaces"
     } else {
@@ -90,22 +113,21 @@ impl<'a> Line<'a> {
 
     /// Finds white space that YAML doesn't take for indentation.
     fn spaces(self) -> Option<(usize, String)> {
-        let advice = match self.indent.chars().find(|it| *it != ' ')? {
-            '\t' => "is indented with a tab: YAML needs spaces",
-            _ => "is indented with no-break spaces, as web pages have them: type ordinary ones",
+        let advice = match self.indent.chars().find(|it| *it != ' ') {
+            Some('\t') => "is indented with a tab: YAML needs spaces",
+            None if !self.text.contains(":\u{a0}") => return None,
+            _ => NO_BREAK_SPACE,
         };
         Some((self.number, advice.to_owned()))
     }
 
     /// Finds `key:value` and `key = value`.
-    fn missing_colon(self) -> Option<(usize, String)> {
+    fn missing_colon(self) -> Option<String> {
         let rest = self.value.trim_start_matches(is_of_key);
         let key = self.value.strip_suffix(rest)?;
         let is_assignment = rest.trim_start().starts_with([':', '=']) && !rest.starts_with("://");
-        (is_assignment && (1..=MAX_REPEATED_BYTES).contains(&key.len())).then(|| {
-            let advice = format!("write a colon and a space after '{key}'");
-            (self.number, advice)
-        })
+        (is_assignment && (1..=MAX_REPEATED_BYTES).contains(&key.len()))
+            .then(|| format!("write a colon and a space after '{key}'"))
     }
 
     /// Returns the advice for a mistake that this line shows by itself.
@@ -116,18 +138,26 @@ impl<'a> Line<'a> {
             return Some(format!("{advice}: \"${{{{ name }}}}\""));
         }
         if self.head.is_empty() {
-            return Some(self.missing_colon()?.1);
+            let is_continued = !self.indent.is_empty() && !value.starts_with(['"', '\'']);
+            return match is_continued && value.contains(": ") && cause.contains("mapping values") {
+                true => Some(format!("{ANOTHER_KEY}. {USE_BLOCK}")),
+                false => self.missing_colon(),
+            };
         }
         let first = value.chars().next()?;
         let is_block_header = matches!(first, '|' | '>') && value.len() <= 3;
         let reason = match first {
             '"' if cause.contains("escape") || cause.contains("hexadecimal") => {
-                "'\\' starts an escape between double quotes".to_owned()
+                let reason = "'\\' starts an escape between double quotes";
+                return Some(format!("{reason}: write it twice, or use single quotes"));
             }
             '"' | '\'' if value.matches(first).count() == 1 => {
                 return Some(format!("the quote {first} is not closed"));
             }
-            '"' | '\'' if !value.ends_with(first) || cause.contains("trailing") => {
+            '"' | '\'' if value.ends_with(first) && cause.contains("trailing") => {
+                return Some(format!("the second {first} ends the value. {USE_BLOCK}"));
+            }
+            '"' | '\'' if !value.ends_with(first) => {
                 "YAML's quotes must enclose the whole value".to_owned()
             }
             '[' | '{' if self.head.contains("command") && !value.ends_with([']', ',', '[']) => {
@@ -139,9 +169,7 @@ impl<'a> Line<'a> {
             _ if RESERVED_STARTS.contains(&first) && !is_block_header => {
                 format!("a value can't start with '{first}'")
             }
-            _ if value.contains(": ") || value.ends_with(':') => {
-                "YAML takes ': ' in a value for another key".to_owned()
-            }
+            _ if value.contains(": ") || value.ends_with(':') => ANOTHER_KEY.to_owned(),
             _ => return None,
         };
         Some(format!("{reason}. {}", self.quoted()))
@@ -155,7 +183,7 @@ impl<'a> Line<'a> {
                 format!("Write {head}\"{value}\"")
             }
             true if !value.contains('\'') => format!("Write {head}'{value}'"),
-            _ => "Write `|` in its place, and the value indented on the next line".to_owned(),
+            _ => USE_BLOCK.to_owned(),
         }
     }
 }

@@ -126,6 +126,10 @@ fn container(field: &Field<'_>, volumes: &[Volume], network: &Network) -> Option
 
 fn env(field: &Field<'_>) -> BTreeMap<String, EnvValue> {
     let read = |(key, it): (_, Field<'_>)| match it.value.is_object() {
+        true if it.value.get("secret").is_none() => {
+            it.refuse("must be {secret: NAME} or a text: put JSON in single quotes");
+            None
+        }
         true => Some((
             key,
             EnvValue::Secret(it.get("secret").required().gives("secrets").name()?),

@@ -45,7 +45,13 @@ fn syntax_errors_are_explained_at_their_line() {
         ("mem = 64", "line 3: write a colon and a space after 'mem'"),
         ("command: \"grep \\d\"", "line 3: '\\' starts an escape"),
         ("command: \"echo a", "line 3: the quote \" is not closed"),
-        ("command: echo \"it's: a\"", "Write `|` in its place"),
+        ("command: echo \"it's: a\"", "Write `|` after the key"),
+        ("command: \"sh -c \"a b\"\"", "line 3: the second \" ends"),
+        ("command: curl\n  -H a: b", "line 4: YAML takes ': '"),
+        ("command: |\necho a", "line 4: a line needs the form"),
+        ("env:\n\u{a0}\u{a0}A: b", "a no-break space"),
+        ("mem:\u{a0}64", "line 3: has a no-break space"),
+        ("spread: [@zone]", "needs quotes"),
         ("ports: [a, b", "a bracket is not closed"),
         ("ports: - a", "line 3: a list starts on the line below"),
         ("  mem: 64", "line 3: the indentation is wrong"),
@@ -75,6 +81,7 @@ fn values_of_other_tools_are_translated() {
         ("volumes: ['./a:/etc/a']", "`files: [./a]`"),
         ("env:\n- A=b", "`NAME: VALUE`"),
         ("health: http://localhost:80/up", "write /up"),
+        ("env: {A: {\"b\": 1}}", "put JSON in single quotes"),
         ("health: {port: 80}", "not a number"),
         ("command:\n- echo\n- a: b", "5 /command(1) looks like a key"),
         ("constraints: hostname UNIQUE", "start each item with '- '"),
@@ -112,6 +119,7 @@ fn files_of_other_tools_are_recognized() {
         ("# web\njob \"web\" {\n  type = \"service\"\n}\n", "Nomad"),
         ("// web\njob \"web\" {\n  # a\n  count = 1\n}\n", "Nomad"),
         ("{\"Job\": {\"ID\": \"web\"}}", "Nomad"),
+        ("```yaml\nservice: web\n```", "Markdown"),
         ("FROM debian\nRUN true\n", "Dockerfile"),
         ("*/5 * * * * backup\n", "crontab"),
         ("[Unit]\nDescription=web\n", "systemd"),
@@ -152,5 +160,20 @@ fn a_backslash_that_stays_in_a_value_is_a_warning() {
         ("ls a\\ b", "ls a\\ b", ""),
     ] {
         assert_eq!(read(written), (value.into(), warned.into()), "{written}");
+    }
+}
+
+#[test]
+fn values_that_yaml_reads_otherwise_than_people_are_warnings() {
+    for (line, path, hint) in [
+        ("command: “echo a”", "/command", "typographic quotes"),
+        ("env:\n  A: &pass", "/env/A", "starts an anchor"),
+        ("env: {A:b}", "/env/A:b", "a space after the ':'"),
+    ] {
+        let text = format!("service: a\nimage: app\n{line}\n");
+        let warnings = Document::parse(text.as_bytes()).unwrap().warnings;
+        assert_eq!(Vec::from_iter(warnings.iter().map(|it| &it.path)), [path]);
+        assert!(warnings[0].message.contains(hint), "{warnings:?}");
+        definitions(&text);
     }
 }
