@@ -17,7 +17,7 @@ use std::iter;
 use unicode_width::UnicodeWidthStr as _;
 
 pub(crate) use ids::pasted;
-pub(crate) use text::wrap;
+pub(crate) use text::{cut, wrap};
 
 use crate::terminal;
 
@@ -212,6 +212,7 @@ impl<'a> Column<'a> {
         let wanted = match (self.kind, degree) {
             (_, Squeeze::NamesToo) => return 1,
             (Kind::Name | Kind::Id, _) => self.width,
+            (Kind::Cut, Squeeze::Comfortable) => MAX_WORD_WIDTH,
             (Kind::Cut, _) => COMFORTABLE_WIDTH,
             (Kind::Wrapped, _) => {
                 let words = self.cells.iter().flat_map(|it| it.split(' '));
@@ -238,7 +239,7 @@ impl<'a> Column<'a> {
             Kind::Wrapped if cell.contains(' ') => {
                 Vec::from_iter(wrap(&cell, self.width).into_iter().map(str::to_owned))
             }
-            _ => vec![text::cut(&cell, self.width)],
+            _ => vec![cut(&cell, self.width)],
         }
     }
 }

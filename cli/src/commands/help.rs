@@ -7,7 +7,7 @@ use clap::Command;
 use crate::table::wrap;
 use crate::terminal;
 
-/// Width of the list if the output is no terminal.
+/// Width of the help if the output is no terminal.
 const DEFAULT_COLUMNS: usize = 80;
 
 /// Width of a command's name, with the gap after it.
@@ -62,7 +62,7 @@ const GROUPS: [(&str, &str); 9] = [
 pub(super) fn with_groups(mesos: Command) -> Command {
     let columns = terminal::size().map_or(DEFAULT_COLUMNS, |it| it.columns);
     let groups = groups(&mesos, columns);
-    mesos.help_template(format!(
+    mesos.term_width(columns).help_template(format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{groups}Options:\n{{options}}{{after-help}}"
     ))
 }

@@ -48,10 +48,10 @@ struct Set {
     /// The role, such as `eng` or `eng/web`.
     role: Role,
     /// Resources to keep available for the role, such as 'cpus:2;mem:4096'. '' removes the guarantee.
-    #[arg(long, value_name = "AMOUNTS", value_parser = parse_bounds)]
+    #[arg(long, value_name = "AMOUNT", value_parser = parse_bounds)]
     guarantee: Option<Bounds>,
     /// Maximum resources that the role may hold, in the same form. '' removes the limit.
-    #[arg(long, value_name = "AMOUNTS", value_parser = parse_bounds)]
+    #[arg(long, value_name = "AMOUNT", value_parser = parse_bounds)]
     limit: Option<Bounds>,
     /// Accepts guarantees beyond the cluster's size, and a limit below what the role holds now.
     #[arg(long)]

@@ -25,7 +25,7 @@ fn columns_are_aligned() {
 
 #[test]
 fn a_pipe_and_a_wide_terminal_get_all() {
-    assert_eq!(task_table(None).lines().nth(1), Some(&*TASK.join("  ")));
+    assert!(TASK.iter().all(|cell| task_table(None).contains(cell)));
     assert_eq!(task_table(Some(200)), task_table(None));
 }
 

@@ -3,7 +3,7 @@
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 /// Stands for the part of a text that was cut.
-pub(crate) const ELLIPSIS: char = '…';
+pub(super) const ELLIPSIS: char = '…';
 
 /// Breaks a text into lines at its spaces, and inside a word only if that is too long for a line.
 pub(crate) fn wrap(mut text: &str, width: usize) -> Vec<&str> {
@@ -25,7 +25,7 @@ pub(crate) fn wrap(mut text: &str, width: usize) -> Vec<&str> {
 }
 
 /// Cuts the middle out of a text that is too wide. Names differ most at their ends.
-pub(super) fn cut(text: &str, width: usize) -> String {
+pub(crate) fn cut(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
     }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use runtime::inspect::{Phase, Row, Waterfall};
 
 use super::time;
-use crate::table::{Narrowing, table};
+use crate::table::{Narrowing, cut, table};
 use crate::terminal;
 
 /// Maximum number of characters for the whole time. A pipe gets these.
@@ -29,13 +29,15 @@ pub(super) fn format(waterfall: &Waterfall, shows_all: bool) -> String {
     let rows = waterfall.rows.iter();
     let rows: Vec<_> = rows.filter(|it| shows_all || it.is_critical).collect();
     let total = rows.iter().map(|row| range(row).1).max().unwrap_or(0);
-    let quarter = terminal::size().map(|it| it.columns as i64 / 4);
-    let width = quarter.map_or(MAX_WIDTH, |it| it.clamp(MIN_WIDTH, MAX_WIDTH));
+    // In a terminal the bars get a quarter of the width, and the actors a sixth.
+    let columns = terminal::size().map(|it| it.columns);
+    let width = columns.map_or(MAX_WIDTH, |it| (it as i64 / 4).clamp(MIN_WIDTH, MAX_WIDTH));
+    let actor_width = columns.map_or(usize::MAX, |it| it / 6);
     let rows = rows.iter().map(|row| {
         let (start, end) = range(row);
         let bar = bar(row, total.max(1), width);
         [
-            row.actor.clone(),
+            cut(&row.actor, actor_width),
             row.name.clone(),
             micros(end - start),
             bar,
