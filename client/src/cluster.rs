@@ -1,5 +1,7 @@
 //! A client for the master's operator API.
 
+mod download;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,6 +27,8 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::http_client::fetch::FetchError;
 use crate::http_client::{Authorization, Client, Endpoint, EndpointError};
 use zookeeper::detector::{Detector, detector};
+
+pub use download::DownloadError;
 
 /// Media type of calls and responses.
 const PROTOBUF: &str = "application/x-protobuf";
@@ -77,6 +81,19 @@ pub enum ClusterError {
         "found no leading master at {0}\nAre ZooKeeper and a master with the same --zk running?"
     )]
     NotElected(String),
+}
+
+impl ClusterError {
+    /// Returns the error for a response that is no success.
+    fn refused(status: StatusCode, body: &[u8]) -> Self {
+        match status {
+            StatusCode::UNAUTHORIZED => Self::Unauthenticated,
+            _ => Self::Refused {
+                status: status.as_u16(),
+                text: String::from_utf8_lossy(body).trim().to_owned(),
+            },
+        }
+    }
 }
 
 /// A connection to the leading master of a cluster.
@@ -197,12 +214,7 @@ impl Cluster {
                     endpoint = endpoint.redirected(location)?;
                 }
                 (status, _) if status.is_success() => return Ok(response.into_body()),
-                (StatusCode::UNAUTHORIZED, _) => return Err(ClusterError::Unauthenticated),
-                (status, _) => {
-                    let text = String::from_utf8_lossy(response.body()).trim().to_owned();
-                    let status = status.as_u16();
-                    return Err(ClusterError::Refused { status, text });
-                }
+                (status, _) => return Err(ClusterError::refused(status, response.body())),
             }
         }
         Err(ClusterError::NoLeader)

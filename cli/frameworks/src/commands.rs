@@ -1,87 +1,132 @@
 //! Runs commands until they end, as many in parallel as the cluster has room for.
+//!
+//! This file decides what runs next and what an end costs. `agents` decides which agents are avoided,
+//! `job` has the stored part of a command, and `launch` makes its task. `options` and `template` read
+//! what the user wants, and `report` tells the results.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::fmt::Write as _;
-use std::path::PathBuf;
+mod agents;
+mod job;
+mod launch;
+mod options;
+mod report;
+mod template;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::error::Error;
 use std::time::Duration;
 
-use daemon::flags::{Flag, Flags, Program, Secret};
-use messages::v1::container_info::{self, DockerInfo, MesosInfo};
-use messages::v1::environment::Variable;
-use messages::v1::{ContainerInfo, Environment, Image, Label, TaskInfo, TaskState, image};
-use model::image_rules::ImageRules;
-use model::sandbox::SHARE_EXECUTOR_LABEL;
-use model::task_state::TaskStateExt as _;
+use daemon::flags::{Flags, Program};
+use messages::v1::{Offer, TaskInfo};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+use tracing::warn;
 
-use crate::ended::Ended;
+use self::agents::{Agents, Trust};
+use self::job::Job;
+use self::launch::{Launch, NO_WORKDIR};
+use self::report::Hints;
+use crate::batch_log::Record;
+use crate::ended::{Cause, Circumstances, Ended, exit_status};
 use crate::flags::COMMON;
 use crate::plan::{Needs, Plan, Run, Tally, program};
-use crate::shell;
 use crate::tasks::{Task, Tasks};
 
-/// Number of commands above which they share executors by default.
-const LARGE_BATCH: usize = 100;
-/// Number of a framework's ended tasks that a master remembers by default.
-const REMEMBERED_TASKS: usize = 1000;
+/// Version of the stored plan. The first had no number.
+const FORMAT: u32 = 2;
+
+/// Number of its free repeats that a command may spend on failing agents while others do the work.
+const MAX_TRIALS: u32 = 3;
 
 /// The commands and their results.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Commands {
+    #[serde(default)]
+    format: Format,
     /// Beginning of the names of the tasks.
     #[serde(default = "default_prefix")]
     prefix: String,
     needs: Needs,
-    /// Maximum number of runs of a command.
+    /// Number of its own failures after which a command has failed.
     attempts: u32,
     /// Maximum number of commands that run at the same time. `None` for as many as there is room for.
     at_most: Option<usize>,
+    /// The directory in which the commands run. `None` for their sandboxes.
+    #[serde(default)]
+    workdir: Option<String>,
     jobs: Vec<Job>,
-    /// Indexes in `jobs` of the commands without a result.
-    waiting: VecDeque<usize>,
     /// Number of commands with a result.
     done: usize,
     /// Number of those that have failed. [`Self::set`] counts those of a stored state.
     #[serde(skip)]
     failed: usize,
-    /// The Docker image in which the commands run.
+    /// Number of failed commands after which no further ones start.
     #[serde(skip)]
-    image: Option<String>,
-    /// The words that replace the image's command, as with `docker run`. `None` for shell commands.
+    max_failures: Option<usize>,
+    /// The commands to launch, as their [rank](Job::rank) and their index in `jobs`. After a restart,
+    /// it also has those that still run.
     #[serde(skip)]
-    arguments: Option<Vec<String>>,
-    /// The commands' variables. They may be secret, so they are not stored.
+    queue: BTreeSet<(u32, usize)>,
+    /// Indexes of the commands that had a task when the state was loaded.
     #[serde(skip)]
-    env: BTreeMap<String, String>,
-    /// Whether the tasks ask to share executors.
+    inherited: BTreeSet<usize>,
+    /// Indexes of the commands whose results [`Plan::take_records`] has not returned.
     #[serde(skip)]
-    shares_executors: bool,
+    unrecorded: Vec<usize>,
+    #[serde(skip)]
+    agents: Agents,
+    #[serde(skip)]
+    launch: Launch,
+    #[serde(skip)]
+    phase: Phase,
+    #[serde(skip)]
+    hints: Hints,
 }
 
-/// A command.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Job {
-    command: String,
-    failures: u32,
-    /// Host of the last run.
-    host: Option<String>,
-    result: Option<JobResult>,
+/// The life of a batch in one process.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Phase {
+    /// The stored changes are being applied.
+    #[default]
+    Loading,
+    /// No command is known to have started, so a launch may fail because of the user's flags.
+    Starting,
+    /// A command has run, so a failed launch is the fault of its agent.
+    Running,
+    /// No agent could start any command.
+    Refused,
 }
 
-/// The result of a command.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct JobResult {
-    finished: bool,
-    message: String,
+/// Stores [`FORMAT`], and refuses a later one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "u32", into = "u32")]
+struct Format;
+
+impl TryFrom<u32> for Format {
+    type Error = String;
+
+    fn try_from(format: u32) -> Result<Self, String> {
+        let later = || format!("it has the format {format} of a later release");
+        (format <= FORMAT).then_some(Self).ok_or_else(later)
+    }
+}
+
+impl From<Format> for u32 {
+    fn from(_: Format) -> Self {
+        FORMAT
+    }
 }
 
 /// The error that the stored state belongs to other commands.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("--state belongs to {stored} different commands; use another file for these {given}")]
+#[error(
+    "--state belongs to {stored} different commands; use another file for these {given}. {difference}"
+)]
 pub struct OtherCommands {
     stored: usize,
     given: usize,
+    difference: String,
 }
 
 impl Commands {
@@ -96,82 +141,62 @@ impl Commands {
         needs: Needs,
         attempts: u32,
     ) -> Result<(), OtherCommands> {
-        self.needs = needs;
-        self.attempts = attempts;
-        let results = self.jobs.iter().flat_map(|job| &job.result);
-        self.failed = results.filter(|result| !result.finished).count();
+        (self.needs, self.attempts) = (needs, attempts);
+        self.set_jobs(commands.into_iter().map(Job::new).collect(), false)
+    }
+
+    /// Like [`Self::set`]. With `retries_failed`, the commands that have not finished may have been
+    /// corrected, and the failed ones start anew.
+    fn set_jobs(&mut self, given: Vec<Job>, retries_failed: bool) -> Result<(), OtherCommands> {
         if self.jobs.is_empty() {
-            self.waiting = (0..commands.len()).collect();
-            let job = |command| Job {
-                command,
-                failures: 0,
-                host: None,
-                result: None,
+            self.jobs = given;
+        } else if let Some(difference) = self.difference(&given, retries_failed) {
+            return Err(OtherCommands {
+                stored: self.jobs.len(),
+                given: given.len(),
+                difference,
+            });
+        } else if retries_failed {
+            for (job, given) in self.jobs.iter_mut().zip(given) {
+                if job.has_failed() || (job.result.is_none() && job.command != given.command) {
+                    *job = given;
+                }
+            }
+        }
+        let jobs = self.jobs.iter().enumerate();
+        let waiting = jobs.clone().filter(|(_, job)| job.result.is_none());
+        self.queue = waiting.map(|(index, job)| (job.rank(), index)).collect();
+        let done = jobs.filter(|(_, job)| job.result.is_some());
+        self.unrecorded = done.map(|(index, _)| index).collect();
+        self.done = self.unrecorded.len();
+        self.failed = self.jobs.iter().filter(|job| job.has_failed()).count();
+        self.phase = Phase::Starting;
+        Ok(())
+    }
+
+    /// Explains why the given commands can't continue the stored ones, if so.
+    fn difference(&self, given: &[Job], retries_failed: bool) -> Option<String> {
+        if given.len() != self.jobs.len() {
+            return Some("A correction must keep the number of commands.".to_owned());
+        }
+        let pairs = self.jobs.iter().zip(given).enumerate();
+        let mut changed = pairs.filter(|(_, (job, given))| job.command != given.command);
+        changed.find_map(|(index, (job, given))| {
+            // A corrected template changes every command, so their inputs identify them.
+            let has_same_input = job.input.is_some() && job.input == given.input;
+            let reason = match job.has_finished() {
+                _ if self.inherited.contains(&index) => "may still run",
+                true if !has_same_input => "has finished",
+                _ if !retries_failed => "--retry_failed is missing",
+                _ => return None,
             };
-            self.jobs = commands.into_iter().map(job).collect();
-            return Ok(());
-        }
-        let known = self.jobs.iter().map(|job| &job.command);
-        if known.eq(commands.iter()) {
-            return Ok(());
-        }
-        Err(OtherCommands {
-            stored: self.jobs.len(),
-            given: commands.len(),
+            Some(format!("Command {} has changed, but {reason}.", index + 1))
         })
     }
 
     /// Returns whether every command has succeeded.
     pub fn succeeded(&self) -> bool {
-        let succeeded = |job: &Job| job.result.as_ref().is_some_and(|result| result.finished);
-        self.jobs.iter().all(succeeded)
-    }
-
-    /// Returns a line for each command with its result, host and text.
-    pub fn table(&self) -> String {
-        let mut text = String::new();
-        for (index, job) in self.jobs.iter().enumerate() {
-            let end = match &job.result {
-                Some(result) if result.finished => "finished",
-                Some(_) => "failed",
-                None => "not done",
-            };
-            let host = job.host.as_deref().unwrap_or("-");
-            let _ = writeln!(text, "{}  {end}  {host}  {}", self.name(index), job.command);
-            if let Some(result) = job.result.as_ref().filter(|result| !result.finished) {
-                let _ = writeln!(text, "  {}", result.message);
-            }
-        }
-        let finished = self
-            .jobs
-            .iter()
-            .filter(|job| job.result.as_ref().is_some_and(|result| result.finished))
-            .count();
-        let _ = writeln!(text, "{finished} of {} commands finished", self.jobs.len());
-        let _ = match finished == self.jobs.len() {
-            true => writeln!(text, "`mesos logs NAME` shows the output of a command."),
-            false => writeln!(text, "`mesos why NAME` shows why a command failed."),
-        };
-        if self.jobs.len() > REMEMBERED_TASKS {
-            let _ = writeln!(
-                text,
-                "By default, the master remembers only the last {REMEMBERED_TASKS} commands. The output \
-                 of the others is on their hosts: run `find WORK_DIR -name 'NAME.*'` there."
-            );
-        }
-        text
-    }
-
-    /// Returns the command in the arguments: a program with its arguments if several words follow `--`, and
-    /// otherwise the words of a shell command.
-    fn command_of(&self, words: &[String], flags: &Flags) -> String {
-        let (joined, quoted) = (words.join(" "), shell::quote(words));
-        match self.jobs.first().map(|job| &job.command) {
-            // The state of an earlier version must still match its command line.
-            Some(stored) if [&joined, &quoted].contains(&stored) => stored.clone(),
-            _ if flags.is_rest_verbatim() && words.len() > 1 => quoted,
-            _ => joined,
-        }
+        self.jobs.iter().all(Job::has_finished)
     }
 
     /// Returns the name of a command's tasks.
@@ -179,43 +204,83 @@ impl Commands {
         format!("{}-{}", self.prefix, index + 1)
     }
 
-    fn index(&self, task: &Task) -> Option<usize> {
-        let number = task.name.strip_prefix(self.prefix.as_str())?;
+    fn index(&self, name: &str) -> Option<usize> {
+        let number = name.strip_prefix(self.prefix.as_str())?;
         let number: usize = number.strip_prefix('-')?.parse().ok()?;
         number.checked_sub(1)
     }
-}
 
-/// Parses `NAME=VALUE`, or a JSON object of names and values.
-fn parse_env(text: &str) -> Result<BTreeMap<String, String>, &'static str> {
-    let env = match text.trim_start().starts_with('{') {
-        true => serde_json::from_str(text).ok(),
-        false => text
-            .split_once('=')
-            .map(|(name, value)| BTreeMap::from([(name.to_owned(), value.to_owned())])),
-    };
-    env.filter(|env| !env.contains_key(""))
-        .ok_or(r#"Invalid --env: write NAME=VALUE, or {"A": "1", "B": "2"} for several"#)
-}
+    /// Returns whether the commands without a result will not be launched.
+    fn is_stopped(&self) -> bool {
+        self.phase == Phase::Refused || self.max_failures.is_some_and(|most| self.failed >= most)
+    }
 
-/// Returns a container that runs in Docker, or in the Mesos containerizer on an agent without Docker.
-fn container(name: &str) -> ContainerInfo {
-    let image = Image {
-        r#type: image::Type::Docker.into(),
-        docker: Some(image::Docker {
-            name: name.to_owned(),
-            ..image::Docker::default()
-        }),
-        ..Image::default()
-    };
-    ContainerInfo {
-        r#type: container_info::Type::Docker.into(),
-        docker: Some(DockerInfo {
-            image: name.to_owned(),
-            ..DockerInfo::default()
-        }),
-        mesos: Some(MesosInfo { image: Some(image) }),
-        ..ContainerInfo::default()
+    /// Returns the number of commands that may be launched now.
+    fn room(&self, tasks: &Tasks) -> usize {
+        let most = self.at_most.unwrap_or(usize::MAX);
+        match self.is_stopped() {
+            true => 0,
+            false => most.saturating_sub(tasks.len()),
+        }
+    }
+
+    /// Returns the task that a command needs, unless it has one.
+    fn run(&self, index: usize, tasks: &Tasks) -> Option<Run> {
+        let (job, name) = (self.jobs.get(index)?, self.name(index));
+        let is_idle = tasks.of(&name).next().is_none();
+        is_idle.then(|| Run {
+            name,
+            command: self.launch.script(job, self.workdir.as_deref()),
+            needs: self.needs.clone(),
+        })
+    }
+
+    /// Returns the rank and the task of the next command. Drops those before it, which run already.
+    fn first_in_queue(&mut self, tasks: &Tasks) -> Option<(u32, Run)> {
+        loop {
+            let &(rank, index) = self.queue.first()?;
+            if let Some(run) = self.run(index, tasks) {
+                return Some((rank, run));
+            }
+            self.queue.pop_first();
+        }
+    }
+
+    /// Counts the result that a command has just got.
+    fn count_result(&mut self, index: usize, has_failed: bool) {
+        self.done += 1;
+        self.failed += usize::from(has_failed);
+        self.unrecorded.push(index);
+    }
+
+    /// Stops a batch of which no command can start, as with a wrong image. Those that were tried fail.
+    fn give_up(&mut self) {
+        self.phase = Phase::Refused;
+        for (_, index) in std::mem::take(&mut self.queue) {
+            if self.jobs.get_mut(index).is_some_and(Job::fail_if_refused) {
+                self.count_result(index, true);
+            }
+        }
+    }
+
+    /// Learns from the end of a task whether its agent works.
+    fn judge_agent(&mut self, task: &Task, end: &Ended, cause: Cause, now: Duration) {
+        if self.phase == Phase::Starting && matches!(cause, Cause::Command | Cause::Executor) {
+            self.phase = Phase::Running;
+        }
+        match cause {
+            Cause::Command => self.agents.worked(task),
+            Cause::Launch | Cause::Executor => {
+                if let Some(pause) = self.agents.failed(task, now) {
+                    let (host, reason) = (&task.host, job::message(end));
+                    warn!(
+                        "avoiding the agent on {host} for {pause:?}: {}: {reason}",
+                        task.name
+                    );
+                }
+            }
+            Cause::Cluster => self.agents.lost(task),
+        }
     }
 }
 
@@ -226,47 +291,33 @@ fn default_prefix() -> String {
 impl Plan for Commands {
     const PROGRAM: Program = Program {
         arguments: "[SHELL_COMMAND | -- PROGRAM [ARGUMENT...]]",
-        ..program("mesos-run", &[FLAGS, COMMON])
+        ..program("mesos-run", &[options::FLAGS, COMMON])
     };
     const RUNS_FOREVER: bool = false;
     const IS_BATCH: bool = true;
 
-    fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn std::error::Error>> {
-        self.image = flags.get("image")?;
-        let commands = match (flags.get::<Option<PathBuf>>("commands")?, flags.rest()) {
-            (Some(path), []) => shell::read(&path)
-                .map_err(|error| format!("Can't read '{}': {error}", path.display()))?,
-            (None, words)
-                if self.image.is_some() && (words.is_empty() || flags.is_rest_verbatim()) =>
-            {
-                self.arguments = Some(words.to_vec());
-                vec![self.command_of(words, flags)]
-            }
-            (None, words) if !words.is_empty() => vec![self.command_of(words, flags)],
-            _ => return Err("Give either a command, or a file of --commands".into()),
-        };
-        let resources: String = flags.get("resources")?;
-        let attempts: u32 = flags.get("attempts")?;
-        self.at_most = flags.get("at_most")?;
-        if self.at_most == Some(0) {
-            return Err("--at_most=0 would run nothing: give 1 or more, or leave it out".into());
+    fn resume(&mut self, tasks: &Tasks) {
+        let indexes = tasks.iter().filter_map(|(_, task)| self.index(&task.name));
+        self.inherited = indexes.collect();
+    }
+
+    fn update(&mut self, flags: &Flags) -> Result<(), Box<dyn Error>> {
+        self.read_settings(flags)?;
+        // The commands are read only once: they may come from a pipe.
+        match self.phase {
+            Phase::Loading => self.read_commands(flags),
+            _ => Ok(()),
         }
-        let env: Option<String> = flags.get("env")?;
-        self.env = env
-            .as_deref()
-            .map(parse_env)
-            .transpose()?
-            .unwrap_or_default();
-        let shares: Option<bool> = flags.get("share_executors")?;
-        self.shares_executors =
-            commands.len() > 1 && shares.unwrap_or(commands.len() > LARGE_BATCH);
-        let name: Option<String> = flags.get("name")?;
-        self.prefix = name.unwrap_or_else(default_prefix);
-        Ok(self.set(commands, resources.try_into()?, attempts)?)
     }
 
     fn report(&self) -> (String, bool) {
         (self.table(), self.succeeded())
+    }
+
+    fn take_records(&mut self) -> Vec<Record> {
+        let indexes = std::mem::take(&mut self.unrecorded).into_iter();
+        let record = |index| self.jobs.get::<usize>(index)?.record(self.name(index));
+        indexes.filter_map(record).collect()
     }
 
     fn tally(&self, tasks: &Tasks) -> Option<Tally> {
@@ -283,29 +334,26 @@ impl Plan for Commands {
     }
 
     fn complete(&self, task: &mut TaskInfo) {
-        let variable = |(name, value): (&String, &String)| Variable {
-            name: name.clone(),
-            value: Some(value.clone()),
-            ..Variable::default()
-        };
-        if let Some(command) = task.command.as_mut().filter(|_| !self.env.is_empty()) {
-            command.environment = Some(Environment {
-                variables: self.env.iter().map(variable).collect(),
-            });
+        if let Some(index) = self.index(&task.name)
+            && let Some(job) = self.jobs.get(index)
+        {
+            self.launch.complete(task, index + 1, job);
         }
-        if let Some(image) = &self.image {
-            task.container = Some(container(image));
-            ImageRules::Docker.mark(task);
+    }
+
+    fn tick(&mut self, tasks: &Tasks, now: Duration) {
+        self.agents.tick(tasks, now);
+        if self.phase == Phase::Starting && tasks.is_empty() && self.agents.keep_failing() {
+            self.give_up();
         }
-        if let Some((command, words)) = task.command.as_mut().zip(self.arguments.clone()) {
-            (command.shell, command.value, command.arguments) = (Some(false), None, words);
-        }
-        if self.shares_executors {
-            task.labels.get_or_insert_default().labels.push(Label {
-                key: SHARE_EXECUTOR_LABEL.to_owned(),
-                value: Some("true".to_owned()),
-            });
-        }
+    }
+
+    fn next(&self, tasks: &Tasks, _now: Duration) -> Option<Duration> {
+        self.agents.next(tasks)
+    }
+
+    fn take_revival(&mut self) -> bool {
+        self.agents.take_revival()
     }
 
     fn wanted(&self, tasks: &Tasks, now: Duration) -> Vec<Run> {
@@ -313,188 +361,80 @@ impl Plan for Commands {
     }
 
     fn each_wanted(&self, tasks: &Tasks, _now: Duration) -> impl Iterator<Item = Run> {
-        let run = |index: &usize| {
-            let job = self.jobs.get(*index)?;
-            let name = self.name(*index);
-            let is_running = tasks.of(&name).next().is_some();
-            (!is_running).then(|| Run {
-                name,
-                command: job.command.clone(),
-                needs: self.needs.clone(),
-            })
-        };
-        let running = tasks.len();
-        let room = self
-            .at_most
-            .map_or(usize::MAX, |most| most.saturating_sub(running));
-        // Unless a command waits for another attempt, the running ones are exactly the first ones.
-        let is_idle = |index: &usize| tasks.of(&self.name(*index)).next().is_none();
-        let start = match self.waiting.get(running).is_some_and(is_idle) {
-            true => running,
-            false => 0,
-        };
-        let order = self
-            .waiting
-            .range(start..)
-            .chain(self.waiting.range(..start));
-        let idle = self.waiting.len().saturating_sub(running);
-        order.filter_map(run).take(room.min(idle))
+        let idle = self.jobs.len().saturating_sub(self.done + tasks.len());
+        let runs = self.queue.iter().filter_map(|it| self.run(it.1, tasks));
+        runs.take(self.room(tasks).min(idle))
+    }
+
+    fn place(
+        &mut self,
+        tasks: &Tasks,
+        offers: &[Offer],
+        _now: Duration,
+        mut take: impl FnMut(&Run, usize) -> bool,
+    ) -> Option<Vec<Run>> {
+        let mut agents = Vec::from_iter(offers.iter().map(|it| &it.agent_id.value).enumerate());
+        agents.sort_by_key(|(_, agent)| self.agents.trust(agent));
+        let (mut room, mut has_placed, mut left) = (self.room(tasks), false, None);
+        for (offer, agent) in agents {
+            while room > 0
+                && let trust @ (Trust::Sound | Trust::OnTrial) = self.agents.trust(agent)
+                && let Some((rank, run)) = self.first_in_queue(tasks)
+            {
+                let is_spared = trust == Trust::OnTrial
+                    && rank >= MAX_TRIALS
+                    && (has_placed || self.agents.has_sound_one(tasks));
+                if is_spared {
+                    break;
+                }
+                if !take(&run, offer) {
+                    left = Some(run);
+                    break;
+                }
+                self.queue.pop_first();
+                self.agents.placed(agent, run.name);
+                (room, has_placed) = (room - 1, true);
+            }
+        }
+        Some(left.into_iter().collect())
     }
 
     fn needs(&self) -> Vec<&Needs> {
         self.jobs.first().map(|_| &self.needs).into_iter().collect()
     }
 
-    fn ended(&mut self, task: &Task, end: &Ended, _now: Duration) {
-        let attempts = self.attempts;
-        let Some(index) = self.index(task) else {
-            return;
+    fn ended(&mut self, task: &Task, end: &Ended, now: Duration) {
+        self.ended_with(task, end, &Circumstances::unknown(end), now);
+    }
+
+    fn ended_with(&mut self, task: &Task, end: &Ended, details: &Circumstances, now: Duration) {
+        let lacks_workdir = self.workdir.as_ref().filter(|_| {
+            matches!(end, Ended::Failed { message, .. } if exit_status(message) == Some(NO_WORKDIR))
+        });
+        let refusal = lacks_workdir.map(|workdir| launch::refusal(workdir));
+        let (end, cause) = match &refusal {
+            Some(refusal) => (refusal, Cause::Launch),
+            None => (end, details.cause),
         };
-        let Some(job) = self.jobs.get_mut(index) else {
-            return;
-        };
-        job.host = Some(task.host.clone());
-        let result = match end {
-            Ended::Finished => JobResult {
-                finished: true,
-                message: String::new(),
-            },
-            Ended::Failed { state, message } => {
-                job.failures += 1;
-                if job.failures < attempts {
-                    return;
-                }
-                JobResult {
-                    finished: false,
-                    message: match state {
-                        TaskState::TaskFailed => message.clone(),
-                        _ => format!("{}: {message}", state.name()),
-                    },
-                }
-            }
-            // The command runs again. A lost task does not count as a failure.
-            Ended::Lost { .. } => return,
-        };
-        let has_failed = !result.finished;
-        if job.result.replace(result).is_none() {
-            self.done += 1;
-            self.failed += usize::from(has_failed);
+        if self.phase != Phase::Loading {
+            self.judge_agent(task, end, cause, now);
         }
-        // The running commands are near the front.
-        if let Ok(position) = self.waiting.binary_search(&index) {
-            self.waiting.remove(position);
+        let Some(index) = self.index(&task.name) else {
+            return;
+        };
+        let Some(job) = self.jobs.get_mut(index).filter(|it| it.result.is_none()) else {
+            return;
+        };
+        self.queue.remove(&(job.rank(), index));
+        job.note_run(task, details, now);
+        job.charge(end, cause, self.attempts);
+        match job.result.as_ref().map(|result| result.finished) {
+            Some(finished) => self.count_result(index, !finished),
+            None => self.queue.extend([(job.rank(), index)]),
         }
     }
 
     fn is_over(&self, tasks: &Tasks) -> bool {
-        self.done == self.jobs.len() && tasks.is_empty()
-    }
-}
-
-const FLAGS: &[Flag] = &[
-    Flag::path(
-        "commands",
-        "File with one shell command per line, to run instead of the arguments. Empty\n\
-         lines and lines that start with '#' are ignored. A backslash at the end\n\
-         continues a line.",
-    ),
-    Flag::text(
-        "image",
-        "Image in which to run the commands, with Docker if the agent has it. As with\n\
-         docker run, the words after -- replace the image's command. A shell command\n\
-         needs /bin/sh in the image.",
-    ),
-    Flag::text(
-        "env",
-        "Variable for the commands, as NAME=VALUE, or several as a JSON object.",
-    )
-    .secret(Secret::All),
-    Flag::text("resources", "Resources of each command.").default("cpus:0.1;mem:32"),
-    Flag::integer("attempts", "Maximum number of attempts for each command.").default("1"),
-    Flag::integer(
-        "at_most",
-        "Maximum number of commands to run at the same time. By default, as many as the\n\
-         cluster can hold.",
-    ),
-    Flag::bool(
-        "share_executors",
-        "Run many commands in one container where the agent does not isolate them, which\n\
-         is much faster for short ones. By default, for more than 100 commands.",
-    ),
-];
-
-#[cfg(test)]
-mod tests {
-    use messages::v1::Offer;
-
-    use super::*;
-
-    const NOW: Duration = Duration::ZERO;
-
-    fn commands(attempts: u32) -> Commands {
-        let mut commands = Commands::default();
-        let texts = ["a", "b"].map(str::to_owned).to_vec();
-        commands.set(texts, Needs::default(), attempts).unwrap();
-        commands
-    }
-
-    fn failed() -> Ended {
-        Ended::Failed {
-            state: TaskState::TaskFailed,
-            message: "Command exited with status 1".to_owned(),
-        }
-    }
-
-    /// Launches all wanted tasks and returns them.
-    fn launch(commands: &Commands, tasks: &mut Tasks) -> Vec<Task> {
-        let wanted = commands.wanted(tasks, NOW);
-        for run in wanted {
-            tasks.add(&run.name, &Offer::default(), NOW);
-        }
-        assert_eq!(commands.wanted(tasks, NOW), [], "each is launched once");
-        tasks.clear()
-    }
-
-    #[test]
-    fn each_command_runs_until_it_ends() {
-        let mut commands = commands(1);
-        let mut tasks = Tasks::default();
-        let [a, b] = &launch(&commands, &mut tasks)[..] else {
-            panic!()
-        };
-        commands.ended(a, &Ended::Finished, NOW);
-        assert!(!commands.is_over(&tasks));
-        commands.ended(b, &failed(), NOW);
-        assert!(commands.is_over(&tasks) && !commands.succeeded());
-        let report = commands.table();
-        assert!(report.contains("  Command exited with status 1"));
-        assert!(report.contains("1 of 2 commands finished\n"));
-    }
-
-    #[test]
-    fn only_failures_count_as_attempts() {
-        let mut commands = commands(2);
-        let mut tasks = Tasks::default();
-        let lost = Ended::Lost {
-            state: TaskState::TaskGone,
-            message: String::new(),
-        };
-        for end in [&lost, &lost, &failed(), &failed()] {
-            let all = launch(&commands, &mut tasks);
-            assert_eq!(all.len(), 2);
-            all.iter().for_each(|task| commands.ended(task, end, NOW));
-        }
-        assert!(commands.is_over(&tasks));
-    }
-
-    #[test]
-    fn a_state_belongs_to_its_commands() {
-        let mut commands = commands(1);
-        let mut set = |texts: &[&str]| {
-            let texts = texts.iter().map(|&text| text.to_owned()).collect();
-            commands.set(texts, Needs::default(), 1)
-        };
-        assert_eq!(set(&["a", "b"]), Ok(()));
-        assert!(set(&["a", "c"]).is_err());
+        (self.done == self.jobs.len() || self.is_stopped()) && tasks.is_empty()
     }
 }

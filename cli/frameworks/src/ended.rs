@@ -1,6 +1,9 @@
 //! The end of a task.
 
-use messages::v1::TaskState;
+use std::time::Duration;
+
+use messages::v1::task_status::{Reason, Source};
+use messages::v1::{TaskState, TaskStatus};
 use serde::{Deserialize, Serialize};
 
 /// Result of a task.
@@ -24,6 +27,103 @@ pub enum Ended {
         /// Reason, if known.
         message: String,
     },
+}
+
+/// The party that has ended a task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Cause {
+    /// The command: it exited, exceeded a limit or is invalid. Also a user who has killed it.
+    Command,
+    /// The agent, which could not start it.
+    Launch,
+    /// The executor, which ended first. A crash of the machine does that, and so can the command.
+    Executor,
+    /// The cluster: a drain, a lost agent or a lost launch.
+    Cluster,
+}
+
+/// The details of a task's last status.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Circumstances {
+    pub(crate) cause: Cause,
+    /// Framework ID. Empty if no status has reported the end.
+    pub(crate) framework: String,
+    /// ID of the executor, if the task has shared one.
+    pub(crate) executor: Option<String>,
+    /// Time since 1970 on the clock of the status' sender.
+    pub(crate) time: Option<Duration>,
+}
+
+impl Ended {
+    /// Returns the cause as far as the state alone tells it.
+    const fn cause(&self) -> Cause {
+        match self {
+            Self::Finished | Self::Failed { .. } => Cause::Command,
+            Self::Lost { .. } => Cause::Cluster,
+        }
+    }
+}
+
+impl Circumstances {
+    /// Returns those of an end that no status has reported.
+    pub(crate) const fn unknown(end: &Ended) -> Self {
+        Self {
+            cause: end.cause(),
+            framework: String::new(),
+            executor: None,
+            time: None,
+        }
+    }
+
+    /// Reads them from the status that has reported `end`.
+    pub(crate) fn of(end: &Ended, status: &TaskStatus, framework: &str) -> Self {
+        let executor = status.executor_id.as_ref().map(|id| &id.value);
+        let time = status.timestamp.map(Duration::try_from_secs_f64);
+        Self {
+            cause: foreign_cause(status).unwrap_or(end.cause()),
+            framework: framework.to_owned(),
+            executor: executor.filter(|id| **id != status.task_id.value).cloned(),
+            time: time.and_then(Result::ok),
+        }
+    }
+}
+
+/// Returns the cause of an end, if its reason names another than the command.
+fn foreign_cause(status: &TaskStatus) -> Option<Cause> {
+    let reason = Reason::try_from(status.reason?).ok()?;
+    match (status.state(), reason) {
+        (TaskState::TaskFinished | TaskState::TaskError, _) => None,
+        (
+            _,
+            Reason::ContainerLaunchFailed
+            | Reason::ContainerUpdateFailed
+            | Reason::ExecutorRegistrationTimeout
+            | Reason::GcError
+            | Reason::ResourcesUnknown,
+        ) => Some(Cause::Launch),
+        (
+            _,
+            Reason::AgentDraining
+            | Reason::AgentRestarted
+            | Reason::ContainerPreempted
+            | Reason::ExecutorReregistrationTimeout,
+        ) => Some(Cause::Cluster),
+        // The agent has enforced a user's kill.
+        (TaskState::TaskKilled, _) if status.source() == Source::Agent => None,
+        (
+            TaskState::TaskFailed | TaskState::TaskKilled,
+            Reason::ExecutorTerminated
+            | Reason::CommandExecutorFailed
+            | Reason::IoSwitchboardExited,
+        ) => Some(Cause::Executor),
+        _ => None,
+    }
+}
+
+/// Returns the exit status in an executor's message. A status has no field for it.
+pub(crate) fn exit_status(message: &str) -> Option<u8> {
+    let (_, status) = message.rsplit_once(" exited with status ")?;
+    status.split(',').next()?.parse().ok()
 }
 
 /// Stores a state as its name.

@@ -21,9 +21,11 @@ use messages::v1::{AgentId, FrameworkId, FrameworkInfo, Labels, TaskId, TaskStat
 use model::Role;
 use runtime::http::{Help, Request, Responder, Response};
 use runtime::{Actor, Context, Declaration, Timer};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{error, info, warn};
 
+use self::offers::Throttle;
+use crate::batch_log::Record;
 use crate::ended::Ended;
 use crate::journal::{Entry, Journal, State};
 use crate::plan::{Needs, Plan, Tally};
@@ -34,6 +36,10 @@ const KILL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Time after the start at which a framework that is not accepted gives up, unless it runs forever.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Number of appended changes after which the state is written anew, so that its file stays small
+/// enough to be read.
+const MAX_APPENDED: usize = 200_000;
 
 /// Settings of a framework.
 #[derive(Debug)]
@@ -59,11 +65,16 @@ pub struct Framework<P: Plan> {
     journal: Journal,
     /// Changes that the state has, but not yet the store.
     unstored: Vec<Entry>,
+    /// Number of changes that were appended since the whole state was stored.
+    appended: usize,
+    /// Whether a batch had updates since the last flush.
+    has_news: bool,
     /// Updates of a batch. They are acknowledged together, so that one synced write covers them all.
     unacknowledged: Vec<TaskStatus>,
     /// Time of the last kill of each unwanted task.
     killed: BTreeMap<String, Duration>,
     is_suppressed: bool,
+    throttle: Throttle,
     /// The number of waiting tasks by name, when offers were last considered.
     waiting: BTreeMap<String, usize>,
     /// Names of tasks for which the user was told that no offer has enough room.
@@ -77,6 +88,8 @@ pub struct Framework<P: Plan> {
     outcome: Result<(), String>,
     over: Option<oneshot::Sender<Outcome<P>>>,
     tally: watch::Sender<Option<Tally>>,
+    /// Gets the result of each command once it is stored.
+    records: Option<mpsc::UnboundedSender<Record>>,
 }
 
 /// The last state, or the reason why the framework failed.
@@ -96,6 +109,7 @@ impl<P: Plan> Framework<P> {
     ) -> Result<(Self, oneshot::Receiver<Outcome<P>>), E> {
         let mut store = Box::new(store);
         let mut state = State::<P>::load(&*store)?;
+        state.plan.resume(&state.tasks);
         update(&mut state.plan)?;
         state.save(&mut *store)?;
         let Settings {
@@ -119,10 +133,13 @@ impl<P: Plan> Framework<P> {
             store,
             journal: Journal::Rewrite,
             unstored: Vec::new(),
+            appended: 0,
+            has_news: false,
             unacknowledged: Vec::new(),
             waiting: BTreeMap::new(),
             killed: BTreeMap::new(),
             is_suppressed: false,
+            throttle: Throttle::default(),
             reported_waiting: BTreeSet::new(),
             is_connected: false,
             has_reported_no_master: false,
@@ -131,6 +148,7 @@ impl<P: Plan> Framework<P> {
             outcome: Ok(()),
             over: Some(over),
             tally: watch::Sender::new(None),
+            records: None,
         };
         Ok((framework, told))
     }
@@ -145,6 +163,22 @@ impl<P: Plan> Framework<P> {
     /// Returns a receiver of the plan's progress.
     pub(crate) fn watch_tally(&self) -> watch::Receiver<Option<Tally>> {
         self.tally.subscribe()
+    }
+
+    /// Returns a receiver of the results of all commands, past and future.
+    pub(crate) fn watch_records(&mut self) -> mpsc::UnboundedReceiver<Record> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        self.records = Some(sender);
+        self.send_records();
+        receiver
+    }
+
+    fn send_records(&mut self) {
+        if let Some(sender) = &self.records {
+            for record in self.state.plan.take_records() {
+                let _ = sender.send(record);
+            }
+        }
     }
 
     /// Applies changed flags to the plan.
@@ -199,13 +233,21 @@ impl<P: Plan> Framework<P> {
     ) -> Option<R> {
         let result = change(&mut self.state, context.wall_time());
         self.unstored.clear();
-        let saved = self.state.save(&mut *self.store);
+        self.appended = 0;
+        let saved = match self.journal {
+            Journal::Discard => Ok(()),
+            _ => self.state.save(&mut *self.store),
+        };
         self.check_stored(saved, context).map(|()| result)
     }
 
     /// Stores launches and ends that the state has already.
     fn record(&mut self, entries: Vec<Entry>, context: &mut Context<'_, Self>) -> Option<()> {
         self.unstored.extend(entries);
+        self.appended += self.unstored.len();
+        if self.appended > MAX_APPENDED {
+            return self.change(context, |_, _| ());
+        }
         let entries = std::mem::take(&mut self.unstored);
         let stored = self.state.record(&entries, &self.journal, &mut *self.store);
         self.check_stored(stored, context)
@@ -227,6 +269,7 @@ impl<P: Plan> Framework<P> {
         context: &mut Context<'_, Self>,
     ) -> Option<()> {
         result
+            .map(|()| self.send_records())
             .map_err(|error| self.fail(error.to_string(), context))
             .ok()
     }
@@ -271,7 +314,7 @@ impl<P: Plan> Framework<P> {
         }
         self.kill_unwanted(now);
         self.ask_about_tasks();
-        self.ask_for_offers(now);
+        self.ask_for_offers(now, context);
         self.set_timer(now, context);
     }
 
@@ -396,5 +439,8 @@ impl<P: Plan> Actor for Framework<P> {
 
     fn flush(&mut self, context: &mut Context<'_, Self>) {
         self.acknowledge_updates(context);
+        if std::mem::take(&mut self.has_news) && self.over.is_some() {
+            self.proceed(context);
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! The stored state of a framework: JSON, which may be followed by lines with later changes.
 //!
 //! `mesos-run` appends the launch and the end of each task, so that the cost of a change does not
-//! grow with the number of commands. The file is written anew at the start and at the end.
+//! grow with the number of commands. The file is written anew at the start, at the end, and after many
+//! lines.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -11,12 +12,12 @@ use std::time::Duration;
 use daemon::store::{Store, StoreError};
 use serde::{Deserialize, Serialize};
 
-use crate::ended::Ended;
+use crate::ended::{Circumstances, Ended};
 use crate::plan::Plan;
 use crate::tasks::{Task, Tasks};
 
-/// Version of the appended lines.
-const FORMAT: u32 = 1;
+/// Version of the appended lines. The second has added the circumstances of an end.
+const FORMAT: u32 = 2;
 
 /// Stored state of a framework.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -42,6 +43,8 @@ pub(crate) enum Entry {
         id: String,
         end: Ended,
         time: Duration,
+        #[serde(default)]
+        circumstances: Option<Circumstances>,
     },
 }
 
@@ -74,15 +77,21 @@ impl<P: Plan> State<P> {
             .filter(|it| it.ends_with(b"\n"));
         for line in lines.filter(|line| !line.trim_ascii().is_empty()) {
             match serde_json::from_slice(line).map_err(malformed)? {
-                Entry::Format(FORMAT) => {}
+                Entry::Format(1..=FORMAT) => {}
                 Entry::Format(other) => {
                     let text = format!("it has the format {other} of a later release");
                     return Err(StoreError::Malformed(text));
                 }
                 Entry::Launched(task) => drop(state.tasks.insert(task)),
-                Entry::Ended { id, end, time } => {
+                Entry::Ended {
+                    id,
+                    end,
+                    time,
+                    circumstances,
+                } => {
                     if let Some(task) = state.tasks.remove(&id) {
-                        state.plan.ended(&task, &end, time);
+                        let known = circumstances.unwrap_or_else(|| Circumstances::unknown(&end));
+                        state.plan.ended_with(&task, &end, &known, time);
                     }
                 }
             }
@@ -92,7 +101,10 @@ impl<P: Plan> State<P> {
 
     /// Replaces the stored state, and so drops the appended changes.
     pub(crate) fn save(&self, store: &mut dyn Store) -> Result<(), StoreError> {
-        let text = serde_json::to_vec_pretty(self);
+        let text = match P::IS_BATCH {
+            true => serde_json::to_vec(self),
+            false => serde_json::to_vec_pretty(self),
+        };
         store.save(&text.map_err(|error| StoreError::Unwritable(error.to_string()))?)
     }
 
@@ -161,6 +173,7 @@ mod tests {
             id,
             end: Ended::Finished,
             time,
+            circumstances: None,
         });
         state
             .record(&entries, &Journal::Append(path.clone()), &mut store)
@@ -168,6 +181,8 @@ mod tests {
         let mut file = File::options().append(true).open(&path).unwrap();
         file.write_all(b"\n{\"Ended\":{\"id\":").unwrap();
 
-        assert_eq!(State::load(&store).unwrap(), state);
+        let loaded = State::<Commands>::load(&store).unwrap();
+        assert_eq!(loaded.tasks, state.tasks);
+        assert_eq!(loaded.plan.table(), state.plan.table());
     }
 }

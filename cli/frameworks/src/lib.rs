@@ -11,6 +11,8 @@
 //! framework that was killed continues after a restart. The plans for services and jobs wrap the
 //! scheduler's core, [`scheduler_core::Scheduler`], which makes their decisions (`workloads.rs`).
 
+pub mod batch_log;
+mod collect;
 pub mod commands;
 mod ended;
 mod flags;
@@ -26,7 +28,7 @@ mod shell;
 mod tasks;
 mod workloads;
 
-pub use ended::Ended;
+pub use ended::{Circumstances, Ended};
 #[doc(hidden)]
 pub use former_paths::*;
 pub use framework::{Framework, Settings};

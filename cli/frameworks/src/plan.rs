@@ -10,7 +10,8 @@ use model::{Resources, Role};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::ended::Ended;
+use crate::batch_log::Record;
+use crate::ended::{Circumstances, Ended};
 use crate::tasks::{Task, Tasks};
 
 /// Decides what to run. The framework stores the plan after each change.
@@ -26,9 +27,12 @@ pub trait Plan:
     /// take its tasks over, and logs its progress.
     const RUNS_FOREVER: bool = true;
 
-    /// Whether all its tasks need the same resources, and only [`Self::ended`] changes it. Then the
-    /// framework's work for a task does not depend on the size of the plan.
+    /// Whether all its tasks need the same resources, and only their ends change what is stored of
+    /// it. Then the framework's work for a task does not depend on the size of the plan.
     const IS_BATCH: bool = false;
+
+    /// Tells a stored plan which tasks it has, before the first [`Self::update`].
+    fn resume(&mut self, _tasks: &Tasks) {}
 
     /// Applies the user's flags.
     ///
@@ -75,6 +79,16 @@ pub trait Plan:
         Vec::new()
     }
 
+    /// Returns whether offers that were declined may now be of use, once for each such change.
+    fn take_revival(&mut self) -> bool {
+        false
+    }
+
+    /// Returns the results of commands that it has not returned before, including the stored ones.
+    fn take_records(&mut self) -> Vec<Record> {
+        Vec::new()
+    }
+
     /// Adds to a task what [`Run`] does not describe.
     fn complete(&self, _task: &mut TaskInfo) {}
 
@@ -98,6 +112,11 @@ pub trait Plan:
 
     /// Records the end of a task, which has already been removed from the tasks.
     fn ended(&mut self, task: &Task, end: &Ended, now: Duration);
+
+    /// Like [`Self::ended`], for an end that a status has reported.
+    fn ended_with(&mut self, task: &Task, end: &Ended, _: &Circumstances, now: Duration) {
+        self.ended(task, end, now);
+    }
 
     /// Returns the next time when [`Self::tick`] is needed even without a change of the tasks.
     fn next(&self, _tasks: &Tasks, _now: Duration) -> Option<Duration> {

@@ -15,6 +15,7 @@ use daemon::{interrupted, load_flags, log_ignored, reload_flags};
 use runtime::{Handle, Node, NodeConfig, Placement, World};
 use tracing::{Level, warn};
 
+use crate::collect::Destinations;
 use crate::flags::Common;
 use crate::framework::Framework;
 use crate::journal::{Journal, State};
@@ -70,6 +71,10 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         }
         None => Box::new(MemoryStore::default()),
     };
+    let destinations = match is_teardown {
+        true => Destinations::default(),
+        false => Destinations::open(flags)?,
+    };
     let mut needs = Vec::new();
     let update = |plan: &mut P| {
         if !is_teardown {
@@ -88,6 +93,8 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let needs_port = P::RUNS_FOREVER || uses_messages || flags.is_given("port");
     let (mut framework, over) = Framework::new(common.settings, store, update)?;
     framework.set_journal(journal);
+    let connect = || Cluster::new(&common.master, common.authorization.clone());
+    let collection = destinations.collect(|| framework.watch_records(), connect());
     let progress = progress_bar::show(framework.watch_tally(), is_quiet);
     let node = match needs_port {
         true => Node::start(NodeConfig::new(common.listen)).await?,
@@ -95,7 +102,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     };
     tracing::info!("state at {}{name}/state", runtime::tls::url(node.address()));
     let framework: Handle<_> = node.spawn(name, framework, Placement::Here)?;
-    let cluster = Cluster::new(&common.master, common.authorization.clone());
+    let cluster = connect();
     let reload = async {
         check_needs(&needs, &cluster).await;
         reload(&framework, flags, &cluster).await
@@ -115,6 +122,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         }
     };
     node.flush(FLUSH_TIMEOUT).await;
+    let collected = collection.finish(was_interrupted).await;
     let state = outcome.unwrap_or_else(|_| Err("the framework ended".to_owned()))?;
     if is_teardown || P::RUNS_FOREVER && was_interrupted {
         return Ok(ExitCode::SUCCESS);
@@ -127,7 +135,9 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         let _ = writeln!(io::stderr(), "Interrupted. {consequence}");
         return Ok(ExitCode::from(INTERRUPTED));
     }
-    Ok(match report(&state, &cluster).await {
+    let succeeded = report(&state, &cluster).await;
+    collected?;
+    Ok(match succeeded {
         true => ExitCode::SUCCESS,
         false => ExitCode::from(SOME_FAILED),
     })
@@ -211,7 +221,8 @@ async fn reload<P: Plan>(
             Ok(flags) => {
                 log_warnings::<P>(&flags);
                 let mut plan = P::default();
-                if plan.update(&flags).is_ok() {
+                // The commands of a batch are read only once: they may come from a pipe.
+                if !P::IS_BATCH && plan.update(&flags).is_ok() {
                     check_needs(plan.needs(), cluster).await;
                 }
                 framework.call(move |framework, context| framework.update_plan(&flags, context));

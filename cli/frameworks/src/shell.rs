@@ -1,27 +1,33 @@
 //! Shell commands from a file, or from the arguments of the program.
 
-use std::io;
-use std::path::Path;
-
-use daemon::text_file::{self, LineError, TextFile};
-use tracing::warn;
-
-/// Reads the commands of a file.
-pub(crate) fn read(path: &Path) -> io::Result<Vec<String>> {
-    let on_doubt = |doubt| warn!("'{}': {doubt}", path.display());
-    Ok(parse(&text_file::read(path)?, on_doubt)?)
-}
+use daemon::text_file::{LineError, TextFile};
 
 /// Returns a command for each line. As in a script, one that ends with a backslash goes on in the next.
 /// `on_doubt` gets the lines that look like half a command. They run as they are.
-fn parse(file: &TextFile, mut on_doubt: impl FnMut(LineError)) -> Result<Vec<String>, LineError> {
+pub(crate) fn parse(
+    file: &TextFile,
+    mut on_doubt: impl FnMut(LineError),
+) -> Result<Vec<String>, LineError> {
     let mut commands = Vec::new();
     let mut lines = file.lines()?.into_iter().peekable();
+    let mut untrimmed = file.untrimmed_lines();
     while let Some(first) = lines.next() {
         let (mut command, mut last) = (first.text.to_owned(), first);
         let mut scanner = Scanner::default();
         scanner.scan(last.text);
         while scanner.is_escaped {
+            let whole = untrimmed.find(|line| line.number == last.number);
+            let after = whole.and_then(|line| line.text.rsplit('\\').next()?.chars().next());
+            if let Some(space) = after {
+                // The backslash escapes a space, and not the end of the line.
+                command.push(space);
+                if lines.peek().is_some_and(|next| next.is_indented) {
+                    on_doubt(
+                        last.error("a space follows '\\', so the next line is another command"),
+                    );
+                }
+                break;
+            }
             let Some(next) = lines.next_if(|next| next.number == last.number + 1) else {
                 on_doubt(last.error("it ends with '\\', but no command follows"));
                 break;
@@ -80,15 +86,25 @@ impl Scanner {
 pub(crate) fn quote(words: &[String]) -> String {
     let quoted = words.iter().enumerate().map(|(index, word)| {
         // The shell would take a first word with `=` for a variable.
-        let is_plain = |it: char| {
-            it.is_ascii_alphanumeric() || "_-+./:,@%".contains(it) || (it == '=' && index > 0)
-        };
-        match !word.is_empty() && word.chars().all(is_plain) {
-            true => word.clone(),
-            false => format!("'{}'", word.replace('\'', r"'\''")),
+        match index == 0 && word.contains('=') {
+            true => in_quotes(word),
+            false => argument(word),
         }
     });
     quoted.collect::<Vec<_>>().join(" ")
+}
+
+/// Returns a text as one argument of a shell command.
+pub(crate) fn argument(text: &str) -> String {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-+./:,@%=".contains(it);
+    match !text.is_empty() && text.chars().all(is_plain) {
+        true => text.to_owned(),
+        false => in_quotes(text),
+    }
+}
+
+fn in_quotes(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 #[cfg(test)]
@@ -112,6 +128,12 @@ mod tests {
         );
         let nested = r#"echo "$(echo "it's")""#;
         assert_eq!(commands(nested.as_bytes()).unwrap(), [nested]);
+    }
+
+    #[test]
+    fn an_escaped_space_ends_its_command() {
+        let found = commands(b"touch a\\ \r\ntouch \\\n b\\  \ntouch c").unwrap();
+        assert_eq!(found, [r"touch a\ ", r"touch b\ ", "touch c"]);
     }
 
     #[test]

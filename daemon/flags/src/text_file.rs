@@ -1,7 +1,7 @@
 //! Reads files that people write. [`TextFile`] explains their form.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::{self, Read};
 use std::path::Path;
 
 pub use runtime_core::text_file::{Line, LineError, TextFile};
@@ -15,8 +15,17 @@ const MAX_BYTES: u64 = 256 << 20;
 ///
 /// Fails if the file can't be read, or has more than 256 MB.
 pub fn read(path: &Path) -> io::Result<TextFile> {
+    read_from(File::open(path)?)
+}
+
+/// Like [`read`], for a file that is open, such as the standard input.
+///
+/// # Errors
+///
+/// The same as for [`read`].
+pub fn read_from(file: impl Read) -> io::Result<TextFile> {
     let mut bytes = Vec::new();
-    let mut file = File::open(path)?.take(MAX_BYTES + 1);
+    let mut file = file.take(MAX_BYTES + 1);
     file.read_to_end(&mut bytes)?;
     match file.limit() {
         0 => Err(io::Error::other("it has more than 256 MB")),

@@ -1,8 +1,10 @@
-//! Batches of `mesos run` whose commands share executors.
+//! Batches of `mesos run`.
 
 use std::fs;
+use std::io::Write as _;
 use std::process::Command;
 
+use rustix::process::Signal;
 use serde_json::json;
 use tests::cluster::{Cluster, metric, wait_for_metric};
 use tests::gated::Gated;
@@ -140,9 +142,118 @@ fn commands_may_come_from_a_named_pipe() {
 }
 
 #[test]
-fn a_batch_that_could_never_start_is_refused() {
+fn bad_input_is_refused_before_a_master_is_asked() {
     let cluster = Cluster::master(&[]);
-    let mut run = mesos(&cluster, &["run", "--at_most=0", "true"]);
-    assert_eq!(run.wait().code(), Some(1));
-    assert!(run.printed().contains("give 1 or more"));
+    let file = cluster.folder.path().join("file");
+    fs::write(&file, "true\n").unwrap();
+    for (flags, error) in [
+        ("--at_most=0", "give 1 or more"),
+        ("--output=file/out", "Can't write in --output 'file/out'"),
+        ("--log=file", "is no log of a batch"),
+        ("--each_line=file", "The command has no {}"),
+        ("--array=1 --each_line=file", "Give only one of"),
+        ("--retry_failed", "needs the --state"),
+        ("--workdir=missing", "no such directory"),
+    ] {
+        let words = format!("run {flags} true");
+        let mut run = mesos(&cluster, &Vec::from_iter(words.split(' ')));
+        assert_eq!(run.wait().code(), Some(1), "{flags}");
+        assert!(run.printed().contains(error), "{}", run.printed());
+    }
+    assert_eq!(fs::read_to_string(file).unwrap(), "true\n");
+    assert_eq!(cluster.metric("master/frameworks_active"), 0.0);
+}
+
+/// Returns the name, result and exit status of each line of the log, sorted.
+fn logged(cluster: &Cluster) -> Vec<String> {
+    let log = fs::read_to_string(cluster.folder.path().join("log")).unwrap();
+    let start = |line: &str| Vec::from_iter(line.split('\t').take(3)).join(" ");
+    let mut lines = Vec::from_iter(log.lines().skip(2).map(start));
+    lines.sort();
+    lines
+}
+
+#[test]
+fn failed_commands_run_again_and_the_log_and_the_output_follow() {
+    // Only the log can lead to a command.
+    let mut cluster = Cluster::master(&["--max_completed_tasks_per_framework=0"]);
+    cluster.add_agent(&["--resources=cpus:8;mem:4096"]);
+    let folder = cluster.folder.path();
+    let run = |lines: &str, flag: &str| {
+        let mut command = Command::new(program("mesos"));
+        command
+            .current_dir(folder)
+            .args(["run", "--each_line=-", "--state=state", "--log=log"])
+            .args(["--output=out", "--workdir=.", "--env=A=a", "--env=B=b"])
+            .args([flag, &format!("--master={}", cluster.address)])
+            .arg("echo $A$B$MESOS_COMMAND_NUMBER >> ran; cat {}");
+        let (mut run, mut input) = Process::start_with_input(&mut command);
+        input.write_all(lines.as_bytes()).unwrap();
+        drop(input);
+        run.wait().code()
+    };
+    let (odd, bytes) = ("it's; $(touch wrong) *", b"\xff\0 no text");
+    fs::write(folder.join(odd), bytes).unwrap();
+    fs::write(folder.join("right"), "found").unwrap();
+    let read = |name| fs::read(folder.join(name)).unwrap();
+
+    assert_eq!(
+        run(&format!("{odd}\nwrong\n"), "--share_executors"),
+        Some(2)
+    );
+    assert_eq!(
+        logged(&cluster),
+        ["command-1 finished 0", "command-2 failed 1"]
+    );
+    assert_eq!(read("out/command-1.stdout"), bytes);
+    assert!(read("out/command-2.stderr").starts_with(b"cat: wrong"));
+    let why = printed(&cluster, &["why", "command-2", "--log=log"]);
+    assert!(
+        why.contains("status 1") && why.contains("cat: wrong"),
+        "{why}"
+    );
+
+    let corrected = format!("{odd}\nright\n");
+    assert_eq!(run(&corrected, "--quiet"), Some(1));
+    fs::remove_file(folder.join("out/command-1.stdout")).unwrap();
+    assert_eq!(run(&corrected, "--retry_failed"), Some(0));
+    assert_eq!(
+        logged(&cluster),
+        ["command-1 finished 0", "command-2 finished 0"]
+    );
+    assert_eq!(read("out/command-1.stdout"), bytes);
+    assert_eq!(read("out/command-2.stdout"), b"found");
+    assert_eq!(printed(&cluster, &["logs", "2", "--log=log"]), "found");
+    let ran = read("ran");
+    assert!(ran == b"ab1\nab2\nab2\n" || ran == b"ab2\nab1\nab2\n");
+}
+
+#[test]
+fn no_command_is_repeated_or_lost_if_client_agent_and_master_are_killed() {
+    const COMMANDS: usize = 9;
+    let mut cluster = Cluster::master(&[]);
+    let at = cluster.add_agent(&[
+        "--resources=cpus:8;mem:4096",
+        "--executor_reregistration_timeout=15secs",
+    ]);
+    let gated = Gated::new(cluster.folder.path(), COMMANDS);
+    let words =
+        "run --commands=commands --at_most=3 --share_executors --no-quiet --state=state --log=log";
+    let words = Vec::from_iter(words.split(' '));
+    let mut run = mesos(&cluster, &words);
+    run.wait_for_lines(3, &["TASK_RUNNING"]);
+    run.signal(Signal::KILL);
+    run.wait();
+    cluster.kill_master();
+    cluster.agents[0].0.kill();
+
+    // The first commands end while nobody listens.
+    gated.open();
+    cluster.start_master();
+    cluster.agents[0].0.restart(at.port());
+    let mut run = mesos(&cluster, &words);
+    assert!(run.wait().success(), "{}", run.printed());
+    gated.assert_each_ran_once();
+    let expected = (1..=COMMANDS).map(|number| format!("command-{number} finished 0"));
+    assert_eq!(logged(&cluster), Vec::from_iter(expected));
 }

@@ -1,6 +1,9 @@
 //! The framework's reactions to the events of its master.
 
+use std::time::Duration;
+
 use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
+use messages::v1::task_status::Reason;
 use messages::v1::{AgentId, FrameworkId, Offer, TaskId, TaskState, TaskStatus};
 use model::task_state::TaskStateExt as _;
 use runtime::Context;
@@ -8,6 +11,9 @@ use tracing::{info, warn};
 
 use super::Framework;
 use crate::plan::Plan;
+
+/// Maximum time to wait for an agent's update of an end that reconciliation has reported.
+const DETAILS_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl<P: Plan> SchedulerActor for Framework<P> {
     fn driver(&mut self) -> &mut SchedulerDriver {
@@ -73,19 +79,14 @@ impl<P: Plan> SchedulerActor for Framework<P> {
             }
             return;
         }
-        let stored = match self.state.apply_update(&status, context.wall_time()) {
-            Some(end) if P::IS_BATCH => {
-                self.unstored.push(end);
-                Some(())
-            }
-            Some(end) => self.record(vec![end], context),
-            // The next process learns the other states by reconciliation.
-            None if P::IS_BATCH => Some(()),
-            None => self.change(context, |_, _| ()),
-        };
-        if stored.is_some() {
-            self.proceed(context);
+        if P::IS_BATCH && is_end_without_details(&status) {
+            // The agent repeats its own update, which tells the cause and the sandbox.
+            context.after(DETAILS_TIMEOUT, move |framework, context| {
+                framework.apply(&status, context);
+            });
+            return;
         }
+        self.apply(&status, context);
     }
 
     fn refused(&mut self, refusal: &Refusal, context: &mut Context<'_, Self>) {
@@ -112,8 +113,35 @@ impl<P: Plan> SchedulerActor for Framework<P> {
     fn left(&mut self, context: &mut Context<'_, Self>) {
         if let Some(over) = self.over.take() {
             let outcome = std::mem::replace(&mut self.outcome, Ok(()));
+            self.records = None;
             let _ = over.send(outcome.map(|()| self.state.clone()));
         }
         context.stop();
     }
+}
+
+impl<P: Plan> Framework<P> {
+    fn apply(&mut self, status: &TaskStatus, context: &mut Context<'_, Self>) {
+        let end = self.state.apply_update(status, context.wall_time());
+        if P::IS_BATCH {
+            // Only ends are stored: the next process learns the other states by reconciliation.
+            self.unstored.extend(end);
+            self.has_news = true;
+            return;
+        }
+        let stored = match end {
+            Some(end) => self.record(vec![end], context),
+            None => self.change(context, |_, _| ()),
+        };
+        if stored.is_some() {
+            self.proceed(context);
+        }
+    }
+}
+
+/// Returns whether a status is the master's summary of an end that an agent has reported.
+fn is_end_without_details(status: &TaskStatus) -> bool {
+    use TaskState::{TaskFailed, TaskFinished, TaskKilled};
+    status.reason() == Reason::Reconciliation
+        && matches!(status.state(), TaskFinished | TaskFailed | TaskKilled)
 }

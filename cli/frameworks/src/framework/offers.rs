@@ -3,19 +3,35 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use messages::v1::{Filters, Offer, OfferId, TaskInfo};
-use runtime::Context;
+use messages::v1::{Filters, Offer, OfferId, TaskInfo, TaskState};
+use runtime::{Context, Timer};
 use tracing::{info, warn};
 
 use super::Framework;
+use crate::ended::Ended;
 use crate::plan::{Plan, Run};
 
 /// Filter duration for the resources of an agent without enough room.
 const REFUSE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Time that a batch with a free place waits for the resources of its ended task, before it asks.
+const REOFFER_TIMEOUT: Duration = Duration::from_millis(20);
+
+/// The state of a batch that `--at_most` holds back. The master offers what an ended task frees without
+/// being asked, so the batch need not suppress and revive offers around each launch.
+#[derive(Default)]
+pub(super) struct Throttle {
+    /// Whether the last offers were used.
+    has_launched: bool,
+    /// Whether the batch is full, but has not suppressed offers.
+    is_full: bool,
+    /// Revives offers unless the batch gets full again.
+    revival: Option<Timer>,
+}
+
 impl<P: Plan> Framework<P> {
     /// Requests offers only while there is something to launch, so that other frameworks get them.
-    pub(super) fn ask_for_offers(&mut self, now: Duration) {
+    pub(super) fn ask_for_offers(&mut self, now: Duration, context: &mut Context<'_, Self>) {
         let mut waiting = BTreeMap::<_, usize>::new();
         let runs = self.state.plan.each_wanted(&self.state.tasks, now);
         for run in runs.take(if P::IS_BATCH { 1 } else { usize::MAX }) {
@@ -27,9 +43,13 @@ impl<P: Plan> Framework<P> {
             && waiting
                 .iter()
                 .any(|(name, count)| self.waiting.get(name) < Some(count));
+        let has_grown = (self.state.plan.take_revival() && wanted) || has_grown;
         self.reported_waiting
             .retain(|name| P::IS_BATCH || waiting.contains_key(name));
         self.waiting = waiting;
+        if P::IS_BATCH && self.awaits_freed_resources(wanted, context) {
+            return;
+        }
         if (wanted != self.is_suppressed && !has_grown) || !self.driver.is_subscribed() {
             return;
         }
@@ -43,6 +63,26 @@ impl<P: Plan> Framework<P> {
         }
     }
 
+    /// Updates the [`Throttle`]. Returns whether offers stay on although nothing can be launched now.
+    fn awaits_freed_resources(&mut self, wanted: bool, context: &mut Context<'_, Self>) -> bool {
+        let tally = self.state.plan.tally(&self.state.tasks);
+        let has_more = tally.is_some_and(|it| it.done + it.running < it.total);
+        let throttle = &mut self.throttle;
+        let is_full = !wanted && has_more && throttle.has_launched;
+        let was_full = std::mem::replace(&mut throttle.is_full, is_full);
+        if let Some(timer) = throttle.revival.take_if(|_| !wanted) {
+            context.cancel(timer);
+        }
+        if was_full && wanted && !self.is_suppressed {
+            throttle.revival = Some(context.after(REOFFER_TIMEOUT, |framework, _| {
+                framework.throttle.revival = None;
+                // Without a connection, the next subscription brings offers.
+                let _ = framework.driver.revive(Vec::new());
+            }));
+        }
+        is_full
+    }
+
     pub(super) fn use_offers(&mut self, offers: Vec<Offer>, context: &mut Context<'_, Self>) {
         let assigned = self.state.assign(offers, &self.role, context.wall_time());
         // Store the tasks before launching them. After a crash in between, reconciliation finds
@@ -50,6 +90,7 @@ impl<P: Plan> Framework<P> {
         if self.record(assigned.entries, context).is_none() {
             return;
         }
+        self.throttle.has_launched = !assigned.launches.is_empty();
         self.report_waiting(&assigned.waiting);
         for (offer, infos) in assigned.launches {
             self.launch(offer, infos, context);
@@ -85,9 +126,16 @@ impl<P: Plan> Framework<P> {
         let launched = self.driver.launch(vec![offer], tasks, filters());
         if let Err(error) = launched {
             warn!(%error, "cannot launch");
-            self.change(context, |state, _| {
+            let lost = Ended::Lost {
+                state: TaskState::TaskDropped,
+                message: error.to_string(),
+            };
+            self.change(context, |state, now| {
                 for id in &ids {
-                    state.tasks.remove(id);
+                    // Other plans see that the task is missing.
+                    if let Some(task) = state.tasks.remove(id).filter(|_| P::IS_BATCH) {
+                        state.plan.ended(&task, &lost, now);
+                    }
                 }
             });
         }

@@ -10,17 +10,17 @@ use messages::v1::{
 use model::Role;
 use tracing::warn;
 
-use crate::ended::Ended;
+use crate::ended::{Circumstances, Ended};
 use crate::journal::{Entry, State};
 use crate::plan::{Plan, Run};
 use crate::tasks::Tasks;
 
 /// The tasks that were placed on a round of offers.
 #[derive(Default)]
-pub(super) struct Assignment {
+pub(crate) struct Assignment {
     /// The records to store before the launches.
-    pub(super) entries: Vec<Entry>,
-    pub(super) launches: Vec<(OfferId, Vec<TaskInfo>)>,
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) launches: Vec<(OfferId, Vec<TaskInfo>)>,
     /// The tasks for which no offer has room. Of a batch, only the first.
     pub(super) waiting: Vec<Run>,
 }
@@ -28,7 +28,7 @@ pub(super) struct Assignment {
 impl<P: Plan> State<P> {
     /// Gives up the tasks on lost agents, and lets the plan follow the time. Returns whether that
     /// has changed anything.
-    pub(super) fn advance(&mut self, unreachable_timeout: Duration, now: Duration) -> bool {
+    pub(crate) fn advance(&mut self, unreachable_timeout: Duration, now: Duration) -> bool {
         let Self { tasks, plan, .. } = self;
         let before = (!P::IS_BATCH).then(|| plan.clone());
         let lost = tasks.give_up(unreachable_timeout, now);
@@ -46,7 +46,7 @@ impl<P: Plan> State<P> {
     }
 
     /// Places the wanted tasks on offers, and adds them to the state.
-    pub(super) fn assign(&mut self, offers: Vec<Offer>, role: &Role, now: Duration) -> Assignment {
+    pub(crate) fn assign(&mut self, offers: Vec<Offer>, role: &Role, now: Duration) -> Assignment {
         let placement = |offer| Placement {
             room: Room::of(offer, role),
             offer,
@@ -97,19 +97,24 @@ impl<P: Plan> State<P> {
     }
 
     /// Applies a status update. If its task has ended, returns the record of that.
-    pub(super) fn apply_update(&mut self, status: &TaskStatus, time: Duration) -> Option<Entry> {
+    pub(crate) fn apply_update(&mut self, status: &TaskStatus, time: Duration) -> Option<Entry> {
         let (task, end) = self.tasks.update(status, time)?;
-        self.plan.ended(&task, &end, time);
+        let framework = self.id.clone().unwrap_or_default();
+        let circumstances = Circumstances::of(&end, status, &framework);
+        self.plan.ended_with(&task, &end, &circumstances, time);
         self.last_task = Some(messages::v1::Task {
             task_id: status.task_id.clone(),
-            framework_id: FrameworkId {
-                value: self.id.clone().unwrap_or_default(),
-            },
+            framework_id: FrameworkId { value: framework },
             agent_id: AgentId { value: task.agent },
             ..messages::v1::Task::default()
         });
         let id = status.task_id.value.clone();
-        Some(Entry::Ended { id, end, time })
+        Some(Entry::Ended {
+            id,
+            end,
+            time,
+            circumstances: Some(circumstances),
+        })
     }
 }
 

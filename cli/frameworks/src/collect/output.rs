@@ -1,0 +1,159 @@
+//! Copies the output of each command from its sandbox to a folder.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use client::cluster::{Cluster, ClusterError, DownloadError};
+use futures_util::{StreamExt as _, stream};
+use messages::v1::Task;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::time::{Instant, sleep};
+use tracing::warn;
+
+use crate::batch_log::Record;
+
+/// The files of a sandbox, which are also the extensions of their copies.
+const STREAMS: [&str; 2] = ["stdout", "stderr"];
+
+/// Maximum number of commands whose output is copied at the same time.
+const MAX_DOWNLOADS: usize = 8;
+
+/// Maximum time to wait for an agent or a master that does not respond.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// Maximum number of commands whose missing output gets a warning of its own.
+const MAX_WARNINGS: usize = 10;
+
+pub(super) struct Folder {
+    path: PathBuf,
+    /// Time since when an agent's files can't be read, by its ID.
+    outages: RefCell<BTreeMap<String, Instant>>,
+}
+
+impl Folder {
+    /// Creates the folder, and checks that files can be written in it.
+    pub(super) fn open(path: PathBuf) -> Result<Self, String> {
+        let probe = path.join(format!(".{}.part", std::process::id()));
+        let written = fs::create_dir_all(&path).and_then(|()| fs::write(&probe, "\n"));
+        let checked = written.and(fs::remove_file(&probe));
+        checked
+            .map_err(|error| format!("Can't write in --output '{}': {error}", path.display()))?;
+        let outages = RefCell::default();
+        Ok(Self { path, outages })
+    }
+
+    /// Copies the output of each command that the folder lacks.
+    pub(super) async fn fetch_all(
+        self,
+        mut records: UnboundedReceiver<Record>,
+        cluster: Cluster,
+    ) -> Result<(), String> {
+        let missing = Cell::new(0);
+        let fetch = async |record: Record| {
+            if let Err(error) = self.fetch(&record, &cluster).await {
+                missing.set(missing.get() + 1);
+                if missing.get() <= MAX_WARNINGS {
+                    warn!("can't collect the output of {}: {error}", record.name);
+                }
+            }
+        };
+        let records = stream::poll_fn(|context| records.poll_recv(context));
+        records
+            .for_each_concurrent(MAX_DOWNLOADS, |it| fetch(it))
+            .await;
+        match missing.get() {
+            0 => Ok(()),
+            count => Err(format!(
+                "--output lacks the output of {count} commands. With --state, another run fetches it"
+            )),
+        }
+    }
+
+    async fn fetch(&self, record: &Record, cluster: &Cluster) -> Result<(), DownloadError> {
+        let Some((task, run)) = record.task().zip(record.run.as_ref()) else {
+            return Err(io::Error::other("its sandbox is not known").into());
+        };
+        // A copy has the time of its run, which tells it from that of an earlier run.
+        let ended = Duration::from_millis(run.start_millis.saturating_add(run.millis));
+        let ended = SystemTime::UNIX_EPOCH + ended;
+        let copies = STREAMS.map(|stream| self.copy_of(&record.name, stream));
+        let time_of = |path| fs::metadata(path).and_then(|it| it.modified()).ok();
+        if copies.iter().all(|copy| time_of(copy) == Some(ended)) {
+            return Ok(());
+        }
+        for copy in &copies {
+            // It is usually not there. Any other error returns when it is written.
+            let _ = fs::remove_file(copy);
+        }
+        loop {
+            match self.copy(record, &task, ended, cluster).await {
+                Err(DownloadError::Cluster(error)) if self.may_retry(&run.agent, &error) => {
+                    sleep(RETRY_DELAY).await;
+                }
+                Err(error) => return Err(error),
+                Ok(()) => {
+                    self.outages.borrow_mut().remove(&run.agent);
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    fn may_retry(&self, agent: &str, error: &ClusterError) -> bool {
+        let mut outages = self.outages.borrow_mut();
+        error.is_temporary()
+            && outages
+                .entry(agent.to_owned())
+                .or_insert_with(Instant::now)
+                .elapsed()
+                < OUTAGE_TIMEOUT
+    }
+
+    async fn copy(
+        &self,
+        record: &Record,
+        task: &Task,
+        ended: SystemTime,
+        cluster: &Cluster,
+    ) -> Result<(), DownloadError> {
+        // One request spares up to four, since most files are empty or missing.
+        let sizes = match cluster.sandbox_sizes(task).await {
+            Err(error) if error.is_temporary() => return Err(error.into()),
+            sizes => sizes.ok().filter(|it| it.contains_key("stdout")),
+        };
+        for stream in STREAMS {
+            let part = self.copy_of(&record.name, &format!("{stream}.part"));
+            let mut file = File::create(&part)?;
+            // An agent keeps one older part of a long output. A command that never started has no files.
+            let sources = [
+                (format!("{stream}.1"), true),
+                (stream.to_owned(), record.exit().is_none()),
+            ];
+            for (name, may_lack) in sources {
+                if sizes
+                    .as_ref()
+                    .is_some_and(|it| it.get(&name).is_none_or(|size| *size == 0))
+                {
+                    continue;
+                }
+                match cluster.download(task, &name, &mut file).await {
+                    Err(DownloadError::Cluster(error)) if may_lack && error.is_missing_file() => {}
+                    result => result.inspect_err(|_| drop(fs::remove_file(&part)))?,
+                }
+            }
+            file.set_modified(ended)?;
+            fs::rename(&part, self.copy_of(&record.name, stream))?;
+        }
+        Ok(())
+    }
+
+    fn copy_of(&self, name: &str, extension: &str) -> PathBuf {
+        let name = name.replace('/', "_");
+        self.path.join(format!("{name}.{extension}"))
+    }
+}

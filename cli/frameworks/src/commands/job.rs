@@ -1,0 +1,163 @@
+//! A command of a batch, and the cost of each way in which its task can end.
+
+use std::time::Duration;
+
+use messages::v1::TaskState;
+use model::task_state::TaskStateExt as _;
+use serde::{Deserialize, Serialize};
+
+use crate::batch_log::{LastRun, Record};
+use crate::ended::{Cause, Circumstances, Ended};
+use crate::tasks::Task;
+
+/// Maximum number of times that a command runs again without using up an attempt.
+pub(super) const MAX_REPEATS: u32 = 10;
+
+/// Maximum number of those after the end of its executor, which the command may have caused itself.
+pub(super) const MAX_CRASHES: u32 = 5;
+
+/// A command.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Job {
+    /// The shell command. Of a template, this is only shown: the task gets `input` in a variable.
+    pub(super) command: String,
+    /// The line or number for the template.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) input: Option<String>,
+    /// Number of attempts that have failed.
+    failures: u32,
+    /// Number of ends that were not the command's fault, and cost no attempt.
+    pub(super) repeats: u32,
+    /// Number of those in which its executor ended.
+    crashes: u32,
+    /// Host of the last run.
+    pub(super) host: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    run: Option<Box<LastRun>>,
+    pub(super) result: Option<JobResult>,
+    /// The reason why an agent could not start it.
+    #[serde(skip)]
+    refusal: Option<String>,
+}
+
+/// The result of a command.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct JobResult {
+    pub(super) finished: bool,
+    pub(super) message: String,
+}
+
+impl Job {
+    pub(super) fn new(command: String) -> Self {
+        Self {
+            command,
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn with_input(self, input: String) -> Self {
+        let input = Some(input);
+        Self { input, ..self }
+    }
+
+    pub(super) fn has_finished(&self) -> bool {
+        self.result.as_ref().is_some_and(|result| result.finished)
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.result.as_ref().is_some_and(|result| !result.finished)
+    }
+
+    /// Returns whether it may share an executor. After a crash it gets its own, since one of an older
+    /// agent has other commands at the same time, and either may have ended it.
+    pub(super) const fn may_share(&self) -> bool {
+        self.crashes == 0
+    }
+
+    /// Returns its place in the queue, the lowest first. So a failing agent is tried with other
+    /// commands each time, and uses up the repeats of none.
+    pub(super) const fn rank(&self) -> u32 {
+        self.repeats
+    }
+
+    /// Remembers where and when a task of the command has run.
+    pub(super) fn note_run(&mut self, task: &Task, details: &Circumstances, now: Duration) {
+        // The task may have ended long before this process started.
+        let ended = details.time.map_or(now, |time| time.min(now));
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        self.host = Some(task.host.clone());
+        self.run = (!details.framework.is_empty()).then(|| {
+            Box::new(LastRun {
+                task: format!("{}.{}", task.name, task.number),
+                framework: details.framework.clone(),
+                agent: task.agent.clone(),
+                executor: details.executor.clone(),
+                start_millis: millis(task.launched),
+                millis: millis(ended.saturating_sub(task.launched)),
+            })
+        });
+    }
+
+    /// Counts the end of a task as a success, a free repeat or a failed attempt.
+    pub(super) fn charge(&mut self, end: &Ended, cause: Cause, attempts: u32) {
+        let (finished, mut message) = (*end == Ended::Finished, message(end));
+        if cause != Cause::Command {
+            let is_crash = cause == Cause::Executor;
+            if self.repeats < MAX_REPEATS && !(is_crash && self.crashes >= MAX_CRASHES) {
+                self.repeats += 1;
+                self.crashes += u32::from(is_crash);
+                self.refusal = (cause == Cause::Launch).then_some(message);
+                return;
+            }
+            message = format!("{message} (after {} repeats)", self.repeats);
+        }
+        self.failures += u32::from(!finished);
+        if finished || self.failures >= attempts {
+            self.result = Some(JobResult { finished, message });
+        }
+    }
+
+    /// Fails the command if the last agent could not start it. Returns whether that is so.
+    pub(super) fn fail_if_refused(&mut self) -> bool {
+        let Some(message) = self.refusal.take() else {
+            return false;
+        };
+        // The last run is not repeated after all.
+        (self.repeats, self.failures) = (self.repeats.saturating_sub(1), self.failures + 1);
+        self.result = Some(JobResult {
+            finished: false,
+            message,
+        });
+        true
+    }
+
+    /// Returns its line of the log, if it has a result.
+    pub(super) fn record(&self, name: String) -> Option<Record> {
+        let result = self.result.as_ref()?;
+        Some(Record {
+            name,
+            finished: result.finished,
+            host: self.host.clone().unwrap_or_default(),
+            attempts: self.failures + u32::from(result.finished),
+            repeats: self.repeats,
+            command: self.command.clone(),
+            message: result.message.clone(),
+            run: self.run.as_deref().cloned(),
+        })
+    }
+}
+
+/// Describes an end that is no success.
+pub(super) fn message(end: &Ended) -> String {
+    match end {
+        Ended::Finished => String::new(),
+        Ended::Failed {
+            state: TaskState::TaskFailed,
+            message,
+        } => message.clone(),
+        Ended::Failed { state, message } | Ended::Lost { state, message } => {
+            format!("{}: {message}", state.name())
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Makes the task of a command.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use messages::v1::container_info::{self, DockerInfo, MesosInfo};
+use messages::v1::environment::Variable;
+use messages::v1::{
+    ContainerInfo, DurationInfo, Environment, Image, Label, TaskInfo, TaskState, image,
+};
+use model::image_rules::ImageRules;
+use model::sandbox::SHARE_EXECUTOR_LABEL;
+
+use super::job::Job;
+use super::template::{INPUT_VARIABLE, PLACEHOLDER};
+use crate::ended::Ended;
+use crate::shell;
+
+/// The variable with the command's number, from 1.
+const NUMBER_VARIABLE: &str = "MESOS_COMMAND_NUMBER";
+
+/// Exit status of a command that can't enter `--workdir`, as with systemd.
+pub(super) const NO_WORKDIR: u8 = 200;
+
+/// The settings of all tasks. They are not stored, since variables may be secret.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Launch {
+    /// The Docker image in which the commands run.
+    pub(super) image: Option<String>,
+    /// The words that replace the image's command, as with `docker run`. `None` for shell commands.
+    pub(super) arguments: Option<Vec<String>>,
+    /// The shell command of all tasks, if they differ only in their input.
+    pub(super) template: Option<String>,
+    pub(super) env: BTreeMap<String, String>,
+    pub(super) timeout: Option<Duration>,
+    /// Whether the tasks ask to share executors.
+    pub(super) shares_executors: bool,
+}
+
+impl Launch {
+    /// Returns the text that the shell gets for a command.
+    pub(super) fn script(&self, job: &Job, workdir: Option<&str>) -> String {
+        let command = self.template.as_ref().unwrap_or(&job.command);
+        match workdir.map(shell::argument) {
+            Some(workdir) => format!("cd {workdir} || exit {NO_WORKDIR}; {command}"),
+            None => command.clone(),
+        }
+    }
+
+    /// Adds all settings to the task of the command with this number.
+    pub(super) fn complete(&self, task: &mut TaskInfo, number: usize, job: &Job) {
+        let variable = |(name, value): (&str, &String)| Variable {
+            name: name.to_owned(),
+            value: Some(value.clone()),
+            ..Variable::default()
+        };
+        let number = number.to_string();
+        let given = self.env.iter().map(|(name, value)| (name.as_str(), value));
+        let input = job.input.as_ref().map(|input| (INPUT_VARIABLE, input));
+        let variables = given.chain([(NUMBER_VARIABLE, &number)]).chain(input);
+        let command = task.command.get_or_insert_default();
+        command.environment = Some(Environment {
+            variables: variables.map(variable).collect(),
+        });
+        if let Some(words) = &self.arguments {
+            let filled = words.iter().map(|word| match &job.input {
+                Some(input) => word.replace(PLACEHOLDER, input),
+                None => word.clone(),
+            });
+            (command.shell, command.value) = (Some(false), None);
+            command.arguments = filled.collect();
+        }
+        if let Some(image) = &self.image {
+            task.container = Some(container(image));
+            ImageRules::Docker.mark(task);
+        }
+        task.max_completion_time = self.timeout.map(|time| DurationInfo {
+            nanoseconds: time.as_nanos().try_into().unwrap_or(i64::MAX),
+        });
+        if self.shares_executors && job.may_share() {
+            task.labels.get_or_insert_default().labels.push(Label {
+                key: SHARE_EXECUTOR_LABEL.to_owned(),
+                value: Some("true".to_owned()),
+            });
+        }
+    }
+}
+
+/// Returns the end of a command that has exited with [`NO_WORKDIR`].
+pub(super) fn refusal(workdir: &str) -> Ended {
+    Ended::Failed {
+        state: TaskState::TaskFailed,
+        message: format!("Can't enter --workdir '{workdir}'"),
+    }
+}
+
+/// Returns a container that runs in Docker, or in the Mesos containerizer on an agent without Docker.
+fn container(name: &str) -> ContainerInfo {
+    let image = Image {
+        r#type: image::Type::Docker.into(),
+        docker: Some(image::Docker {
+            name: name.to_owned(),
+            ..image::Docker::default()
+        }),
+        ..Image::default()
+    };
+    ContainerInfo {
+        r#type: container_info::Type::Docker.into(),
+        docker: Some(DockerInfo {
+            image: name.to_owned(),
+            ..DockerInfo::default()
+        }),
+        mesos: Some(MesosInfo { image: Some(image) }),
+        ..ContainerInfo::default()
+    }
+}

@@ -1,0 +1,350 @@
+//! The flags of `mesos run`, and the commands that they describe.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::path::{self, Path, PathBuf};
+use std::time::Duration;
+use std::{env, io};
+
+use daemon::flags::{Flag, Flags, Secret};
+use daemon::text_file::{self, LineError, TextFile};
+use nix::unistd::{Uid, User};
+use tracing::warn;
+
+use super::job::Job;
+use super::report::Hints;
+use super::template::{INPUT_VARIABLE, PLACEHOLDER, Template};
+use super::{Commands, default_prefix};
+use crate::shell;
+
+/// Number of commands above which they share executors by default.
+const LARGE_BATCH: usize = 100;
+
+/// Maximum number of commands of `--array`.
+const MAX_NUMBERS: usize = 1_000_000;
+
+/// Maximum size of a line of `--each_line`. Linux takes 128 kB for a variable with its name.
+const MAX_INPUT_BYTES: usize = 100_000;
+
+pub(super) const FLAGS: &[Flag] = &[
+    Flag::path(
+        "commands",
+        "File with one shell command per line, to run instead of the arguments, or '-'\n\
+         for the standard input. Empty lines and lines that start with '#' are ignored.\n\
+         A backslash at the end continues a line.",
+    ),
+    Flag::path(
+        "each_line",
+        "Run the command for each line of this file, or '-' for the standard input. {}\n\
+         in the command stands for the line, as one argument.",
+    ),
+    Flag::text(
+        "array",
+        "Run the command for each of these numbers, such as 1-100 or 0-90:10,95. {} in\n\
+         the command stands for the number.",
+    ),
+    Flag::text(
+        "image",
+        "Image in which to run the commands, with Docker if the agent has it. As with\n\
+         docker run, the words after -- replace the image's command. A shell command\n\
+         needs /bin/sh in the image.",
+    ),
+    Flag::text(
+        "env",
+        "Variable for the commands, as NAME=VALUE, or NAME for its value here, or several\n\
+         as a JSON object. Can be repeated. HOME and MESOS_COMMAND_NUMBER are set anyway.",
+    )
+    .repeatable()
+    .secret(Secret::All),
+    Flag::path(
+        "workdir",
+        "Directory in which to run the commands, on a file system that the agents share.\n\
+         By default, each has an empty sandbox.",
+    ),
+    Flag::text("resources", "Resources of each command.").default("cpus:0.1;mem:32"),
+    Flag::duration(
+        "timeout",
+        "Time after which an attempt is killed and fails, such as 10mins.",
+    ),
+    Flag::integer(
+        "attempts",
+        "Maximum number of attempts for each command. A fault of the cluster costs none,\n\
+         up to 10 times.",
+    )
+    .default("1"),
+    Flag::integer(
+        "max_failures",
+        "Start no further commands once this many have failed.",
+    ),
+    Flag::bool(
+        "retry_failed",
+        "Run the commands that have failed in --state again. They may have been corrected.",
+    )
+    .default("false"),
+    Flag::integer(
+        "at_most",
+        "Maximum number of commands to run at the same time. By default, as many as the\n\
+         cluster can hold.",
+    ),
+    Flag::path(
+        "log",
+        "File for a table with each command's result, host and time. `mesos logs` and\n\
+         `mesos why` take it, too.",
+    ),
+    Flag::path(
+        "output",
+        "Folder in which to collect the output of each command, as NAME.stdout and\n\
+         NAME.stderr.",
+    ),
+    Flag::bool(
+        "share_executors",
+        "Run many commands in one container, which is much faster for short ones. By\n\
+         default, for more than 100 commands.",
+    ),
+];
+
+impl Commands {
+    /// Applies the flags that may change while the batch runs.
+    pub(super) fn read_settings(&mut self, flags: &Flags) -> Result<(), Box<dyn Error>> {
+        self.needs = flags.get::<String>("resources")?.try_into()?;
+        self.attempts = flags.get("attempts")?;
+        self.at_most = flags.get("at_most")?;
+        self.max_failures = flags.get("max_failures")?;
+        self.launch.timeout = flags.get("timeout")?;
+        for (name, is_zero) in [
+            ("at_most", self.at_most == Some(0)),
+            ("max_failures", self.max_failures == Some(0)),
+            ("timeout", self.launch.timeout == Some(Duration::ZERO)),
+        ] {
+            if is_zero {
+                let advice = "give 1 or more, or leave it out";
+                return Err(format!("--{name}=0 would run nothing: {advice}").into());
+            }
+        }
+        self.launch.image = flags.get("image")?;
+        self.launch.env.clear();
+        // An image has its own home.
+        if let (None, Some(home)) = (&self.launch.image, home(flags.get("user")?)) {
+            self.launch.env.insert("HOME".to_owned(), home);
+        }
+        for text in flags.get_all::<String>("env")? {
+            self.launch.env.extend(parse_env(&text)?);
+        }
+        let workdir: Option<PathBuf> = flags.get("workdir")?;
+        if workdir.is_some() && self.launch.image.is_some() {
+            return Err("--workdir can't be used with --image, which has its own files".into());
+        }
+        self.workdir = workdir.as_deref().map(absolute).transpose()?;
+        let mut shown = flags.shown();
+        self.hints = Hints {
+            master: shown.remove("master"),
+            log: shown.remove("log"),
+        };
+        Ok(())
+    }
+
+    /// Reads the commands, and compares them with the stored ones.
+    pub(super) fn read_commands(&mut self, flags: &Flags) -> Result<(), Box<dyn Error>> {
+        let retries_failed = flags.get("retry_failed")?;
+        if retries_failed && !flags.is_given("state") {
+            return Err("--retry_failed needs the --state of the earlier run".into());
+        }
+        let name: Option<String> = flags.get("name")?;
+        let prefix = name.unwrap_or_else(default_prefix);
+        if prefix != self.prefix && !self.inherited.is_empty() {
+            let name = &self.prefix;
+            return Err(format!("--state has running commands: give their --name={name}").into());
+        }
+        self.prefix = prefix;
+        let jobs = self.read_jobs(flags)?;
+        if retries_failed && self.jobs.is_empty() {
+            warn!("--state is new, so --retry_failed runs all commands");
+        }
+        let pairs = self.jobs.iter().zip(&jobs);
+        let outdated = pairs.filter(|(job, new)| job.has_finished() && job.command != new.command);
+        let outdated = outdated.count();
+        let shares: Option<bool> = flags.get("share_executors")?;
+        self.launch.shares_executors = jobs.len() > 1 && shares.unwrap_or(jobs.len() > LARGE_BATCH);
+        self.set_jobs(jobs, retries_failed)?;
+        if outdated > 0 {
+            warn!("{outdated} commands have finished with another template, and don't run again");
+        }
+        Ok(())
+    }
+
+    fn read_jobs(&mut self, flags: &Flags) -> Result<Vec<Job>, Box<dyn Error>> {
+        const USAGE: &str = "Give either a command, or a file of --commands";
+        let sources = ["commands", "each_line", "array"];
+        if sources.iter().filter(|it| flags.is_given(it)).count() > 1 {
+            return Err("Give only one of --commands, --each_line and --array".into());
+        }
+        let words = flags.rest();
+        if let Some(path) = flags.get::<Option<PathBuf>>("commands")? {
+            if !words.is_empty() {
+                return Err(USAGE.into());
+            }
+            let on_doubt = |doubt| warn!("'{}': {doubt}", path.display());
+            let commands = read(&path, |file| shell::parse(file, on_doubt))?;
+            return Ok(commands.into_iter().map(Job::new).collect());
+        }
+        if self.launch.image.is_some() && (words.is_empty() || flags.is_rest_verbatim()) {
+            self.launch.arguments = Some(words.to_vec());
+        } else if words.is_empty() {
+            return Err(USAGE.into());
+        }
+        let command = self.command_of(words, flags);
+        let (lines, array): (Option<PathBuf>, Option<String>) =
+            (flags.get("each_line")?, flags.get("array")?);
+        let template = Template::parse(&command);
+        let inputs = match (lines, array) {
+            (None, None) => return Ok(vec![Job::new(command.clone())]),
+            _ if !template.uses_input() => {
+                return Err(format!(
+                    "The command has no {PLACEHOLDER}, so all its runs would be the same. Put \
+                     {PLACEHOLDER} or ${INPUT_VARIABLE} where the line or number belongs"
+                )
+                .into());
+            }
+            (Some(path), _) => read(&path, |file| input_lines(file, template.needs_number()))?,
+            (None, Some(array)) => numbers(&array)?,
+        };
+        self.launch.template = Some(template.script());
+        let job = |input: String| Job::new(template.shown(&input)).with_input(input);
+        Ok(inputs.into_iter().map(job).collect())
+    }
+
+    /// Returns the command in the arguments: a program with its arguments if several words follow `--`, and
+    /// otherwise the words of a shell command.
+    fn command_of(&self, words: &[String], flags: &Flags) -> String {
+        let (joined, quoted) = (words.join(" "), shell::quote(words));
+        match self.jobs.first().map(|job| &job.command) {
+            // The state of an earlier version must still match its command line.
+            Some(stored) if [&joined, &quoted].contains(&stored) => stored.clone(),
+            _ if flags.is_rest_verbatim() && words.len() > 1 => quoted,
+            _ => joined,
+        }
+    }
+}
+
+/// Parses a file, or the standard input for `-`.
+fn read(
+    path: &Path,
+    parse: impl FnOnce(&TextFile) -> Result<Vec<String>, LineError>,
+) -> Result<Vec<String>, String> {
+    let file = match path == Path::new("-") {
+        true => text_file::read_from(io::stdin()),
+        false => text_file::read(path),
+    };
+    let parsed = file.and_then(|file| Ok(parse(&file)?));
+    parsed.map_err(|error| format!("Can't read '{}': {error}", path.display()))
+}
+
+/// Returns the lines that are not blank, exactly as they are.
+fn input_lines(file: &TextFile, needs_number: bool) -> Result<Vec<String>, LineError> {
+    let lines = file.untrimmed_lines();
+    let lines = lines.filter(|line| !line.text.trim().is_empty());
+    let checked = lines.map(|line| {
+        line.check_encoding()?;
+        if line.text.len() > MAX_INPUT_BYTES {
+            return Err(line.error(format!("it has more than {MAX_INPUT_BYTES} bytes")));
+        }
+        if needs_number && line.text.trim().parse::<i64>().is_err() {
+            return Err(line.error("the command calculates with it, but it is no whole number"));
+        }
+        Ok(line.text.to_owned())
+    });
+    checked.collect()
+}
+
+/// Returns the numbers of ranges such as `1-100` or `0-90:10,95`. `001-100` keeps its zeros.
+fn numbers(text: &str) -> Result<Vec<String>, String> {
+    let range = |part: &str| {
+        let (range, step) = part.split_once(':').unwrap_or((part, "1"));
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        let width = if first.starts_with('0') {
+            first.len()
+        } else {
+            0
+        };
+        let (first, last) = (first.parse::<u64>().ok()?, last.parse().ok()?);
+        let step = step.parse().ok().filter(|step| *step > 0)?;
+        let all = (first..=last).step_by(step);
+        (first <= last && width <= 20).then(|| all.map(move |it| format!("{it:0width$}")))
+    };
+    let ranges: Option<Vec<_>> = text.split(',').map(str::trim).map(range).collect();
+    let ranges = ranges.ok_or_else(|| {
+        format!("Invalid --array '{text}': write rising ranges, such as 1-100 or 0-90:10,95")
+    })?;
+    let all: Vec<_> = ranges.into_iter().flatten().take(MAX_NUMBERS + 1).collect();
+    match all.len() > MAX_NUMBERS {
+        true => Err(format!("--array has more than {MAX_NUMBERS} numbers")),
+        false => Ok(all),
+    }
+}
+
+/// Parses `NAME=VALUE`, the `NAME` of a variable of this process, or a JSON object of names and values.
+fn parse_env(text: &str) -> Result<BTreeMap<String, String>, &'static str> {
+    let one = |name: &str, value| BTreeMap::from([(name.to_owned(), value)]);
+    let env = match text.split_once('=') {
+        _ if text.trim_start().starts_with('{') => serde_json::from_str(text).ok(),
+        Some((name, value)) => Some(one(name, value.to_owned())),
+        None => env::var(text).ok().map(|value| one(text, value)),
+    };
+    env.filter(|env| !env.contains_key("")).ok_or(
+        r#"Invalid --env: write NAME=VALUE, the NAME of an exported variable, or {"A": "1", "B": "2"}"#,
+    )
+}
+
+/// Returns the home of the commands' user on this machine.
+fn home(user: Option<String>) -> Option<String> {
+    let user = match (user, env::var("HOME")) {
+        (Some(name), _) => User::from_name(&name),
+        (None, Ok(home)) => return Some(home),
+        (None, Err(_)) => User::from_uid(Uid::current()),
+    };
+    user.ok()??.dir.into_os_string().into_string().ok()
+}
+
+/// Resolves `--workdir`. An absolute one need only exist on the agents.
+fn absolute(workdir: &Path) -> Result<String, String> {
+    let invalid = |reason: &str| format!("Invalid --workdir '{}': {reason}", workdir.display());
+    if workdir.is_relative() && !workdir.is_dir() {
+        return Err(invalid("there is no such directory here"));
+    }
+    let path = path::absolute(workdir).map_err(|error| invalid(&error.to_string()))?;
+    let text = path.into_os_string().into_string();
+    text.map_err(|_| invalid("its path is not UTF-8"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_array_has_ranges_steps_and_zeros() {
+        assert_eq!(
+            numbers("0-20:10, 7,08-10").unwrap().join(" "),
+            "0 10 20 7 08 09 10"
+        );
+        for wrong in [
+            "",
+            "3-1",
+            "1-",
+            "-1",
+            "1..3",
+            "1-3:0",
+            "1-9%2",
+            "0-99999999999",
+        ] {
+            assert!(numbers(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn lines_of_input_stay_as_they_are() {
+        let file = TextFile::decode("\u{feff} a \r\n\r\n# 'b\\\n".as_bytes());
+        assert_eq!(input_lines(&file, false).unwrap(), [" a ", "# 'b\\"]);
+        let error = input_lines(&TextFile::decode(b"1\na[$(b)]"), true).unwrap_err();
+        assert!(error.to_string().starts_with("line 2: "), "{error}");
+    }
+}

@@ -1,0 +1,153 @@
+//! A shell command with placeholders for a line or number.
+//!
+//! The input never becomes part of the text that the shell parses. It travels in a variable, and each
+//! placeholder becomes a reference to that, quoted so that it yields one argument.
+
+use crate::shell;
+
+pub(super) const PLACEHOLDER: &str = "{}";
+
+/// The variable with the line or number.
+pub(super) const INPUT_VARIABLE: &str = "MESOS_COMMAND_INPUT";
+
+#[derive(Debug)]
+pub(super) struct Template<'a> {
+    /// The text before each placeholder, and the syntax around that.
+    parts: Vec<(&'a str, Syntax)>,
+    /// The text after the last one.
+    end: &'a str,
+}
+
+/// A part of a shell command with its own rules for quoting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    /// The command itself, or one in parentheses.
+    Command,
+    Backquotes,
+    SingleQuotes,
+    DoubleQuotes,
+    /// One pair of parentheses in `$(( ))`.
+    Arithmetic,
+}
+
+impl<'a> Template<'a> {
+    pub(super) fn parse(text: &'a str) -> Self {
+        use Syntax::{Arithmetic, Backquotes, Command, DoubleQuotes, SingleQuotes};
+        let (mut parts, mut open, mut start, mut at) = (Vec::new(), Vec::new(), 0, 0);
+        while let Some(rest @ [_, ..]) = text.as_bytes().get(at..) {
+            let syntax = open.last().copied().unwrap_or(Command);
+            let mut length = 1;
+            match (syntax, rest) {
+                (_, [b'{', b'}', ..]) => {
+                    parts.push((text.get(start..at).unwrap_or_default(), syntax));
+                    (start, length) = (at + PLACEHOLDER.len(), PLACEHOLDER.len());
+                }
+                (SingleQuotes, [b'\'', ..])
+                | (DoubleQuotes, [b'"', ..])
+                | (Backquotes, [b'`', ..])
+                | (Command | Arithmetic, [b')', ..]) => {
+                    open.pop();
+                }
+                (SingleQuotes, _) => {}
+                (_, [b'\\', ..]) => length = 2,
+                (_, [b'$', b'(', b'(', ..]) => {
+                    open.extend([Arithmetic, Arithmetic]);
+                    length = 3;
+                }
+                (_, [b'$', b'(', ..]) => {
+                    open.push(Command);
+                    length = 2;
+                }
+                (_, [b'`', ..]) => open.push(Backquotes),
+                (DoubleQuotes, _) => {}
+                (Arithmetic, [b'(', ..]) => open.push(Arithmetic),
+                (_, [b'(', ..]) => open.push(Command),
+                (_, [b'\'', ..]) => open.push(SingleQuotes),
+                (_, [b'"', ..]) => open.push(DoubleQuotes),
+                _ => {}
+            }
+            at += length;
+        }
+        let end = text.get(start..).unwrap_or_default();
+        Self { parts, end }
+    }
+
+    /// Returns whether it has a placeholder, or names the variable.
+    pub(super) fn uses_input(&self) -> bool {
+        !self.parts.is_empty() || self.end.contains(INPUT_VARIABLE)
+    }
+
+    /// Returns whether the shell calculates with the input, and so would evaluate any other than a number.
+    pub(super) fn needs_number(&self) -> bool {
+        self.parts.iter().any(|it| it.1 == Syntax::Arithmetic)
+    }
+
+    /// Returns the shell command that takes the input from its variable.
+    pub(super) fn script(&self) -> String {
+        self.fill(|syntax| match syntax {
+            Syntax::Command | Syntax::Backquotes => format!("\"${{{INPUT_VARIABLE}}}\""),
+            Syntax::SingleQuotes => format!("'\"${{{INPUT_VARIABLE}}}\"'"),
+            Syntax::DoubleQuotes | Syntax::Arithmetic => format!("${{{INPUT_VARIABLE}}}"),
+        })
+    }
+
+    /// Returns the command as a user would type it for this input.
+    pub(super) fn shown(&self, input: &str) -> String {
+        let quoted = shell::argument(input);
+        if self.parts.is_empty() {
+            return format!("{INPUT_VARIABLE}={quoted}; {}", self.end);
+        }
+        self.fill(|syntax| match syntax {
+            Syntax::SingleQuotes => input.replace('\'', r"'\''"),
+            Syntax::DoubleQuotes if quoted != input => format!("\"{quoted}\""),
+            _ => quoted.clone(),
+        })
+    }
+
+    fn fill(&self, replacement: impl Fn(Syntax) -> String) -> String {
+        let parts = self.parts.iter();
+        let parts = parts.map(|&(before, syntax)| format!("{before}{}", replacement(syntax)));
+        parts.collect::<String>() + self.end
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    fn printed(script: &str, input: &str) -> String {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script]).env(INPUT_VARIABLE, input);
+        String::from_utf8(shell.output().unwrap().stdout).unwrap()
+    }
+
+    #[test]
+    fn an_input_is_one_argument_inside_any_quotes() {
+        let input = r#" a  'b' "c" $(echo d) `echo e`; * \ {} é "#;
+        for argument in [
+            "{}",
+            "'{}'",
+            r#""{}""#,
+            r#""$(printf %s {})""#,
+            r#""$( (printf %s '{}') )""#,
+            r#""$MESOS_COMMAND_INPUT""#,
+        ] {
+            let text = format!(r#"printf '[%s]' "é's" {argument} \{{}}"#);
+            let template = Template::parse(&text);
+            assert!(template.uses_input() && !template.needs_number());
+            let expected = format!("[é's][{input}][{{}}]");
+            assert_eq!(printed(&template.script(), input), expected, "{text}");
+            assert_eq!(printed(&template.shown(input), ""), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_shell_can_calculate_with_a_number() {
+        let template = Template::parse("echo $(( ({} + 1) * 2 )) {}");
+        assert!(template.needs_number());
+        let script = template.script();
+        assert_eq!(printed(&script, "4"), "10 4\n");
+    }
+}
