@@ -132,7 +132,10 @@ public final class Console {
                 case "revive": driver.reviveOffers(Arrays.asList(words[2])); break;
                 case "suppress": driver.suppressOffers(Arrays.asList(words[2])); break;
                 case "update": driver.updateFramework(info, Arrays.asList(words[2])); break;
-                case "constrain": driver.updateFramework(info, Arrays.asList(words[2]), having(words[2], words[3])); break;
+                case "constrain":
+                    driver.updateFramework(info, Arrays.asList(words[2]), having(words[2], words[3]));
+                    print("= constrained");
+                    break;
                 case "kill": driver.killTask(TaskID.newBuilder().setValue(words[2]).build()); break;
                 case "reconcile": driver.reconcileTasks(Collections.emptyList()); break;
                 case "acknowledge": driver.acknowledgeStatusUpdate(take(updates)); break;

@@ -9,7 +9,7 @@ use actors::scheduler_driver::{
 };
 use bytes::Bytes;
 use messages::v1::framework_info::capability::Type as Capability;
-use messages::v1::scheduler::event;
+use messages::v1::scheduler::{call, event};
 use messages::v1::task_status::{Reason, Source};
 use messages::v1::{
     AgentId, ExecutorId, Filters, FrameworkId, MasterInfo, Offer, OfferId, TaskState, TaskStatus,
@@ -38,6 +38,8 @@ pub(super) struct Framework {
     is_connected: bool,
     /// Whether the framework was stopped before it had registered. Then it ends as soon as it has.
     withdraws: bool,
+    /// The latest `updateFramework` without a connection. It follows the next registration.
+    postponed: Option<call::UpdateFramework>,
     /// Signals that the master has been left.
     left: Option<mpsc::Sender<()>>,
 }
@@ -51,6 +53,7 @@ impl Framework {
             has_registered: false,
             is_connected: false,
             withdraws: false,
+            postponed: None,
             left: None,
         }
     }
@@ -64,6 +67,23 @@ impl Framework {
         if let Err(error) = call(&mut self.kit) {
             warn!("{name} has no effect: {error}");
         }
+    }
+
+    /// Changes the framework's description, as soon as it is registered.
+    pub(super) fn update_framework(&mut self, update: call::UpdateFramework) {
+        match self.kit.is_subscribed() {
+            true => self.call("updateFramework", |kit| kit.update_framework(update)),
+            false => self.postponed = Some(update),
+        }
+    }
+
+    /// Requests offers for these roles, or for all if there are none.
+    pub(super) fn revive(&mut self, roles: Vec<String>) {
+        if let Some(update) = &mut self.postponed {
+            let stays = |role: &String| !roles.is_empty() && !roles.contains(role);
+            update.suppressed_roles.retain(stays);
+        }
+        self.call("reviveOffers", |kit| kit.revive(roles));
     }
 
     /// Uses offers. If they are void, the tasks are lost.
@@ -176,6 +196,9 @@ impl SchedulerActor for Framework {
         }
         if !self.driver.life.is_running() {
             return self.deactivate();
+        }
+        if let Some(update) = self.postponed.take() {
+            self.update_framework(update);
         }
         // If the master stops responding, the kit subscribes again without a disconnection.
         if std::mem::replace(&mut self.is_connected, true) {

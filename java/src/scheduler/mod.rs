@@ -7,7 +7,7 @@ mod natives;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
-use actors::framework::current_user;
+use actors::framework::{UnknownUser, current_user};
 use actors::scheduler_driver::{
     Acknowledgements, Backoff, CallError, CallId, SchedulerConfig, SchedulerDriver, Transport,
 };
@@ -53,6 +53,18 @@ struct Driver {
     framework: OnceLock<Handle<Framework>>,
 }
 
+/// Fills in the hostname and the user of this process, where they are empty.
+fn with_defaults(mut framework: FrameworkInfo) -> Result<FrameworkInfo, UnknownUser> {
+    if framework.hostname().is_empty() {
+        let system = rustix::system::uname();
+        framework.hostname = Some(system.nodename().to_string_lossy().into_owned());
+    }
+    if framework.user.is_empty() {
+        framework.user = current_user()?;
+    }
+    Ok(framework)
+}
+
 impl Driver {
     fn new(object: DriverObject, fields: Fields) -> Self {
         Self {
@@ -79,14 +91,7 @@ impl Driver {
         } = &self.fields;
         let locator: MasterLocator = master.parse()?;
         let settings = Settings::read(master)?;
-        let mut framework_info = framework.clone();
-        if framework_info.hostname().is_empty() {
-            let system = rustix::system::uname();
-            framework_info.hostname = Some(system.nodename().to_string_lossy().into_owned());
-        }
-        if framework_info.user.is_empty() {
-            framework_info.user = current_user()?;
-        }
+        let framework_info = with_defaults(framework.clone())?;
         let login = credential
             .as_ref()
             .map(|it| (it.principal.as_str(), it.secret()));

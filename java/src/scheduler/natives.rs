@@ -11,8 +11,8 @@ use jni::{Env, EnvUnowned, jni_mangle, jni_sig, jni_str};
 use messages::v1::scheduler::{Call, call};
 use messages::v1::{TaskInfo, TaskStatus, offer};
 
-use super::{Driver, Fields};
-use crate::convert::{message, messages, optional, strings};
+use super::{Driver, Fields, with_defaults};
+use crate::convert::{message, messages, optional, strings, throw};
 use crate::driver_methods::driver_methods;
 use crate::life::Status;
 use crate::object::{DriverObject, NativeField, guarded, newer_field};
@@ -126,7 +126,7 @@ driver_methods! {
 
     #[java("reviveOffers", "()")]
     fn revive_offers(_, driver) {
-        driver.call("reviveOffers", |kit| kit.revive(Vec::new()))
+        driver.post(|framework, _| framework.revive(Vec::new()))
     }
 
     #[java("reviveOffers", "(Ljava/util/Collection;)")]
@@ -134,7 +134,7 @@ driver_methods! {
         match strings(env, &roles)? {
             // An empty list would mean all roles.
             roles if roles.is_empty() => driver.life.status(),
-            roles => driver.call("reviveOffers", |kit| kit.revive(roles)),
+            roles => driver.post(|framework, _| framework.revive(roles)),
         }
     }
 
@@ -203,10 +203,11 @@ fn update(
     roles: &JObject<'_>,
     constraints: &JObject<'_>,
 ) -> Result<Status> {
+    let framework = with_defaults(message(env, framework)?);
     let update = call::UpdateFramework {
-        framework_info: message(env, framework)?,
+        framework_info: framework.map_err(|error| throw(env, &error))?,
         suppressed_roles: strings(env, roles)?,
         offer_constraints: optional(env, constraints)?,
     };
-    Ok(driver.call("updateFramework", |kit| kit.update_framework(update)))
+    Ok(driver.post(|framework, _| framework.update_framework(update)))
 }

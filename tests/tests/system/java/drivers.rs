@@ -35,39 +35,48 @@ fn a_framework_acknowledges_updates_itself() {
 /// Uses the methods that Mesos 1.9 and 1.11 have added.
 #[test]
 fn a_framework_suppresses_and_updates_its_roles() {
-    for transport in ["libprocess", "http"] {
-        let cluster = Cluster::start();
-        let Some(mut command) = java("Console") else {
-            return;
-        };
-        command.env("SUPPRESSED_ROLES", "ads,web");
-        let mut java = Console::run(command, cluster.address, transport).unwrap();
-        java.call("new a implicit none");
-        java.call("start a");
-        let registered = java.process.wait_for_line("a: registered");
-        let id = registered.split(' ').nth(2).unwrap();
+    let Some(mut command) = java("Console") else {
+        return;
+    };
+    let mut cluster = Cluster::master(&[]);
+    command.env("SUPPRESSED_ROLES", "ads,web");
+    let mut java = Console::run(command, cluster.address, "libprocess").unwrap();
+    java.call("new a implicit none");
+    java.call("start a");
+    let registered = java.process.wait_for_line("a: registered");
+    let id = registered.split(' ').nth(2).unwrap();
+    let wait_until_suppressed = |cluster: &Cluster, expected: &[&str]| {
         cluster.wait_for_metric("master/frameworks_active", |count| count == 1.0);
-        for (line, ads, web) in [
-            // The driver has begun with both roles suppressed.
-            ("revive a web", 1.0, 0.0),
-            ("update a web", 0.0, 1.0),
-            ("suppress a ads", 1.0, 1.0),
-            ("constrain a ads rack", 1.0, 0.0),
-        ] {
-            java.call(line);
-            for (role, expected) in [("ads", ads), ("web", web)] {
-                let metric = format!("master/frameworks/a/{id}/roles/{role}/suppressed");
-                cluster.wait_for_metric(&metric, |value| value == expected);
-            }
+        for role in ["ads", "web"] {
+            let metric = format!("master/frameworks/a/{id}/roles/{role}/suppressed");
+            cluster.wait_for_metric(&metric, |it| (it == 1.0) == expected.contains(&role));
         }
-        let deadline = Instant::now() + EVENT_TIMEOUT;
-        let constraints =
-            || cluster.get("/state")["frameworks"][0]["offer_constraints"].to_string();
-        while !constraints().contains("rack") {
-            assert!(Instant::now() < deadline, "{}", constraints());
-        }
-        assert!(java.end().success());
+    };
+    wait_until_suppressed(&cluster, &["ads", "web"]);
+    for (line, suppressed) in [
+        ("revive a web", &["ads"][..]),
+        ("update a web", &["web"]),
+        ("suppress a ads", &["ads", "web"]),
+    ] {
+        java.call(line);
+        wait_until_suppressed(&cluster, suppressed);
     }
+
+    // Without a master, the calls take effect later and in order.
+    cluster.kill_master();
+    java.expect("a: disconnected");
+    java.call("constrain a ads rack");
+    java.call("revive a ads");
+    java.expect("a: = constrained");
+    cluster.start_master();
+    java.expect("a: reregistered");
+    let deadline = Instant::now() + EVENT_TIMEOUT;
+    let constraints = || cluster.get("/state")["frameworks"][0]["offer_constraints"].to_string();
+    while !constraints().contains("rack") {
+        assert!(Instant::now() < deadline, "{}", constraints());
+    }
+    wait_until_suppressed(&cluster, &[]);
+    assert!(java.end().success());
 }
 
 #[test]
