@@ -284,11 +284,13 @@ impl<T> Listing<T> {
             let cell = |column: &Column<T>| (column.class, (column.cell)(item, frame));
             self.columns.iter().map(cell).collect()
         };
+        // A further table on a page gets filters only if they would select something.
+        let is_plain = query.section.is_some() && counts.len() <= 1 && state == ALL;
         let shown = select(&items, sorted.key, is_descending, page * size, size);
         Table {
             noun: self.noun,
             search: query.search.clone(),
-            filters: match query.is_preview {
+            filters: match query.is_preview || is_plain {
                 true => Vec::new(),
                 false => self.filters(&counts, state, query),
             },

@@ -16,6 +16,15 @@ fn schedulers(snapshot: &Snapshot) -> impl Iterator<Item = FrameworkRow> {
         .map(|it| framework_row(snapshot, it))
 }
 
+/// Returns the address of a scheduler's front page, with the request's search.
+fn home(scheduler: &FrameworkRow, request: &Request) -> Option<String> {
+    let url = scheduler.link()?.trim_end_matches('/');
+    Some(match request.query("q") {
+        Some(search) => format!("{url}/?q={}", percent::encode(search)),
+        None => format!("{url}/"),
+    })
+}
+
 /// Returns the way to the only scheduler, unless the request is about the list of schedulers.
 pub(super) fn redirect(snapshot: &Snapshot, request: &Request) -> Option<Response> {
     let is_about_list = ["state", "sort"]
@@ -26,17 +35,8 @@ pub(super) fn redirect(snapshot: &Snapshot, request: &Request) -> Option<Respons
         return None;
     };
     // A header can't hold all that a framework can register.
-    let url = only
-        .link()
-        .filter(|url| url.bytes().all(|it| it.is_ascii_graphic()))?;
-    let search = request
-        .query("q")
-        .map(|it| format!("?q={}", percent::encode(it)));
-    let location = format!(
-        "{}/{}",
-        url.trim_end_matches('/'),
-        search.unwrap_or_default()
-    );
+    let location =
+        home(&only, request).filter(|url| url.bytes().all(|it| it.is_ascii_graphic()))?;
     // Not 307, which proxies take for the way to the leading master.
     Some(Response::empty(302).with("Location", location))
 }
@@ -45,8 +45,12 @@ pub(super) fn render(visit: &Visit<'_>) -> Option<String> {
     // A search is meant for the services.
     let parameter = |name: &str| visit.request.query(name).filter(|_| name != "q");
     let query = Query::parse(visit.base(), parameter);
+    let rows = schedulers(&visit.seen.snapshot).map(|it| FrameworkRow {
+        url: home(&it, visit.request),
+        ..it
+    });
     Some(webui::render(&SchedulersView {
-        table: scheduler_table(schedulers(&visit.seen.snapshot), &query, &visit.frame()),
+        table: scheduler_table(rows, &query, &visit.frame()),
         leader: visit.site.node.address().to_string(),
         root: visit.root.clone(),
     }))

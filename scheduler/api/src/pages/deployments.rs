@@ -83,7 +83,7 @@ impl Row<'_> {
             label: "Undo",
             method: "DELETE",
             path: format!("v2/deployments/{}", self.deployment.id),
-            question: "Cancel this deployment, and undo it?".to_owned(),
+            question: "Cancel this deployment? Its services return to their earlier versions, and new ones are removed.".to_owned(),
             ..Button::default()
         })
     }

@@ -1,5 +1,6 @@
 //! The tables of a workload's versions, and of a job's runs that have ended.
 
+use scheduler_core::spec::Spec;
 use scheduler_core::state::{FinishedRun, Revision, RunResult};
 use scheduler_formats::status::VersionStatus;
 use webui::{Button, Cell, Column, Key, Listing, Table, any_contains};
@@ -22,6 +23,8 @@ struct Version<'a> {
     subject: &'a Subject<'a>,
     revision: &'a Revision,
     status: &'a VersionStatus,
+    /// Whether it gets a button for a rollback.
+    is_offered: bool,
 }
 
 impl Version<'_> {
@@ -31,7 +34,7 @@ impl Version<'_> {
         let found = OUTCOMES
             .iter()
             .find(|(start, _)| outcome.starts_with(start));
-        found.map_or("stored", |(_, word)| word)
+        found.map_or("unknown", |(_, word)| word)
     }
 
     fn outcome(&self) -> Cell {
@@ -58,7 +61,7 @@ impl Version<'_> {
         let changes = &self.status.changes;
         let oldest = self.subject.workload.revisions.keys().next();
         let note = match changes.len() {
-            0 if oldest == Some(&self.revision.version) => "the first that is kept".to_owned(),
+            0 if oldest == Some(&self.revision.version) => "oldest version".to_owned(),
             0 => "none".to_owned(),
             ..=MAX_CHANGES => String::new(),
             count => format!("and {} more", count - MAX_CHANGES),
@@ -70,18 +73,11 @@ impl Version<'_> {
         }
     }
 
-    /// Offers a rollback if it would change something, and the version is not known to fail.
     fn action(&self) -> Cell {
-        let (workload, spec) = (self.subject.workload, &self.revision.spec);
-        if self.revision.version == workload.current.version {
-            return Cell::text("current");
+        match self.revision.version == self.subject.workload.current.version {
+            true => Cell::text("current"),
+            false => Cell::button(self.rollback().filter(|_| self.is_offered)),
         }
-        let differs = match spec.job() {
-            Some(_) => spec != workload.spec(),
-            None => !spec.has_same_instances(workload.spec()),
-        };
-        let is_useful = differs && self.word() != "failed" && !workload.is_removed;
-        Cell::button(self.rollback().filter(|_| is_useful))
     }
 
     fn rollback(&self) -> Option<Button> {
@@ -95,22 +91,42 @@ impl Version<'_> {
 
 /// Returns the table of a workload's `versions`, of which the latest is the first.
 pub(super) fn version_table(subject: &Subject<'_>, versions: &[VersionStatus]) -> Table {
+    let mut columns = version_columns();
+    columns.retain(|it| it.name != "outcome" || !subject.status.is_job);
     let listing: Listing<Version<'_>> = Listing {
         noun: "versions",
-        columns: version_columns(),
+        columns,
         default_sort: "version",
         state: |it| it.word(),
         groups: &[],
         is_found: |it, search| any_contains(&[it.author(), &it.status.changes.join("\n")], search),
     };
     let pairs = subject.workload.revisions.values().rev().zip(versions);
-    let rows = pairs.map(|(revision, status)| Version {
-        subject,
-        revision,
-        status,
+    // A rollback is offered once for each other definition, unless that is known to fail.
+    let mut seen = vec![subject.workload.spec()];
+    let rows = pairs.map(|(revision, status)| {
+        let mut row = Version {
+            subject,
+            revision,
+            status,
+            is_offered: false,
+        };
+        if row.word() != "failed" && !seen.iter().any(|it| has_same_effect(it, &revision.spec)) {
+            seen.push(&revision.spec);
+            row.is_offered = !subject.workload.is_removed;
+        }
+        row
     });
     let visit = subject.visit;
     listing.table(rows, &visit.query(Some("versions")), &visit.frame())
+}
+
+/// Returns whether rollbacks to two definitions are the same. They keep the number of instances.
+fn has_same_effect(one: &Spec, other: &Spec) -> bool {
+    match one.job() {
+        Some(_) => one == other,
+        None => one.has_same_instances(other),
+    }
 }
 
 fn version_columns<'a>() -> Vec<Column<Version<'a>>> {
@@ -133,7 +149,7 @@ fn version_columns<'a>() -> Vec<Column<Version<'a>>> {
         Column {
             name: "changes",
             title: "Differences",
-            class: "wrap",
+            class: "wrap differences",
             key: |it| Key::Text(it.status.changes.first().map_or("", String::as_str)),
             cell: |it, _| it.changes(),
         },

@@ -164,12 +164,13 @@ fn columns<'a>() -> Vec<Column<Row<'a>>> {
         },
         Column {
             name: "host",
-            title: "Address",
+            title: "Host",
             class: "wrap extra",
             key: |it| Key::Text(&it.instance.agent.host),
             cell: |it, frame| {
                 let page = frame.link("agent", &[it.instance.agent.id.as_str()]);
-                Cell::link(it.status.addresses.join(", "), page)
+                let (host, addresses) = (&it.instance.agent.host, it.status.addresses.join(", "));
+                Cell::link(host, page).with_note(if addresses == *host { "" } else { &addresses })
             },
         },
         Column {

@@ -61,7 +61,7 @@ impl Rollout {
             }
             Stage::Waiting { .. } => vec!["Dependencies".to_owned(), rest],
             Stage::Canary { .. } => vec![format!("Canaries: {}", count(canaries)), promotion, rest],
-            Stage::Started(_) | Stage::Done => vec![format!("{rest}: {}", count(wanted))],
+            Stage::Started(_) | Stage::Done => vec![format!("New instances: {}", count(wanted))],
         };
         let awaited = match &workload.obstacle {
             Some(Obstacle::Dependency(name)) => Some((name.to_string(), visit.link(name))),

@@ -14,7 +14,7 @@ use webui::{Button, Frame, SchedulerView, Table, render};
 
 use super::master::MAX_MEASURED_TASKS;
 use super::rollout::Rollout;
-use super::workloads::Condition;
+use super::workloads::{Condition, is_failing};
 use super::{Visit, ago, history, instances, respond};
 use crate::call::name;
 use crate::error::Error;
@@ -32,12 +32,15 @@ pub(super) struct Subject<'a> {
 #[template(path = "workload.html")]
 struct Upper<'a> {
     root: &'a str,
+    master_url: Option<&'a str>,
     it: &'a Status,
     condition: Condition,
     /// The group that it is in.
     group: Option<String>,
     facts: Vec<(&'static str, String)>,
     failure: Option<LastFailure>,
+    /// Whether that failure is the reason of its trouble.
+    is_failing: bool,
     buttons: Vec<Button>,
     rollout: Option<Rollout>,
     definition: Shown,
@@ -50,6 +53,8 @@ struct Upper<'a> {
     usage_note: Option<String>,
     runs: Table,
     log: Option<Log>,
+    /// The instance that the client asks for, if it is not known.
+    missing: Option<String>,
 }
 
 /// The part of the page after the output.
@@ -156,13 +161,16 @@ impl Subject<'_> {
         let cut = is_cut.then(|| {
             format!("Only the {MAX_MEASURED_TASKS} instances that use most memory have figures.")
         });
+        let task = chosen.and_then(|it| select_task(workload, it));
         Ok(Upper {
             root: &visit.root,
+            master_url: visit.master_url.as_deref(),
             it: &self.status,
             condition: Condition::of(workload, &self.status),
             group: workload.name.groups().last().as_ref().map(Name::to_string),
             facts: self.facts(),
             failure: self.failure(),
+            is_failing: is_failing(workload, &self.status),
             buttons: self.buttons(),
             rollout: Rollout::of(self, versions.first()),
             definition: Shown::new(workload, revision),
@@ -176,7 +184,9 @@ impl Subject<'_> {
                 .map(|it| format!("The usage is not known. {it}"))
                 .or(cut),
             runs: history::run_table(self),
-            log: self.log(chosen),
+            log: self.log(task),
+            missing: (chosen.filter(|_| task.is_none()))
+                .map(|it| shown_in(workload.name.as_str(), it)),
         })
     }
 
@@ -232,7 +242,11 @@ impl Subject<'_> {
         let time = ago(self.visit.call.now, failure.time);
         Some(LastFailure {
             name: self.task_name(&failure.task_id),
-            text: format!("{time} on {}: {}", failure.host, failure.message),
+            text: format!(
+                "{time} on {}: {}",
+                failure.host,
+                failure.message.trim_end_matches('.')
+            ),
             output: self.output_link(&failure.task_id),
         })
     }
@@ -302,13 +316,14 @@ impl Subject<'_> {
     }
 
     /// Returns the task that the client has chosen, or else the one that it probably looks for.
-    fn log(&self, chosen: Option<&str>) -> Option<Log> {
+    fn log(&self, chosen: Option<&TaskId>) -> Option<Log> {
         let workload = self.workload;
         let failure = workload.last_failure.as_ref().map(|it| &it.task_id);
         let staying = workload.tasks().filter(|it| it.goal == Goal::Run);
         let latest = staying.max_by_key(|it| it.staged).map(|it| &it.task_id);
-        let id = (chosen.and_then(|it| select_task(workload, it)))
-            .or(failure.filter(|_| self.status.is_troubled && workload.delay.is_some()))
+        let id = chosen
+            .or(failure
+                .filter(|_| is_failing(workload, &self.status) && workload.runs.active.is_empty()))
             .or(latest)
             .or_else(|| known_tasks(workload).next())?;
         let runs = workload.runs.history.iter();

@@ -71,6 +71,11 @@ impl Condition {
     }
 }
 
+/// Returns whether a workload is in trouble because its tasks fail.
+pub(super) fn is_failing(workload: &Workload, status: &Status) -> bool {
+    status.is_troubled && (workload.delay.is_some() || workload.runs.errors_since_success > 0)
+}
+
 /// A service or job in a table.
 pub(super) struct Row<'a> {
     visit: &'a Visit<'a>,
@@ -139,12 +144,12 @@ impl Row<'_> {
 
     /// Returns the badge, with the summary unless the other cells say it all.
     fn state(&self) -> Cell {
-        use Condition::{Disabled, Idle, InTrouble, Running, Stopped};
+        use Condition::{Disabled, Idle, Running, Stopped};
         let (summary, workload) = (&self.status.summary, self.workload);
-        let is_failing = workload.delay.is_some() || workload.runs.errors_since_success > 0;
-        let failure = self.status.last_failure.as_ref().filter(|_| is_failing);
+        let failure = self.status.last_failure.as_ref();
+        let failure = failure.filter(|_| is_failing(workload, &self.status));
         let note = match (self.condition, failure) {
-            (InTrouble, Some(it)) => format!("{summary}. Last failure {}", shorten(&it.message)),
+            (_, Some(it)) => format!("{summary}. Last failure {}", shorten(&it.message)),
             (Running | Idle | Disabled | Stopped, _) if workload.obstacle.is_none() => {
                 String::new()
             }

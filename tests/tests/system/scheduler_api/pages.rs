@@ -75,6 +75,8 @@ fn check_service(browser: &mut Browser, site: &Site, page: &str) {
     browser.check_looks("scheduler-canary");
     browser.click("#rollout button", "Promote");
     site.wait_for_deployments();
+    // The three earlier versions have one definition.
+    browser.wait_until("document.querySelectorAll('#versions button').length == 1");
     press(browser, "#versions button", "Roll back");
     let app = site.get("/v2/apps/shop/web")["app"].take();
     assert_eq!(
@@ -123,6 +125,7 @@ fn searches_take_names_and_trouble_comes_first_among_many() {
     let found = http::get(site.address, &format!("/?q={name}"));
     assert_has(found.header("location").unwrap(), "ui/shop/web?task=");
     assert_has(&page(&format!("/ui/{name}")), &format!("Output of {name}"));
+    assert_has(&page("/ui/shop/web@none"), "doesn't know shop/web@none");
     let master = |path: &str| http::get(site.cluster.address, path);
     let tasks = master("/ui/tasks?q=shop/web").text();
     assert!(tasks.contains(&format!(">{name}<")) && !tasks.contains("worker"));
@@ -154,6 +157,6 @@ fn searches_take_names_and_trouble_comes_first_among_many() {
     let second_home = format!("http://{}", subscribed(&second));
     eventually("the master lists both schedulers", || {
         let list = master("/ui/services").text();
-        list.contains(&format!("\"{home}\"")) && list.contains(&format!("\"{second_home}\""))
+        list.contains(&format!("\"{home}/\"")) && list.contains(&format!("\"{second_home}/\""))
     });
 }
