@@ -43,9 +43,11 @@ impl Erasures {
         });
     }
 
-    /// Returns the operations.
+    /// Returns the operations, in an order that attempts don't change. So a failed one needs no new checkpoint.
     pub(crate) fn operations(&self) -> impl Iterator<Item = &Arc<PendingOperation>> {
-        self.all.iter().map(|it| &it.destroy)
+        let mut operations = Vec::from_iter(self.all.iter().map(|it| &it.destroy));
+        operations.sort_by_key(|it| it.uuid);
+        operations.into_iter()
     }
 
     /// Allows another attempt for those that have failed.
