@@ -78,7 +78,7 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
     fn limitation(&self, container: &ContainerId) -> Option<Limitation>;
 
     /// Returns whether a running container could serve another command like a new one: its first process has no
-    /// children, and earlier commands have left no memory in use that would count against the limit.
+    /// children, nothing is nested in it, and earlier commands have left little memory in use.
     fn is_vacant(&self, container: &ContainerId) -> bool {
         self.runs(container)
     }

@@ -354,6 +354,7 @@ impl Containerizer for MesosContainerizer {
         // An executor adopts the orphans of its task, so any process that is left descends from one of its children.
         let child = first_process(&container).map(|it| first_child(it.pid));
         matches!(child, Some(Err(error)) if error.kind() == ErrorKind::NotFound)
+            && self.shared.table().nested_in(id).is_empty()
             && self
                 .shared
                 .isolators
