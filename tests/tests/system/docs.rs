@@ -4,6 +4,7 @@
 //! The blocks of a page run in the same shell, on a machine with all programs in `target/release`. Comments
 //! in the page, which `tests::page` explains, tell what a reader does besides.
 
+mod commands;
 mod links;
 mod schema;
 

@@ -65,8 +65,8 @@ fn links_lead_to_pages_and_headings() {
 }
 
 #[test]
-fn the_readme_lists_every_page() {
-    let listed = links(&repository().join("README.md"));
+fn the_contents_list_every_page() {
+    let listed = links(&repository().join("docs/README.md"));
     for page in pages().iter().filter(|page| !page.ends_with("README.md")) {
         let is_listed = listed.iter().any(|target| page.ends_with(target));
         assert!(is_listed, "{}", page.display());
