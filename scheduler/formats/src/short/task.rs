@@ -126,7 +126,7 @@ fn container(field: &Field<'_>, volumes: &[Volume], network: &Network) -> Option
 
 fn env(field: &Field<'_>) -> BTreeMap<String, EnvValue> {
     let read = |(key, it): (_, Field<'_>)| match it.value.is_object() {
-        true if it.value.get("secret").is_none() => {
+        true if !it.get("secret").is_set() => {
             it.refuse("must be {secret: NAME} or a text: put JSON in single quotes");
             None
         }

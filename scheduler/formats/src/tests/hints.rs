@@ -81,11 +81,12 @@ fn values_of_other_tools_are_translated() {
         ("volumes: ['./a:/etc/a']", "`files: [./a]`"),
         ("env:\n- A=b", "`NAME: VALUE`"),
         ("health: http://localhost:80/up", "write /up"),
-        ("env: {A: {\"b\": 1}}", "put JSON in single quotes"),
         ("health: {port: 80}", "not a number"),
         ("command:\n- echo\n- a: b", "5 /command(1) looks like a key"),
         ("constraints: hostname UNIQUE", "start each item with '- '"),
     ]);
+    let json = mistakes("service: a\nimage: app\nenv: {A: {\"b\": 1}}");
+    assert!(json.contains("put JSON in single quotes"), "{json}");
 }
 
 #[test]
