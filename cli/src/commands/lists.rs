@@ -6,7 +6,7 @@ use std::error::Error;
 use crate::ask_agents::inherited;
 use crate::find::{self, last_time};
 use crate::suggest::did_you_mean;
-use crate::table::table;
+use crate::table::{Narrowing, table};
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
 use daemon::flags::MasterLocator;
@@ -163,7 +163,11 @@ impl Tasks {
             "MEMORY",
             "ID",
         ];
-        print_text(&table(titles, &rows))
+        let narrowing = Narrowing {
+            hide_first: &["FRAMEWORK"],
+            cut: &[],
+        };
+        print_text(&narrowing.table(titles, &rows))
     }
 }
 

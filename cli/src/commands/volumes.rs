@@ -23,7 +23,7 @@ use super::reserve::parse_role;
 use super::workloads::volumes::ServiceVolumes;
 use super::{print_json, print_text};
 use crate::find;
-use crate::table::table;
+use crate::table::Narrowing;
 
 /// Lists or changes persistent volumes.
 #[derive(Debug, Args)]
@@ -411,7 +411,11 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
     }
     rows.sort();
     let titles = ["ID", "HOST", "ROLE", "SIZE", "DISK", "PATH", "USED BY"];
-    print_text(&table(titles, &rows))
+    let narrowing = Narrowing {
+        hide_first: &["DISK", "ROLE"],
+        cut: &[],
+    };
+    print_text(&narrowing.table(titles, &rows))
 }
 
 async fn list_as_json(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
