@@ -7,15 +7,14 @@ mod backup;
 mod doctor;
 mod drain;
 mod exec;
-mod explain_task;
 mod help;
+mod hints;
 mod inspect;
 mod introspection;
 mod inventory;
 mod lists;
 mod logs;
 mod maintenance;
-mod merged_output;
 mod operator;
 mod quota;
 mod registry;
@@ -154,6 +153,7 @@ pub fn main() -> ExitCode {
     let Arguments { master, command } =
         Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let master = master.unwrap_or_else(default_master);
+    hints::set_master(&master);
     let result = match command {
         Command::Completions { shell } => {
             let mut script = Vec::new();
@@ -177,7 +177,7 @@ pub fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let _ = writeln!(io::stderr(), "{}", printable(&error.to_string()));
+            operator::note(&error.to_string());
             ExitCode::from(FAILURE)
         }
     }
@@ -258,6 +258,11 @@ fn print(text: &[u8]) -> Result<(), Box<dyn Error>> {
 /// Writes a text that may contain names and messages of tasks.
 fn print_text(text: &str) -> Result<(), Box<dyn Error>> {
     print(printable(text).as_bytes())
+}
+
+/// Writes a message that may name a command to run next.
+fn print_hint(message: &str) -> Result<(), Box<dyn Error>> {
+    print_text(&hints::polish(message))
 }
 
 /// Writes a value as a line of JSON.

@@ -5,10 +5,11 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use client::cluster::Cluster;
-use messages::v1::Task;
 use messages::v1::master::response::get_frameworks::Framework;
 use messages::v1::master::response::{GetFrameworks, GetTasks};
+use messages::v1::{FrameworkId, Task};
 use model::task_state::TaskStateExt as _;
+use task_names::{TaskName, shown};
 
 use crate::ask_agents;
 use crate::suggest::did_you_mean;
@@ -42,7 +43,7 @@ pub enum FindError {
 /// The arguments that identify a task.
 #[derive(Debug, Args)]
 pub struct TaskArguments {
-    /// The task's name, or the start or end of its ID.
+    /// A service, job or group, an instance such as shop/web@1a2b3c4d, or a task's name or ID.
     pub task: String,
     /// Only tasks of this framework: its name, or the start or end of its ID.
     #[arg(long)]
@@ -58,6 +59,14 @@ impl TaskArguments {
         }
     }
 
+    /// Creates the arguments for a task of any framework.
+    pub(crate) const fn named(task: String) -> Self {
+        Self {
+            task,
+            framework: None,
+        }
+    }
+
     /// Returns whether they name a framework.
     pub fn has_framework(&self) -> bool {
         self.framework.is_some()
@@ -69,30 +78,59 @@ impl TaskArguments {
     ///
     /// If the master can't be reached, there is no such task, or several are active.
     pub async fn find(&self, cluster: &Cluster) -> Result<Task, Box<dyn Error>> {
-        let mut tasks = cluster.tasks().await?;
-        let mut framework_id = None;
-        if let Some(name) = &self.framework {
-            let frameworks = cluster.frameworks().await?;
-            framework_id.clone_from(&named_framework(&frameworks, name)?.framework_info.id);
-        }
-        let is_wanted = |task: &Task| {
-            framework_id
-                .as_ref()
-                .is_none_or(|id| *id == task.framework_id)
+        self.find_among(cluster, self.candidates(cluster).await?)
+            .await
+    }
+
+    /// Returns the ID of the framework that they name, if they name one.
+    pub(crate) async fn framework_id(
+        &self,
+        cluster: &Cluster,
+    ) -> Result<Option<FrameworkId>, Box<dyn Error>> {
+        let Some(name) = &self.framework else {
+            return Ok(None);
         };
-        tasks.tasks.retain(is_wanted);
-        tasks.unreachable_tasks.retain(is_wanted);
-        tasks.completed_tasks.retain(is_wanted);
+        let frameworks = cluster.frameworks().await?;
+        Ok(named_framework(&frameworks, name)?
+            .framework_info
+            .id
+            .clone())
+    }
+
+    /// Returns the master's tasks of that framework, or else all of them.
+    pub(crate) async fn candidates(&self, cluster: &Cluster) -> Result<GetTasks, Box<dyn Error>> {
+        let mut tasks = cluster.tasks().await?;
+        if let Some(id) = self.framework_id(cluster).await? {
+            let is_wanted = |task: &Task| task.framework_id == id;
+            tasks.tasks.retain(is_wanted);
+            tasks.unreachable_tasks.retain(is_wanted);
+            tasks.completed_tasks.retain(is_wanted);
+        }
+        Ok(tasks)
+    }
+
+    /// Finds the task among the result of [`Self::candidates`], or else among those of the agents.
+    pub(crate) async fn find_among(
+        &self,
+        cluster: &Cluster,
+        mut tasks: GetTasks,
+    ) -> Result<Task, Box<dyn Error>> {
         match task(&tasks, &self.task) {
             Err(FindError::None { .. }) => {}
             found => return Ok(found?.clone()),
         }
+        let framework_id = self.framework_id(cluster).await?;
+        let is_wanted = |it: &Task| {
+            framework_id
+                .as_ref()
+                .is_none_or(|id| *id == it.framework_id)
+        };
         let ended = ask_agents::ended_tasks(cluster).await?;
         tasks
             .completed_tasks
             .extend(ended.tasks.into_iter().filter(is_wanted));
         let found = task(&tasks, &self.task).map_err(|error| {
-            let suggestion = did_you_mean(&self.task, task_names(&tasks));
+            let suggestion = suggest_task(&tasks, &self.task);
             match ended.silent_agents {
                 0 => format!("{error}{suggestion}"),
                 count => format!("{error}{suggestion}\nIt may be on one of {count} agents that could not be asked."),
@@ -102,14 +140,37 @@ impl TaskArguments {
     }
 }
 
-/// Returns the names of all tasks, the active ones first.
-pub(crate) fn task_names(tasks: &GetTasks) -> impl Iterator<Item = &str> {
+/// Iterates over all tasks, the active ones first.
+pub(crate) fn all_tasks(tasks: &GetTasks) -> impl Iterator<Item = &Task> {
     let all = [
         &tasks.tasks,
         &tasks.unreachable_tasks,
         &tasks.completed_tasks,
     ];
-    all.into_iter().flatten().map(|task| task.name.as_str())
+    all.into_iter().flatten()
+}
+
+/// Returns the sentence that suggests a service, job or task for a name that none has, as
+/// [`did_you_mean`] does. It also suggests a service or job whose group was left out.
+pub(crate) fn suggest_task(tasks: &GetTasks, typed: &str) -> String {
+    let name = |task: &Task| TaskName::of(task).map_or_else(|| task.name.clone(), |it| it.workload);
+    let names = Vec::from_iter(all_tasks(tasks).map(name));
+    let last_parts = format!("/{typed}");
+    let whole = names.iter().find(|it| it.ends_with(&last_parts));
+    did_you_mean(
+        whole.map_or(typed, String::as_str),
+        names.iter().map(String::as_str),
+    )
+}
+
+/// Returns the task of the same name that has ended last before this one.
+pub(crate) fn predecessor<'a>(tasks: &'a GetTasks, task: &Task) -> Option<&'a Task> {
+    let is_earlier = |it: &&Task| is_active(task) || last_time(it) < last_time(task);
+    let namesakes = tasks
+        .completed_tasks
+        .iter()
+        .filter(|it| it.name == task.name);
+    (namesakes.filter(is_earlier)).max_by(|a, b| last_time(a).total_cmp(&last_time(b)))
 }
 
 /// Returns the names of all frameworks, the registered ones first.
@@ -145,7 +206,7 @@ pub fn task<'a>(tasks: &'a GetTasks, text: &str) -> Result<&'a Task, FindError> 
     ended.sort_by(|a, b| last_time(b).total_cmp(&last_time(a)));
     let line = |task: &Task| {
         let (framework, id) = (&task.framework_id.value, &task.task_id.value);
-        format!("{id}  {}  --framework={framework}", task.name)
+        format!("{id}  {}  --framework={framework}", shown(task))
     };
     let id_and_name = |task: &'a Task| (task.task_id.value.as_str(), task.name.as_str());
     let found = find(active.collect(), ended, text, id_and_name, line);

@@ -117,7 +117,7 @@ async fn explain(cluster: &Cluster, missing: &[MissingAgent]) -> Result<String, 
         write!(text, "\n{}", describe(agent))?;
         let all = tasks.tasks.iter().chain(&tasks.unreachable_tasks);
         let own = all.filter(|it| it.agent_id.value == agent.id.as_str());
-        let names: Vec<_> = own.map(|it| it.name.clone()).collect();
+        let names: Vec<_> = own.map(|it| task_names::shown(it).into_owned()).collect();
         if !names.is_empty() {
             write!(text, " Its tasks: {}", some_of(&names))?;
         }
@@ -125,7 +125,8 @@ async fn explain(cluster: &Cluster, missing: &[MissingAgent]) -> Result<String, 
     if missing.len() > explained.len() {
         write!(
             text,
-            "\n`mesos agents --missing` lists all {}.",
+            "\n`{} agents --missing` lists all {}.",
+            super::hints::program(),
             missing.len()
         )?;
     }

@@ -13,6 +13,7 @@ use client::cluster::Cluster;
 use serde::Serialize;
 
 use self::facts::Facts;
+use crate::commands::hints::polish;
 use crate::commands::{print, print_text};
 
 /// Checks a cluster.
@@ -42,7 +43,7 @@ struct Finding {
     level: Level,
     text: String,
     /// The remedy. Empty if all is well.
-    advice: &'static str,
+    advice: String,
 }
 
 impl Doctor {
@@ -80,7 +81,7 @@ fn report(findings: &[Finding]) -> Result<String, std::fmt::Error> {
         };
         writeln!(text, "{level:<6}{:<14}{}", finding.check, finding.text)?;
         if !finding.advice.is_empty() {
-            writeln!(text, "{:<20}{}", "", finding.advice)?;
+            writeln!(text, "{:<20}{}", "", polish(&finding.advice))?;
         }
     }
     Ok(text)

@@ -15,9 +15,10 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::agent_name::{find_agent, id_of};
+use super::hints::quote;
 use super::operator::{POLL_INTERVAL, call, note, send, some_of};
-use super::print_text;
 use super::workloads::evacuate::{Evacuate, Evacuated};
+use super::{print_hint, print_text};
 use crate::find;
 
 /// Time without progress after which the user is told what a drain can wait for.
@@ -114,9 +115,9 @@ impl Drain {
             () = daemon::interrupted() => return Err("Stopped waiting. The drain goes on.".into()),
         };
         match progress {
-            Progress::Drained => print_text(&format!(
+            Progress::Drained => print_hint(&format!(
                 "{host} is drained. It gets no tasks until `mesos reactivate {}`.\n",
-                self.agent.host
+                quote(&self.agent.host)
             )),
             Progress::Removed if is_gone(cluster, id).await? => {
                 print_text(&format!("{host} has left the cluster for good.\n"))
@@ -169,7 +170,10 @@ impl Watch {
         {
             let mut tasks = cluster.tasks().await?.tasks;
             tasks.retain(|task| task.agent_id.value == id && find::is_active(task));
-            let names: Vec<_> = tasks.into_iter().map(|task| task.name).collect();
+            let names: Vec<_> = tasks
+                .iter()
+                .map(|it| task_names::shown(it).into_owned())
+                .collect();
             let line = format!("Tasks left: {}", some_of(&names));
             if !names.is_empty() && line != self.line {
                 note(&line);
@@ -227,8 +231,9 @@ pub(crate) async fn deactivate(cluster: &Cluster, agent: &Host) -> Result<(), Bo
         ..call(Type::DeactivateAgent)
     };
     send(cluster, call).await?;
-    print_text(&format!(
-        "{name} keeps its tasks, and gets no new ones until `mesos reactivate {name}`.\n"
+    print_hint(&format!(
+        "{name} keeps its tasks, and gets no new ones until `mesos reactivate {}`.\n",
+        quote(name)
     ))
 }
 

@@ -135,7 +135,7 @@ async fn find(
 ) -> Result<(AgentClient, ContainerId), Box<dyn Error>> {
     let task = by_name::one_task(cluster, task).await?;
     if !is_active(&task) {
-        return Err(format!("task '{}' has ended", task.name).into());
+        return Err(format!("task '{}' has ended", task_names::shown(&task)).into());
     }
     let agents = cluster.agents().await?.agents;
     let mut agents = agents.iter();

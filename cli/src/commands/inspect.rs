@@ -1,5 +1,6 @@
 //! `mesos inspect`.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::fmt::Write as _;
 
@@ -9,12 +10,14 @@ use client::cluster::Cluster;
 use messages::v1::Task;
 use messages::v1::master::response::get_agents::Agent;
 use model::usage::{Amounts, History};
-use model::{Resources, sandbox, task_reason};
+use model::{Resource, Resources, sandbox, task_reason};
 use serde::Deserialize;
 use webui::format::ago;
 
 use crate::ask_agents::address_of;
 use crate::commands::agent_name::id_of;
+use crate::commands::hints::{polish, program};
+use crate::commands::inventory::describe;
 use crate::commands::lists::state_word;
 use crate::commands::usage::{self, Measure, agent_query, task_query};
 use crate::commands::workloads::by_name;
@@ -27,7 +30,7 @@ const GRAPH_WIDTH: usize = 36;
 
 /// Shows a task or an agent.
 #[derive(Debug, Args)]
-#[command(mut_arg("task", |it| it.help("The name or ID of a task, service, job or agent")))]
+#[command(mut_arg("task", |it| it.help("The name or ID of a task, service, job, instance or agent")))]
 pub(crate) struct Inspect {
     #[command(flatten)]
     task: TaskArguments,
@@ -78,7 +81,7 @@ async fn show_task(
     let health = task.statuses.last().and_then(|status| status.healthy);
     let health = health.filter(|_| is_active(task));
     let mut text = fields(&[
-        ("Name", &task.name),
+        ("Name", &task_names::shown(task)),
         ("ID", &task.task_id.value),
         ("State", &state_word(task)),
         (
@@ -94,7 +97,9 @@ async fn show_task(
         ("Host", &host),
         ("Addresses", &addresses(task).join(", ")),
         ("Agent", &task.agent_id.value),
-        ("Resources", &resources.to_string()),
+        ("Resources", &describe(&resources)),
+        ("Reserved", &reservations(&resources)),
+        ("Volumes", &volumes(&resources)),
         ("Limits", &Vec::from_iter(limits).join("; ")),
         ("User", task.user()),
         ("Sandbox", &sandbox::path(task)),
@@ -107,7 +112,12 @@ async fn show_task(
     let now = now();
     for status in &task.statuses {
         let time = ago(now - status.timestamp.unwrap_or(now));
-        writeln!(text, "{:>14} ago  {}", time, task_reason::describe(status))?;
+        writeln!(
+            text,
+            "{:>14} ago  {}",
+            time,
+            polish(&task_reason::describe(status))
+        )?;
     }
     Ok(text)
 }
@@ -122,13 +132,34 @@ async fn show_agent(cluster: &Cluster, agent: &Agent) -> Result<String, Box<dyn 
         ("State", drain::state_word(agent)),
         ("Address", address_of(agent)),
         ("Version", &agent.version),
-        ("Resources", &total.to_string()),
+        ("Resources", &describe(&total)),
+        ("Reserved", &reservations(&total)),
     ]);
     let (requested, total) = (Amounts::from(&requested), Amounts::from(&total));
     let used = show_use(cluster, &agent_query(id), &requested, &total).await;
     Ok(format!(
-        "{text}{used}\n`mesos top --host={id}` lists its tasks.\n"
+        "{text}{used}\n`{} top --host={id}` lists its tasks.\n",
+        program()
     ))
+}
+
+/// Returns a line for each role that has reserved a part of these resources.
+fn reservations(resources: &Resources) -> String {
+    let roles = BTreeSet::from_iter(resources.iter().filter_map(Resource::reservation_role));
+    let lines = roles.into_iter().map(|role| {
+        let own = resources.filter(|it| it.reservation_role() == Some(role));
+        format!("{} for '{role}'", describe(&own))
+    });
+    Vec::from_iter(lines).join("\n")
+}
+
+/// Returns a line for each persistent volume among these resources.
+fn volumes(resources: &Resources) -> String {
+    let lines = resources.iter().filter_map(|it| {
+        let path = &it.disk()?.volume.as_ref()?.container_path;
+        Some(format!("{path} ({})", it.persistence_id()?))
+    });
+    Vec::from_iter(lines).join("\n")
 }
 
 /// Returns a line for each field that has a value.

@@ -14,11 +14,13 @@ use messages::v1::master::response::GetAgents;
 use messages::v1::{Task, TaskState};
 use model::Resources;
 use model::task_state::TaskStateExt as _;
+use task_names::TaskName;
 use webui::format::{ago, amount, megabytes};
 use zookeeper::election;
 
 use crate::commands::backup::SESSION_TIMEOUT;
 use crate::commands::operator::note;
+use crate::commands::workloads::by_name::is_listed;
 use crate::commands::{agent_name, now, print_json, print_text};
 
 /// The option that all lists share.
@@ -32,6 +34,8 @@ pub(crate) struct Json {
 /// Lists tasks, newest first.
 #[derive(Debug, Args)]
 pub(crate) struct Tasks {
+    /// Only tasks of this service, job, instance or group, or with this name.
+    name: Option<String>,
     /// Includes tasks that have ended.
     #[arg(short, long)]
     all: bool,
@@ -49,6 +53,11 @@ pub(crate) struct Tasks {
 }
 
 impl Tasks {
+    fn has_name(&self, task: &Task) -> bool {
+        let id = &task.task_id.value;
+        (self.name.as_ref()).is_none_or(|text| is_listed(text, id, &task.name, TaskName::of(task)))
+    }
+
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         let (tasks, agents) = (cluster.tasks().await?, cluster.agents().await?);
         let frameworks = cluster.frameworks().await?;
@@ -104,6 +113,12 @@ impl Tasks {
                 "No agent has the host name or ID '{host}'.{suggestion}"
             ));
         }
+        if let Some(text) = &self.name
+            && !find::all_tasks(&tasks).any(|it| self.has_name(it))
+        {
+            let suggestion = find::suggest_task(&tasks, text);
+            note(&format!("No task belongs to '{text}'.{suggestion}"));
+        }
         let includes_ended = self.all || self.state.is_some();
         if let Some(gap) = incompleteness(cluster, &agents, includes_ended).await? {
             note(&gap);
@@ -121,7 +136,8 @@ impl Tasks {
                 let state = self.state.as_ref();
                 let (by_host, agent) = (self.host.as_ref(), task.agent_id.value.as_str());
                 let by_framework = self.framework.as_ref();
-                state.is_none_or(|state| state_word(task) == plain_state(state))
+                self.has_name(task)
+                    && state.is_none_or(|state| state_word(task) == plain_state(state))
                     && by_host.is_none_or(|wanted| named.contains(agent) || agent == wanted)
                     && by_framework.is_none_or(|wanted| {
                         framework(task) == *wanted || task.framework_id.value.ends_with(wanted)
@@ -138,7 +154,7 @@ impl Tasks {
             .map(|task| {
                 let resources = Resources::from_proto_lossy(&task.resources);
                 [
-                    task.name.clone(),
+                    task_names::shown(task).into_owned(),
                     state_and_health(task),
                     // A task has no status before it starts, such as while its image is pulled.
                     match task.statuses.is_empty() {

@@ -1,52 +1,48 @@
 //! `mesos logs`.
 
-use std::collections::BTreeSet;
+mod file;
+mod follow;
+mod output;
+
 use std::error::Error;
-use std::time::Duration;
 
-use crate::find::{TaskArguments, is_active};
 use clap::Args;
-use client::cluster::{Cluster, ClusterError, FilePart};
-use futures_util::future::join_all;
+use client::cluster::Cluster;
+use futures_util::future::{join_all, try_join};
 use messages::v1::Task;
-use tokio::time::{Instant, sleep};
+use messages::v1::master::response::GetTasks;
+use task_names::{TaskName, shown};
 
-use crate::commands::merged_output::Output;
+use self::file::SandboxFile;
+use self::output::{Closed, Output, Stream};
 use crate::commands::operator::note;
-use crate::commands::workloads::by_name;
+use crate::commands::workloads::by_name::{self, Named};
+use crate::find::{self, TaskArguments};
 
-/// Interval for asking for more output.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Maximum time to wait for a master or agent while following. By default, a new master waits as
-/// long for its agents.
-const OUTAGE_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// Number of times that the master must call a task ended, with a read in between. A new master
-/// knows no task until its agent has returned, and a read succeeds only after that.
-const END_CONFIRMATIONS: u8 = 2;
-
-/// Maximum number of bytes to read for the last lines.
-const MAX_TAIL_BYTES: u64 = 60_000;
-
-/// Maximum number of instances whose output is merged.
+/// Maximum number of tasks whose output is merged.
 const MAX_MERGED: usize = 100;
+
+const MISSING_OUTPUT: &str = "The output of some instances is missing.";
 
 /// Prints the output of a task.
 #[derive(Debug, Args)]
+#[command(after_help = "The standard error of a service or job is passed on as standard error.")]
 pub(crate) struct Logs {
     #[command(flatten)]
     task: TaskArguments,
-    /// Keeps printing new output until the task ends.
+    /// Keeps printing new output until the task or run ends. Follows a service through its restarts.
     #[arg(short, long)]
     follow: bool,
-    /// Prints the standard error instead of the standard output.
+    /// Prints the instance of a service that has ended last, or the task before the latest one.
+    #[arg(short, long, conflicts_with = "follow")]
+    previous: bool,
+    /// Prints only the standard error, as standard output.
     #[arg(long, conflicts_with = "file")]
     stderr: bool,
     /// Prints another file of the sandbox.
     #[arg(long)]
     file: Option<String>,
-    /// Prints only this many lines from the end.
+    /// Prints only this many lines from the end of each file.
     #[arg(short = 'n', long)]
     lines: Option<usize>,
 }
@@ -57,6 +53,7 @@ impl Logs {
         Self {
             task,
             follow,
+            previous: false,
             stderr: false,
             file: Some(file),
             lines: None,
@@ -64,39 +61,69 @@ impl Logs {
     }
 
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let tasks = by_name::tasks(cluster, &self.task).await?;
-        if let [task] = &tasks[..] {
-            return self
-                .print(cluster, task, &mut Output::new(task, false))
-                .await;
+        match self.print_named(cluster).await {
+            Err(error) if error.is::<Closed>() => Ok(()),
+            result => result,
         }
-        if tasks.len() > MAX_MERGED {
-            note(&format!(
-                "Showing {MAX_MERGED} of {} instances.",
-                tasks.len()
-            ));
-        }
-        let owner = |task: &Task| {
-            task.task_id
-                .value
-                .split_once(".instance-")
-                .map_or(task.name.clone(), |it| it.0.to_owned())
-        };
-        let is_group = tasks.iter().map(owner).collect::<BTreeSet<_>>().len() > 1;
-        let results = join_all(tasks.iter().take(MAX_MERGED).map(async |task| {
-            let mut output = Output::new(task, true);
-            if is_group {
-                output = output.named(task);
+    }
+
+    async fn print_named(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        let mut selected = match by_name::resolve(cluster, &self.task).await? {
+            Named::Workloads(selected) => selected,
+            Named::Other(tasks) => {
+                let task = self.find_task(cluster, tasks).await?;
+                return self.print(cluster, &task, false, self.lines).await;
             }
-            let result = self
-                .print(cluster, task, &mut output)
-                .await
-                .and(output.finish());
-            result.inspect_err(|error| note(&format!("{}: {error}", task.task_id.value)))
-        }));
-        match results.await.iter().all(Result::is_ok) {
-            true => Ok(()),
-            false => Err("The output of some instances is missing.".into()),
+        };
+        if self.previous && selected.previous().is_err() {
+            (selected.add_forgotten(cluster, cluster.tasks().await?)).await?;
+        }
+        let count = selected.present().map_or(0, |it| it.len());
+        if count > MAX_MERGED && !self.previous {
+            note(&format!("Showing {MAX_MERGED} of {count} instances."));
+        }
+        let tasks = match (self.follow, self.previous) {
+            (true, _) => return follow::follow(self, cluster, selected).await,
+            (_, true) => selected.previous()?,
+            _ => selected.present()?,
+        };
+        if let [task] = tasks[..] {
+            return self.print(cluster, task, false, self.lines).await;
+        }
+        let tasks = tasks.into_iter().take(MAX_MERGED);
+        let results = join_all(tasks.map(|it| self.print_or_note(cluster, it, true, self.lines)));
+        let results: Result<Vec<_>, _> = results.await.into_iter().collect();
+        match results?.contains(&false) {
+            true => Err(MISSING_OUTPUT.into()),
+            false => Ok(()),
+        }
+    }
+
+    /// Finds a task by its ID or its own name. With `--previous`, finds its predecessor.
+    async fn find_task(&self, cluster: &Cluster, tasks: GetTasks) -> Result<Task, Box<dyn Error>> {
+        if !self.previous {
+            return self.task.find_among(cluster, tasks).await;
+        }
+        let latest = self.task.find_among(cluster, tasks.clone()).await?;
+        let none = || format!("The master knows no earlier task of '{}'.", shown(&latest));
+        Ok(find::predecessor(&tasks, &latest).ok_or_else(none)?.clone())
+    }
+
+    /// Prints one of several tasks. Returns whether that has worked, and says why not.
+    async fn print_or_note(
+        &self,
+        cluster: &Cluster,
+        task: &Task,
+        is_marked: bool,
+        lines: Option<usize>,
+    ) -> Result<bool, Closed> {
+        match self.print(cluster, task, is_marked, lines).await {
+            Ok(()) => Ok(true),
+            Err(error) if error.is::<Closed>() => Err(Closed),
+            Err(error) => {
+                note(&format!("{}: {error}", shown(task)));
+                Ok(false)
+            }
         }
     }
 
@@ -104,164 +131,35 @@ impl Logs {
         &self,
         cluster: &Cluster,
         task: &Task,
-        output: &mut Output,
+        is_marked: bool,
+        lines: Option<usize>,
     ) -> Result<(), Box<dyn Error>> {
-        let file = match (&self.file, self.stderr) {
-            (Some(file), _) => file,
-            (None, true) => "stderr",
-            (None, false) => "stdout",
-        };
-        let previous = format!("{file}.1");
-        // Agents only rotate the standard output and error.
-        let previous_size = async || match self.file {
-            None => match cluster.read_sandbox(task, &previous, -1).await {
-                Err(error) if is_temporary(&error) => Err(error),
-                found => Ok(found.ok().map(|it| it.offset)),
-            },
-            Some(_) => Ok(None),
-        };
-        let (mut outage, mut previous_position) = (Outage::default(), 0);
-        let mut position = loop {
-            let start = async {
-                let size = cluster.read_sandbox(task, file, -1).await;
-                let size = size.map_err(|error| self.explain(error, file))?.offset;
-                let Some(lines) = self.lines else {
-                    if previous_size().await?.is_some() {
-                        print_rest(cluster, task, &previous, &mut previous_position, output)
-                            .await?;
-                    }
-                    return Ok(0);
-                };
-                let part = read_end(cluster, task, file, size).await?;
-                let (position, mut text) = (part.end(), part.data);
-                if size <= MAX_TAIL_BYTES
-                    && let Some(size) = previous_size().await?
-                {
-                    text.insert_str(0, &read_end(cluster, task, &previous, size).await?.data);
-                }
-                let all: Vec<_> = text.split_inclusive('\n').collect();
-                let last = all.get(all.len().saturating_sub(lines)..);
-                output.write(&last.unwrap_or_default().concat())?;
-                Ok::<_, Box<dyn Error>>(position)
+        let print = async |name: &str, stream: Stream| {
+            let file = SandboxFile {
+                task,
+                name,
+                is_rotated: self.file.is_none(),
+                lines,
+                follow: self.follow,
             };
-            match start.await {
-                Ok(position) => break position,
-                Err(error) if self.follow && is_active(task) => outage.tolerate(error)?,
-                Err(error) => return Err(error),
-            }
-            sleep(POLL_INTERVAL).await;
+            let mark = is_marked.then(|| shown(task).into_owned());
+            file.print(cluster, Output::new(stream, mark)).await
         };
-        let mut unconfirmed = match self.follow && is_active(task) {
-            true => END_CONFIRMATIONS,
-            false => 0,
-        };
-        loop {
-            let step = async {
-                while print_rest(cluster, task, file, &mut position, output).await? < position {
-                    // The file was rotated.
-                    if previous_size().await?.is_some() {
-                        print_rest(cluster, task, &previous, &mut position, output).await?;
-                    }
-                    position = 0;
-                }
-                Ok::<_, Box<dyn Error>>(unconfirmed > 0 && cluster.is_active(task).await?)
-            };
-            match step.await {
-                Ok(_) if unconfirmed == 0 => return Ok(()),
-                Ok(is_active) => {
-                    outage = Outage::default();
-                    unconfirmed = if is_active {
-                        END_CONFIRMATIONS
-                    } else {
-                        unconfirmed - 1
-                    };
-                    if !is_active {
-                        continue;
-                    }
-                }
-                Err(error) if self.follow => outage.tolerate(error)?,
-                Err(error) => return Err(error),
+        match (&self.file, self.stderr) {
+            (Some(file), _) => print(file, Stream::Stdout).await,
+            (None, true) => print("stderr", Stream::Stdout).await,
+            _ if TaskName::of(task).is_none() => print("stdout", Stream::Stdout).await,
+            _ if self.follow => {
+                let (output, errors) = (
+                    print("stdout", Stream::Stdout),
+                    print("stderr", Stream::Stderr),
+                );
+                try_join(output, errors).await.map(drop)
             }
-            sleep(POLL_INTERVAL).await;
+            _ => {
+                print("stdout", Stream::Stdout).await?;
+                print("stderr", Stream::Stderr).await
+            }
         }
-    }
-
-    fn explain(&self, error: ClusterError, file: &str) -> Box<dyn Error> {
-        match error {
-            ClusterError::Refused { status: 404, text } if text.is_empty() => format!(
-                "The sandbox of '{}' has no file '{file}'. Sandboxes are removed some time after \
-                 their task (--gc_delay of the agent)",
-                self.task.task
-            )
-            .into(),
-            error => error.into(),
-        }
-    }
-}
-
-/// A time in which the master or the task's agent doesn't respond.
-#[derive(Default)]
-struct Outage {
-    since: Option<Instant>,
-}
-
-impl Outage {
-    /// Returns the error, unless a failover or a restart can cause it and hasn't lasted too long.
-    fn tolerate(&mut self, error: Box<dyn Error>) -> Result<(), Box<dyn Error>> {
-        if !error.downcast_ref().is_some_and(is_temporary)
-            || self.since.is_some_and(|it| it.elapsed() > OUTAGE_TIMEOUT)
-        {
-            return Err(error);
-        }
-        if self.since.is_none() {
-            self.since = Some(Instant::now());
-            let text = error.to_string();
-            note(&format!(
-                "Waiting to go on: {}",
-                text.lines().next().unwrap_or_default()
-            ));
-        }
-        Ok(())
-    }
-}
-
-/// Returns whether a failover, a restart or an agent that hangs can cause an error.
-fn is_temporary(error: &ClusterError) -> bool {
-    match error {
-        ClusterError::Unreachable(_) | ClusterError::NotElected(_) | ClusterError::NoLeader => true,
-        // Without a text, it is the file that is missing and not the agent.
-        ClusterError::Refused { status: 404, text } => !text.is_empty(),
-        ClusterError::Refused { status, .. } => matches!(status, 502 | 503),
-        _ => false,
-    }
-}
-
-/// Reads the last part of a file of this size.
-async fn read_end(
-    cluster: &Cluster,
-    task: &Task,
-    file: &str,
-    size: u64,
-) -> Result<FilePart, Box<dyn Error>> {
-    let offset = i64::try_from(size.saturating_sub(MAX_TAIL_BYTES))?;
-    Ok(cluster.read_sandbox(task, file, offset).await?)
-}
-
-/// Prints a file from `position` on, and advances that. Returns the file's size, which is smaller if it was rotated.
-async fn print_rest(
-    cluster: &Cluster,
-    task: &Task,
-    file: &str,
-    position: &mut u64,
-    output: &mut Output,
-) -> Result<u64, Box<dyn Error>> {
-    loop {
-        let offset = i64::try_from(*position)?;
-        let part = cluster.read_sandbox(task, file, offset).await?;
-        output.write(&part.data)?;
-        if part.end() <= *position {
-            return Ok(part.end());
-        }
-        *position = part.end();
     }
 }

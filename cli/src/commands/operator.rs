@@ -10,6 +10,7 @@ use messages::v1::master::{Call, Response, call::Type};
 use model::resources::advice;
 use model::{Resources, Role};
 
+use crate::commands::hints::polish;
 use crate::commands::printable;
 
 /// Interval for checking whether the cluster has carried out a change.
@@ -45,7 +46,7 @@ pub(super) async fn send(cluster: &Cluster, call: Call) -> Result<Response, Box<
 
 /// Writes a line that is not the command's result to standard error.
 pub(super) fn note(line: &str) {
-    let _ = writeln!(io::stderr(), "{}", printable(line));
+    let _ = writeln!(io::stderr(), "{}", printable(&polish(line)));
 }
 
 /// Joins the first few items by commas.

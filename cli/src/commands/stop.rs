@@ -12,8 +12,12 @@ use messages::v1::master::call::{KillTask, Teardown as Removal, Type};
 use messages::v1::{DurationInfo, KillPolicy};
 use model::task_reason;
 use runtime::units::parse_duration;
+use task_names::TaskName;
 
+use crate::commands::hints::quote;
+use crate::commands::operator::note;
 use crate::commands::print_text;
+use crate::commands::workloads::by_name;
 
 /// Interval for checking whether a task has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -33,7 +37,7 @@ pub(crate) struct Kill {
 
 impl Kill {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let task = self.task.find(cluster).await?;
+        let task = by_name::task_to_kill(cluster, &self.task).await?;
         if !find::is_active(&task) {
             let last = task.statuses.last().map(task_reason::describe);
             let last = last.unwrap_or_default();
@@ -73,7 +77,14 @@ impl Kill {
             .last();
         let last = ended.and_then(|task| task.statuses.last());
         let text = last.map_or_else(|| "It has ended.".to_owned(), task_reason::describe);
-        print_text(&format!("{text}\n"))
+        print_text(&format!("{text}\n"))?;
+        if let Some(name) = TaskName::of(&task).filter(|it| !it.is_job) {
+            let service = quote(&name.workload);
+            note(&format!(
+                "Its scheduler replaces it. `mesos scale {service} 0` stops the service."
+            ));
+        }
+        Ok(())
     }
 }
 

@@ -8,11 +8,15 @@ use std::time::Duration;
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
 use futures_util::future::join_all;
-use model::usage::{Amounts, ClusterUsage};
+use model::usage::{Amounts, ClusterUsage, TaskUsage};
 use runtime_core::percent::encode;
+use task_names::TaskName;
 
 use crate::commands::agent_name::{find_agent, id_of};
+use crate::commands::hints::program;
+use crate::commands::operator::note;
 use crate::commands::usage::{self, Measure, agent_query, task_query};
+use crate::commands::workloads::by_name::is_listed;
 use crate::commands::{print, print_text, watch};
 use crate::find;
 use crate::table::Narrowing;
@@ -23,14 +27,19 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of rows with a graph. Each costs a request.
 const MAX_GRAPHS: usize = 30;
 
+/// Maximum number of rows that the master returns.
+const MAX_ROWS: u16 = 1000;
+
 /// Number of characters of a graph.
 const GRAPH_WIDTH: usize = 15;
 
 /// Lists the tasks or agents that use most.
 #[derive(Debug, Args)]
 pub(crate) struct Top {
+    /// Only tasks of this service, job, instance or group, or with this name.
+    name: Option<String>,
     /// Lists agents instead of tasks.
-    #[arg(long, conflicts_with = "framework")]
+    #[arg(long, conflicts_with_all = ["framework", "name"])]
     agents: bool,
     /// The figure to sort by, and to show as a graph.
     #[arg(short, long, value_enum, default_value = "mem")]
@@ -58,7 +67,7 @@ impl Top {
             return Err("Only tasks are throttled. Leave out --agents, or sort by cpu".into());
         }
         let query = self.query(cluster).await?;
-        let usage = latest(cluster, &query).await?;
+        let usage = self.usage(cluster, &query).await?;
         if self.json {
             return print(format!("{}\n", serde_json::to_string(&usage)?).as_bytes());
         }
@@ -68,7 +77,7 @@ impl Top {
         }
         let next = async || {
             // The master may be failing over.
-            Ok(match latest(cluster, &query).await {
+            Ok(match self.usage(cluster, &query).await {
                 Ok(usage) => format!("\n{}", self.text(cluster, &usage).await?),
                 Err(error) => format!("\n{error}\n"),
             })
@@ -76,8 +85,32 @@ impl Top {
         watch::repeat(WATCH_INTERVAL, format!("\n{text}"), next).await
     }
 
+    /// Returns the rows that a query and the name select.
+    async fn usage(&self, cluster: &Cluster, query: &str) -> Result<ClusterUsage, Box<dyn Error>> {
+        let Some(text) = &self.name else {
+            return latest(cluster, query).await;
+        };
+        let mut usage = latest(cluster, &format!("{query}&name={}", encode(text))).await?;
+        if usage.tasks.is_empty() {
+            usage = latest(cluster, query).await?;
+        }
+        if usage.tasks.len() < usage.tasks_total {
+            note(&format!(
+                "Only the first {MAX_ROWS} tasks were searched. --framework and --host narrow the search."
+            ));
+        }
+        usage
+            .tasks
+            .retain(|it| is_listed(text, &it.task_id, &it.name, name_of(it)));
+        usage.tasks_total = usage.tasks.len();
+        usage.tasks.truncate(self.limit.into());
+        Ok(usage)
+    }
+
     async fn query(&self, cluster: &Cluster) -> Result<String, Box<dyn Error>> {
-        let mut query = format!("sort={}&limit={}", self.sort.key(), self.limit);
+        // The master can't select by every kind of name, and earlier ones by none.
+        let limit = self.name.as_ref().map_or(self.limit, |_| MAX_ROWS);
+        let mut query = format!("sort={}&limit={limit}", self.sort.key());
         if let Some(name) = &self.framework {
             let frameworks = cluster.frameworks().await?;
             let info = &find::named_framework(&frameworks, name)?.framework_info;
@@ -121,8 +154,9 @@ impl Top {
         if silent > 0 {
             writeln!(
                 text,
-                "{silent} of {} agents have not reported. They hang, or run Apache Mesos. See mesos doctor",
-                usage.agents_total
+                "{silent} of {} agents have not reported. They hang, or run Apache Mesos. See `{} doctor`",
+                usage.agents_total,
+                program()
             )?;
         }
         Ok(text)
@@ -136,8 +170,9 @@ impl Top {
             .map(|(row, task)| async move {
                 let beside = |measure: Measure| measure.beside(&task.used, &task.requested);
                 let query = task_query(&task.framework_id, &task.task_id);
+                let name = name_of(task).map_or_else(|| task.name.clone(), |it| it.to_string());
                 [
-                    format!("{}{}", task.name, if task.is_shared { "*" } else { "" }),
+                    format!("{name}{}", if task.is_shared { "*" } else { "" }),
                     task.hostname.clone(),
                     beside(Measure::Cpu),
                     beside(Measure::Mem),
@@ -222,6 +257,10 @@ impl Top {
         let history = usage::history(cluster, query).await.unwrap_or_default();
         self.sort.graph(&history, scale, GRAPH_WIDTH)
     }
+}
+
+fn name_of(task: &TaskUsage) -> Option<TaskName> {
+    TaskName::from_wire(&task.task_id, &task.name)
 }
 
 async fn latest(cluster: &Cluster, query: &str) -> Result<ClusterUsage, Box<dyn Error>> {

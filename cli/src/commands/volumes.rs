@@ -14,9 +14,11 @@ use messages::v1::{self, value, volume::Mode};
 use model::{Resource, Resources, Role, Scalar};
 use runtime::units::Bytes;
 use scheduler_formats::status::VolumeStatus;
+use task_names::shown;
 use webui::format::megabytes;
 
 use super::agent_name::names;
+use super::hints::quote;
 use super::inventory::{Inventory, describe, disk_root, is_on_disk, principal, take};
 use super::operator::{ONLY_LISTS_HAVE_JSON, call, note, some_of};
 use super::reserve::parse_role;
@@ -83,7 +85,7 @@ struct Create {
 /// The arguments that identify a volume.
 #[derive(Debug, Args)]
 struct VolumeName {
-    /// The volume's whole ID.
+    /// The volume's whole ID, or the whole name of the instance that has it.
     id: String,
     /// Its agent, if several volumes have this ID.
     #[arg(long)]
@@ -107,18 +109,24 @@ impl Volumes {
             Some(_) if self.json => Err(ONLY_LISTS_HAVE_JSON.into()),
             Some(Change::Create(create)) => create.run(cluster).await,
             Some(Change::Resize { name, size }) => {
-                if let Some(volume) = ServiceVolumes::read(cluster).await.get(&name.id) {
+                if let Some(volume) = ServiceVolumes::read(cluster).await.named(&name.id) {
                     let service = &volume.service;
-                    note(&format!(
+                    let advice = format!(
                         "This volume belongs to {service}: set its `size` there, and deploy it."
-                    ));
+                    );
+                    if volume.id.as_str() != name.id {
+                        return Err(advice.into());
+                    }
+                    note(&advice);
                 }
                 name.find(cluster).await?.resize(cluster, *size).await
             }
             Some(Change::Destroy { name, yes }) => {
                 let of_services = ServiceVolumes::read(cluster).await;
-                match of_services.get(&name.id) {
-                    Some(volume) => destroy_by_scheduler(&of_services, volume, *yes).await,
+                match of_services.named(&name.id) {
+                    Some(volume) => {
+                        destroy_by_scheduler(&of_services, volume, &name.id, *yes).await
+                    }
                     None => name.find(cluster).await?.destroy(cluster, *yes).await,
                 }
             }
@@ -140,7 +148,10 @@ impl Create {
         let taken = take(&free, &wanted.into(), disk).map_err(|shortage| {
             format!(
                 "Too little disk is reserved for '{role}' and unused on {host}. {shortage}\n\
-                 Reserve more with `mesos reserve {host} {role} disk:MEGABYTES`."
+                 Reserve more with `mesos reserve {} {} disk:{}`.",
+                quote(host),
+                quote(role.as_str()),
+                size.map_or("1024".to_owned(), |it| it.to_string())
             )
         })?;
         let mut volumes = taken.to_proto();
@@ -293,6 +304,7 @@ impl IdleVolume {
 async fn destroy_by_scheduler(
     all: &ServiceVolumes<'_>,
     volume: &VolumeStatus,
+    typed: &str,
     is_confirmed: bool,
 ) -> Result<(), Box<dyn Error>> {
     let is_sibling = |it: &&VolumeStatus| it.instance == volume.instance;
@@ -300,7 +312,7 @@ async fn destroy_by_scheduler(
     let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
     let title = format!("'{paths}' of {service} on {host}");
     if !is_confirmed {
-        confirm(&title, volume.id.as_str())?;
+        confirm(&title, typed)?;
     }
     all.destroy(volume.id.as_str()).await?;
     print_text(&format!("The scheduler destroys {title}.\n"))
@@ -312,7 +324,7 @@ fn confirm(title: &str, id: &str) -> Result<(), Box<dyn Error>> {
     if !io::stdin().is_terminal() {
         return Err(format!("{warning} Add --yes to confirm.").into());
     }
-    note(&format!("{warning} Type its ID to confirm:"));
+    note(&format!("{warning} Type '{id}' to confirm:"));
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     match answer.trim() == id {
@@ -358,11 +370,14 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
     {
         let resources = Resources::from_proto_lossy(&task.resources);
         for volume in resources.iter().filter_map(|it| key(&task.agent_id, it)) {
-            users.entry(volume).or_default().push(task.name.clone());
+            users
+                .entry(volume)
+                .or_default()
+                .push(shown(task).into_owned());
         }
     }
     let of_services = ServiceVolumes::read(cluster).await;
-    let idle = |it: &VolumeStatus| format!("- ({}: {})", it.service, it.state);
+    let idle = |it: &VolumeStatus| format!("- ({}: {})", it.instance_name(), it.state);
     let mut rows = Vec::new();
     for agent in cluster.agents().await?.agents {
         let agent = Inventory::of(&agent)?;

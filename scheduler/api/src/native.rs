@@ -142,7 +142,11 @@ fn service(state: &State, path: &[&str]) -> Result<Name, Error> {
         it if it.spec().service().is_some() => Ok(it.name.clone()),
         it => Err(Error::new(
             422,
-            format!("'{}' is a job: `mesos trigger` runs it", it.name),
+            format!(
+                "'{}' is a job: `mesos trigger {}` runs it",
+                it.name,
+                scheduler_core::shell_word(it.name.as_str())
+            ),
         )),
     }
 }
@@ -165,7 +169,10 @@ fn job(state: &State, path: &[&str]) -> Result<Name, Error> {
         it if it.spec().job().is_some() => Ok(it.name.clone()),
         it => Err(Error::new(
             422,
-            format!("'{}' is a service: `mesos restart` restarts it", it.name),
+            format!(
+                "'{0}' is a service: `mesos restart {0}` restarts it",
+                it.name
+            ),
         )),
     }
 }

@@ -27,7 +27,7 @@ mod time;
 
 pub use ids::{DeploymentId, InstanceId, VolumeId};
 pub use name::{BadName, Name};
-pub use placement::{join_arguments, reserved_for};
+pub use placement::{join_arguments, reserved_for, shell_word};
 pub use scheduler::{
     CheckId, CheckRef, Config, Effect, Input, MAX_PAST_DEPLOYMENTS, MAX_REVISIONS, ProbeRequest,
     ProbeResult, Scheduler, TaskRef,

@@ -3,23 +3,26 @@
 mod addresses;
 mod evacuation;
 mod history;
+mod reasons;
 mod volumes;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::TaskId;
-use scheduler_core::spec::{Command, Job, PodContainer, Task, Trigger};
+use scheduler_core::spec::{Command, Count, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
-    Availability, ContainerTask, Deployment, Failure, FinishedRun, Instance, Obstacle, Outcome,
-    Phase, RunResult, Shortage, Stage, State, Waiting, Workload,
+    Availability, ContainerTask, Deployment, FinishedRun, Instance, Obstacle, Outcome, Phase,
+    RunResult, Shortage, Stage, State, Waiting, Workload,
 };
-use scheduler_core::{DeploymentId, Timestamp};
+use scheduler_core::{DeploymentId, Timestamp, shell_word};
 use serde::{Deserialize, Serialize};
+use task_names::shown_in;
 
 pub use addresses::{InstanceAddresses, PortAddress};
 pub use evacuation::Evacuation;
 pub use history::VersionStatus;
+pub use reasons::Demand;
 pub use volumes::VolumeStatus;
 
 use crate::chronos::schedule_of;
@@ -44,6 +47,14 @@ pub struct Status {
     pub is_troubled: bool,
     /// The numbers of a service's instances.
     pub availability: Option<Availability>,
+    /// Whether it is a service with an instance on each agent.
+    pub is_per_agent: bool,
+    /// A published port that can't be opened, with the cause.
+    pub port_fault: Option<String>,
+    /// The offer that its launches wait for.
+    pub demand: Option<Demand>,
+    /// The services and jobs that it waits for.
+    pub waits_for: Vec<String>,
     /// Why no agent could ever run it.
     pub never_fits: Option<String>,
     /// The command that ends its wait, if only a human can decide that, with the condition for it.
@@ -66,6 +77,8 @@ pub struct Status {
     pub last_failure: Option<FailureStatus>,
     /// Its tasks. Only in the status of a single workload, as are the following lists.
     pub instances: Vec<InstanceStatus>,
+    /// Each reason for which it waits, as a sentence.
+    pub reasons: Vec<String>,
     /// Its persistent volumes.
     pub volumes: Vec<VolumeStatus>,
     /// The versions that are kept, the latest first.
@@ -79,6 +92,9 @@ pub struct Status {
 pub struct FailureStatus {
     /// Its ID.
     pub task_id: TaskId,
+    /// Its name, such as `shop/web@1a2b3c4d`. Earlier releases don't send it.
+    #[serde(default)]
+    pub name: Option<String>,
     /// The version that it ran.
     pub version: String,
     /// Time of its end.
@@ -199,6 +215,15 @@ impl Status {
                 || never_fits.is_some()
                 || advice.is_some() && !awaits_promotion(workload),
             availability: Availability::of(workload),
+            is_per_agent: spec.service().is_some_and(|it| it.count == Count::PerAgent),
+            port_fault: match obstacle {
+                Some(Obstacle::PortTaken { port, reason }) => {
+                    Some(format!("port {port}: {reason}"))
+                }
+                _ => None,
+            },
+            demand: reasons::demand(workload, now),
+            waits_for: reasons::awaited(workload),
             never_fits,
             advice,
             deployment: workload.deployment.clone(),
@@ -209,7 +234,7 @@ impl Status {
             published: addresses::published(workload),
             trigger: spec.job().map(trigger),
             next_run: workload.runs.next.map(|it| it.to_string()),
-            last_failure: workload.last_failure.as_ref().map(failure),
+            last_failure: failure(workload),
             ..Self::default()
         }
     }
@@ -222,6 +247,7 @@ impl Status {
                 .values()
                 .flat_map(|it| tasks(workload, it, now))
                 .collect(),
+            reasons: reasons::all(workload, now),
             volumes: VolumeStatus::of(workload).collect(),
             versions: workload
                 .revisions
@@ -361,7 +387,8 @@ fn obstacle_summary(obstacle: &Obstacle) -> String {
 
 /// Returns the decision that ends a wait which may otherwise last for ever.
 fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
-    let (name, spec) = (&workload.name, workload.spec());
+    let (name, spec) = (shell_word(workload.name.as_str()), workload.spec());
+    let task_name = |id: &TaskId| shown_in(workload.name.as_str(), id.as_str());
     let has_volumes = spec.task.has_persistent_volumes();
     match obstacle {
         Obstacle::Promotion => {
@@ -378,13 +405,17 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
             });
         }
         Obstacle::UnknownTask(task) if spec.job().is_some() => {
+            // A later run of the restored state may have the same number, so only the ID is certain.
             return Some(format!(
-                "It waits for the end of {task}. `mesos kill {task}` ends that task."
+                "It waits for the end of {}. `mesos kill {}` ends that task.",
+                task_name(task),
+                shell_word(task.as_str())
             ));
         }
         Obstacle::UnknownTask(task) => {
             return Some(format!(
-                "`mesos state adopt {name}` keeps them, and `mesos kill {task}` ends one of them."
+                "`mesos state adopt {name}` keeps them, and `mesos kill {}` ends one of them.",
+                task_name(task)
             ));
         }
         Obstacle::UnknownVolume(id) => {
@@ -426,7 +457,16 @@ fn waiting_summary(workload: &Workload, waiting: &Waiting, now: Timestamp) -> Op
             )
         });
     };
-    let wanted = match shortage {
+    Some(format!(
+        "{} waiting for {}",
+        waiting.count,
+        wanted(*shortage)
+    ))
+}
+
+/// Names what ends a shortage.
+fn wanted(shortage: Shortage) -> String {
+    let text = match shortage {
         Shortage::Constraint => "an agent that satisfies the constraints",
         Shortage::Ability(ability) => &format!("an agent with {}", ability.description()),
         Shortage::Cpus => "CPUs",
@@ -435,20 +475,23 @@ fn waiting_summary(workload: &Workload, waiting: &Waiting, now: Timestamp) -> Op
         Shortage::Gpus => "GPUs",
         Shortage::Ports => "ports",
         Shortage::Volume => "the agent with the volumes",
-        Shortage::Proxy => "a proxy that serves what it uses: see `mesos status`",
+        Shortage::Proxy => "a proxy that serves what it uses",
         Shortage::Maintenance => "an agent without maintenance",
         Shortage::CallSize => "the next offer",
     };
-    Some(format!("{} waiting for {wanted}", waiting.count))
+    text.to_owned()
 }
 
-fn failure(failure: &Failure) -> FailureStatus {
-    FailureStatus {
+/// Describes a workload's last failure.
+fn failure(workload: &Workload) -> Option<FailureStatus> {
+    let failure = workload.last_failure.as_ref()?;
+    Some(FailureStatus {
+        name: Some(shown_in(workload.name.as_str(), failure.task_id.as_str())),
         task_id: failure.task_id.clone(),
         version: failure.version.to_string(),
         time: failure.time.to_string(),
         message: format!("on {}: {}", failure.host, failure.message),
-    }
+    })
 }
 
 fn trigger(job: &Job) -> String {
@@ -569,11 +612,10 @@ impl DeploymentStatus {
         let all = deployment
             .actions()
             .filter_map(|it| state.workloads.get(&it.name));
-        let mut failures = all.filter_map(|it| it.last_failure.as_ref());
+        let mut failed =
+            all.filter(|it| (it.last_failure.iter()).any(|it| it.version == deployment.version));
         Self {
-            failure: failures
-                .find(|it| it.version == deployment.version)
-                .map(failure),
+            failure: failed.find_map(|it| failure(it)),
             id: deployment.id.clone(),
             version: deployment.version.to_string(),
             names: deployment.actions().map(|it| it.name.to_string()).collect(),

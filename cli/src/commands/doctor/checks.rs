@@ -6,6 +6,8 @@ mod tests;
 use std::net::IpAddr;
 
 use master_core::views::Absence;
+use scheduler_core::proxy;
+use scheduler_formats::status::Status;
 use webui::format::{ago, percent};
 
 use super::facts::{Daemon, Facts, HOARDING_SECS, Kind};
@@ -36,18 +38,18 @@ impl Check {
     }
 
     /// Adds one finding for all culprits, if there are any.
-    fn report(&mut self, level: Level, what: &str, culprits: &[String], advice: &'static str) {
+    fn report(&mut self, level: Level, what: &str, culprits: &[String], advice: &str) {
         if !culprits.is_empty() {
             self.add(level, format!("{what}: {}", some_of(culprits)), advice);
         }
     }
 
-    fn add(&mut self, level: Level, text: impl Into<String>, advice: &'static str) {
+    fn add(&mut self, level: Level, text: impl Into<String>, advice: &str) {
         self.findings.push(Finding {
             check: self.name,
             level,
             text: text.into(),
-            advice,
+            advice: advice.to_owned(),
         });
     }
 
@@ -89,27 +91,51 @@ pub(super) fn without_master(ensemble: &Ensemble) -> Vec<Finding> {
 
 fn services(facts: &Facts) -> Vec<Finding> {
     let (mut down, mut short, mut crowded, mut count) = (Vec::new(), Vec::new(), Vec::new(), 0);
+    let mut closed = Vec::new();
     for status in &facts.survey.workloads {
         let Some(it) = status.availability else {
             continue;
         };
         count += 1;
-        let named = format!("{} ({}/{})", status.name, it.available, it.wanted);
-        if it.wanted > 1 && it.available > 1 && it.hosts == 1 {
+        let named = (status, format!("{}/{}", it.available, it.wanted));
+        // Several agents may share a host. Earlier schedulers don't say what runs on each agent.
+        let can_spread = !status.is_per_agent && status.name != proxy::NAME;
+        if can_spread && it.wanted > 1 && it.available > 1 && it.hosts == 1 {
             crowded.push(named.clone());
         }
+        closed.extend(status.port_fault.clone().map(|fault| (status, fault)));
         match it.available {
             available if available >= it.wanted => {}
             0 if status.deployment.is_none() => down.push(named),
             _ => short.push(named),
         }
     }
-    let (mut check, why) = (Check::new("services"), "`mesos why NAME` explains it.");
-    check.report(Level::Fail, "No instance is available", &down, why);
-    check.report(Level::Warn, "Short of instances", &short, why);
+    let mut check = Check::new("services");
+    // The advice names the first service, so that its command can be pasted.
+    let mut report = |level, what: &str, culprits: &[(&Status, String)], advice: &str| {
+        let first = culprits.first().map_or("", |(it, _)| &it.name);
+        let names = culprits
+            .iter()
+            .map(|(it, remark)| format!("{} ({remark})", it.name));
+        check.report(
+            level,
+            what,
+            &Vec::from_iter(names),
+            &advice.replace("NAME", first),
+        );
+    };
+    let why = "`mesos why NAME` explains it.";
+    report(Level::Fail, "No instance is available", &down, why);
+    report(
+        Level::Fail,
+        "A published port can't be opened",
+        &closed,
+        why,
+    );
+    report(Level::Warn, "Short of instances", &short, why);
     let advice =
         "They fail together. Once another agent has room, `mesos restart NAME` spreads them.";
-    check.report(Level::Warn, "All instances on one host", &crowded, advice);
+    report(Level::Warn, "All instances on one host", &crowded, advice);
     let advice = "Run it again when `mesos status` works.";
     check.report(Level::Warn, "Not checked", &facts.survey.errors, advice);
     check.or_ok(format!("{count} with all their instances"))

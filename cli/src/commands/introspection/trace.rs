@@ -16,13 +16,18 @@ use runtime::units::{DurationText, parse_duration};
 use runtime::{Node, World};
 use runtime_core::percent;
 use serde::Deserialize;
+use task_names::TaskName;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
 use super::node_client::NodeClient;
 use super::{actors, waterfall};
 use crate::commands::print_text;
+use crate::commands::workloads::owners::Owners;
+use crate::find::all_tasks;
 
+/// The text before the task's ID in the title of a launch.
+const TITLE: &str = "Launch of ";
 /// Time between two requests for the state of the trace.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The longest recording that a master accepts.
@@ -48,7 +53,7 @@ pub(crate) struct Trace {
     /// The role whose resources the command uses.
     #[arg(long, requires = "command")]
     role: Option<String>,
-    /// Wait for the launch of a task whose ID contains this text.
+    /// Wait for the launch of this service, job or instance, or of a task whose ID contains this text.
     #[arg(long, value_name = "TEXT", conflicts_with = "command")]
     task: Option<String>,
     /// Time after which to stop waiting, and to show what has happened so far.
@@ -90,10 +95,13 @@ impl Trace {
             let random = Node::offline(World::Real).uuid().as_fields().0;
             format!("trace-{random:08x}")
         });
-        let about = name.as_ref().or(self.task.as_ref());
+        let about = match &self.task {
+            Some(text) => Some(part_of_title(cluster, text).await),
+            None => name.clone(),
+        };
         let path = format!(
             "traces?topic=launch&about={}&duration={}",
-            percent::encode(about.map_or("", String::as_str)),
+            percent::encode(about.as_deref().unwrap_or_default()),
             DurationText(self.timeout),
         );
         let mut interrupt = signal(SignalKind::interrupt())?;
@@ -117,7 +125,8 @@ impl Trace {
         };
         let saved = self.save(&master, search.waterfall.as_ref()).await;
         search.stop(&master).await;
-        if let Some(waterfall) = &search.waterfall {
+        if let Some(waterfall) = &mut search.waterfall {
+            name_task(cluster, &mut waterfall.title).await;
             print_text(&format!(
                 "{}{hints}\n",
                 waterfall::format(waterfall, self.all)
@@ -172,6 +181,41 @@ impl Trace {
             }
         }
         Ok(())
+    }
+}
+
+/// Returns the text that the title of a launch contains if its task is the one that the user means.
+async fn part_of_title(cluster: &Cluster, text: &str) -> String {
+    let owners = Owners::of(cluster, text).await;
+    let Some((_, status)) = owners.workloads().next() else {
+        // The tasks of a group's services start with its name.
+        return match owners.members().next() {
+            Some(_) => format!("{TITLE}{}_", text.trim_matches('/').replace('/', "_")),
+            None => text.to_owned(),
+        };
+    };
+    let instance = text
+        .split_once('@')
+        .and_then(|(_, it)| it.split('/').next());
+    let instance = instance.unwrap_or_default();
+    match status.is_job {
+        true => format!(":{}:{instance}", status.name.replace('/', ":")),
+        false => format!(
+            "{TITLE}{}.instance-{instance}",
+            status.name.replace('/', "_")
+        ),
+    }
+}
+
+/// Replaces the ID in a launch's title by the task's name, if it belongs to a service or job.
+async fn name_task(cluster: &Cluster, title: &mut String) {
+    let id = title.strip_prefix(TITLE).unwrap_or_default();
+    if TaskName::in_workload("", id).is_some()
+        && let Ok(tasks) = cluster.tasks().await
+        && let Some(task) = all_tasks(&tasks).find(|it| it.task_id.value == id)
+        && let Some(name) = TaskName::of(task)
+    {
+        *title = format!("{TITLE}{name}");
     }
 }
 

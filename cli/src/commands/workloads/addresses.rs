@@ -12,7 +12,7 @@ use crate::commands::print_text;
 #[derive(Debug, Args)]
 pub(crate) struct Addresses {
     /// The service.
-    name: Name,
+    pub(super) name: Name,
     /// The name of the port. By default the first one.
     #[arg(long)]
     port: Option<String>,

@@ -1,91 +1,202 @@
-//! Lets `mesos logs`, `why` and `exec` take the name of a service or job.
+//! Lets commands for tasks take the name of a service, a job, an instance, a run or a group.
+//!
+//! The names come from the master's tasks, so they work with any number of schedulers, and while
+//! none answers. Schedulers are asked only about a name that has no active task.
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::error::Error;
 
-use client::cluster::Cluster;
+use client::cluster::{Cluster, ClusterError};
+use messages::v1::master::response::GetTasks;
 use messages::v1::{Task, TaskState};
-use model::TaskId;
-use scheduler_formats::status::{FailureStatus, Status};
+use scheduler_formats::status::Status;
+use task_names::{TaskName, shown};
 
-use super::scheduler::{Scheduler, Selection};
-use super::status::details;
+use super::launches::{self, Launch};
+use super::owners::Owners;
+use super::scheduler::{Scheduler, id};
 use crate::ask_agents::ended_tasks;
-use crate::commands::explain_task::explain_task;
-use crate::commands::operator::note;
-use crate::find::{self, TaskArguments, is_active};
+use crate::commands::hints::quote;
+use crate::commands::operator::{note, some_of};
+use crate::find::{TaskArguments, all_tasks, is_active};
 
-/// Returns the service or job with this name, if a scheduler answers and has one.
-async fn status(cluster: &Cluster, name: &str) -> Option<Status> {
-    Scheduler::optional(cluster)
-        .status(&name.parse().ok()?)
-        .await
-        .ok()
+/// The meaning of a name.
+pub(crate) enum Named {
+    /// Tasks of services or jobs.
+    Workloads(Selected),
+    /// Anything else. It may be one of these tasks.
+    Other(GetTasks),
 }
 
-/// Returns the services and jobs of the group with this name, or the one that has it.
-async fn select(cluster: &Cluster, name: &str) -> Option<Vec<Status>> {
-    let scheduler = Scheduler::optional(cluster);
-    let members = match scheduler.select(&name.parse().ok()?).await.ok()? {
-        Selection::One(status) => return Some(vec![*status]),
-        Selection::Group(members) => members,
-    };
-    let mut all = Vec::new();
-    for member in members {
-        all.extend(scheduler.status(&member.name.parse().ok()?).await);
-    }
-    Some(all)
+/// The tasks that the name of a service, job, instance, run or group stands for.
+pub(crate) struct Selected {
+    text: String,
+    pub(crate) is_group: bool,
+    /// The only framework that counts.
+    framework_id: Option<String>,
+    /// The summary of the service or job, if its scheduler was asked.
+    summary: Option<String>,
+    /// The launches, the oldest first.
+    pub(crate) launches: Vec<Launch>,
 }
 
-/// Returns the active tasks of a workload, or else its latest one.
-fn task_ids(status: &Status) -> Vec<&TaskId> {
-    let active = status.instances.iter().filter(|it| it.state != "stopped");
-    let mut ids = Vec::from_iter(active.map(|it| &it.task_id));
-    if ids.is_empty() {
-        let last_run = status.runs.iter().find_map(|it| it.task_id.as_ref());
-        let last_failure = status.last_failure.as_ref().map(|it| &it.task_id);
-        let stopped = status.instances.first().map(|it| &it.task_id);
-        ids.extend(last_run.or(stopped).or(last_failure));
-    }
-    ids
-}
-
-/// Finds the tasks of a service or job, or its latest one if none is active. Any other name must
-/// identify one task, or else a group.
-pub(crate) async fn tasks(
+/// Finds out what a name stands for. A task's ID comes first, then a service or job, then the name of
+/// another task, and then a group.
+pub(crate) async fn resolve(
     cluster: &Cluster,
     arguments: &TaskArguments,
-) -> Result<Vec<Task>, Box<dyn Error>> {
-    let name = &arguments.task;
-    let selected = match arguments.has_framework() {
-        true => None,
-        false => select(cluster, name).await,
+) -> Result<Named, Box<dyn Error>> {
+    let (text, tasks) = (&arguments.task, arguments.candidates(cluster).await?);
+    if all_tasks(&tasks).any(|it| it.task_id.value == *text) {
+        return Ok(Named::Other(tasks));
+    }
+    let mut selected = Selected {
+        text: text.clone(),
+        is_group: false,
+        framework_id: match arguments.framework_id(cluster).await? {
+            Some(id) => Some(id.value),
+            None => chosen_framework(cluster).await,
+        },
+        summary: None,
+        launches: Vec::new(),
     };
-    let Some(selected) = selected else {
-        return Ok(vec![arguments.find(cluster).await?]);
+    selected.update(&tasks);
+    if selected.launches.iter().any(Launch::is_active) {
+        selected.settle_framework()?;
+        return Ok(Named::Workloads(selected));
+    }
+    let owners = match arguments.has_framework() {
+        true => Owners::default(),
+        false => Owners::of(cluster, text).await,
     };
-    let is_group = selected.iter().all(|it| it.name != name.trim_matches('/'));
-    if is_group
-        && let Ok(task) = arguments.find(cluster).await
-        && [&task.name, &task.task_id.value].contains(&name)
-    {
-        return Ok(vec![task]);
+    if let Some((_, status)) = owners.workloads().next() {
+        selected.summary = Some(status.summary.clone());
+        if selected.launches.is_empty() {
+            selected.add_forgotten(cluster, tasks).await?;
+        }
+        return Ok(Named::Workloads(selected));
     }
-    let ids: HashSet<_> = selected.iter().flat_map(task_ids).collect();
-    let all = cluster.tasks().await?;
-    let all = all.tasks.into_iter().chain(all.completed_tasks);
-    let mut tasks: Vec<_> = all
-        .filter(|it| ids.contains(&TaskId::from(&it.task_id)))
-        .collect();
-    if tasks.is_empty() && !ids.is_empty() {
-        tasks = ended_tasks(cluster).await?.tasks;
-        tasks.retain(|it| ids.contains(&TaskId::from(&it.task_id)));
+    if all_tasks(&tasks).any(|it| it.name == *text && TaskName::of(it).is_none()) {
+        return Ok(Named::Other(tasks));
     }
-    tasks.sort_by(|a, b| a.task_id.value.cmp(&b.task_id.value));
-    match selected.first().filter(|_| tasks.is_empty()) {
-        Some(it) => Err(format!("'{}' has no task: {}", it.name, it.summary).into()),
-        None => Ok(tasks),
+    let members = BTreeSet::from_iter(owners.members().map(|(_, it)| &it.name));
+    if selected.launches.is_empty() || !members.is_empty() {
+        selected.is_group = true;
+        selected.update(&tasks);
+        // The master still lists the tasks of removed members.
+        let is_member = |it: &Launch| members.is_empty() || members.contains(&it.name.workload);
+        (selected.launches).retain(|it| it.is_active() || is_member(it));
     }
+    Ok(match selected.launches.is_empty() && members.is_empty() {
+        true => Named::Other(tasks),
+        false => Named::Workloads(selected),
+    })
+}
+
+/// Returns the ID of the scheduler that the user has chosen, if the master knows which that is.
+async fn chosen_framework(cluster: &Cluster) -> Option<String> {
+    let scheduler = Some(Scheduler::optional(cluster)).filter(|it| !it.choice().is_empty())?;
+    Some(id(&scheduler.framework().await?).to_owned())
+}
+
+impl Selected {
+    /// Selects anew among the master's tasks.
+    pub(crate) fn update(&mut self, tasks: &GetTasks) {
+        self.launches = Launch::all(all_tasks(tasks), |name, task| {
+            let is_named = match self.is_group {
+                true => name.is_in_group(&self.text),
+                false => name.is_selected_by(&self.text),
+            };
+            let framework_id = self.framework_id.as_ref();
+            is_named && framework_id.is_none_or(|id| *id == task.framework_id.value)
+        });
+    }
+
+    /// Selects anew among these tasks and those that have ended under an earlier master.
+    pub(crate) async fn add_forgotten(
+        &mut self,
+        cluster: &Cluster,
+        mut tasks: GetTasks,
+    ) -> Result<(), ClusterError> {
+        (tasks.completed_tasks).extend(ended_tasks(cluster).await?.tasks);
+        self.update(&tasks);
+        Ok(())
+    }
+
+    /// Keeps to the framework that runs the workload. Fails if several do.
+    fn settle_framework(&mut self) -> Result<(), String> {
+        let active = self.launches.iter().filter(|it| it.is_active());
+        let mut ids = BTreeSet::from_iter(active.map(|it| it.framework_id.clone()));
+        if ids.len() > 1 {
+            let flags = Vec::from_iter(ids.iter().map(|id| format!("--framework={id}")));
+            return Err(format!(
+                "Several schedulers run '{}'. `mesos frameworks` lists them. Add one of: {}",
+                self.text,
+                some_of(&flags)
+            ));
+        }
+        self.framework_id = ids.pop_first();
+        (self.launches).retain(|it| self.framework_id.as_ref() == Some(&it.framework_id));
+        Ok(())
+    }
+
+    /// Returns the tasks of the active instances and runs. A workload that has none gives its latest.
+    pub(crate) fn present(&self) -> Result<Vec<&Task>, String> {
+        let text = &self.text;
+        tasks_of(launches::present(&self.launches)).ok_or_else(|| match &self.summary {
+            Some(_) if text.contains('@') => {
+                let workload = quote(text.split('@').next().unwrap_or_default());
+                format!(
+                    "The master knows no task of '{text}'. `mesos ps --all {workload}` lists those that it knows."
+                )
+            }
+            Some(summary) => format!(
+                "'{text}' has no task: {summary}. `mesos why {}` explains it.",
+                quote(text)
+            ),
+            None => format!("'{text}' has no task. See `mesos status {}`.", quote(text)),
+        })
+    }
+
+    /// Returns the tasks of the instance that has ended last, or of the attempt before a job's latest.
+    pub(crate) fn previous(&self) -> Result<Vec<&Task>, String> {
+        let none = || format!("The master knows no earlier task of '{}'.", self.text);
+        tasks_of(launches::previous(&self.launches)).ok_or_else(none)
+    }
+
+    /// Returns whether further tasks may come. For a job, only attempts of the given runs count.
+    pub(crate) async fn expects_tasks(&self, cluster: &Cluster, runs: Option<&[u64]>) -> bool {
+        let (owners, is_instance) = (
+            Owners::of(cluster, &self.text).await,
+            self.text.contains('@'),
+        );
+        let lists_instance = |status: &Status| {
+            let ids = status.instances.iter().map(|it| it.task_id.as_str());
+            let mut names = ids.filter_map(|id| TaskName::in_workload(&status.name, id));
+            names.any(|it| it.is_selected_by(&self.text))
+        };
+        let is_unfinished = |status: &Status, run: u64| {
+            let is_forgotten = status.runs.last().is_some_and(|it| it.number > run);
+            !is_forgotten && status.runs.iter().all(|it| it.number != run)
+        };
+        let goes_on = |status: &Status| match runs {
+            Some(runs) => runs.iter().any(|run| is_unfinished(status, *run)),
+            None if is_instance => lists_instance(status),
+            None => status.availability.is_some() || status.is_job,
+        };
+        let mut statuses = owners.workloads().chain(owners.members());
+        // A scheduler that is silent may be failing over.
+        statuses.any(|(_, it)| goes_on(it))
+            || (owners.found.is_empty()
+                && !owners.errors.is_empty()
+                && runs.is_none()
+                && !is_instance)
+    }
+}
+
+fn tasks_of(launches: Vec<&Launch>) -> Option<Vec<&Task>> {
+    let tasks = Vec::from_iter(launches.into_iter().flat_map(|it| &it.tasks));
+    (!tasks.is_empty()).then_some(tasks)
 }
 
 /// Finds one task. Of a service's instances, takes an active one and says which.
@@ -93,55 +204,44 @@ pub(crate) async fn one_task(
     cluster: &Cluster,
     arguments: &TaskArguments,
 ) -> Result<Task, Box<dyn Error>> {
-    let mut tasks = tasks(cluster, arguments).await?;
+    let selected = match resolve(cluster, arguments).await? {
+        Named::Workloads(selected) => selected,
+        Named::Other(tasks) => return arguments.find_among(cluster, tasks).await,
+    };
+    let mut tasks = selected.present()?;
     tasks.sort_by_key(|it| (is_active(it), it.state() == TaskState::TaskRunning));
     let task = tasks.pop().ok_or("there is no such task")?;
     if !tasks.is_empty() {
-        note(&format!(
-            "Using {}, one of {} tasks.",
-            task.task_id.value,
-            tasks.len() + 1
-        ));
+        let count = tasks.len() + 1;
+        note(&format!("Using {}, one of {count} tasks.", shown(task)));
     }
-    Ok(task)
+    Ok(task.clone())
 }
 
-/// Explains the state of the service or job with this name, if there is one.
-pub(crate) async fn explain(cluster: &Cluster, name: &str) -> Option<String> {
-    let status = status(cluster, name).await?;
-    let mut text = details(&status);
-    if let Some(failure) = &status.last_failure {
-        text.push('\n');
-        text.push_str(&explain_failure(cluster, failure).await);
-    }
-    if let Some(staging) = explain_staging(cluster, &status).await {
-        text.push('\n');
-        text.push_str(&staging);
-    }
-    Some(text)
-}
-
-/// Explains one of the tasks that their agents still prepare, if there are any.
-async fn explain_staging(cluster: &Cluster, status: &Status) -> Option<String> {
-    let ids: HashSet<_> = status.instances.iter().map(|it| &it.task_id).collect();
-    let tasks = cluster.tasks().await.ok()?.tasks;
-    let mut staging = tasks
-        .iter()
-        .filter(|it| it.state() == TaskState::TaskStaging);
-    let task = staging.find(|it| ids.contains(&TaskId::from(&it.task_id)))?;
-    explain_task(cluster, task).await.ok()
-}
-
-/// Explains a failure, with the end of the task's standard error if that can still be read.
-pub(super) async fn explain_failure(cluster: &Cluster, failure: &FailureStatus) -> String {
-    let explanation = async {
-        let tasks = cluster.tasks().await.ok()?;
-        let task = find::task(&tasks, failure.task_id.as_str()).ok()?;
-        let has_failed = task.state() == TaskState::TaskFailed;
-        explain_task(cluster, Some(task).filter(|_| has_failed)?)
-            .await
-            .ok()
+/// Finds the task to kill. Fails if the name stands for several instances. A pod ends with any of its
+/// containers.
+pub(crate) async fn task_to_kill(
+    cluster: &Cluster,
+    arguments: &TaskArguments,
+) -> Result<Task, Box<dyn Error>> {
+    let selected = match resolve(cluster, arguments).await? {
+        Named::Workloads(selected) => selected,
+        Named::Other(tasks) => return arguments.find_among(cluster, tasks).await,
     };
-    let short = || format!("Task {} has failed {}\n", failure.task_id, failure.message);
-    explanation.await.unwrap_or_else(short)
+    let (tasks, present) = (selected.present()?, launches::present(&selected.launches));
+    if selected.is_group || present.len() > 1 {
+        let names = present
+            .iter()
+            .map(|it| quote(&it.name.to_string()).into_owned());
+        let (text, names) = (&selected.text, some_of(&Vec::from_iter(names)));
+        return Err(format!("'{text}' is not one task. Give one of these: {names}").into());
+    }
+    let task = tasks.into_iter().max_by_key(|it| is_active(it));
+    Ok(task.ok_or("there is no such task")?.clone())
+}
+
+/// Returns whether a list that is limited to `text` has the task with this ID and name.
+pub(crate) fn is_listed(text: &str, id: &str, name: &str, task_name: Option<TaskName>) -> bool {
+    [id, name].contains(&text)
+        || task_name.is_some_and(|it| it.is_selected_by(text) || it.is_in_group(text))
 }

@@ -13,13 +13,14 @@ use super::rollout::Watch;
 use super::scheduler::{Scheduler, Selection};
 use super::sources::assignment;
 use super::status::{headline, overview};
+use crate::commands::hints::quote;
 use crate::commands::operator::POLL_INTERVAL;
-use crate::commands::print_text;
+use crate::commands::{print_hint, print_text};
 
 #[derive(Debug, Args)]
 pub(crate) struct Scale {
     /// The service.
-    name: Name,
+    pub(super) name: Name,
     /// The number of instances.
     instances: u32,
     #[command(flatten)]
@@ -29,7 +30,7 @@ pub(crate) struct Scale {
 #[derive(Debug, Args)]
 pub(crate) struct Restart {
     /// The service or group.
-    name: Name,
+    pub(super) name: Name,
     #[command(flatten)]
     watch: Watch,
 }
@@ -37,7 +38,7 @@ pub(crate) struct Restart {
 #[derive(Debug, Args)]
 pub(crate) struct Promote {
     /// The service.
-    name: Name,
+    pub(super) name: Name,
     #[command(flatten)]
     watch: Watch,
 }
@@ -45,7 +46,7 @@ pub(crate) struct Promote {
 #[derive(Debug, Args)]
 pub(crate) struct Rollback {
     /// The service or job.
-    name: Name,
+    pub(super) name: Name,
     /// One of the versions that `mesos history NAME` lists. By default the latest one that differs in
     /// more than the number of instances. That number stays as it is.
     #[arg(id = "to", value_name = "VERSION")]
@@ -57,7 +58,7 @@ pub(crate) struct Rollback {
 #[derive(Debug, Args)]
 pub(crate) struct Remove {
     /// The service, job or group.
-    name: Name,
+    pub(super) name: Name,
     /// Confirms that the data in its persistent volumes is destroyed.
     #[arg(long)]
     destroy_volumes: bool,
@@ -68,13 +69,13 @@ pub(crate) struct Remove {
 #[derive(Debug, Args)]
 pub(crate) struct Abandon {
     /// The service. If its old task still runs somewhere, it then runs twice.
-    name: Name,
+    pub(super) name: Name,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct Trigger {
     /// The job.
-    name: Name,
+    pub(super) name: Name,
     /// Returns once the run is due.
     #[arg(long)]
     no_wait: bool,
@@ -149,7 +150,7 @@ impl Remove {
             let name = &status.name;
             return Err(format!(
                 "Removing '{name}' destroys the data in its persistent volumes: add --destroy-volumes. \
-                 `mesos scale {name} 0` stops it and keeps the data."
+                 `mesos scale {} 0` stops it and keeps the data.", quote(name)
             )
             .into());
         }
@@ -187,9 +188,16 @@ impl Trigger {
         loop {
             let status = scheduler.status(name).await?;
             if let Some(run) = status.runs.iter().find(|it| it.number == number) {
-                let text = format!("It {}. `mesos logs {name}` shows its output.", run.result);
+                let is_latest = status.instances.is_empty()
+                    && status.runs.first().is_some_and(|it| it.number == number);
+                let run_name = match is_latest {
+                    true => name.to_string(),
+                    false => format!("{name}@{number}"),
+                };
+                let (result, run_name) = (&run.result, quote(&run_name));
+                let text = format!("It {result}. `mesos logs {run_name}` shows its output.");
                 return if run.has_succeeded {
-                    print_text(&format!("{text}\n"))
+                    print_hint(&format!("{text}\n"))
                 } else {
                     Err(text.into())
                 };

@@ -11,7 +11,7 @@ use super::rollout::Watch;
 use super::scheduler::{Scheduler, SchedulerError};
 use super::sources::SourceArguments;
 use crate::commands::operator::note;
-use crate::commands::print_text;
+use crate::commands::{print_hint, print_text};
 
 #[derive(Debug, Args)]
 pub(crate) struct Deploy {
@@ -66,21 +66,25 @@ impl Deploy {
         scheduler: &Scheduler<'_>,
         found: &Definitions,
     ) -> Result<(), Box<dyn Error>> {
-        let (mut is_troubled, mut advice) = (false, String::new());
+        let (mut troubled, mut advice) = (None, String::new());
         for definition in found.workloads.iter().filter(|_| !self.watch.no_wait) {
             let mut status: Status = scheduler.status(&definition.name).await?;
             if status.deployment.is_some() {
                 self.watch.follow(scheduler, status.deployment).await?;
                 status = scheduler.status(&definition.name).await?;
             }
-            is_troubled |= status.is_troubled && !status.is_job;
+            if status.is_troubled && !status.is_job {
+                troubled.get_or_insert(&definition.name);
+            }
             print_text(&super::status::headline(&status))?;
             advice.extend(status.advice.map(|it| format!("{it}\n")));
         }
-        print_text(&advice)?;
-        match is_troubled {
-            true => Err("A service is not well. `mesos why NAME` explains it.".into()),
-            false => Ok(()),
+        print_hint(&advice)?;
+        match troubled {
+            Some(name) => {
+                Err(format!("A service is not well. `mesos why {name}` explains it.").into())
+            }
+            None => Ok(()),
         }
     }
 }

@@ -121,7 +121,9 @@ impl Evacuate {
                 Err(error) => {
                     let own = tasks_of(scheduler.choice());
                     let bound = own.iter().filter(|it| has_volume(it));
-                    tasks.bound.extend(bound.map(|it| it.name.clone()));
+                    tasks
+                        .bound
+                        .extend(bound.map(|it| task_names::shown(it).into_owned()));
                     // It may be failing over, and is waited for.
                     if !own.is_empty() || (scheduler.is_named_by_url() && !present.is_empty()) {
                         if matches!(error, SchedulerError::Refused { status: 403, .. }) {

@@ -5,13 +5,15 @@ pub(super) mod by_name;
 mod change;
 mod deploy;
 pub(super) mod evacuate;
+mod launches;
 mod local_files;
+pub(super) mod owners;
 mod rollout;
-mod scheduler;
+pub(super) mod scheduler;
 mod secret;
 mod sources;
 mod state;
-mod status;
+pub(super) mod status;
 pub(super) mod survey;
 mod versions;
 pub(super) mod volumes;
@@ -22,6 +24,7 @@ use clap::Subcommand;
 use client::cluster::Cluster;
 
 use scheduler::Scheduler;
+use scheduler_core::Name;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
@@ -57,8 +60,29 @@ pub(super) enum Command {
 }
 
 impl Command {
+    /// Returns the service, job or group that the command is about, and whether it changes that.
+    const fn subject(&self) -> Option<(&Name, bool)> {
+        Some(match self {
+            Self::Show(command) => (&command.name, false),
+            Self::History(command) => (&command.name, false),
+            Self::Addresses(command) => (&command.name, false),
+            Self::Scale(command) => (&command.name, true),
+            Self::Restart(command) => (&command.name, true),
+            Self::Promote(command) => (&command.name, true),
+            Self::Rollback(command) => (&command.name, true),
+            Self::Remove(command) => (&command.name, true),
+            Self::Abandon(command) => (&command.name, true),
+            Self::Trigger(command) => (&command.name, true),
+            Self::State(state::Command::Adopt { name, .. }) => (name, true),
+            _ => return None,
+        })
+    }
+
     pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let scheduler = &Scheduler::new(cluster);
+        let scheduler = &match self.subject() {
+            Some((name, is_change)) => owners::owner(cluster, name, is_change).await?,
+            None => Scheduler::new(cluster),
+        };
         match self {
             Self::Deploy(command) => command.run(scheduler).await,
             Self::Status(command) => command.run(scheduler).await,

@@ -10,10 +10,13 @@ use scheduler_core::state::Outcome;
 use scheduler_formats::status::DeploymentStatus;
 use tokio::time::{sleep, timeout};
 
-use super::by_name::explain_failure;
 use super::scheduler::Scheduler;
 use crate::commands::operator::{POLL_INTERVAL, note};
-use crate::commands::print_text;
+use crate::commands::why::task::explain_failure;
+use crate::commands::{print_hint, print_text};
+
+/// Maximum time for finding the name that a hint needs.
+const HINT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The arguments of the commands that start a deployment.
 #[derive(Debug, Args)]
@@ -39,10 +42,31 @@ impl Watch {
         };
         let seconds = self.timeout;
         let result = timeout(Duration::from_secs(seconds), conclude(scheduler, &id)).await;
-        result.map_err(|_| {
-            format!("The deployment has not ended within {seconds} s, and continues. `mesos rollback NAME` undoes it.")
-        })?
+        let Ok(result) = result else {
+            let name = unfinished_service(scheduler, &id).await;
+            return Err(format!(
+                "The deployment has not ended within {seconds} s, and continues. `mesos why {name}` \
+                 explains it, and `mesos rollback {name}` undoes it."
+            )
+            .into());
+        };
+        result
     }
+}
+
+/// Returns the name of a service that a deployment has not brought up, or a placeholder.
+async fn unfinished_service(scheduler: &Scheduler<'_>, id: &DeploymentId) -> String {
+    let path = format!("deployments/{id}");
+    let Ok(Ok(deployment)) = timeout(HINT_TIMEOUT, scheduler.get::<DeploymentStatus>(&path)).await
+    else {
+        return "NAME".to_owned();
+    };
+    let failed = deployment
+        .failure
+        .and_then(|it| Some(it.name?.split('@').next()?.to_owned()));
+    let open = deployment.services.into_iter().map(|it| it.name);
+    let mut names = failed.into_iter().chain(open).chain(deployment.names);
+    names.next().unwrap_or_else(|| "NAME".to_owned())
 }
 
 async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Box<dyn Error>> {
@@ -58,9 +82,11 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Bo
     };
     note(&format!("The deployment has failed: {reason}"));
     let Some(revert) = reverted_by else {
-        return Err(
-            "It was not reverted: deploy a fix, or use `mesos rollback` or `mesos remove`.".into(),
-        );
+        let name = unfinished_service(scheduler, id).await;
+        return Err(format!(
+            "It was not reverted: deploy a fix, or use `mesos rollback {name}` or `mesos remove {name}`."
+        )
+        .into());
     };
     match wait(scheduler, &revert).await? {
         Some(Outcome::Succeeded) => Err("It was reverted.".into()),
@@ -97,7 +123,7 @@ async fn wait(
                 .next()
                 .map(str::to_owned);
             if summaries.insert(name.clone(), state.clone()) != Some(state) {
-                print_text(&format!("  {name} {}\n", service.summary))?;
+                print_hint(&format!("  {name} {}\n", service.summary))?;
             }
         }
         sleep(POLL_INTERVAL).await;

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use webui::is_scheduler;
 
 /// The variable that selects one of several schedulers.
-const CHOICE: &str = "MESOS_SCHEDULER";
+pub(super) const CHOICE: &str = "MESOS_SCHEDULER";
 
 /// Time for which a request is repeated, so that another scheduler can take over.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -29,7 +29,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The reason why a request to the scheduler failed.
 #[derive(Debug, Error)]
-pub(super) enum SchedulerError {
+pub(crate) enum SchedulerError {
     #[error(transparent)]
     Master(#[from] ClusterError),
     #[error(
@@ -56,48 +56,51 @@ pub(super) enum SchedulerError {
 
 /// The body of an error.
 #[derive(Debug, Deserialize)]
-pub(super) struct Refusal {
+pub(crate) struct Refusal {
     message: String,
     #[serde(default)]
-    pub(super) details: Vec<Detail>,
+    pub(crate) details: Vec<Detail>,
 }
 
 /// The mistakes in one field of a definition.
 #[derive(Debug, Deserialize)]
-pub(super) struct Detail {
-    pub(super) path: String,
-    pub(super) errors: Vec<String>,
+pub(crate) struct Detail {
+    pub(crate) path: String,
+    pub(crate) errors: Vec<String>,
 }
 
 /// The workloads that a name stands for.
-pub(super) enum Selection {
+pub(crate) enum Selection {
     /// A service or job, with its lists.
     One(Box<Status>),
     /// The services and jobs of a group, without their lists.
     Group(Vec<Status>),
 }
 
-pub(super) struct Scheduler<'a> {
-    pub(super) cluster: &'a Cluster,
+pub(crate) struct Scheduler<'a> {
+    pub(crate) cluster: &'a Cluster,
     /// The leader's URL, until a request to it fails.
     url: RefCell<Option<String>>,
     failover_timeout: Duration,
     /// The URL that the user has named, or else the name or ID of the framework. Empty for any.
     choice: String,
+    /// The name of the framework, if it was taken from the master's list.
+    name: Option<String>,
 }
 
 impl<'a> Scheduler<'a> {
-    pub(super) fn new(cluster: &'a Cluster) -> Self {
+    pub(crate) fn new(cluster: &'a Cluster) -> Self {
         Self {
             cluster,
             url: RefCell::default(),
             failover_timeout: FAILOVER_TIMEOUT,
             choice: env::var(CHOICE).unwrap_or_default(),
+            name: None,
         }
     }
 
     /// Creates a client of the scheduler with this URL or framework ID.
-    pub(super) fn chosen(cluster: &'a Cluster, choice: String) -> Self {
+    pub(crate) fn chosen(cluster: &'a Cluster, choice: String) -> Self {
         Self {
             choice,
             ..Self::new(cluster)
@@ -107,7 +110,7 @@ impl<'a> Scheduler<'a> {
     /// Returns clients of all schedulers that repeat no request: first of the one whose URL is in the
     /// environment, which may then appear twice.
     /// `is_wanted` selects among the frameworks.
-    pub(super) async fn all(
+    pub(crate) async fn all(
         cluster: &'a Cluster,
         is_wanted: impl Fn(&Framework) -> bool,
     ) -> Result<Vec<Self>, ClusterError> {
@@ -117,34 +120,64 @@ impl<'a> Scheduler<'a> {
         let schedulers = schedulers.filter(|it| is_scheduler(&it.framework_info) && is_wanted(it));
         let others = schedulers.map(|it| Self {
             choice: id(it).to_owned(),
+            name: Some(it.framework_info.name.clone()),
             ..Self::optional(cluster)
         });
         Ok(named.into_iter().chain(others).collect())
     }
 
     /// Returns the URL or framework ID by which the scheduler was chosen.
-    pub(super) fn choice(&self) -> &str {
+    pub(crate) fn choice(&self) -> &str {
         &self.choice
     }
 
-    pub(super) fn is_named_by_url(&self) -> bool {
+    /// Returns the framework's name, or else the text by which the scheduler was chosen.
+    pub(crate) fn name(&self) -> &str {
+        self.name.as_ref().unwrap_or(&self.choice)
+    }
+
+    /// Returns the framework's name and ID.
+    pub(crate) fn title(&self) -> String {
+        format!("{} ({})", self.name(), self.choice)
+    }
+
+    /// Returns the scheduler's framework, unless the master has none or several that may be meant.
+    pub(crate) async fn framework(&self) -> Option<Framework> {
+        let mut all = self.cluster.frameworks().await.ok()?.frameworks;
+        all.retain(|it| is_scheduler(&it.framework_info));
+        // The URL may be that of a proxy, or of a scheduler that does not lead.
+        if all.len() > 1 || !self.is_named_by_url() {
+            let choice = self.choice.trim_end_matches('/');
+            all.retain(|it| {
+                let info = &it.framework_info;
+                let url = info.webui_url().trim_end_matches('/');
+                ["", &info.name, id(it), url].contains(&choice)
+            });
+        }
+        if all.iter().any(|it| it.connected) {
+            all.retain(|it| it.connected);
+        }
+        all.pop().filter(|_| all.is_empty())
+    }
+
+    pub(crate) fn is_named_by_url(&self) -> bool {
         self.choice.contains("://")
     }
 
     /// Creates a client that repeats no request, for commands that also work without a scheduler.
-    pub(super) fn optional(cluster: &'a Cluster) -> Self {
+    pub(crate) fn optional(cluster: &'a Cluster) -> Self {
         Self {
             failover_timeout: Duration::ZERO,
             ..Self::new(cluster)
         }
     }
 
-    pub(super) async fn status(&self, name: &Name) -> Result<Status, SchedulerError> {
+    pub(crate) async fn status(&self, name: &Name) -> Result<Status, SchedulerError> {
         self.get(&format!("workloads/{name}")).await
     }
 
     /// Finds the service or job with this name, or else those in the group with this name.
-    pub(super) async fn select(&self, name: &Name) -> Result<Selection, SchedulerError> {
+    pub(crate) async fn select(&self, name: &Name) -> Result<Selection, SchedulerError> {
         let unknown = match self.status(name).await {
             Err(unknown @ SchedulerError::Refused { status: 404, .. }) => unknown,
             result => return result.map(|it| Selection::One(Box::new(it))),
@@ -160,12 +193,12 @@ impl<'a> Scheduler<'a> {
         }
     }
 
-    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, SchedulerError> {
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, SchedulerError> {
         self.call(Method::GET, path, Bytes::new()).await
     }
 
     /// Makes a request below `/v1`. Repeats it if that is safe, while the leader changes.
-    pub(super) async fn call<T: DeserializeOwned>(
+    pub(crate) async fn call<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,
@@ -256,7 +289,7 @@ impl<'a> Scheduler<'a> {
     }
 }
 
-pub(super) fn id(framework: &Framework) -> &str {
+pub(crate) fn id(framework: &Framework) -> &str {
     framework
         .framework_info
         .id

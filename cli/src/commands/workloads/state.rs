@@ -22,7 +22,7 @@ use webui::is_scheduler;
 use super::scheduler::Scheduler;
 use super::status::headline;
 use crate::commands::operator::note;
-use crate::commands::{backup, print_text};
+use crate::commands::{backup, hints, print_hint, print_text};
 use crate::find::is_active;
 
 /// Maximum time for which a restore waits for the master. It also works without one.
@@ -145,7 +145,7 @@ async fn restore(
     command.write(export).await?;
     match comparison {
         Some((unknown, _)) => print_unknown(&unknown),
-        None => print_text(
+        None => print_hint(
             "The master can't be asked for tasks and volumes that are newer than the export. The scheduler \
              leaves them alone, and `mesos state unknown` lists them once it runs.\n",
         ),
@@ -219,7 +219,7 @@ fn print_lost_secrets(names: &[String]) -> Result<(), Box<dyn Error>> {
     if names.is_empty() {
         return Ok(());
     }
-    print_text(&format!(
+    print_hint(&format!(
         "These secrets were left out. Tasks that need them can't start until `mesos secret set NAME`:\n  {}\n",
         names.join("\n  ")
     ))
@@ -244,7 +244,7 @@ fn print_unknown(unknown: &Restored) -> Result<(), Box<dyn Error>> {
          mesos kill TASK\n  \
          mesos volumes destroy ID            deletes the volume's data\n",
     );
-    print_text(&text)
+    print_hint(&text.replace("\n  mesos ", &format!("\n  {} ", hints::program())))
 }
 
 async fn adopt(

@@ -6,12 +6,15 @@ use std::fmt::Write as _;
 use clap::Args;
 use scheduler_core::Name;
 use scheduler_formats::status::{InstanceStatus, RunStatus, Status, VolumeStatus};
+use task_names::shown_in;
 use webui::format::megabytes;
 
+use super::owners::{candidates, workload_of};
 use super::scheduler::{Scheduler, Selection};
 use super::volumes::resolve_folders;
-use crate::commands::operator::some_of;
-use crate::commands::print_text;
+use crate::commands::hints::polish;
+use crate::commands::operator::{note, some_of};
+use crate::commands::{print_hint, print_text};
 use crate::table::table;
 
 /// Number of runs, and of earlier versions, to show. `--json` has all that are kept.
@@ -19,7 +22,8 @@ const MAX_HISTORY: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {
-    /// A service, a job or a group. Without one, lists all.
+    /// A service, a job, an instance of one, or a group. Without one, lists all.
+    #[arg(value_parser = workload_of)]
     name: Option<Name>,
     /// Prints JSON.
     #[arg(long)]
@@ -28,6 +32,51 @@ pub(crate) struct Show {
 
 impl Show {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
+        match &candidates(scheduler.cluster).await?[..] {
+            [] | [_] => self.show(scheduler).await,
+            several => self.show_all(several).await,
+        }
+    }
+
+    /// Lists the workloads of several schedulers, or shows the only one with the name.
+    async fn show_all(&self, schedulers: &[Scheduler<'_>]) -> Result<(), Box<dyn Error>> {
+        let (mut all, mut is_complete) = (Vec::new(), true);
+        for scheduler in schedulers {
+            match scheduler.get::<Vec<Status>>("workloads").await {
+                Ok(own) => all.extend(own.into_iter().map(|it| (scheduler, it))),
+                Err(error) => {
+                    note(&format!("{}: {error}", scheduler.title()));
+                    is_complete = false;
+                }
+            }
+        }
+        if let Some(name) = &self.name {
+            all.retain(|(_, it)| it.name.parse().is_ok_and(|it: Name| it.is_within(name)));
+            let exact = Vec::from_iter(all.iter().filter(|(_, it)| it.name == name.as_str()));
+            match exact[..] {
+                [(scheduler, _)] => return self.show(scheduler).await,
+                _ if all.is_empty() => return Err(format!("No scheduler has '{name}'.").into()),
+                _ => {}
+            }
+        }
+        all.sort_by(|a, b| a.1.name.cmp(&b.1.name));
+        if self.json {
+            let all = Vec::from_iter(all.iter().map(|(_, it)| it));
+            print_text(&format!("{:#}\n", serde_json::json!(all)))?;
+        } else {
+            let rows = Vec::from_iter(all.into_iter().map(|(scheduler, status)| {
+                let [name, kind, state] = row(status);
+                [name, kind, scheduler.name().to_owned(), state]
+            }));
+            print_text(&table(["NAME", "KIND", "SCHEDULER", "STATE"], &rows))?;
+        }
+        match is_complete {
+            true => Ok(()),
+            false => Err("The list is incomplete.".into()),
+        }
+    }
+
+    async fn show(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         let all = match &self.name {
             None => scheduler.get("workloads").await?,
             Some(name) => match scheduler.select(name).await? {
@@ -44,7 +93,9 @@ impl Show {
         print_text(&match all {
             all if self.json => format!("{:#}\n", serde_json::json!(all)),
             all if all.is_empty() => {
-                "There are no services or jobs. `mesos deploy FILE` creates them.\n".to_owned()
+                return print_hint(
+                    "There are no services or jobs. `mesos deploy FILE` creates them.\n",
+                );
             }
             all => overview(all),
         })
@@ -52,14 +103,14 @@ impl Show {
 }
 
 /// Returns a table with a row for each workload.
-pub(super) fn overview(all: Vec<Status>) -> String {
+pub(crate) fn overview(all: Vec<Status>) -> String {
     let rows = Vec::from_iter(all.into_iter().map(row));
     table(["NAME", "KIND", "STATE"], &rows)
 }
 
 fn row(status: Status) -> [String; 3] {
     let kind = if status.is_job { "job" } else { "service" };
-    [status.name, kind.to_owned(), status.summary]
+    [status.name, kind.to_owned(), polish(&status.summary)]
 }
 
 /// Returns a line with the state and the first addresses.
@@ -80,8 +131,8 @@ fn published(status: &Status) -> Option<String> {
     (!ports.is_empty()).then(|| format!("port {} of every agent", ports.join(", ")))
 }
 
-pub(super) fn details(status: &Status) -> String {
-    let mut text = format!("{} {}\n", status.name, status.summary);
+pub(crate) fn details(status: &Status) -> String {
+    let mut text = format!("{} {}\n", status.name, polish(&status.summary));
     let earlier = Vec::from_iter(status.versions.iter().skip(1).take(MAX_HISTORY).cloned());
     let facts = [
         ("runs", Some(status.command.trim().replace('\n', "; "))),
@@ -95,7 +146,7 @@ pub(super) fn details(status: &Status) -> String {
             status
                 .last_failure
                 .as_ref()
-                .map(|it| format!("{} {}", it.time, it.message)),
+                .map(|it| format!("{} {}", it.time, polish(&it.message))),
         ),
     ];
     for (name, value) in facts
@@ -105,11 +156,16 @@ pub(super) fn details(status: &Status) -> String {
         let _ = writeln!(text, "  {name:<13}{value}");
     }
     if !status.instances.is_empty() {
-        let rows = Vec::from_iter(status.instances.iter().map(instance_row));
+        let rows = Vec::from_iter(
+            status
+                .instances
+                .iter()
+                .map(|it| instance_row(&status.name, it)),
+        );
         let _ = write!(
             text,
             "\n{}",
-            table(["STATE", "ADDRESSES", "AGE", "VERSION", "TASK"], &rows)
+            table(["INSTANCE", "STATE", "ADDRESSES", "AGE", "VERSION"], &rows)
         );
     }
     if let Some(problem) = status.instances.iter().find_map(|it| it.problem.as_ref()) {
@@ -117,11 +173,11 @@ pub(super) fn details(status: &Status) -> String {
     }
     if !status.volumes.is_empty() {
         let rows = Vec::from_iter(status.volumes.iter().map(volume_row));
-        let titles = ["VOLUME", "STATE", "SIZE", "HOST", "FOLDER"];
+        let titles = ["VOLUME", "INSTANCE", "STATE", "SIZE", "HOST", "FOLDER"];
         let _ = write!(text, "\n{}", table(titles, &rows));
     }
     if let Some(advice) = &status.advice {
-        let _ = writeln!(text, "\n{advice}");
+        let _ = writeln!(text, "\n{}", polish(advice));
     }
     if !status.runs.is_empty() {
         let rows = Vec::from_iter(status.runs.iter().take(MAX_HISTORY).map(run_row));
@@ -134,18 +190,18 @@ pub(super) fn details(status: &Status) -> String {
     text
 }
 
-fn instance_row(it: &InstanceStatus) -> [String; 5] {
+fn instance_row(workload: &str, it: &InstanceStatus) -> [String; 5] {
     [
+        &shown_in(workload, it.task_id.as_str()),
         &it.state,
         &it.addresses.join(" "),
         &it.age,
         &it.version,
-        &it.task_id.to_string(),
     ]
     .map(String::clone)
 }
 
-fn volume_row(it: &VolumeStatus) -> [String; 5] {
+fn volume_row(it: &VolumeStatus) -> [String; 6] {
     let size = it.megabytes.map(|size| megabytes(size as f64));
     let folder = match &it.folder {
         Some(folder) if folder.starts_with('/') => folder.clone(),
@@ -153,7 +209,14 @@ fn volume_row(it: &VolumeStatus) -> [String; 5] {
         None => format!("…/{}", it.id),
     };
     let (path, state, host) = (it.path.clone(), it.state.clone(), it.host.clone());
-    [path, state, size.unwrap_or_default(), host, folder]
+    [
+        path,
+        it.instance_name(),
+        state,
+        size.unwrap_or_default(),
+        host,
+        folder,
+    ]
 }
 
 fn run_row(it: &RunStatus) -> [String; 5] {
@@ -162,7 +225,7 @@ fn run_row(it: &RunStatus) -> [String; 5] {
         &it.due,
         &it.took,
         &it.attempts.to_string(),
-        &it.result,
+        &polish(&it.result),
     ]
     .map(String::clone)
 }

@@ -14,7 +14,7 @@ use crate::commands::print_text;
 #[derive(Debug, Args)]
 pub(crate) struct Show {
     /// The service or job.
-    name: Name,
+    pub(super) name: Name,
     /// One of the versions that `mesos history NAME` lists. By default the current one.
     #[arg(id = "of", value_name = "VERSION")]
     version: Option<Version>,
@@ -23,7 +23,7 @@ pub(crate) struct Show {
 #[derive(Debug, Args)]
 pub(crate) struct History {
     /// The service or job.
-    name: Name,
+    pub(super) name: Name,
     /// Prints JSON.
     #[arg(long)]
     json: bool,

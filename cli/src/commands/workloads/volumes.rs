@@ -49,6 +49,14 @@ impl<'a> ServiceVolumes<'a> {
         self.volumes.get(id).map(|(volume, _)| volume)
     }
 
+    /// Returns the volume with this ID, or one of the only instance with this name.
+    pub(crate) fn named(&self, text: &str) -> Option<&VolumeStatus> {
+        let mut own = self.iter().filter(|it| it.instance_name() == text);
+        let first = own.next();
+        self.get(text)
+            .or(first.filter(|first| own.all(|it| it.instance == first.instance)))
+    }
+
     pub(crate) fn iter(&self) -> impl Iterator<Item = &VolumeStatus> {
         self.volumes.values().map(|(volume, _)| volume)
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{FrameworkId, Quantities, Resource, Role};
+use model::{FrameworkId, Quantities, Resource, Resources, Role};
 use serde::{Deserialize, Serialize};
 
 use super::Allocator;
@@ -138,7 +138,7 @@ impl Allocator {
             agent_id: agent.id.to_string(),
             hostname: agent.facts.hostname().to_owned(),
             total: shorten(agent.total().quantities().to_string()),
-            free: shorten(agent.available().to_string()),
+            free: plain(agent.available()),
             offered,
             held_by: self.holders(agent),
         }
@@ -220,7 +220,7 @@ impl Allocator {
             .filter_map(|key| {
                 Some(Holder {
                     framework_id: name(key.framework)?,
-                    resources: shorten(agent.held(key)?.to_string()),
+                    resources: plain(agent.held(key)?),
                 })
             })
             .collect()
@@ -244,6 +244,18 @@ fn words(obstacle: Obstacle) -> &'static str {
         Obstacle::TooSmall => "no: too little is free",
         Obstacle::Declined => "no: declined",
     }
+}
+
+/// Formats resources for people, without their allocations, reservations and volumes.
+fn plain(resources: &Resources) -> String {
+    let mut plain = Resources::new();
+    for resource in resources {
+        let mut resource = resource.without_volume();
+        resource.set_allocation(None);
+        resource.set_reservations(Vec::new());
+        plain.add_one(resource);
+    }
+    shorten(plain.to_string())
 }
 
 fn shorten(text: String) -> String {

@@ -1,5 +1,7 @@
 //! Passes the arguments of a run to its job's command.
 
+use std::borrow::Cow;
+
 /// Splits a text at white space. Quotes and backslashes group as in a shell, but nothing is expanded.
 pub(super) fn split(text: &str) -> Vec<String> {
     let (mut words, mut word) = (Vec::new(), None::<String>);
@@ -30,19 +32,30 @@ pub fn join_arguments(words: &[String]) -> String {
     Vec::from_iter(words.iter().map(quote)).join(" ")
 }
 
+/// Returns a word as a shell's command line needs it: in quotes, unless it is plain.
+pub fn shell_word(word: &str) -> Cow<'_, str> {
+    match is_plain(word) {
+        true => word.into(),
+        false => in_quotes(word).into(),
+    }
+}
+
+fn is_plain(word: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./=:,@%+".contains(&byte);
+    !word.is_empty() && word.bytes().all(is_plain)
+}
+
+fn in_quotes(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
 /// Returns a script whose last command gets these words as further arguments.
 pub(super) fn with_words(script: &str, words: &[String]) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./=:,@%+".contains(&byte);
-    if words
-        .iter()
-        .all(|it| !it.is_empty() && it.bytes().all(is_plain))
-    {
+    if words.iter().all(|it| is_plain(it)) {
         return with_text(script, &words.join(" "));
     }
     // Inside the script, quotes would not protect them everywhere, such as in a here-document.
-    let quoted = words
-        .iter()
-        .map(|it| format!(" '{}'", it.replace('\'', r"'\''")));
+    let quoted = words.iter().map(|it| format!(" {}", in_quotes(it)));
     let script = with_text(script, "\"$@\"");
     format!("set --{}; {script}", String::from_iter(quoted))
 }

@@ -12,7 +12,7 @@ mod spread;
 mod task_info;
 mod volumes;
 
-pub use arguments::join_arguments;
+pub use arguments::{join_arguments, shell_word};
 pub(crate) use constraints::{Constraints, whole_match};
 pub(crate) use pod::task_group;
 pub(crate) use room::{Allotment, Room, amounts, shortage};

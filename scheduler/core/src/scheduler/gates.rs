@@ -5,7 +5,7 @@ use crate::plan::runs::MAX_ACTIVE_RUNS;
 use crate::request::{Accepted, Answer, Refusal};
 use crate::spec::Count;
 use crate::state::{Gates, Goal, Revision, RunResult, Stage, Workload};
-use crate::{Name, Timestamp};
+use crate::{Name, Timestamp, shell_word};
 
 /// The reason why a service's rollout has not begun.
 pub(super) enum Wait {
@@ -105,7 +105,11 @@ impl Scheduler {
                     continue;
                 }
                 Some(RunResult::Failed(reason)) => {
-                    format!("has failed: {reason}. `mesos logs {job}` shows its output")
+                    let run = format!("{job}@{number}");
+                    format!(
+                        "has failed: {reason}. `mesos logs {}` shows its output",
+                        shell_word(&run)
+                    )
                 }
                 _ => "was killed or removed".to_owned(),
             };

@@ -263,6 +263,7 @@ impl Scheduler {
             self.timers.extend(ahead.map(|time| (time, Timer::Revive)));
         }
         if let Some(waiting) = self.edit_quietly(name).and_then(|it| it.waiting.as_mut()) {
+            waiting.is_deferred = placing.is_deferred && !free.is_empty();
             waiting.offers += placing.used + placing.shortages.len() as u64;
             for shortage in placing.shortages.into_values() {
                 *waiting.declined.entry(shortage).or_default() += 1;

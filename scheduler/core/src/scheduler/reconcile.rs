@@ -277,6 +277,7 @@ impl Scheduler {
                 count: u32::try_from(plan.launch.len().max(1)).unwrap_or(u32::MAX),
                 never_fits: held
                     .or_else(|| self.why_never_fits(&workload.name, target, plan.wanted)),
+                role: self.role_of(&workload.name).to_string(),
                 ..before
             }
         });

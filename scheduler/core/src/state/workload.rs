@@ -192,6 +192,10 @@ pub struct Waiting {
     pub last_declined: Option<Timestamp>,
     /// Why no agent of the cluster could run the task even if it were idle.
     pub never_fits: Option<String>,
+    /// The role whose offers they need.
+    pub role: String,
+    /// Whether they hold out for an agent that spreads the instances better.
+    pub is_deferred: bool,
 }
 
 /// The reason why a task does not fit an offer.

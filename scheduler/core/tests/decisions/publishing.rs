@@ -175,3 +175,16 @@ fn unknown_names_circles_and_the_numbers_of_others_are_refused() {
         assert!(refusal.contains(expected), "{refusal}");
     }
 }
+
+#[test]
+fn a_circle_names_the_job_that_is_part_of_it() {
+    let mut migrate = job("work", Job::default());
+    migrate.task.uses.push(name("web"));
+    let mut web = server("web", None, &[]);
+    if let Kind::Service(service) = &mut web.kind {
+        service.jobs.push(name("migrate"));
+    }
+    let changes = vec![put("migrate", migrate), put("web", web)];
+    let refusal = refusal(&mut Cluster::new(1), changes);
+    assert!(refusal.contains("web -> migrate -> web:"), "{refusal}");
+}

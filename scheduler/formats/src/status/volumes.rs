@@ -30,6 +30,11 @@ pub struct VolumeStatus {
 }
 
 impl VolumeStatus {
+    /// Returns the name of its instance, such as `shop/db@1a2b3c4d`.
+    pub fn instance_name(&self) -> String {
+        task_names::shown_in(&self.service, self.instance.as_str())
+    }
+
     /// Describes the volumes of a workload.
     pub fn of(workload: &Workload) -> impl Iterator<Item = Self> {
         workload.volume_holders().flat_map(move |instance| {

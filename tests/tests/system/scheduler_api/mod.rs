@@ -11,6 +11,7 @@ mod failover;
 mod files;
 mod groups;
 mod images;
+mod names;
 mod pages;
 mod pods;
 mod published_ports;

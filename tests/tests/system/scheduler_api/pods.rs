@@ -56,9 +56,9 @@ fn a_pod_is_created_updated_killed_and_deleted() {
     assert_eq!(site.get("/v2/apps")["apps"], json!([]));
 
     let logs = site.mesos(0, "logs shop/web", "");
-    assert_has(&logs, " build | built\n");
-    assert_has(&logs, " serve | serving\n");
-    assert_has(&site.mesos(0, "status shop/web", ""), ".serve.1");
+    assert_has(&logs, "/build | built\n");
+    assert_has(&logs, "/serve | serving\n");
+    assert_has(&site.mesos(0, "status shop/web", ""), "/serve ");
     assert_has(&http::get(site.address, "/ui/shop/web").text(), ".build.1");
     assert_has(
         &site.deploy(0, &site.get("/v2/groups").to_string()),

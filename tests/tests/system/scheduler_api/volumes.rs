@@ -61,7 +61,9 @@ fn data_survives_growth_a_rollback_and_a_group_that_leaves_it_out() {
     };
     retire();
     assert_has(&site.mesos(0, "status", ""), "removed, keeps 1 volume");
-    assert_has(&site.mesos(0, "volumes", ""), "(shop/db: left)");
+    let listed = site.mesos(0, "volumes", "");
+    assert_has(&listed, "(shop/db@");
+    assert_has(&listed, ": left)");
     site.deploy(0, &database(20));
     wait_for_starts(&site, &log, 4);
 

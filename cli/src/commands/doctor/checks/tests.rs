@@ -158,3 +158,24 @@ fn services_that_lack_instances_or_share_one_host_are_named() {
         assert_eq!(faults(&facts), expected);
     }
 }
+
+#[test]
+fn a_closed_port_is_a_fault_and_proxies_on_one_host_are_none() {
+    let two = json!({"wanted": 2, "available": 2, "hosts": 1});
+    let mut facts = cluster(vec![agent(json!({}))]);
+    facts.survey.workloads = serde_json::from_value(json!([
+        {"name": "mesos-proxy", "availability": two},
+        {"name": "logs", "availability": two, "is_per_agent": true},
+        {"name": "shop/web", "availability": two, "port_fault": "port 80: on node1, in use"},
+    ]))
+    .unwrap();
+    let found = services(&facts).into_iter();
+    let found = Vec::from_iter(found.map(|it| format!("{} {}", it.text, it.advice)));
+    assert_eq!(found.len(), 2, "{found:?}");
+    assert_eq!(
+        found[0],
+        "A published port can't be opened: shop/web (port 80: on node1, in use) \
+         `mesos why shop/web` explains it."
+    );
+    assert!(found[1].starts_with("All instances on one host: shop/web (2/2) They"));
+}

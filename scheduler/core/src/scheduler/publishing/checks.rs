@@ -133,6 +133,15 @@ impl Scheduler {
         specs.flat_map(Spec::uses).cloned().collect()
     }
 
+    /// Returns the job through which a workload uses a service, unless it uses that itself.
+    fn job_between(&self, edits: &Edits, user: &Name, used: &Name) -> Option<Name> {
+        let uses_it = |spec: &Spec| spec.uses().any(|it| it == used);
+        let spec = self.spec_after(edits, user).filter(|it| !uses_it(it))?;
+        let mut jobs = spec.service()?.jobs.iter();
+        jobs.find(|job| self.spec_after(edits, job).is_some_and(uses_it))
+            .cloned()
+    }
+
     /// Refuses a circle that `root` leads to. `checked` has the workloads that lead to none.
     fn check_circles(
         &self,
@@ -155,7 +164,13 @@ impl Scheduler {
                     path.push((next, open));
                 }
                 Some(next) => {
-                    let names = String::from_iter(path.iter().map(|it| format!("{} -> ", it.0)));
+                    let users = path.iter().map(|(name, _)| name);
+                    let steps = users.clone().zip(users.skip(1).chain([&next]));
+                    let step = |(user, used)| match self.job_between(edits, user, used) {
+                        Some(job) => format!("{user} -> {job} -> "),
+                        None => format!("{user} -> "),
+                    };
+                    let names = String::from_iter(steps.map(step));
                     let message = format!(
                         "leads to a circle, {names}{next}: give one of them a `publish` number in \
                          place of being used, and connect to that at $HOST"

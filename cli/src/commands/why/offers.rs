@@ -1,0 +1,201 @@
+//! Explains what the master offers to a framework, and why not more.
+
+use std::collections::{BTreeMap, HashMap};
+use std::error::Error;
+use std::fmt::Write as _;
+
+use actors::framework::NEEDS_LABEL;
+use client::cluster::{Cluster, ClusterError};
+use master_core::allocator::{AgentExplanation, Explanation, RoleExplanation};
+use messages::v1::master::call::Type;
+use messages::v1::master::response::{GetFrameworks, get_frameworks};
+use model::{Resources, Role};
+use runtime_core::percent;
+use scheduler_formats::status::Demand;
+
+use crate::commands::hints::polish;
+use crate::commands::operator::{call, some_of};
+use crate::table::table;
+
+/// Maximum number of agents in the table for a service or job. The causes below it cover all.
+const MAX_DEMAND_ROWS: usize = 10;
+
+pub(super) async fn explain_framework(
+    cluster: &Cluster,
+    framework: &get_frameworks::Framework,
+    all: &GetFrameworks,
+) -> Result<String, Box<dyn Error>> {
+    let info = &framework.framework_info;
+    let id = info.id.as_ref().map_or("", |id| &id.value);
+    let mut text = format!("Framework '{}' ({id})\n", info.name);
+    if framework.unregistered_time.is_some() {
+        text.push_str("It has ended.\n");
+        return Ok(text);
+    }
+    Ok(text + &explain_offers(cluster, framework, all, None).await?)
+}
+
+/// Explains the offers to all roles of a framework, or those to the role of one of its demands.
+pub(super) async fn explain_offers(
+    cluster: &Cluster,
+    framework: &get_frameworks::Framework,
+    all: &GetFrameworks,
+    demand: Option<&Demand>,
+) -> Result<String, Box<dyn Error>> {
+    let (info, mut text) = (&framework.framework_info, String::new());
+    let id = info.id.as_ref().map_or("", |id| &id.value);
+    let path = format!("/master/explain?framework_id={}", percent::encode(id));
+    let explanation: Explanation = match cluster.json(&path).await {
+        Err(ClusterError::Refused { status: 404, .. }) => {
+            return Err(
+                "This master can't explain its decisions: it is one of Apache Mesos".into(),
+            );
+        }
+        other => other?,
+    };
+    if !explanation.active {
+        let subject = demand.map_or("It", |_| "Its scheduler");
+        writeln!(
+            text,
+            "{subject} is not connected, and gets no offers until it returns."
+        )?;
+    }
+    if !framework.offers.is_empty() && demand.is_none() {
+        writeln!(
+            text,
+            "It holds {} offers, and has to accept or decline them.",
+            framework.offers.len()
+        )?;
+    }
+    let names: HashMap<_, _> = all
+        .frameworks
+        .iter()
+        .filter_map(|it| Some((it.framework_info.id.as_ref()?.value.as_str(), it)))
+        .map(|(id, it)| (id, it.framework_info.name.as_str()))
+        .collect();
+    let labels = info.labels.iter().flat_map(|labels| &labels.labels);
+    let needs: Vec<_> = labels
+        .filter(|label| label.key == NEEDS_LABEL)
+        .filter_map(|label| label.value.clone())
+        .collect();
+    for role in explanation.roles {
+        let (minimum, max_rows) = match demand {
+            Some(demand) if demand.role != role.role => continue,
+            Some(demand) => (vec![demand.resources.clone()], MAX_DEMAND_ROWS),
+            None if role.minimum.is_empty() => (needs.clone(), usize::MAX),
+            None => (role.minimum, usize::MAX),
+        };
+        let role = RoleExplanation { minimum, ..role };
+        text.push_str(&explain_role(&role, &names, max_rows)?);
+    }
+    if explanation.omitted_agents > 0 {
+        writeln!(text, "… and {} more agents.", explanation.omitted_agents)?;
+    }
+    text.push_str(&machines_down(cluster).await);
+    Ok(text)
+}
+
+/// Names the machines that are down for maintenance. They have no agents, so no table shows them.
+async fn machines_down(cluster: &Cluster) -> String {
+    // The ACLs may hide maintenance from this user, who still gets the rest of the explanation.
+    let response = cluster.call(call(Type::GetMaintenanceStatus)).await;
+    let response = response.ok().and_then(|it| it.get_maintenance_status);
+    let down = response
+        .unwrap_or_default()
+        .status
+        .down_machines
+        .into_iter();
+    let names: Vec<_> = down.filter_map(|it| it.hostname.or(it.ip)).collect();
+    match names.is_empty() {
+        true => String::new(),
+        false => format!("Down for maintenance: {}.\n", some_of(&names)),
+    }
+}
+
+fn explain_role(
+    role: &RoleExplanation,
+    names: &HashMap<&str, &str>,
+    max_rows: usize,
+) -> Result<String, std::fmt::Error> {
+    let mut text = format!("\nRole '{}'\n", role.role);
+    if role.suppressed {
+        text.push_str("The framework has suppressed offers: it has nothing to launch.\n");
+        return Ok(text);
+    }
+    if !role.minimum.is_empty() {
+        writeln!(text, "It needs {}.", role.minimum.join(" or "))?;
+        if !role.agents.is_empty() && !role.agents.iter().any(|agent| is_enough(agent, role)) {
+            text.push_str("No agent has that much, even when it is idle.\n");
+        }
+    }
+    if role.agents.is_empty() {
+        text.push_str("There are no agents.\n");
+        return Ok(text);
+    }
+    let rows: Vec<_> = role
+        .agents
+        .iter()
+        .take(max_rows)
+        .map(|agent| {
+            let holders = agent.held_by.iter().map(|holder| {
+                let id = holder.framework_id.as_str();
+                format!(
+                    "{} ({})",
+                    names.get(id).unwrap_or(&id),
+                    polish(&holder.resources)
+                )
+            });
+            let free = match agent.free.as_str() {
+                "" | "{}" => "nothing".to_owned(),
+                free => polish(free),
+            };
+            let holders: Vec<_> = holders.collect();
+            [
+                agent.hostname.clone(),
+                verdict_and_causes(agent).0.to_owned(),
+                free,
+                holders.join(", "),
+            ]
+        })
+        .collect();
+    text.push_str(&table(["HOST", "OFFERED?", "FREE", "HELD BY"], &rows));
+    let unlisted = role.agents.get(max_rows..).unwrap_or_default();
+    let mut verdicts = BTreeMap::<_, usize>::new();
+    for agent in unlisted {
+        let verdict = verdict_and_causes(agent).0;
+        *verdicts
+            .entry(verdict.split(", again in").next())
+            .or_default() += 1;
+    }
+    for (verdict, count) in verdicts {
+        writeln!(text, "{count} more: {}", verdict.unwrap_or_default())?;
+    }
+    let mut hosts_by_cause: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for agent in &role.agents {
+        for cause in verdict_and_causes(agent).1 {
+            hosts_by_cause
+                .entry(cause)
+                .or_default()
+                .push(agent.hostname.clone());
+        }
+    }
+    for (cause, hosts) in hosts_by_cause {
+        writeln!(text, "On {}: {cause}.", some_of(&hosts))?;
+    }
+    Ok(text)
+}
+
+/// Splits what the allocator says about an agent. The causes, such as quota, are too long for a table,
+/// and usually the same for many agents.
+fn verdict_and_causes(agent: &AgentExplanation) -> (&str, impl Iterator<Item = &str>) {
+    let mut parts = agent.offered.split("; ");
+    (parts.next().unwrap_or_default(), parts)
+}
+
+/// Returns whether an idle agent would have enough for one of the role's alternatives.
+fn is_enough(agent: &AgentExplanation, role: &RoleExplanation) -> bool {
+    let parse = |text: &str| Resources::parse(text, &Role::any()).unwrap_or_default();
+    let total = parse(&agent.total).quantities();
+    let mut minimum = role.minimum.iter();
+    minimum.any(|minimum| total.contains(&parse(minimum).quantities()))
+}

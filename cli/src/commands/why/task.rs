@@ -1,0 +1,129 @@
+//! Explains the state of a task, for `mesos why` and for rollouts that fail.
+
+use std::error::Error;
+use std::fmt::Write as _;
+
+use client::cluster::{Cluster, ClusterError};
+use messages::v1::{Task, TaskState};
+use model::task_reason;
+use model::task_state::TaskStateExt as _;
+use scheduler_formats::status::FailureStatus;
+use task_names::{TaskName, shown};
+
+use crate::commands::hints::polish;
+use crate::find;
+
+/// Number of lines of a failed task's standard error to show.
+const STDERR_LINES: usize = 10;
+
+/// Number of bytes to read for these lines.
+const STDERR_BYTES: u64 = 4096;
+
+pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<String, Box<dyn Error>> {
+    let mut text = match TaskName::of(task) {
+        Some(name) => format!("Task '{name}'\n"),
+        None => format!("Task '{}' ({})\n", task.name, task.task_id.value),
+    };
+    match task.statuses.last() {
+        Some(status) => writeln!(text, "{}", polish(&task_reason::describe(status)))?,
+        None => writeln!(text, "{}.", task_reason::state_text(task.state()))?,
+    }
+    let agents = cluster.agents().await?.agents;
+    let agent = agents.iter().find(|agent| {
+        let id = agent.agent_info.id.as_ref();
+        // An agent that an operator has deactivated is inactive, but usually connected.
+        !agent.active
+            && !agent.deactivated()
+            && id.is_some_and(|id| id.value == task.agent_id.value)
+    });
+    if let Some(agent) = agent.filter(|_| !task.state().is_terminal()) {
+        writeln!(
+            text,
+            "That is the last known state: the agent on {} is not connected. The task may still be running there.",
+            agent.agent_info.hostname
+        )?;
+    }
+    if task.state() == TaskState::TaskFailed {
+        match last_errors(cluster, task, "stderr").await {
+            Ok(lines) if lines.is_empty() => text.push_str("It wrote nothing to standard error.\n"),
+            Ok(lines) => write!(text, "\nThe end of its standard error:\n{lines}")?,
+            Err(error) => writeln!(text, "Its standard error can't be read: {error}")?,
+        }
+    }
+    match task.state() {
+        TaskState::TaskStaging | TaskState::TaskStarting if agent.is_none() => {
+            writeln!(text, "{}", preparation(cluster, task).await)?;
+        }
+        TaskState::TaskKilling => text.push_str("It has its grace period to end by itself.\n"),
+        _ => {}
+    }
+    Ok(text)
+}
+
+/// Explains a failure, with the end of the task's standard error if that can still be read.
+pub(crate) async fn explain_failure(cluster: &Cluster, failure: &FailureStatus) -> String {
+    let tasks = cluster.tasks().await.unwrap_or_default();
+    let id = failure.task_id.as_str();
+    let task = find::all_tasks(&tasks).find(|it| it.task_id.value == id);
+    if let Some(task) = task.filter(|it| it.state() == TaskState::TaskFailed)
+        && let Ok(text) = explain_task(cluster, task).await
+    {
+        return text;
+    }
+    let name = task
+        .map(|it| shown(it).into_owned())
+        .or(failure.name.clone());
+    let (name, message) = (name.as_deref().unwrap_or(id), polish(&failure.message));
+    format!("Task '{name}' has failed {message}\n")
+}
+
+/// Returns what an agent does for a task that does not run yet.
+async fn preparation(cluster: &Cluster, task: &Task) -> String {
+    // Pulls and downloads write their progress to the standard error, which may not exist yet. Until
+    // a task of a group has a status, its sandbox is known only as a folder in that of its executor.
+    let nested = format!("tasks/{}/stderr", task.task_id.value);
+    let nested = task.executor_id.as_ref().map(|_| nested.as_str());
+    for file in nested.into_iter().chain(["stderr"]) {
+        let lines = last_errors(cluster, task, file).await.unwrap_or_default();
+        if let Some(step) = lines.lines().last().and_then(step) {
+            return step;
+        }
+    }
+    "Its agent prepares its container, volumes and network, or waits for its executor.".to_owned()
+}
+
+/// Returns the step in progress, if the last line of a task's standard error names one.
+fn step(line: &str) -> Option<String> {
+    let line = line.trim_start();
+    if line.starts_with("Pulling ") {
+        return Some(line.to_owned());
+    }
+    let (uri, _) = line.strip_prefix("Fetching '")?.rsplit_once('\'')?;
+    Some(format!("It waits for the download of '{uri}'."))
+}
+
+/// Returns the last lines of a task's standard error.
+async fn last_errors(cluster: &Cluster, task: &Task, file: &str) -> Result<String, ClusterError> {
+    let size = cluster.read_sandbox(task, file, -1).await?.offset;
+    let offset = i64::try_from(size.saturating_sub(STDERR_BYTES)).unwrap_or_default();
+    let data = cluster.read_sandbox(task, file, offset).await?.data;
+    let lines: Vec<_> = data.lines().filter(|line| !is_log(line)).collect();
+    let last = lines.get(lines.len().saturating_sub(STDERR_LINES)..);
+    let last = last.unwrap_or_default().iter();
+    Ok(last.map(|line| format!("  {line}\n")).collect())
+}
+
+/// Returns whether an executor has logged a line, such as `I1217 12:02:40.772511 …`. Executors and
+/// their tasks share the file.
+fn is_log(line: &str) -> bool {
+    let mut characters = line.chars();
+    let is_severity = characters.next().is_some_and(|it| "IWEF".contains(it));
+    is_severity
+        && characters
+            .by_ref()
+            .take(4)
+            .filter(char::is_ascii_digit)
+            .count()
+            == 4
+        && characters.next() == Some(' ')
+}

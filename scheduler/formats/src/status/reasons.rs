@@ -1,0 +1,187 @@
+//! The reasons for which a service or job waits. A summary has room for only one of them.
+
+use scheduler_core::spec::{Job, Service, Task, Trigger};
+use scheduler_core::state::{Goal, Instance, Obstacle, Phase, Shortage, Stage, Waiting, Workload};
+use scheduler_core::{Timestamp, proxy};
+use serde::{Deserialize, Serialize};
+use task_names::shown_in;
+
+use super::{obstacle_summary, rough, wanted};
+
+/// Maximum number of instances whose wait is described.
+const MAX_INSTANCES: usize = 5;
+
+/// The launches of a workload that lack nothing but a suitable offer.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Demand {
+    /// The role to which the master must make the offer.
+    pub role: String,
+    /// The resources of one launch, such as `cpus:0.5; mem:128`.
+    pub resources: String,
+}
+
+/// Returns the offer that a workload waits for, if it does.
+pub(super) fn demand(workload: &Workload, now: Timestamp) -> Option<Demand> {
+    let waiting = workload.waiting.as_ref()?;
+    let is_delayed = workload.delay.is_some_and(|it| it.until > now);
+    (!is_delayed && waiting.never_fits.is_none()).then(|| Demand {
+        role: waiting.role.clone(),
+        resources: resources(&workload.spec().task),
+    })
+}
+
+fn resources(task: &Task) -> String {
+    let needs = task.total_resources();
+    let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
+    let amounts = [
+        ("cpus", needs.cpus),
+        ("mem", needs.mem),
+        ("disk", needs.disk + volumes as f64),
+        ("gpus", needs.gpus.into()),
+    ];
+    let amounts = amounts.into_iter().filter(|(_, amount)| *amount > 0.0);
+    Vec::from_iter(amounts.map(|(name, amount)| format!("{name}:{amount}"))).join("; ")
+}
+
+/// Returns the services and jobs that a workload waits for.
+pub(super) fn awaited(workload: &Workload) -> Vec<String> {
+    let mut names = Vec::new();
+    if let Some(Obstacle::Dependency(name)) = &workload.obstacle {
+        names.push(name.to_string());
+    }
+    let waiting = workload.waiting.as_ref();
+    if waiting.is_some_and(|it| it.declined.contains_key(&Shortage::Proxy)) {
+        names.push(proxy::NAME.to_owned());
+        names.extend(workload.spec().uses().map(ToString::to_string));
+    }
+    names
+}
+
+/// Returns a sentence for each reason.
+pub(super) fn all(workload: &Workload, now: Timestamp) -> Vec<String> {
+    let mut reasons = Vec::from_iter(workload.obstacle.iter().map(|it| obstacle(workload, it)));
+    if let Some(delay) = workload.delay.filter(|it| it.until > now) {
+        reasons.push(format!(
+            "Its instances keep ending, so its `backoff` delays the next one for {}.",
+            rough(delay.until.since(now))
+        ));
+    }
+    if let Some(waiting) = &workload.waiting {
+        reasons.extend(launches(waiting, demand(workload, now).is_some()));
+    }
+    if let Some(job) = workload.spec().job() {
+        reasons.extend(runs(workload, job, now));
+    }
+    let instances = workload.tasks().filter_map(|it| {
+        let reason = instance(workload, it, workload.spec_of(it).service()?, now)?;
+        let name = shown_in(workload.name.as_str(), it.id.as_str());
+        Some(format!("{name} {reason}."))
+    });
+    reasons.extend(instances.take(MAX_INSTANCES));
+    reasons
+}
+
+fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {
+    match obstacle {
+        Obstacle::Dependency(name) if name.as_str() == proxy::NAME => {
+            format!("It waits until {name} has opened its published ports.")
+        }
+        Obstacle::Dependency(name) if workload.gates.jobs.contains_key(name) => {
+            format!("Its rollout waits until a run of the job {name} has succeeded.")
+        }
+        Obstacle::Dependency(name) => format!("It waits until {name} is rolled out."),
+        Obstacle::Ending(host) => {
+            format!("It is a singleton, so its task on {host} must end before the next one starts.")
+        }
+        Obstacle::Promotion | Obstacle::Unconfirmed | Obstacle::AgentAway(_) => {
+            format!("It is {}.", obstacle_summary(obstacle))
+        }
+        _ => format!("It is held up: {}.", obstacle_summary(obstacle)),
+    }
+}
+
+fn launches(waiting: &Waiting, needs_offer: bool) -> Vec<String> {
+    if let Some(reason) = &waiting.never_fits {
+        return vec![format!("It can't fit: {reason}.")];
+    }
+    if !needs_offer {
+        return Vec::new();
+    }
+    let mut reasons = Vec::from_iter(waiting.declined.iter().map(|(shortage, count)| {
+        let (wanted, offers) = (wanted(*shortage), waiting.offers);
+        format!("It waits for {wanted}, and has declined {count} of {offers} offers for that.")
+    }));
+    if waiting.is_deferred {
+        reasons.push("It waits briefly for an agent that spreads its instances better.".to_owned());
+    } else if reasons.is_empty() {
+        reasons.push("It waits for an offer from the master.".to_owned());
+    }
+    reasons
+}
+
+fn runs(workload: &Workload, job: &Job, now: Timestamp) -> Vec<String> {
+    let (runs, mut reasons) = (&workload.runs, Vec::new());
+    if job.disabled {
+        reasons.push("It is disabled.".to_owned());
+    }
+    let delayed = runs.active.iter().filter(|it| it.not_before > now);
+    reasons.extend(delayed.take(MAX_INSTANCES).map(|run| {
+        let (number, delay) = (run.number, rough(run.not_before.since(now)));
+        format!("Run {number} has failed, and its next attempt is in {delay}.")
+    }));
+    if let [first, second, ..] = &runs.active[..]
+        && !job.concurrent
+    {
+        reasons.push(format!(
+            "Run {} waits for the end of run {}, because the job is not `concurrent`.",
+            second.number, first.number
+        ));
+    }
+    if let Trigger::Parents(parents) = &job.trigger {
+        let open = (parents.iter()).filter(|it| !runs.finished_parents.contains(*it));
+        let open = Vec::from_iter(open.map(|it| it.as_str())).join(", ");
+        if !open.is_empty() {
+            reasons.push(format!(
+                "Its next run waits for a successful run of {open}."
+            ));
+        }
+    }
+    reasons
+}
+
+/// Returns what an instance waits for after its agent has started it.
+fn instance(
+    workload: &Workload,
+    instance: &Instance,
+    service: &Service,
+    now: Timestamp,
+) -> Option<String> {
+    let uptime = now.since(instance.started.unwrap_or(now));
+    let is_rolling_out =
+        workload.stage != Stage::Done && instance.config == workload.current.config;
+    Some(match instance.phase {
+        Phase::Running | Phase::Killing if instance.goal != Goal::Run && instance.kill_at > now => {
+            let left = rough(instance.kill_at.since(now));
+            format!("is stopped in {left}, when its `handover` ends")
+        }
+        Phase::Killing => "is being stopped, and has its grace period to end".to_owned(),
+        Phase::Unreachable => format!("is on {}, whose agent is away", instance.agent.host),
+        Phase::Running if instance.is_healthy() == Some(false) => {
+            "fails its health check".to_owned()
+        }
+        Phase::Running if instance.health.iter().any(|it| it.alive.is_none()) => {
+            "has not passed its health check yet".to_owned()
+        }
+        Phase::Running if !instance.is_up() => "has not passed its readiness check yet".to_owned(),
+        Phase::Running
+            if is_rolling_out
+                && instance.ready.is_empty()
+                && uptime < service.rollout.min_uptime =>
+        {
+            let left = rough(service.rollout.min_uptime - uptime);
+            format!("has to run for another {left} to reach its `min_uptime`")
+        }
+        _ => return None,
+    })
+}
