@@ -86,10 +86,6 @@ impl Folder {
         if copies.iter().all(|copy| time_of(copy) == Some(ended)) {
             return Ok(());
         }
-        for copy in &copies {
-            // It is usually not there. Any other error returns when it is written.
-            let _ = fs::remove_file(copy);
-        }
         loop {
             match self.copy(record, &task, ended, cluster).await {
                 Err(DownloadError::Cluster(error)) if self.may_retry(&run.agent, &error) => {
