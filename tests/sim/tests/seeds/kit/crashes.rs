@@ -35,6 +35,7 @@ async fn run_framework(
         user: "sim".to_owned(),
         name: "mesos-run".to_owned(),
         failover_timeout: Some(3600.0),
+        checkpoint: Some(true),
         capabilities: vec![Capability {
             r#type: Some(capability::Type::PartitionAware.into()),
         }],
@@ -50,7 +51,7 @@ async fn run_framework(
         unreachable_timeout: Duration::from_secs(60),
         teardown: false,
     };
-    let texts = (0..COMMANDS).map(|number| format!("command {number} takes {}", number % 7));
+    let texts = (0..COMMANDS).map(|number| format!("command {number} takes {}", 1 + number % 6));
     let (framework, over) =
         Framework::new::<StoreError>(settings, store, |plan: &mut Commands| {
             plan.set(
@@ -71,8 +72,8 @@ fn command_of(task: &TaskInfo) -> String {
     task.command.as_ref().unwrap().value().to_owned()
 }
 
-fn crash_at_random(cluster: &mut Cluster) {
-    let mut rng = StdRng::seed_from_u64(cluster.seed());
+/// Starts a batch in which each command has one attempt. The cell gets its result.
+fn start_batch(cluster: &mut Cluster) -> Rc<OnceCell<Commands>> {
     cluster.add_agents(AGENTS, "cpus:2;mem:1024");
     // The last word of a command is its duration in seconds.
     cluster.commands(|task| {
@@ -88,10 +89,16 @@ fn crash_at_random(cluster: &mut Cluster) {
     cluster.spawn(async move |node| {
         run_framework(transport.clone(), store.clone(), node, &result).await
     });
+    done
+}
+
+/// Crashes the master, the framework, and agents in the given way.
+fn crash_at_random(cluster: &mut Cluster, agent_fault: fn(usize) -> Fault) {
+    let mut rng = StdRng::seed_from_u64(cluster.seed());
     for _ in 0..rng.random_range(0..6) {
         let fault = match rng.random_range(0..4) {
             0 => Fault::RestartMaster,
-            1 => Fault::ReplaceAgent(rng.random_range(0..AGENTS)),
+            1 => agent_fault(rng.random_range(0..AGENTS)),
             _ => Fault::RestartFramework,
         };
         let outage = Duration::from_millis(rng.random_range(0..5_000));
@@ -99,6 +106,9 @@ fn crash_at_random(cluster: &mut Cluster) {
         cluster.inject(fault, outage);
         cluster.advance(outage);
     }
+}
+
+fn assert_all_finish(cluster: &mut Cluster, done: &OnceCell<Commands>) {
     cluster.set_time_limit(DONE_WITHIN);
     cluster.wait_until("all commands", |_| done.get().is_some());
     let commands = done.get().unwrap();
@@ -111,5 +121,33 @@ fn crash_at_random(cluster: &mut Cluster) {
 
 #[test]
 fn all_commands_complete_despite_crashes() {
-    simulate(0..SEEDS, crash_at_random);
+    simulate(0..SEEDS, |cluster| {
+        let done = start_batch(cluster);
+        let tasks_survive = cluster.seed() % 4 < 2;
+        match tasks_survive {
+            true => crash_at_random(cluster, Fault::RestartAgent),
+            false => crash_at_random(cluster, Fault::ReplaceAgent),
+        }
+        assert_all_finish(cluster, &done);
+        if tasks_survive {
+            assert_eq!(cluster.tasks().len(), COMMANDS, "a command ran twice");
+        }
+    });
+}
+
+#[test]
+fn an_agent_whose_containers_die_is_avoided_and_fails_no_command() {
+    simulate(0..2, |cluster| {
+        let done = start_batch(cluster);
+        cluster.add_agents(1, "cpus:2;mem:1024");
+        while done.get().is_none() && cluster.now() < DONE_WITHIN {
+            cluster.inject(Fault::KillContainer(AGENTS), Duration::ZERO);
+            cluster.advance(Duration::from_millis(100));
+        }
+        assert_all_finish(cluster, &done);
+        let tasks = cluster.tasks();
+        let wasted = tasks.iter().filter(|task| task.agent == AGENTS).count();
+        // Four fit at first. Then it gets one after each pause.
+        assert!((1..=10).contains(&wasted), "{wasted}");
+    });
 }
