@@ -34,7 +34,7 @@ pub enum Fault {
     RestartFramework,
     /// The agent's process is killed, and starts again. Tasks survive if the framework sets `checkpoint`.
     RestartAgent(usize),
-    /// The agent's machine stops with all its tasks, and boots again.
+    /// The agent's machine stops with all its tasks, and boots again. The agent reports them as failed.
     RebootAgent(usize),
     /// The agent's machine stops with all its tasks, and a new agent takes its address. Never chosen at random.
     ReplaceAgent(usize),

@@ -2,7 +2,7 @@
 //!
 //! An actor that owns an [`ExecutorDriver`] stays subscribed to its agent, by the v1 executor API
 //! or by libprocess (see [`Transport`]). The driver keeps updates until they are acknowledged, and
-//! calls the methods of [`ExecutorActor`] for the agent's events. [`run`] makes a program of it.
+//! calls the methods of [`ExecutorActor`] for the agent's events. [`run()`] makes a program of it.
 
 mod actor;
 mod callbacks;

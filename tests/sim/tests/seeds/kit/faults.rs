@@ -41,7 +41,7 @@ fn a_task_ends_as_its_fault_demands() {
             Some(TaskFinished),
         ),
         (Fault::DisconnectAgent(0), 100, TaskLost, None),
-        (Fault::RebootAgent(0), 5, TaskLost, Some(TaskGone)),
+        (Fault::RebootAgent(0), 5, TaskFailed, Some(TaskGone)),
         (Fault::ReplaceAgent(0), 5, TaskLost, Some(TaskGone)),
         (Fault::KillContainer(0), 0, TaskFailed, Some(TaskGone)),
     ] {
