@@ -2,6 +2,7 @@
 
 mod crashes;
 mod faults;
+mod groups;
 mod manual;
 mod messages_between;
 mod recorder;
