@@ -12,6 +12,7 @@ mod ids;
 mod tests;
 mod text;
 
+use std::collections::BTreeSet;
 use std::iter;
 
 use unicode_width::UnicodeWidthStr as _;
@@ -50,7 +51,8 @@ pub fn table<const N: usize>(titles: [&str; N], rows: &[[String; N]]) -> String 
 /// A table's own wishes for a narrow terminal. Columns are given by their titles.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Narrowing<'a> {
-    /// The columns to hide, in this order, before the others become hard to read.
+    /// The columns to hide, in this order, before the others become hard to read. `ID` stays if the
+    /// first column has a name twice.
     pub(crate) hide_first: &'a [&'a str],
     /// The columns whose cells are cut to one line, instead of being wrapped or kept whole.
     pub(crate) cut: &'a [&'a str],
@@ -128,10 +130,17 @@ impl Narrowing<'_> {
             ids::shorten(&mut column.cells);
             column.width = widest(column.title, &column.cells);
         }
+        let needs_ids = columns
+            .first()
+            .is_some_and(|names| BTreeSet::from_iter(&names.cells).len() < names.cells.len());
         let mut hidden = Vec::new();
         while !squeeze(columns, limit, Squeeze::Comfortable) {
             let position = |title: &&str| columns.iter().position(|it| it.title == *title);
-            let wished = self.hide_first.iter().find_map(position);
+            let mut wishes = self
+                .hide_first
+                .iter()
+                .filter(|it| !needs_ids || **it != "ID");
+            let wished = wishes.find_map(position);
             if wished.is_none() && squeeze(columns, limit, Squeeze::Tight) {
                 break;
             }

@@ -180,7 +180,7 @@ impl Tasks {
             "ID",
         ];
         let narrowing = Narrowing {
-            hide_first: &["FRAMEWORK"],
+            hide_first: &["ID", "FRAMEWORK"],
             cut: &[],
         };
         print_text(&narrowing.table(titles, &rows))

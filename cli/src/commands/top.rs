@@ -1,6 +1,5 @@
 //! `mesos top`.
 
-use std::collections::HashSet;
 use std::error::Error;
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -193,11 +192,9 @@ impl Top {
             &graph,
             "ID",
         ];
-        // Commands need an ID only if names repeat.
-        let names = HashSet::<_>::from_iter(usage.tasks.iter().map(|it| &it.name));
         let optional = [
+            ("ID", true),
             ("THROTTLED", self.sort != Measure::Throttled),
-            ("ID", names.len() == usage.tasks.len()),
             ("DISK", self.sort != Measure::Disk),
             (&graph, true),
         ];

@@ -68,3 +68,14 @@ fn a_table_can_name_the_columns_to_hide_and_to_cut() {
          No room for HOST, ID: `| cat` shows all.\n"
     );
 }
+
+#[test]
+fn ids_stay_if_a_name_repeats() {
+    let narrowing = Narrowing {
+        hide_first: &["ID", "HOST"],
+        cut: &[],
+    };
+    let rows = [TASK, TASK].map(|row| row.map(str::to_owned));
+    let text = narrowing.format(TITLES, &rows, Some(70));
+    assert!(text.contains("No room for HOST:"), "{text}");
+}
