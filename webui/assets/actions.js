@@ -35,6 +35,7 @@
       else if (leaves) location.assign(root);
       // The scheduler forgets an evacuation after a minute.
       else if (repeat) setInterval(() => fetch(url, { method }).catch(() => {}), 10000);
+      else window.dispatchEvent(new Event("changed"));
     } catch {
       window.alert("The scheduler does not answer.");
     }

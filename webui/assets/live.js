@@ -4,6 +4,7 @@
   const main = document.querySelector("main");
   const live = document.getElementById("live");
   const every = 2000;
+  let timer;
   let failures = 0;
   let isPressed = false;
   let otherMasters = [];
@@ -78,11 +79,15 @@
     }
     // Pages that take long to make are renewed less often.
     const pause = Math.min(10 * (performance.now() - start), 15000);
-    setTimeout(renew, Math.max(pause, every * Math.min(2 ** failures, 4)));
+    clearTimeout(timer);
+    timer = setTimeout(renew, Math.max(pause, every * Math.min(2 ** failures, 4)));
   }
 
   main.addEventListener("pointerdown", (event) => { isPressed = event.button === 0; });
   for (const end of ["pointerup", "pointercancel"]) window.addEventListener(end, () => { isPressed = false; });
+
+  // A button of the scheduler has had its effect.
+  window.addEventListener("changed", renew);
 
   // Buttons that end something ask first.
   main.addEventListener("click", async (event) => {
@@ -97,5 +102,5 @@
   });
 
   readMasters().catch(() => {});
-  setTimeout(renew, every);
+  timer = setTimeout(renew, every);
 })();
