@@ -4,6 +4,7 @@ mod access;
 mod agent_name;
 mod agents;
 mod backup;
+mod batch_log;
 mod doctor;
 mod drain;
 mod exec;

@@ -25,10 +25,10 @@ use tracing::warn;
 
 use self::agents::{Agents, Trust};
 use self::job::Job;
-use self::launch::{Launch, NO_WORKDIR};
+use self::launch::Launch;
 use self::report::Hints;
 use crate::batch_log::Record;
-use crate::ended::{Cause, Circumstances, Ended, exit_status};
+use crate::ended::{Cause, Circumstances, Ended};
 use crate::flags::COMMON;
 use crate::plan::{Needs, Plan, Run, Tally, program};
 use crate::tasks::{Task, Tasks};
@@ -408,14 +408,8 @@ impl Plan for Commands {
     }
 
     fn ended_with(&mut self, task: &Task, end: &Ended, details: &Circumstances, now: Duration) {
-        let lacks_workdir = self.workdir.as_ref().filter(|_| {
-            matches!(end, Ended::Failed { message, .. } if exit_status(message) == Some(NO_WORKDIR))
-        });
-        let refusal = lacks_workdir.map(|workdir| launch::refusal(workdir));
-        let (end, cause) = match &refusal {
-            Some(refusal) => (refusal, Cause::Launch),
-            None => (end, details.cause),
-        };
+        let (end, cause) = launch::interpret(end, details, self.workdir.as_deref());
+        let end = &end;
         if self.phase != Phase::Loading {
             self.judge_agent(task, end, cause, now);
         }

@@ -46,6 +46,9 @@ pub(crate) enum Cause {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Circumstances {
     pub(crate) cause: Cause,
+    /// Whether it was killed at its time limit, which the message does not say.
+    #[serde(default)]
+    pub(crate) is_out_of_time: bool,
     /// Framework ID. Empty if no status has reported the end.
     pub(crate) framework: String,
     /// ID of the executor, if the task has shared one.
@@ -69,6 +72,7 @@ impl Circumstances {
     pub(crate) const fn unknown(end: &Ended) -> Self {
         Self {
             cause: end.cause(),
+            is_out_of_time: false,
             framework: String::new(),
             executor: None,
             time: None,
@@ -81,6 +85,7 @@ impl Circumstances {
         let time = status.timestamp.map(Duration::try_from_secs_f64);
         Self {
             cause: foreign_cause(status).unwrap_or(end.cause()),
+            is_out_of_time: status.reason() == Reason::MaxCompletionTimeReached,
             framework: framework.to_owned(),
             executor: executor.filter(|id| **id != status.task_id.value).cloned(),
             time: time.and_then(Result::ok),

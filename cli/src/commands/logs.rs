@@ -5,6 +5,7 @@ mod follow;
 mod output;
 
 use std::error::Error;
+use std::path::PathBuf;
 
 use clap::Args;
 use client::cluster::Cluster;
@@ -15,6 +16,7 @@ use task_names::{TaskName, shown};
 
 use self::file::SandboxFile;
 use self::output::{Closed, Output, Stream};
+use crate::commands::batch_log;
 use crate::commands::operator::note;
 use crate::commands::workloads::by_name::{self, Named};
 use crate::find::{self, TaskArguments};
@@ -45,6 +47,9 @@ pub(crate) struct Logs {
     /// Prints only this many lines from the end of each file.
     #[arg(short = 'n', long)]
     lines: Option<usize>,
+    /// Finds the task, by its name or number, in this log of `mesos run`.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["previous", "framework"])]
+    log: Option<PathBuf>,
 }
 
 impl Logs {
@@ -57,6 +62,7 @@ impl Logs {
             stderr: false,
             file: Some(file),
             lines: None,
+            log: None,
         }
     }
 
@@ -68,6 +74,10 @@ impl Logs {
     }
 
     async fn print_named(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        if let Some(log) = &self.log {
+            let (_, task) = batch_log::find(log, &self.task.task)?;
+            return self.print(cluster, &task, false, self.lines).await;
+        }
         let mut selected = match by_name::resolve(cluster, &self.task).await? {
             Named::Workloads(selected) => selected,
             Named::Other(tasks) => {

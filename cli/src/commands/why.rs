@@ -5,6 +5,7 @@ pub(super) mod task;
 mod workload;
 
 use std::error::Error;
+use std::path::PathBuf;
 
 use clap::Args;
 use client::cluster::Cluster;
@@ -13,6 +14,7 @@ use messages::v1::master::response::GetTasks;
 use self::offers::explain_framework;
 use self::task::explain_task;
 use crate::ask_agents::ended_tasks;
+use crate::commands::batch_log;
 use crate::commands::operator::note;
 use crate::commands::print_text;
 use crate::commands::workloads::by_name::{self, Named, Selected};
@@ -28,10 +30,18 @@ const MAX_TASKS: usize = 5;
 pub(crate) struct Why {
     /// The name of a service, job, instance, group, task or framework, or the start or end of an ID.
     name: String,
+    /// Finds the task, by its name or number, in this log of `mesos run`.
+    #[arg(long, value_name = "FILE")]
+    log: Option<PathBuf>,
 }
 
 impl Why {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        if let Some(log) = &self.log {
+            let (record, task) = batch_log::find(log, &self.name)?;
+            print_text(&record.describe())?;
+            return print_text(&explain_task(cluster, &task).await?);
+        }
         let owners = Owners::of(cluster, &self.name).await;
         if !self.name.contains('@') && owners.workloads().next().is_some() {
             return print_text(&workload::explain_all(&owners).await);

@@ -13,14 +13,14 @@ use model::sandbox::SHARE_EXECUTOR_LABEL;
 
 use super::job::Job;
 use super::template::{INPUT_VARIABLE, PLACEHOLDER};
-use crate::ended::Ended;
+use crate::ended::{Cause, Circumstances, Ended, exit_status};
 use crate::shell;
 
 /// The variable with the command's number, from 1.
 const NUMBER_VARIABLE: &str = "MESOS_COMMAND_NUMBER";
 
 /// Exit status of a command that can't enter `--workdir`, as with systemd.
-pub(super) const NO_WORKDIR: u8 = 200;
+const NO_WORKDIR: u8 = 200;
 
 /// The settings of all tasks. They are not stored, since variables may be secret.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -86,11 +86,30 @@ impl Launch {
     }
 }
 
-/// Returns the end of a command that has exited with [`NO_WORKDIR`].
-pub(super) fn refusal(workdir: &str) -> Ended {
-    Ended::Failed {
+/// Returns an end and its cause in the light of the task's settings.
+pub(super) fn interpret(
+    end: &Ended,
+    details: &Circumstances,
+    workdir: Option<&str>,
+) -> (Ended, Cause) {
+    let failed = |message| Ended::Failed {
         state: TaskState::TaskFailed,
-        message: format!("Can't enter --workdir '{workdir}'"),
+        message,
+    };
+    match (end, workdir) {
+        (Ended::Failed { message, .. }, _) if details.is_out_of_time => (
+            failed(format!("Reached --timeout: {message}")),
+            details.cause,
+        ),
+        (Ended::Failed { message, .. }, Some(workdir))
+            if exit_status(message) == Some(NO_WORKDIR) =>
+        {
+            (
+                failed(format!("Can't enter --workdir '{workdir}'")),
+                Cause::Launch,
+            )
+        }
+        _ => (end.clone(), details.cause),
     }
 }
 

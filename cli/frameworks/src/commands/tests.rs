@@ -325,7 +325,8 @@ fn a_task_has_its_variables_and_its_time_limit() {
         "--env=HOME=/h",
     ];
     let rest = ["--array=7", "--timeout=2secs", "job {}"];
-    let tasks = Batch::start(&[&env[..], &rest].concat()).offer("agent", 1);
+    let mut batch = Batch::start(&[&env[..], &rest].concat());
+    let tasks = batch.offer("agent", 1);
     let variables = tasks[0]
         .command
         .clone()
@@ -344,6 +345,9 @@ fn a_task_has_its_variables_and_its_time_limit() {
         tasks[0].max_completion_time.unwrap().nanoseconds,
         2_000_000_000
     );
+    let end = by_agent(TaskState::TaskFailed, Reason::MaxCompletionTimeReached);
+    batch.update(&tasks, end);
+    assert!(batch.report().contains("\n  Reached --timeout: Command"));
 }
 
 #[test]

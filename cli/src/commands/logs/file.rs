@@ -52,7 +52,7 @@ impl SandboxFile<'_> {
         let previous = format!("{file}.1");
         let previous_size = async || match self.is_rotated {
             true => match cluster.read_sandbox(task, &previous, -1).await {
-                Err(error) if is_temporary(&error) => Err(error),
+                Err(error) if error.is_temporary() => Err(error),
                 found => Ok(found.ok().map(|it| it.offset)),
             },
             false => Ok(None),
@@ -145,7 +145,7 @@ pub(super) struct Outage {
 impl Outage {
     /// Returns the error, unless a failover or a restart can cause it and hasn't lasted too long.
     pub(super) fn tolerate(&mut self, error: Box<dyn Error>) -> Result<(), Box<dyn Error>> {
-        if !error.downcast_ref().is_some_and(is_temporary)
+        if !error.downcast_ref().is_some_and(ClusterError::is_temporary)
             || self.since.is_some_and(|it| it.elapsed() > OUTAGE_TIMEOUT)
         {
             return Err(error);
@@ -159,17 +159,6 @@ impl Outage {
             ));
         }
         Ok(())
-    }
-}
-
-/// Returns whether a failover, a restart or an agent that hangs can cause an error.
-fn is_temporary(error: &ClusterError) -> bool {
-    match error {
-        ClusterError::Unreachable(_) | ClusterError::NotElected(_) | ClusterError::NoLeader => true,
-        // Without a text, it is the file that is missing and not the agent.
-        ClusterError::Refused { status: 404, text } => !text.is_empty(),
-        ClusterError::Refused { status, .. } => matches!(status, 502 | 503),
-        _ => false,
     }
 }
 
