@@ -9,7 +9,7 @@ mod doctor;
 mod drain;
 mod exec;
 mod help;
-mod hints;
+pub(crate) mod hints;
 mod inspect;
 mod introspection;
 mod inventory;
@@ -299,7 +299,11 @@ fn run_program(arguments: &[OsString], master: &str) -> Result<(), Box<dyn Error
     } else {
         program.into()
     };
+    // The hints of `mesos run` repeat the flag, but not the variable.
+    let has_flag = (arguments.iter()).any(|it| it.as_encoded_bytes().starts_with(b"--master"));
+    let needs_flag = name == "run" && !has_flag && master != default_master();
     let error = Process::new(&found)
+        .args(needs_flag.then(|| format!("--master={master}")))
         .args(arguments)
         .env("MESOS_MASTER", master)
         .exec();

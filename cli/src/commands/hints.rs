@@ -42,7 +42,7 @@ pub(crate) fn polish(message: &str) -> String {
 
 /// Shortens resources as masters and agents write them, in the form of Apache Mesos:
 /// `disk(allocated: db)(reservations: [(DYNAMIC,db,ops)]):5` becomes `disk(db):5`.
-fn plain_resources(text: &str) -> String {
+pub(crate) fn plain_resources(text: &str) -> String {
     let unallocated = replace_spans(text, "(allocated: ", ")", |_| String::new());
     replace_spans(&unallocated, "(reservations: [(", ")])", |reservations| {
         let last = reservations.rsplit("),(").next().unwrap_or_default();

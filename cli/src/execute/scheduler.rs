@@ -9,6 +9,7 @@ use model::Resources;
 use runtime::{Actor, Context, Declaration};
 use tokio::sync::mpsc;
 
+use crate::commands::hints::plain_resources;
 use crate::execute::offer::launch;
 use crate::execute::progress::{Progress, describe};
 use crate::execute::work::Work;
@@ -164,7 +165,8 @@ impl Scheduler {
             && let Some(offer) = offers.first()
         {
             self.has_complained = true;
-            let offered = Resources::from_proto_lossy(&offer.resources).unallocated();
+            let offered = Resources::from_proto_lossy(&offer.resources).to_string();
+            let offered = plain_resources(&offered);
             self.note(format!(
                 "Declined an offer of {offered}: {} is needed. Waiting for a larger one",
                 self.work.total()

@@ -15,6 +15,7 @@ use super::probe::Metrics;
 use super::zookeeper::Ensemble;
 use super::{Finding, Level};
 use crate::commands::agent_name::name_of;
+use crate::commands::hints::quote;
 use crate::commands::operator::some_of;
 
 /// Difference between two clocks from which they are reported.
@@ -448,7 +449,10 @@ fn frameworks(facts: &Facts) -> Vec<Finding> {
         Level::Warn,
         "Disconnected",
         &facts.disconnected,
-        "Start its scheduler before its failover timeout ends, or remove it with `mesos teardown`.",
+        &format!(
+            "Start its scheduler before its failover timeout ends, or remove it with `mesos teardown {}`.",
+            quote(facts.disconnected.first().map_or("", String::as_str))
+        ),
     );
     check.or_ok(format!(
         "{} connected, and none holds offers",

@@ -16,6 +16,7 @@ use super::output::Closed;
 use super::{Logs, MAX_MERGED, MISSING_OUTPUT};
 use crate::commands::operator::note;
 use crate::commands::workloads::by_name::Selected;
+use crate::commands::workloads::launches::Launch;
 
 /// Minimum time between two requests for the master's tasks.
 const LIST_INTERVAL: Duration = Duration::from_secs(1);
@@ -32,10 +33,7 @@ pub(super) async fn follow(
     cluster: &Cluster,
     mut selected: Selected,
 ) -> Result<(), Box<dyn Error>> {
-    let is_job = !selected.is_group && selected.launches.iter().any(|it| it.name.is_job);
-    let active = selected.launches.iter().filter(|it| it.is_active());
-    let runs =
-        is_job.then(|| Vec::from_iter(active.filter_map(|it| it.name.instance.parse().ok())));
+    let mut runs = runs_of(&selected, Launch::is_active);
     let present = match selected.present() {
         Ok(tasks) => HashSet::from_iter(tasks.into_iter().map(id)),
         Err(none) if selected.expects_tasks(cluster, None).await => {
@@ -50,12 +48,14 @@ pub(super) async fn follow(
     let (mut readers, mut outage) = (FuturesUnordered::new(), Outage::default());
     let (mut is_expected, mut is_complete, mut interval) = (true, true, LIST_INTERVAL);
     loop {
+        if runs.is_none() {
+            // A job that had no task is followed through its first runs, which may have ended already.
+            runs = runs_of(&selected, |_| true);
+        }
         let mut is_any_starting = false;
         for launch in &selected.launches {
             let is_wanted = |run: &u64| run.to_string() == launch.name.instance;
-            let is_followed = runs
-                .as_ref()
-                .is_none_or(|it: &Vec<u64>| it.iter().any(is_wanted));
+            let is_followed = runs.as_ref().is_none_or(|it| it.iter().any(is_wanted));
             for task in &launch.tasks {
                 let is_new = !present.contains(&id(task));
                 if seen.contains(&id(task)) || (is_new && !is_followed) {
@@ -99,6 +99,17 @@ pub(super) async fn follow(
             seen = listed.filter(|it| seen.contains(it)).collect();
         }
     }
+}
+
+/// Returns the runs of a job's wanted launches. Returns `None` unless a job with a task is selected.
+fn runs_of(selected: &Selected, is_wanted: fn(&Launch) -> bool) -> Option<Vec<u64>> {
+    let is_job = !selected.is_group && selected.launches.iter().any(|it| it.name.is_job);
+    let wanted = selected.launches.iter().filter(|it| is_wanted(it));
+    is_job.then(|| {
+        wanted
+            .filter_map(|it| it.name.instance.parse().ok())
+            .collect()
+    })
 }
 
 fn id(task: &Task) -> String {

@@ -34,6 +34,8 @@ pub(crate) struct Selected {
     pub(crate) is_group: bool,
     /// The only framework that counts.
     framework_id: Option<String>,
+    /// The IDs of ended tasks whose workloads were removed from the group.
+    ignored: BTreeSet<String>,
     /// The summary of the service or job, if its scheduler was asked.
     summary: Option<String>,
     /// The launches, the oldest first.
@@ -57,6 +59,7 @@ pub(crate) async fn resolve(
             Some(id) => Some(id.value),
             None => chosen_framework(cluster).await,
         },
+        ignored: BTreeSet::new(),
         summary: None,
         launches: Vec::new(),
     };
@@ -85,7 +88,9 @@ pub(crate) async fn resolve(
         selected.update(&tasks);
         // The master still lists the tasks of removed members.
         let is_member = |it: &Launch| members.is_empty() || members.contains(&it.name.workload);
-        (selected.launches).retain(|it| it.is_active() || is_member(it));
+        let is_removed = |it: &mut Launch| !it.is_active() && !is_member(it);
+        let removed = selected.launches.extract_if(.., is_removed);
+        selected.ignored = (removed.flat_map(|it| it.tasks).map(|it| it.task_id.value)).collect();
     }
     Ok(match selected.launches.is_empty() && members.is_empty() {
         true => Named::Other(tasks),
@@ -108,7 +113,9 @@ impl Selected {
                 false => name.is_selected_by(&self.text),
             };
             let framework_id = self.framework_id.as_ref();
-            is_named && framework_id.is_none_or(|id| *id == task.framework_id.value)
+            is_named
+                && !self.ignored.contains(&task.task_id.value)
+                && framework_id.is_none_or(|id| *id == task.framework_id.value)
         });
     }
 

@@ -5,7 +5,7 @@ pub(super) mod by_name;
 mod change;
 mod deploy;
 pub(super) mod evacuate;
-mod launches;
+pub(super) mod launches;
 mod local_files;
 pub(super) mod owners;
 mod rollout;

@@ -12,6 +12,7 @@ use serde::Deserialize;
 
 use super::rollout::Watch;
 use super::scheduler::Scheduler;
+use crate::commands::hints::quote;
 use crate::commands::print_text;
 use crate::table::table;
 
@@ -67,7 +68,7 @@ impl Secret {
                 watch,
             }) => {
                 let () = scheduler
-                    .call(Method::PUT, &format!("secrets/{name}"), read_value()?)
+                    .call(Method::PUT, &format!("secrets/{name}"), read_value(name)?)
                     .await?;
                 print_text(&format!(
                     "Set {name}. Tasks that start from now on get this value.\n"
@@ -102,11 +103,13 @@ async fn restart_users(
     watch.follow(scheduler, receipt.deployment).await
 }
 
-fn read_value() -> Result<Bytes, Box<dyn Error>> {
+fn read_value(name: &Name) -> Result<Bytes, Box<dyn Error>> {
     if io::stdin().is_terminal() {
-        return Err(
-            "A terminal would show the value. Pipe it in: mesos secret set NAME < FILE".into(),
-        );
+        return Err(format!(
+            "A terminal would show the value. Pipe it in: `mesos secret set {} < FILE`",
+            quote(name.as_str())
+        )
+        .into());
     }
     let mut value = Vec::new();
     io::stdin().take(MAX_INPUT_BYTES).read_to_end(&mut value)?;

@@ -8,6 +8,7 @@ use scheduler_formats::Shown;
 use scheduler_formats::status::VersionStatus;
 
 use super::scheduler::Scheduler;
+use crate::commands::hints::polish;
 use crate::commands::operator::note;
 use crate::commands::print_text;
 
@@ -56,7 +57,7 @@ impl History {
 
 fn describe(it: VersionStatus) -> String {
     let author = it.author.map(|author| format!(" by {author}"));
-    let outcome = it.outcome.map(|outcome| format!(", {outcome}"));
+    let outcome = it.outcome.map(|outcome| format!(", {}", polish(&outcome)));
     let changes = it.changes.iter().map(|line| format!("\n  {line}"));
     let parts = [it.version].into_iter().chain(author).chain(outcome);
     String::from_iter(parts.chain(changes)) + "\n"
