@@ -128,10 +128,14 @@ pub(crate) fn run_with_data(
                 reason,
             })?;
     }
-    log(&format!(
-        "Successfully fetched all URIs into '{}'",
-        info.sandbox_directory
-    ));
+    // The log is the task's standard error, and the user who gave `files` has asked for no URI.
+    let is_files = |item: &Item| item.uri.value == task_files::URI;
+    if !matches!(&info.items[..], [only] if is_files(only)) {
+        log(&format!(
+            "Successfully fetched all URIs into '{}'",
+            info.sandbox_directory
+        ));
+    }
     Ok(())
 }
 

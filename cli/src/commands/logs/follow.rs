@@ -42,7 +42,8 @@ pub(super) async fn follow(
         }
         Err(none) => return Err(none.into()),
     };
-    let is_merged = selected.is_group || present.len() != 1;
+    let is_merged =
+        selected.is_group || present.len() > 1 || (present.is_empty() && !selected.is_job);
     let all = selected.launches.iter().flat_map(|it| &it.tasks).map(id);
     let mut seen: HashSet<_> = all.filter(|it| !present.contains(it)).collect();
     let (mut readers, mut outage) = (FuturesUnordered::new(), Outage::default());

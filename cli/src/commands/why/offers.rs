@@ -142,7 +142,7 @@ fn explain_role(
                 format!(
                     "{} ({})",
                     names.get(id).unwrap_or(&id),
-                    polish(&holder.resources)
+                    amounts(&holder.resources)
                 )
             });
             let free = match agent.free.as_str() {
@@ -179,10 +179,18 @@ fn explain_role(
                 .push(agent.hostname.clone());
         }
     }
-    for (cause, hosts) in hosts_by_cause {
+    for (cause, mut hosts) in hosts_by_cause {
+        hosts.dedup();
         writeln!(text, "On {}: {cause}.", some_of(&hosts))?;
     }
     Ok(text)
+}
+
+/// Returns resources without their ports, of which a framework may hold many.
+fn amounts(resources: &str) -> String {
+    let resources = polish(resources);
+    let parts = resources.split("; ").filter(|it| !it.starts_with("ports"));
+    Vec::from_iter(parts).join("; ")
 }
 
 /// Splits what the allocator says about an agent. The causes, such as quota, are too long for a table,

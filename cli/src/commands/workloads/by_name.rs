@@ -32,6 +32,8 @@ pub(crate) enum Named {
 pub(crate) struct Selected {
     text: String,
     pub(crate) is_group: bool,
+    /// Whether a scheduler has said that it is a job.
+    pub(crate) is_job: bool,
     /// The only framework that counts.
     framework_id: Option<String>,
     /// The IDs of ended tasks whose workloads were removed from the group.
@@ -55,6 +57,7 @@ pub(crate) async fn resolve(
     let mut selected = Selected {
         text: text.clone(),
         is_group: false,
+        is_job: false,
         framework_id: match arguments.framework_id(cluster).await? {
             Some(id) => Some(id.value),
             None => chosen_framework(cluster).await,
@@ -73,6 +76,7 @@ pub(crate) async fn resolve(
         false => Owners::of(cluster, text).await,
     };
     if let Some((_, status)) = owners.workloads().next() {
+        selected.is_job = status.is_job;
         selected.summary = Some(status.summary.clone());
         if selected.launches.is_empty() {
             selected.add_forgotten(cluster, tasks).await?;

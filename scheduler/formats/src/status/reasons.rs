@@ -70,6 +70,9 @@ pub(super) fn all(workload: &Workload, now: Timestamp) -> Vec<String> {
     if let Some(waiting) = &workload.waiting {
         reasons.extend(launches(waiting, demand(workload, now).is_some()));
     }
+    if workload.stage == Stage::Done && workload.deployment.is_some() {
+        reasons.push("It is rolled out, but other services of its deployment are not.".to_owned());
+    }
     if let Some(job) = workload.spec().job() {
         reasons.extend(runs(workload, job, now));
     }
