@@ -1,4 +1,4 @@
-//! The short form, which docs/run/deploying.md describes. An unknown key is a mistake here.
+//! The short form, which docs/reference/short-form.md describes. An unknown key is a mistake here.
 
 pub(crate) mod files;
 mod service;
