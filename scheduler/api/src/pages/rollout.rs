@@ -91,10 +91,8 @@ impl Rollout {
 
     /// Returns the length of a number of instances in the bar, in percent.
     pub(super) fn percent(&self, count: &usize) -> usize {
-        count * 100
-            / (self.available + self.starting + self.old)
-                .max(self.wanted)
-                .max(1)
+        let all = self.available + self.starting + self.old;
+        (count * 100).div_ceil(all.max(self.wanted).max(1))
     }
 }
 
