@@ -283,7 +283,11 @@ impl IdleVolume {
     async fn destroy(self, cluster: &Cluster, is_confirmed: bool) -> Result<(), Box<dyn Error>> {
         let (title, role) = (&self.title, role_of(&self.resource));
         if !is_confirmed {
-            confirm(title, self.resource.persistence_id().unwrap_or_default())?;
+            confirm(
+                title,
+                "its ID",
+                self.resource.persistence_id().unwrap_or_default(),
+            )?;
         }
         let destroy_volumes = Some(DestroyVolumes {
             agent_id: self.agent.id.clone(),
@@ -312,24 +316,28 @@ async fn destroy_by_scheduler(
     let (paths, service, host) = (some_of(&paths), &volume.service, &volume.host);
     let title = format!("'{paths}' of {service} on {host}");
     if !is_confirmed {
-        confirm(&title, typed)?;
+        let kind = match typed == volume.id.as_str() {
+            true => "its ID",
+            false => "the instance's name",
+        };
+        confirm(&title, kind, typed)?;
     }
     all.destroy(volume.id.as_str()).await?;
     print_text(&format!("The scheduler destroys {title}.\n"))
 }
 
-/// Asks the user to type a volume's ID.
-fn confirm(title: &str, id: &str) -> Result<(), Box<dyn Error>> {
+/// Asks the user to type `id` again, which is a volume's ID or another `kind` of name.
+fn confirm(title: &str, kind: &str, id: &str) -> Result<(), Box<dyn Error>> {
     let warning = format!("This deletes all data of {title} for good.");
     if !io::stdin().is_terminal() {
         return Err(format!("{warning} Add --yes to confirm.").into());
     }
-    note(&format!("{warning} Type '{id}' to confirm:"));
+    note(&format!("{warning} Type {kind} to confirm:"));
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     match answer.trim() == id {
         true => Ok(()),
-        false => Err("That is not its ID. Nothing was deleted.".into()),
+        false => Err(format!("That is not {kind}. Nothing was deleted.").into()),
     }
 }
 
