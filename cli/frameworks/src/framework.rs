@@ -29,6 +29,7 @@ use crate::batch_log::Record;
 use crate::ended::Ended;
 use crate::journal::{Entry, Journal, State};
 use crate::plan::{Needs, Plan, Tally};
+use crate::shell;
 
 /// Interval for repeating the kill of an unwanted task, in case the master fails before it forwards
 /// one.
@@ -63,6 +64,8 @@ pub struct Framework<P: Plan> {
     state: State<P>,
     store: Box<dyn Store>,
     journal: Journal,
+    /// The flag with which the user has named the master.
+    master_flag: Option<String>,
     /// Changes that the state has, but not yet the store.
     unstored: Vec<Entry>,
     /// Number of changes that were appended since the whole state was stored.
@@ -143,6 +146,7 @@ impl<P: Plan> Framework<P> {
             reported_waiting: BTreeSet::new(),
             is_connected: false,
             has_reported_no_master: false,
+            master_flag: None,
             disconnected: Duration::ZERO,
             timer: None,
             outcome: Ok(()),
@@ -158,6 +162,20 @@ impl<P: Plan> Framework<P> {
         if P::IS_BATCH {
             self.journal = journal;
         }
+    }
+
+    /// Sets the `--master` that the commands in its warnings need.
+    pub(crate) fn set_master_flag(&mut self, master: Option<String>) {
+        self.master_flag = master.map(|it| format!("--master={it}"));
+    }
+
+    /// Returns the command that explains why the framework gets no offers.
+    fn why_command(&self) -> String {
+        let words = ["mesos".to_owned()]
+            .into_iter()
+            .chain(self.master_flag.clone());
+        let name = self.driver.framework_info().name.clone();
+        shell::quote(&Vec::from_iter(words.chain(["why".to_owned(), name])))
     }
 
     /// Returns a receiver of the plan's progress.
@@ -394,8 +412,7 @@ impl<P: Plan> Framework<P> {
                 context,
             );
         } else if self.is_connected && self.state.tasks.is_empty() && !self.is_suppressed {
-            let framework = &self.driver.framework_info().name;
-            warn!("nothing runs yet. See `mesos agents` and `mesos why {framework}`");
+            warn!("nothing runs yet. See `{}`", self.why_command());
         }
     }
 

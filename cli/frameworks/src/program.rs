@@ -93,6 +93,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let needs_port = P::RUNS_FOREVER || uses_messages || flags.is_given("port");
     let (mut framework, over) = Framework::new(common.settings, store, update)?;
     framework.set_journal(journal);
+    framework.set_master_flag(flags.shown().remove("master"));
     let connect = || Cluster::new(&common.master, common.authorization.clone());
     let collection = destinations.collect(|| framework.watch_records(), connect());
     let progress = progress_bar::show(framework.watch_tally(), is_quiet);

@@ -110,8 +110,8 @@ impl<P: Plan> Framework<P> {
         for run in waiting {
             if self.reported_waiting.insert(run.name.clone()) {
                 let (task, needs) = (&run.name, run.needs.text());
-                let framework = &self.driver.framework_info().name;
-                warn!("'{task}' waits for an offer of {needs}. See `mesos why {framework}`");
+                let why = self.why_command();
+                warn!("'{task}' waits for an offer of {needs}. See `{why}`");
             }
         }
     }
