@@ -6,11 +6,15 @@ use messages::v1::scheduler::event::Failure;
 use messages::v1::{FrameworkId, InverseOffer, Offer, OfferId, OperationStatus, TaskStatus};
 use runtime::{Actor, Context, Declaration};
 use tokio::sync::oneshot;
+use tracing::{info, warn};
 
 use super::inbox::Inbox;
 use super::scheduler::{Driver, Scheduler};
 use super::timers::{Timer, Timers};
 use crate::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
+
+/// Maximum time for which a scheduler that has finished waits for a master to end its tasks.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The actor around a [`Scheduler`].
 pub(super) struct Framework<S: Scheduler> {
@@ -21,7 +25,9 @@ pub(super) struct Framework<S: Scheduler> {
     inbox: Option<Inbox<S>>,
     timers: Timers,
     refusal: Option<Refusal>,
+    /// Whether the scheduler is no longer called.
     is_finished: bool,
+    is_leaving: bool,
     outcome: Option<oneshot::Sender<Result<S, Refusal>>>,
 }
 
@@ -40,6 +46,7 @@ impl<S: Scheduler> Framework<S> {
             timers: Timers::default(),
             refusal: None,
             is_finished: false,
+            is_leaving: false,
             outcome: Some(outcome),
         }
     }
@@ -87,12 +94,31 @@ impl<S: Scheduler> Framework<S> {
         });
     }
 
-    /// Ends the framework with its tasks.
-    pub(super) fn finish(&mut self, context: &mut Context<'_, Self>) {
+    /// Ends the framework with its tasks. If it has lost its master, it waits for the next one.
+    fn finish(&mut self, context: &mut Context<'_, Self>) {
+        if self.driver.is_subscribed() || !self.has_id() {
+            return self.leave(context);
+        }
+        info!("waiting for a master to end the framework");
+        context.after(FINISH_TIMEOUT, Self::leave);
+    }
+
+    /// Ends the framework now. Without a master, its tasks stay.
+    pub(super) fn leave(&mut self, context: &mut Context<'_, Self>) {
         self.is_finished = true;
-        // Without a connection, the master removes the framework after its failover timeout.
-        let _ = self.driver.teardown();
+        if std::mem::replace(&mut self.is_leaving, true) {
+            return;
+        }
+        if let Err(error) = self.driver.teardown()
+            && self.has_id()
+        {
+            warn!(%error, "the framework's tasks may still run: end them with `mesos teardown`");
+        }
         self.driver.leave(context);
+    }
+
+    fn has_id(&self) -> bool {
+        self.driver.framework_info().id.is_some()
     }
 }
 
@@ -116,6 +142,10 @@ impl<S: Scheduler> SchedulerActor for Framework<S> {
     }
 
     fn subscribed(&mut self, id: &FrameworkId, context: &mut Context<'_, Self>) {
+        if self.is_finished {
+            // After the driver's own calls, which the master would refuse otherwise.
+            context.after(Duration::ZERO, Self::leave);
+        }
         self.call(context, |scheduler, driver| {
             scheduler.subscribed(id, driver)
         });
@@ -172,7 +202,10 @@ impl<S: Scheduler> SchedulerActor for Framework<S> {
     }
 
     fn refused(&mut self, refusal: &Refusal, context: &mut Context<'_, Self>) {
-        self.refusal = Some(refusal.clone());
+        // A scheduler that has finished wants to be removed.
+        if !(self.is_finished && refusal.is_removed()) {
+            self.refusal = Some(refusal.clone());
+        }
         self.left(context);
     }
 

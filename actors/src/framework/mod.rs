@@ -59,7 +59,9 @@ pub use check::Check;
 #[doc(hidden)]
 pub use inbox::Inbox;
 pub use inbox::Receive;
-pub use needs::{NEEDS_LABEL, Needs, NeedsError, command_task, needs_labels};
+#[doc(hidden)]
+pub use needs::command_task;
+pub use needs::{NEEDS_LABEL, Needs, NeedsError, needs_labels};
 pub use runner::{RunError, Runner, ServeError, Stopper, run};
 pub use scheduler::{Driver, Scheduler};
 pub use task_spec::{TaskSpec, port_of};

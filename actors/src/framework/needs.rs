@@ -11,7 +11,7 @@ use crate::scheduler_driver::Room;
 
 /// The resources of a task, parsed from a text such as `cpus:0.1;mem:32`.
 ///
-/// A typo is an error when the text is parsed, so [`command_task`](Self::command_task) fails only
+/// A typo is an error when the text is parsed, so [`TaskSpec::place`](super::TaskSpec::place) fails only
 /// for lack of room. To use a custom resource with a name that looks like a typo, convert from
 /// [`Resources`].
 #[derive(Debug, Clone, PartialEq)]
@@ -54,8 +54,8 @@ impl Needs {
         &self.0
     }
 
-    /// Returns a task that runs a shell command with a part of an offer, or `None` if too little is
-    /// left. The ID must be unique in the framework.
+    /// The older form of `TaskSpec::new(needs).command(command).place(id, room)`.
+    #[doc(hidden)]
     pub fn command_task(&self, id: &str, command: &str, room: &mut Room) -> Option<TaskInfo> {
         Some(TaskInfo {
             name: id.to_owned(),
@@ -74,7 +74,8 @@ impl Needs {
 }
 
 /// Does the same as [`Needs::command_task`] for a text of resources. It also returns `None` if the
-/// text is invalid, so prefer [`Needs`].
+/// text is invalid.
+#[doc(hidden)]
 pub fn command_task(id: &str, command: &str, resources: &str, room: &mut Room) -> Option<TaskInfo> {
     let needs = Resources::parse(resources, &Role::any());
     let needs = needs.inspect_err(|error| tracing::error!("'{resources}': {error}"));

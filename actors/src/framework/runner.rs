@@ -216,7 +216,7 @@ impl Runner {
                 return outcome.map_err(|_| RunError::Interrupted)?.map_err(RunError::Refused);
             }
         }
-        framework.call(Framework::finish);
+        framework.call(Framework::leave);
         let _ = ended.await;
         Err(RunError::Interrupted)
     }

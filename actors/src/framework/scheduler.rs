@@ -79,7 +79,8 @@ impl Driver<'_> {
         self.now
     }
 
-    /// Ends the framework with all its tasks. [`run`](super::run) returns.
+    /// Ends the framework with all its tasks. [`run`](super::run) returns. If the master is lost, it first
+    /// waits up to a minute for the next one. After that, it logs a warning, and the tasks stay.
     pub fn finish(&mut self) {
         *self.is_finished = true;
     }

@@ -10,13 +10,12 @@ use std::collections::BTreeSet;
 use std::error::Error;
 
 use actors::connection::Login;
-use actors::framework::{Driver, Needs, Room, Runner, Scheduler};
+use actors::framework::{Driver, Room, Runner, Scheduler, TaskSpec};
 use actors::messages::v1::{FrameworkInfo, Offer, TaskState, TaskStatus};
 use actors::model::{Role, task_state::TaskStateExt as _};
 
 struct Repeater {
-    command: String,
-    needs: Needs,
+    task: TaskSpec,
     /// Number of tasks that still have to be launched.
     missing: usize,
     /// Number of tasks launched so far, which is also the ID of the last one.
@@ -34,7 +33,7 @@ impl Scheduler for Repeater {
             let mut tasks = Vec::new();
             while tasks.len() < self.missing {
                 let id = (self.launched + tasks.len() + 1).to_string();
-                let task = self.needs.command_task(&id, &self.command, &mut room);
+                let task = self.task.place(&id, &mut room);
                 let Some(task) = task else { break };
                 tasks.push(task);
             }
@@ -81,8 +80,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         ..Default::default()
     };
     let repeater = Repeater {
-        command: command.clone(),
-        needs: "cpus:0.1;mem:32".parse()?,
+        task: TaskSpec::new("cpus:0.1;mem:32".parse()?).command(command),
         missing: count.parse()?,
         launched: 0,
         running: BTreeSet::new(),

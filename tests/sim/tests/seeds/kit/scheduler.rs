@@ -7,7 +7,7 @@ use messages::v1::{Offer, TaskState, TaskStatus};
 use runtime::Instant;
 use simulator::{Fault, Outcome, simulate};
 
-use super::recorder::{AGENT, Recorder, SECOND, info};
+use super::recorder::{AGENT, Recorder, SECOND, command, info};
 
 /// Sets timers at its start, and records the seconds after which they fire.
 #[derive(Default)]
@@ -80,6 +80,32 @@ fn messages_arrive_in_order_and_are_bounded() {
         assert_eq!(cluster.wait(list).unwrap().0, [1, 2, 4]);
         assert!(sender.is_closed());
     });
+}
+
+impl Receive<()> for Recorder {
+    fn receive(&mut self, (): (), driver: &mut Driver<'_>) {
+        driver.finish();
+    }
+}
+
+#[test]
+fn finishing_waits_a_minute_for_a_master_to_end_the_tasks() {
+    for (outage, state) in [(10, TaskState::TaskKilled), (600, TaskState::TaskRunning)] {
+        simulate(0..1, |cluster| {
+            cluster.add_agents(1, AGENT);
+            cluster.commands(|_| Outcome::KeepsRunning);
+            let (sender, inbox) = channel(1);
+            let recorder = cluster.start_with(info(), Recorder::new(command()), inbox);
+            cluster.wait_until("the task", |cluster| !cluster.tasks().is_empty());
+            cluster.inject(Fault::RestartMaster, outage * SECOND);
+            cluster.advance(2 * SECOND);
+            sender.try_send(()).unwrap();
+            cluster.set_time_limit(61 * SECOND);
+            cluster.wait(recorder).unwrap();
+            cluster.advance(60 * SECOND);
+            assert_eq!(cluster.tasks()[0].state, state);
+        });
+    }
 }
 
 #[test]
