@@ -53,9 +53,9 @@ impl Folder {
         mut records: UnboundedReceiver<Record>,
         cluster: Cluster,
     ) -> Result<(), String> {
-        let missing = Cell::new(0);
-        let fetch = async |record: Record| {
-            if let Err(error) = self.fetch(&record, &cluster).await {
+        let (folder, cluster, missing) = (&self, &cluster, &Cell::new(0));
+        let fetch = |record: Record| async move {
+            if let Err(error) = folder.fetch(&record, cluster).await {
                 missing.set(missing.get() + 1);
                 if missing.get() <= MAX_WARNINGS {
                     warn!("can't collect the output of {}: {error}", record.name);
@@ -63,9 +63,7 @@ impl Folder {
             }
         };
         let records = stream::poll_fn(|context| records.poll_recv(context));
-        records
-            .for_each_concurrent(MAX_DOWNLOADS, |it| fetch(it))
-            .await;
+        records.for_each_concurrent(MAX_DOWNLOADS, fetch).await;
         match missing.get() {
             0 => Ok(()),
             count => Err(format!(

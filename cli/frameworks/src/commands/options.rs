@@ -253,7 +253,11 @@ fn input_lines(file: &TextFile, needs_number: bool) -> Result<Vec<String>, LineE
         }
         Ok(line.text.to_owned())
     });
-    checked.collect()
+    let inputs: Vec<String> = checked.collect::<Result<_, _>>()?;
+    if let Some(padded) = inputs.iter().find(|input| input.trim() != input.as_str()) {
+        warn!("the spaces around a line are part of its argument, as in {padded:?}");
+    }
+    Ok(inputs)
 }
 
 /// Returns the numbers of ranges such as `1-100` or `0-90:10,95`. `001-100` keeps its zeros.
