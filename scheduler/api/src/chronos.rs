@@ -28,6 +28,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
     match (call.method(), path) {
         ("POST" | "PUT", [route @ ("iso8601" | "dependency")]) => store(call, route),
         ("GET", ["jobs"]) => ok(&Value::from_iter(state.jobs().map(chronos::job))),
+        ("GET", ["leader"]) => ok(&json!({"leader": call.backend.info().leader})),
         ("GET", ["jobs", "search"]) => search(call),
         ("GET", ["jobs", "summary"]) => {
             ok(&json!({"jobs": Value::from_iter(state.jobs().map(summary))}))

@@ -310,8 +310,10 @@ fn standbys_pass_requests_on_and_redirect_pages() {
     };
     let leader = address(&site.schedulers[0]);
     for scheduler in &site.schedulers {
-        let answer = http::get(subscribed(scheduler), "/v2/leader");
-        assert_eq!(answer.json()["leader"], leader.to_string());
+        for path in ["/v2/leader", "/v1/scheduler/leader"] {
+            let answer = http::get(subscribed(scheduler), path);
+            assert_eq!(answer.json()["leader"], leader.to_string());
+        }
     }
     site.mesos("deploy -", "job: a\ncommand: x");
     assert_eq!(http::get(leader, "/v1/workloads/a").status, 200);
