@@ -105,7 +105,17 @@ impl Process {
 
     /// Waits for `count` output lines that contain all of `words`, and returns them.
     pub fn wait_for_lines(&self, count: usize, words: &[&str]) -> Vec<String> {
-        let deadline = Instant::now() + EVENT_TIMEOUT;
+        self.wait_for_lines_within(EVENT_TIMEOUT, count, words)
+    }
+
+    /// Does the same as [`wait_for_lines`](Self::wait_for_lines) with another timeout, for a slow program.
+    pub fn wait_for_lines_within(
+        &self,
+        timeout: Duration,
+        count: usize,
+        words: &[&str],
+    ) -> Vec<String> {
+        let deadline = Instant::now() + timeout;
         let mut lines = self.output.lines.lock().unwrap();
         loop {
             let has_all = |line: &&String| words.iter().all(|words| line.contains(words));

@@ -1,4 +1,4 @@
-//! Tests `libmesos.so` with Java programs.
+//! Tests with Java programs, most of which use `libmesos.so`.
 
 mod adapters;
 mod calls;
@@ -7,5 +7,6 @@ mod drivers;
 mod exports;
 mod log;
 mod programs;
+mod singularity;
 mod spark;
 mod state;

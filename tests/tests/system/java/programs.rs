@@ -11,8 +11,8 @@ use tests::skip;
 /// Options for a JVM that runs for seconds.
 const QUICK_START: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-Xshare:auto"];
 
-/// Returns a jar below `target`. If it is missing, reports the test as skipped.
-fn jar(name: &str) -> Option<PathBuf> {
+/// Returns a file below `target`. If it is missing, reports the test as skipped.
+pub(crate) fn installed(name: &str) -> Option<PathBuf> {
     let path = program("mesos-master").ancestors().nth(2)?.join(name);
     if !path.exists() {
         skip::because(&format!("{name} is missing, which ./test installs"));
@@ -23,14 +23,14 @@ fn jar(name: &str) -> Option<PathBuf> {
 
 /// Returns the path of Apache's classes.
 pub(crate) fn mesos_jar() -> Option<PathBuf> {
-    jar("mesos-1.11.0.jar")
+    installed("mesos-1.11.0.jar")
 }
 
 /// Returns the class path of the programs, without Apache's classes. They are compiled once.
 fn class_path() -> Option<String> {
     static CLASS_PATH: OnceLock<Option<String>> = OnceLock::new();
     let compile = || {
-        let (mesos, protobuf) = (mesos_jar()?, jar("protobuf-java-3.5.0.jar")?);
+        let (mesos, protobuf) = (mesos_jar()?, installed("protobuf-java-3.5.0.jar")?);
         if !skip::has("javac") {
             return None;
         }
