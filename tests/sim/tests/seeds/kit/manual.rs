@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+mod keeper;
 #[expect(dead_code, reason = "its `main` needs a real master")]
 mod retry;
 
@@ -18,8 +19,9 @@ mod greeter {
 }
 
 const PAGES: [&str; 2] = ["docs/frameworks/rust.md", "docs/frameworks/actors.md"];
-const QUOTED: [&str; 4] = [
+const QUOTED: [&str; 5] = [
     "tests/sim/tests/seeds/kit/manual/greeter.rs",
+    "tests/sim/tests/seeds/kit/manual/keeper.rs",
     "tests/sim/tests/seeds/kit/manual/retry.rs",
     "tests/sim/tests/seeds/kit/scheduler.rs",
     "examples/primes/tests/primes.rs",
