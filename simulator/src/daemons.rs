@@ -19,7 +19,7 @@ use crate::parts::{self, Lives, load, node_config, place};
 /// The address of the simulated master.
 pub const MASTER: &str = "master:5050";
 pub(crate) const MASTER_HOST: &str = "master";
-/// The folder in which agents believe their own executors to be.
+/// The agents' `--launcher_dir`. A command in it is a built-in executor, which an actor stands in for.
 pub(crate) const LAUNCHER_DIR: &str = "/simulator";
 /// Time after which an agent that has ended is started again.
 const SUPERVISOR_PAUSE: Duration = Duration::from_secs(1);

@@ -16,7 +16,7 @@ use crate::parts::node_config;
 
 pub(crate) const FRAMEWORK_HOST: &str = "framework";
 
-/// Tells whether the framework's process can be started again.
+/// The kind of framework, which decides whether a fault may restart its process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FrameworkKind {
     RunsOnce,

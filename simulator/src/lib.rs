@@ -8,7 +8,7 @@
 //! simulate(0..10, |cluster| {
 //!     cluster.add_agents(2, "cpus:1;mem:256");
 //!     cluster.inject_faults(Duration::from_secs(60));
-//!     let framework = cluster.start(info(), Retry::new());
+//!     let framework = cluster.start(info(), Retry::default());
 //!     let retry = cluster.wait(framework).unwrap();
 //!     assert!(retry.attempts >= 1);
 //! });

@@ -1,6 +1,7 @@
 //! Descriptions of tasks, from which `TaskInfo`s are made.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use bytes::Bytes;
 use messages::v1::container_info::{self, DockerInfo, MesosInfo};
@@ -81,7 +82,7 @@ impl TaskSpec {
     }
 
     /// Adds a free port of the agent. The task finds the number of the port `http` in `$PORT_HTTP`, and the
-    /// framework with [`port_of`].
+    /// framework with [`port_of`]. The number depends on the task's ID.
     pub fn port(mut self, name: &str) -> Self {
         if !self.ports.iter().any(|known| known == name) {
             self.ports.push(name.to_owned());
@@ -127,7 +128,10 @@ impl TaskSpec {
         let mut resources = rest.take(self.needs.resources())?;
         let mut ports = Vec::new();
         for name in &self.ports {
-            let (number, resource) = rest.take_port()?;
+            // The lowest port would fail each retry if another program has it, and agents that share a
+            // machine would all choose it. A hash needs no random numbers.
+            let choice = BuildHasherDefault::<DefaultHasher>::new().hash_one((id, name));
+            let (number, resource) = rest.take_port(choice)?;
             ports.push((name.as_str(), number));
             resources.extend(resource);
         }
@@ -243,6 +247,8 @@ fn any_container(name: &str) -> ContainerInfo {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use messages::v1::Offer;
     use model::{Resources, Role};
 
@@ -265,27 +271,40 @@ mod tests {
 
     #[test]
     fn ports_reach_the_variables_and_the_check() {
-        let offer = offer("cpus:4;ports(ads):[80-80];ports:[90-91]");
+        let offer = offer("cpus:4;ports(ads):[80-80];ports:[90-90]");
         let mut room = Room::of(&offer, &Role::parse("ads").unwrap());
         let spec = spec().command("serve").env("A", "1").port("admin-ui");
         let spec = spec.check(Check::http("web", "health")).port("web");
         let task = spec.place("1", &mut room).unwrap();
 
-        let ports = ["admin-ui", "web", "other"].map(|name| port_of(&task, name));
-        assert_eq!(ports, [Some(80), Some(90), None]);
+        let [admin, web] = ["admin-ui", "web"].map(|name| port_of(&task, name).unwrap());
+        assert_eq!((admin.min(web), admin.max(web)), (80, 90));
+        assert_eq!(port_of(&task, "other"), None);
         let taken = Resources::from_proto(&task.resources).unwrap();
         assert_eq!(taken, resources("cpus:1;ports(ads):[80-80];ports:[90-90]"));
         let variables = task.command.unwrap().environment.unwrap().variables;
-        let variables = Vec::from_iter(variables.iter().map(|it| (it.name.as_str(), it.value())));
+        let number = |it: &Variable| it.value().parse().unwrap();
+        let variables = Vec::from_iter(variables.iter().map(|it| (it.name.as_str(), number(it))));
         assert_eq!(
             variables,
-            [("A", "1"), ("PORT_ADMIN_UI", "80"), ("PORT_WEB", "90")]
+            [("A", 1), ("PORT_ADMIN_UI", admin), ("PORT_WEB", web)]
         );
         let http = task.health_check.unwrap().http.unwrap();
-        assert_eq!((http.port, http.path()), (90, "/health"));
+        assert_eq!((http.port, http.path()), (web.into(), "/health"));
 
         assert_eq!(spec.place("2", &mut room), None);
-        assert_eq!(*room.left(), resources("cpus:3;ports:[91-91]"));
+        assert_eq!(*room.left(), resources("cpus:3"));
+    }
+
+    #[test]
+    fn tasks_use_all_valid_ports_of_an_offer() {
+        let offer = offer("cpus:1;ports:[0-1,80-81,65535-70000]");
+        let spec = spec().command("serve").port("web");
+        let ports = BTreeSet::from_iter((0..200).map(|id| {
+            let task = spec.place(&id.to_string(), &mut Room::of(&offer, &Role::any()));
+            port_of(&task.unwrap(), "web").unwrap()
+        }));
+        assert_eq!(Vec::from_iter(ports), [1, 80, 81, 65535]);
     }
 
     #[test]

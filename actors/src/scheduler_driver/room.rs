@@ -74,16 +74,19 @@ impl Room {
         &self.framework_id
     }
 
-    /// Takes the lowest port.
-    pub(crate) fn take_port(&mut self) -> Option<(u16, Vec<Resource>)> {
+    /// Takes one of the ports. Any number will do as `choice`.
+    pub(crate) fn take_port(&mut self, choice: u64) -> Option<(u16, Vec<Resource>)> {
         let ports = self.left.iter().filter(|it| it.name() == "ports");
         let ranges = ports.flat_map(|ports| match ports.value() {
             ValueRef::Ranges(ranges) => ranges.as_slice(),
             _ => &[],
         });
         // A program that binds port 0 gets a random one.
-        let usable = ranges.filter(|(_, last)| *last > 0);
-        let number = usable.map(|&(first, _)| first.max(1)).min()?;
+        let usable = ranges.map(|&(first, last)| first.max(1)..last.min(u16::MAX.into()) + 1);
+        let usable = Vec::from_iter(usable);
+        let sizes = usable.iter().map(|it| it.end.saturating_sub(it.start));
+        let index = choice.checked_rem(sizes.sum())?;
+        let number = usable.into_iter().flatten().nth(index.try_into().ok()?)?;
         let range = Value::Ranges([(number, number)].into_iter().collect());
         let mut port = Resources::new();
         port.add_one(model::Resource::new("ports", range));

@@ -12,7 +12,7 @@ pub const EPOCH: Duration = Duration::from_secs(1_795_000_000);
 /// The port of frameworks and executors.
 pub(crate) const NODE_PORT: u16 = 7000;
 
-/// Numbers the lives of all hosts, and provides a random seed for each.
+/// Numbers each start of a simulated process, called a life. The number seeds its random numbers.
 #[derive(Debug, Clone)]
 pub struct Lives(Arc<AtomicU64>);
 
@@ -28,7 +28,7 @@ impl Lives {
         self.0.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Returns the world of a new life.
+    /// Returns the clock and the random numbers for a process that starts.
     pub(crate) fn world(&self) -> World {
         World::simulated(self.begin(), turmoil::since_epoch().unwrap_or(EPOCH))
     }

@@ -130,7 +130,8 @@ fn a_task_has_an_image_a_port_and_a_check() {
             (TaskState::TaskKilled, Some(false)),
         ];
         assert_eq!(states, expected, "{updates:#?}");
-        assert_eq!(port_of(&cluster.tasks()[0].info, "web"), Some(31000));
+        let port = port_of(&cluster.tasks()[0].info, "web").unwrap();
+        assert!((31000..=32000).contains(&port), "{port}");
     });
 }
 
