@@ -133,7 +133,10 @@ fn a_task_from_another_thread_gets_its_port_and_is_checked() {
     let runner = Runner::new(&cluster.address.to_string(), FrameworkInfo::default());
     let runner = runner.without_logging().without_signal_handlers();
     let ((sender, inbox), (outcome, ended)) = (channel(1), mpsc::channel());
-    thread::spawn(move || outcome.send(runner.run_with(Prober::default(), inbox).unwrap().last));
+    thread::spawn(move || {
+        let prober = runner.run_with(Prober::default(), inbox).unwrap();
+        outcome.send(prober.last).unwrap();
+    });
     let task = TaskSpec::new("cpus:0.1;mem:32".parse().unwrap())
         .command("exec sleep 1000")
         .check(Check::tcp("web").interval(Duration::from_millis(200)));

@@ -63,7 +63,7 @@ impl Version<'_> {
         let note = match changes.len() {
             0 if oldest == Some(&self.revision.version) => "oldest version".to_owned(),
             0 => "none".to_owned(),
-            ..=MAX_CHANGES => String::new(),
+            1..=MAX_CHANGES => String::new(),
             count => format!("and {} more", count - MAX_CHANGES),
         };
         Cell {

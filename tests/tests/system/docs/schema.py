@@ -29,12 +29,12 @@ failures = [f"valid: {it}" for it in MISTAKES if validator.is_valid(yaml.safe_lo
 count = 0
 for page in pages:
     with open(page, encoding="utf-8") as file:
-        blocks = re.findall(r"^```yaml\n(.*?)^```", file.read(), re.M | re.S)
+        blocks = re.findall(r"^```yaml\n(.*?)^```", file.read(), re.MULTILINE | re.DOTALL)
     for block in blocks:
-        if not re.search(r"^(- )?(service|job): ", block, re.M):
+        if not re.search(r"^(- )?(service|job): ", block, re.MULTILINE):
             continue
         # An anchor may serve several documents, which PyYAML allows only for the items of a list.
-        documents = re.split(r"^---\n", block, flags=re.M)
+        documents = re.split(r"^---\n", block, flags=re.MULTILINE)
         items = "".join("-\n" + re.sub(r"(?m)^(?=.)", "  ", it) for it in documents)
         for document in yaml.safe_load(items):
             count += 1
