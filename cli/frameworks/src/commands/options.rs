@@ -13,7 +13,7 @@ use tracing::warn;
 
 use super::job::Job;
 use super::report::Hints;
-use super::template::{INPUT_VARIABLE, PLACEHOLDER, Template};
+use super::template::{INPUT_VARIABLE, PLACEHOLDER, Template, check_placeholders};
 use super::{Commands, default_prefix};
 use crate::shell;
 
@@ -196,6 +196,11 @@ impl Commands {
         let (lines, array): (Option<PathBuf>, Option<String>) =
             (flags.get("each_line")?, flags.get("array")?);
         let template = Template::parse(&command);
+        if lines.is_some() || array.is_some() {
+            check_placeholders(&command)?;
+        } else if words.iter().any(|word| word == ":::") && !flags.is_rest_verbatim() {
+            warn!("this runs one command. For one with each input, give --each_line or --array");
+        }
         let inputs = match (lines, array) {
             (None, None) => return Ok(vec![Job::new(command.clone())]),
             _ if !template.uses_input() => {

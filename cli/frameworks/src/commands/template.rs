@@ -10,6 +10,30 @@ pub(super) const PLACEHOLDER: &str = "{}";
 /// The variable with the line or number.
 pub(super) const INPUT_VARIABLE: &str = "MESOS_COMMAND_INPUT";
 
+/// The other placeholders of GNU parallel, each with the way to get its value here.
+const FOREIGN_PLACEHOLDERS: [(&str, &str); 5] = [
+    ("{.}", r#""${MESOS_COMMAND_INPUT%.*}""#),
+    ("{/}", r#""$(basename {})""#),
+    ("{//}", r#""$(dirname {})""#),
+    ("{/.}", r#""$(basename "${MESOS_COMMAND_INPUT%.*}")""#),
+    ("{#}", "$MESOS_COMMAND_NUMBER"),
+];
+
+/// Refuses a placeholder of GNU parallel. Left as it is, it would make all commands write the same file.
+pub(super) fn check_placeholders(text: &str) -> Result<(), String> {
+    for (foreign, ours) in FOREIGN_PLACEHOLDERS {
+        let mut befores = text
+            .match_indices(foreign)
+            .filter_map(|it| text.get(..it.0));
+        if befores.any(|before| !before.ends_with(['$', '\\'])) {
+            return Err(format!(
+                "Only {PLACEHOLDER} is a placeholder. Write {ours} for {foreign}, or \\{foreign} to keep it"
+            ));
+        }
+    }
+    Ok(())
+}
+
 #[derive(Debug)]
 pub(super) struct Template<'a> {
     /// The text before each placeholder, and the syntax around that.
@@ -141,6 +165,19 @@ mod tests {
             assert_eq!(printed(&template.script(), input), expected, "{text}");
             assert_eq!(printed(&template.shown(input), ""), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn a_placeholder_of_gnu_parallel_is_refused_with_one_that_works() {
+        let values = ["a b/c d", "c d.e", "a b", "c d", "7"];
+        for ((foreign, ours), value) in FOREIGN_PLACEHOLDERS.into_iter().zip(values) {
+            let error = check_placeholders(&format!("cp {{}} {foreign}.bak")).unwrap_err();
+            assert!(error.contains(ours), "{error}");
+            let text = format!("MESOS_COMMAND_NUMBER=7; printf '[%s]' {ours}");
+            let script = Template::parse(&text).script();
+            assert_eq!(printed(&script, "a b/c d.e"), format!("[{value}]"));
+        }
+        assert_eq!(check_placeholders(r"echo {} ${#} \{.}"), Ok(()));
     }
 
     #[test]
