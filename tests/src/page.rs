@@ -3,8 +3,8 @@
 //! Blocks of the language `console` also show output, in which numbers and IDs may differ and `…` stands
 //! for any text. Comments in the page tell what a reader does besides:
 //!
-//! - `<!-- stays open until: TEXT -->`: the next block runs in another terminal. Waits until it has
-//!   printed the text.
+//! - `<!-- stays open until: TEXT -->`: the next block, which must be `sh`, runs in another terminal.
+//!   Waits until it has printed the text.
 //! - `<!-- wait until: COMMAND -->`: waits until the command succeeds.
 //! - `<!-- meanwhile: COMMAND -->`: runs the command.
 //! - `<!-- saved as: FILE -->`: writes the next block to a file.
@@ -127,7 +127,11 @@ impl Page {
                         }
                     }
                 }
-                _ => {}
+                (_, Some(_)) => panic!(
+                    "{}: 'stays open until' needs a block of 'sh', not of '{language}'",
+                    path.display()
+                ),
+                (_, None) => {}
             }
         }
         (script != PRELUDE).then_some(Self { script, shown })
