@@ -270,17 +270,30 @@ impl Commands {
         }
         match cause {
             Cause::Command => self.agents.worked(task),
-            Cause::Launch | Cause::Executor => {
-                if let Some(pause) = self.agents.failed(task, now) {
-                    let (host, reason) = (&task.host, job::message(end));
-                    warn!(
-                        "avoiding the agent on {host} for {pause:?}: {}: {reason}",
-                        task.name
-                    );
-                }
-            }
+            Cause::Launch | Cause::Executor => self.avoid_agent(task, end, cause, now),
             Cause::Cluster => self.agents.lost(task),
         }
+    }
+
+    fn avoid_agent(&mut self, task: &Task, end: &Ended, cause: Cause, now: Duration) {
+        let Some(mut pause) = self.agents.failed(task, now) else {
+            return;
+        };
+        let (name, host, mut reason) = (&task.name, &task.host, job::message(end));
+        let is_convinced = self.phase == Phase::Starting && self.agents.are_many_failing();
+        if cause == Cause::Launch && !is_convinced && self.agents.has_alternative() == Some(true) {
+            let job = self.index(name).and_then(|index| self.jobs.get(index));
+            if job.is_some_and(|job| job.rank() >= MAX_TRIALS) {
+                pause = self.agents.pause_long(&task.agent, now);
+            }
+            reason.push_str(". It waits for room on another agent");
+        }
+        warn!("avoiding the agent on {host} for {pause:?}: {name}: {reason}");
+    }
+
+    /// Returns whether the user's flags, and not some agents, seem to keep all commands from starting.
+    fn starts_nowhere(&self, tasks: &Tasks) -> bool {
+        self.phase == Phase::Starting && self.agents.are_hopeless(tasks)
     }
 }
 
@@ -343,13 +356,21 @@ impl Plan for Commands {
 
     fn tick(&mut self, tasks: &Tasks, now: Duration) {
         self.agents.tick(tasks, now);
-        if self.phase == Phase::Starting && tasks.is_empty() && self.agents.keep_failing() {
+        if tasks.is_empty() && self.starts_nowhere(tasks) {
             self.give_up();
         }
     }
 
     fn next(&self, tasks: &Tasks, _now: Duration) -> Option<Duration> {
         self.agents.next(tasks)
+    }
+
+    fn asks_for_agents(&self, tasks: &Tasks) -> bool {
+        self.agents.are_stuck(tasks)
+    }
+
+    fn set_agents(&mut self, suitable: BTreeSet<String>) {
+        self.agents.set_suitable(suitable);
     }
 
     fn take_revival(&mut self) -> bool {
@@ -382,8 +403,8 @@ impl Plan for Commands {
                 && let Some((rank, run)) = self.first_in_queue(tasks)
             {
                 let is_spared = trust == Trust::OnTrial
-                    && rank >= MAX_TRIALS
-                    && (has_placed || self.agents.has_sound_one(tasks));
+                    && (self.starts_nowhere(tasks)
+                        || rank >= MAX_TRIALS && (has_placed || self.agents.has_sound_one(tasks)));
                 if is_spared {
                     break;
                 }

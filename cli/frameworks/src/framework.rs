@@ -91,6 +91,8 @@ pub struct Framework<P: Plan> {
     outcome: Result<(), String>,
     over: Option<oneshot::Sender<Outcome<P>>>,
     tally: watch::Sender<Option<Tally>>,
+    /// Whether the plan needs the master's list of agents.
+    asks_for_agents: watch::Sender<bool>,
     /// Gets the result of each command once it is stored.
     records: Option<mpsc::UnboundedSender<Record>>,
 }
@@ -152,6 +154,7 @@ impl<P: Plan> Framework<P> {
             outcome: Ok(()),
             over: Some(over),
             tally: watch::Sender::new(None),
+            asks_for_agents: watch::Sender::new(false),
             records: None,
         };
         Ok((framework, told))
@@ -181,6 +184,19 @@ impl<P: Plan> Framework<P> {
     /// Returns a receiver of the plan's progress.
     pub(crate) fn watch_tally(&self) -> watch::Receiver<Option<Tally>> {
         self.tally.subscribe()
+    }
+
+    /// Returns a receiver of whether the plan needs calls of [`Self::set_agents`].
+    pub(crate) fn watch_need_of_agents(&self) -> watch::Receiver<bool> {
+        self.asks_for_agents.subscribe()
+    }
+
+    /// Tells the plan which agents suit its tasks.
+    pub(crate) fn set_agents(&mut self, agents: BTreeSet<String>, context: &mut Context<'_, Self>) {
+        self.state.plan.set_agents(agents);
+        if !self.state.plan.is_over(&self.state.tasks) {
+            self.proceed(context);
+        }
     }
 
     /// Returns a receiver of the results of all commands, past and future.
@@ -325,6 +341,9 @@ impl<P: Plan> Framework<P> {
         }
         self.tally
             .send_replace(self.state.plan.tally(&self.state.tasks));
+        let asks = self.state.plan.asks_for_agents(&self.state.tasks);
+        self.asks_for_agents
+            .send_if_modified(|asked| std::mem::replace(asked, asks) != asks);
         if self.state.plan.is_over(&self.state.tasks) {
             // After the acknowledgement of the update that is being handled.
             context.after(Duration::ZERO, Self::finish);

@@ -25,6 +25,7 @@ mod program;
 mod progress_bar;
 pub mod services;
 mod shell;
+mod suitable_agents;
 mod tasks;
 mod workloads;
 

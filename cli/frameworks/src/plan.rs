@@ -1,5 +1,6 @@
 //! The interface between a framework and its decisions.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::time::Duration;
 
@@ -78,6 +79,14 @@ pub trait Plan:
     fn take_questions(&mut self) -> Vec<String> {
         Vec::new()
     }
+
+    /// Returns whether it needs calls of [`Self::set_agents`] now.
+    fn asks_for_agents(&self, _tasks: &Tasks) -> bool {
+        false
+    }
+
+    /// Tells the plan the IDs of the agents that have room for its tasks when they are idle.
+    fn set_agents(&mut self, _suitable: BTreeSet<String>) {}
 
     /// Returns whether offers that were declined may now be of use, once for each such change.
     fn take_revival(&mut self) -> bool {

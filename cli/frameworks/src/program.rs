@@ -20,7 +20,7 @@ use crate::flags::Common;
 use crate::framework::Framework;
 use crate::journal::{Journal, State};
 use crate::plan::{Needs, Plan};
-use crate::progress_bar;
+use crate::{progress_bar, suitable_agents};
 
 /// Exit status if a task of the framework has failed.
 const SOME_FAILED: u8 = 2;
@@ -91,12 +91,14 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         Transport::Libprocess { .. }
     );
     let needs_port = P::RUNS_FOREVER || uses_messages || flags.is_given("port");
+    let role = common.settings.role.clone();
     let (mut framework, over) = Framework::new(common.settings, store, update)?;
     framework.set_journal(journal);
     framework.set_master_flag(flags.shown().remove("master"));
     let connect = || Cluster::new(&common.master, common.authorization.clone());
     let collection = destinations.collect(|| framework.watch_records(), connect());
     let progress = progress_bar::show(framework.watch_tally(), is_quiet);
+    let is_asking = framework.watch_need_of_agents();
     let node = match needs_port {
         true => Node::start(NodeConfig::new(common.listen)).await?,
         false => Node::offline(World::Real),
@@ -108,10 +110,12 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         check_needs(&needs, &cluster).await;
         reload(&framework, flags, &cluster).await
     };
+    let agents = suitable_agents::tell(&framework, is_asking, &needs, &role, &cluster);
     tokio::pin!(over, reload);
     let (outcome, was_interrupted) = tokio::select! {
         outcome = &mut over => (outcome, false),
         never = &mut reload => match never {},
+        never = agents => match never {},
         never = progress => match never {},
         () = interrupted() => {
             // Without a stored state, nothing could take the tasks over.

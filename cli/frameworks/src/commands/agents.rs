@@ -2,8 +2,11 @@
 //!
 //! Such an agent always has room, so it would take nearly all commands. It gets none for a pause that
 //! doubles with each failure, and then one at a time until one has run.
+//!
+//! A busy agent makes no offers. So only the master's list tells whether one is left that is worth
+//! waiting for.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::tasks::{Task, Tasks};
@@ -11,11 +14,17 @@ use crate::tasks::{Task, Tasks};
 const MIN_PAUSE: Duration = Duration::from_millis(500);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 
+/// The pause while a command saves its free repeats for a busy agent.
+const LONG_PAUSE: Duration = Duration::from_secs(600);
+
 /// Time for which a command must run to show that its agent works again.
 const PROOF_TIME: Duration = Duration::from_secs(3);
 
 /// Number of failures in a row after which an agent is not expected to recover soon.
 const LASTING_FAILURES: u32 = 4;
+
+/// Number of failing agents that speak for the busy ones, which may never have room.
+const CONVINCING_AGENTS: usize = 3;
 
 /// The use that a batch makes of an agent, the preferred one first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +42,8 @@ pub(super) enum Trust {
 pub(super) struct Agents {
     /// By agent ID.
     failing: BTreeMap<String, Failing>,
+    /// IDs of the agents that have room for a command when they are idle. `None` until the master tells.
+    suitable: Option<BTreeSet<String>>,
     /// Whether an agent has gained trust since offers were last asked for.
     needs_revival: bool,
 }
@@ -69,10 +80,32 @@ impl Agents {
         agents.any(|agent| self.trust(agent) == Trust::Sound)
     }
 
-    /// Returns whether an agent has failed too often in a row to recover soon.
-    pub(super) fn keep_failing(&self) -> bool {
+    /// Returns whether agents fail, and no sound one has a task.
+    pub(super) fn are_stuck(&self, tasks: &Tasks) -> bool {
+        !self.failing.is_empty() && !self.has_sound_one(tasks)
+    }
+
+    pub(super) fn set_suitable(&mut self, agents: BTreeSet<String>) {
+        self.suitable = Some(agents);
+    }
+
+    /// Returns whether a suitable agent has not failed, or `None` if that is not known.
+    pub(super) fn has_alternative(&self) -> Option<bool> {
+        let mut suitable = self.suitable.as_ref()?.iter();
+        Some(suitable.any(|agent| self.trust(agent) == Trust::Sound))
+    }
+
+    /// Returns whether enough agents fail to expect the same of the others.
+    pub(super) fn are_many_failing(&self) -> bool {
+        self.failing.len() >= CONVINCING_AGENTS
+    }
+
+    /// Returns whether launches keep failing, and are not expected to succeed on any agent.
+    pub(super) fn are_hopeless(&self, tasks: &Tasks) -> bool {
         let mut all = self.failing.values();
         all.any(|it| it.failures >= LASTING_FAILURES)
+            && (self.are_many_failing() || self.has_alternative() == Some(false))
+            && self.are_stuck(tasks)
     }
 
     /// Notes that an agent gets the command with this name.
@@ -96,6 +129,14 @@ impl Agents {
         };
         self.failing.insert(task.agent.clone(), failing);
         Some(pause)
+    }
+
+    /// Prolongs the pause that an agent has just begun. Returns its length.
+    pub(super) fn pause_long(&mut self, agent: &str, now: Duration) -> Duration {
+        if let Some(failing) = self.failing.get_mut(agent) {
+            failing.stage = Stage::Paused(now + LONG_PAUSE);
+        }
+        LONG_PAUSE
     }
 
     /// Notes that a task has run to its own end. Only one that started after the failure is a proof.

@@ -86,6 +86,23 @@ impl Batch {
         self.wait(0);
     }
 
+    /// Plays the master's list of suitable agents.
+    fn list(&mut self, agents: &[&str]) {
+        let ids = agents.iter().map(|&it| it.to_owned());
+        self.state.plan.set_agents(ids.collect());
+    }
+
+    /// Fails each launch on these agents, until the time has passed or the batch is over.
+    fn refuse(&mut self, agents: &[&str], seconds: u64) {
+        for _ in 0..seconds {
+            for agent in agents {
+                let tasks = self.offer(agent, 1);
+                self.update(&tasks, NOT_LAUNCHED);
+            }
+            self.wait(1);
+        }
+    }
+
     fn wait(&mut self, seconds: u64) {
         self.now += Duration::from_secs(seconds);
         self.state.advance(Duration::from_secs(120), self.now);
@@ -192,6 +209,7 @@ fn an_agent_is_used_again_once_a_command_has_run_there() {
 #[test]
 fn a_batch_that_starts_nowhere_stops_early() {
     let mut batch = Batch::start(&["--array=1-100", "--image=missing", "job {}"]);
+    batch.list(&["agent"]);
     assert_eq!(batch.run_all(NOT_LAUNCHED), 4);
     let report = batch.report();
     assert!(
@@ -199,6 +217,49 @@ fn a_batch_that_starts_nowhere_stops_early() {
         "{report}"
     );
     assert_eq!(batch.state.plan.take_records().len(), 4);
+}
+
+#[test]
+fn a_batch_waits_for_a_busy_agent_while_another_fails() {
+    for array in ["--array=1", "--array=1-50"] {
+        let mut batch = Batch::start(&[array, "job {}"]);
+        assert!(!batch.state.plan.asks_for_agents(&batch.state.tasks));
+        batch.refuse(&["full"], 1);
+        assert!(batch.state.plan.asks_for_agents(&batch.state.tasks));
+        batch.list(&["full", "busy"]);
+        batch.refuse(&["full"], 3600);
+        let tasks = batch.offer("busy", 50);
+        assert!(!batch.state.plan.asks_for_agents(&batch.state.tasks));
+        batch.update(&tasks, FINISHED);
+        assert!(batch.state.plan.succeeded(), "{}", batch.report());
+    }
+}
+
+#[test]
+fn the_wait_ends_when_the_busy_agent_fails_too_or_leaves() {
+    for leaves in [false, true] {
+        let mut batch = Batch::start(&["--image=missing", "job"]);
+        batch.list(&["idle", "busy"]);
+        batch.refuse(&["idle"], 60);
+        assert!(!batch.is_over());
+        if leaves {
+            batch.list(&["idle"]);
+        } else {
+            batch.refuse(&["busy"], 1);
+        }
+        batch.wait(0);
+        assert!(batch.is_over() && !batch.state.plan.succeeded());
+    }
+}
+
+#[test]
+fn three_failing_agents_speak_for_the_busy_ones() {
+    for array in ["--array=1", "--array=1-50"] {
+        let mut batch = Batch::start(&[array, "--image=missing", "job {}"]);
+        batch.list(&["a", "b", "c", "busy"]);
+        batch.refuse(&["a", "b", "c"], 15);
+        assert!(batch.is_over(), "{array}: {}", batch.report());
+    }
 }
 
 #[test]

@@ -1,0 +1,49 @@
+//! Tells a batch whose launches fail which other agents it could wait for.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use client::cluster::Cluster;
+use messages::v1::master::response::get_agents::Agent;
+use model::{Resources, Role};
+use runtime::Handle;
+use tokio::sync::watch;
+
+use crate::framework::Framework;
+use crate::plan::{Needs, Plan};
+
+/// Minimum time between two requests to the master.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// Passes the master's list on for as long as the framework asks for it.
+pub(crate) async fn tell<P: Plan>(
+    framework: &Handle<Framework<P>>,
+    mut is_asking: watch::Receiver<bool>,
+    needs: &[Needs],
+    role: &Role,
+    cluster: &Cluster,
+) -> Infallible {
+    while is_asking.wait_for(|it| *it).await.is_ok() {
+        let listed = cluster.agents().await;
+        if !listed.as_ref().is_err_and(|error| error.is_temporary()) {
+            // A user who may not list the agents waits for none.
+            let agents = listed.unwrap_or_default().agents.into_iter();
+            let agents = agents.filter(|agent| needs.iter().any(|it| suits(agent, it, role)));
+            let ids = agents.filter_map(|agent| Some(agent.agent_info.id?.value));
+            let ids = ids.collect();
+            framework.call(move |framework, context| framework.set_agents(ids, context));
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
+    std::future::pending().await
+}
+
+/// Returns whether an agent would offer enough for a task if it were idle.
+fn suits(agent: &Agent, needs: &Needs, role: &Role) -> bool {
+    let usable = Resources::from_proto_lossy(&agent.total_resources).allocatable_to(role);
+    agent.active
+        && !agent.deactivated()
+        && usable
+            .quantities()
+            .contains(&needs.resources().quantities())
+}
