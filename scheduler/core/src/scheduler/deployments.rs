@@ -1,6 +1,7 @@
 //! The life of a deployment: its steps, its end, and its revert.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 use std::sync::Arc;
 
 use super::deploy::{Edits, invalid};
@@ -59,21 +60,23 @@ impl Scheduler {
         }
         let mut steps = Vec::new();
         while let Some(first) = open.keys().next() {
-            let waits = |name: &Name, on: &Name| {
-                let from = open.range::<Name, _>(on..).map(|(other, _)| other);
-                let mut near = from.take_while(|other| other.as_str().starts_with(on.as_str()));
-                near.any(|other| other != name && other.is_within(on))
+            let awaited = |name: &Name| {
+                let (_, all) = open.get(name)?;
+                all.iter().find_map(|on| {
+                    let from = open.range::<Name, _>(on..).map(|(other, _)| other);
+                    let mut near = from.take_while(|other| other.as_str().starts_with(on.as_str()));
+                    near.find(|other| *other != name && other.is_within(on))
+                })
             };
-            let ready = open
-                .iter()
-                .filter(|(name, (_, all))| !all.iter().any(|on| waits(name, on)));
+            let ready = open.iter().filter(|(name, _)| awaited(name).is_none());
             let step: Vec<_> = ready.map(|(_, (action, _))| action.clone()).collect();
             if step.is_empty() {
-                return Err(invalid(
-                    first,
-                    "dependencies",
-                    "the services would wait for each other",
-                ));
+                let mut seen = BTreeSet::new();
+                let path =
+                    iter::successors(Some(first), |&it| awaited(it).filter(|_| seen.insert(it)));
+                let names = Vec::from_iter(path.map(Name::as_str)).join(" -> ");
+                let message = format!("leads to a circle, {names}: they would wait for each other");
+                return Err(invalid(first, "dependencies", message));
             }
             for action in &step {
                 open.remove(&action.name);

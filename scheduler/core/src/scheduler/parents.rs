@@ -56,13 +56,11 @@ impl Scheduler {
 
     pub(super) fn check_parents(&self, edits: &Edits) -> Result<(), Refusal> {
         for name in edits.workloads.keys() {
-            let mut open: Vec<_> = self
-                .spec_after(edits, name)
-                .into_iter()
-                .flat_map(parents)
-                .collect();
+            let own = self.spec_after(edits, name).into_iter().flat_map(parents);
+            // Each ancestor, with the job's own parent that leads to it.
+            let mut open = Vec::from_iter(own.map(|it| (it, it)));
             let mut seen = BTreeSet::new();
-            while let Some(parent) = open.pop() {
+            while let Some((parent, first)) = open.pop() {
                 let Some(spec) = self
                     .spec_after(edits, parent)
                     .filter(|it| it.job().is_some())
@@ -70,14 +68,17 @@ impl Scheduler {
                     return Err(invalid(
                         name,
                         "trigger",
-                        format!("the parent '{parent}' is not a job"),
+                        format!("names '{parent}', which is not a job"),
                     ));
                 };
                 if parent == name {
-                    return Err(invalid(name, "trigger", "the job would wait for itself"));
+                    let message = format!(
+                        "leads to a circle: through '{first}', '{name}' would wait for itself"
+                    );
+                    return Err(invalid(name, "trigger", message));
                 }
                 if seen.insert(parent) {
-                    open.extend(parents(spec));
+                    open.extend(parents(spec).iter().map(|it| (it, first)));
                 }
             }
         }

@@ -52,6 +52,7 @@ fn each_due_run_starts_once_and_then_its_children() {
 
         let circle = cluster.change(vec![put("a", job("work", after(&["c"])))]);
         assert!(matches!(circle, Err(Refusal::Invalid { .. })));
+        assert!(format!("{circle:?}").contains("through 'c', 'a' would wait"));
         cluster.change(vec![Change::Remove(name("a"))]).unwrap();
         assert_eq!(cluster.workload("b").spec().job(), Some(&each_minute()));
         assert_eq!(cluster.workload("c").spec().job(), Some(&after(&["b"])));

@@ -245,6 +245,7 @@ fn dependencies_order_a_deployment() {
         let after = |command, other| service(command, 1, |it| it.dependencies.push(name(other)));
         let circle = cluster.change(vec![put("a", after("a", "b")), put("b", after("b", "a"))]);
         assert!(matches!(circle, Err(Refusal::Invalid { .. })));
+        assert!(format!("{circle:?}").contains("circle, a -> b -> a:"));
         assert!(cluster.scheduler.state().workloads.is_empty());
 
         let changes = vec![
