@@ -47,7 +47,7 @@ use messages::json;
 use serde::Serialize;
 use zookeeper::detector::default_master;
 
-use crate::suggest::did_you_mean;
+use crate::suggest::{did_you_mean, instead_of};
 use help::PROGRAMS;
 
 /// Exit status if a request failed or something was not found.
@@ -314,7 +314,8 @@ fn run_program(arguments: &[OsString], master: &str) -> Result<(), Box<dyn Error
             let known = all.get_subcommands().map(clap::Command::get_name);
             format!(
                 "There is no command '{name}', and no program 'mesos-{name}'. See mesos --help{}",
-                did_you_mean(&name, known.chain(PROGRAMS.map(|it| it.0)))
+                instead_of(&name)
+                    .unwrap_or_else(|| did_you_mean(&name, known.chain(PROGRAMS.map(|it| it.0))))
             )
         }
         _ => format!("Can't run {}: {error}", found.display()),

@@ -114,7 +114,7 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
     }
     say(&format!(
         "Ready. Open {} or try\n  \
-         mesos-execute --master={master} --name=hello --command='echo hello; sleep 2'\n  \
+         mesos run --master={master} 'echo hello'\n  \
          mesos agents --master={master}\n\
          Logs are in {}. Ctrl-C ends the cluster.",
         tls::url(masters.address()),

@@ -27,7 +27,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", ["workloads"]) => ok(&Vec::from_iter(
             state.workloads.values().map(|it| Status::brief(it, now)),
         )),
-        ("GET", ["workloads", path @ ..]) => ok(&Status::full(find(state, path)?, now)),
+        ("GET", ["workloads", path @ ..]) => ok(&Status::full(find(state, path)?, state, now)),
         ("POST", ["workloads"]) => deploy(call),
         ("GET", ["definitions", path @ ..]) => definition(call, find(state, path)?),
         ("GET", ["addresses", path @ ..]) => ok(&InstanceAddresses::all(find(state, path)?, now)),

@@ -240,14 +240,19 @@ impl Status {
     }
 
     /// Describes a workload with its instances, versions and runs.
-    pub fn full(workload: &Workload, now: Timestamp) -> Self {
+    pub fn full(workload: &Workload, state: &State, now: Timestamp) -> Self {
+        let later = reasons::awaited_later(workload, state);
+        let mut brief = Self::brief(workload, now);
+        brief
+            .waits_for
+            .extend(later.iter().map(ToString::to_string));
         Self {
             instances: workload
                 .instances
                 .values()
                 .flat_map(|it| tasks(workload, it, now))
                 .collect(),
-            reasons: reasons::all(workload, now),
+            reasons: reasons::all(workload, &later, now),
             volumes: VolumeStatus::of(workload).collect(),
             versions: workload
                 .revisions
@@ -256,7 +261,7 @@ impl Status {
                 .map(ToString::to_string)
                 .collect(),
             runs: workload.runs.history.iter().rev().map(run).collect(),
-            ..Self::brief(workload, now)
+            ..brief
         }
     }
 }

@@ -226,7 +226,10 @@ fn mistakes_have_a_line_and_a_path() {
             "job: b\ncommand: x\nschedule: 0 3 * * *\ntimezone: Mars",
             "4 /timezone 'Mars' is not",
         ),
-        ("service: a\nservice: b", "line 2: 'service' is set twice"),
+        (
+            "service: a\nservice: b",
+            "line 2: 'service' is set twice: write a line `---`",
+        ),
         ("service: a", "1 /command needs a command or an image"),
         ("", "0  defines no service"),
         ("{\"id\": \"a\",\n}", "line 2: invalid JSON: trailing comma"),

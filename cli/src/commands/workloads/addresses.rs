@@ -3,16 +3,18 @@
 use std::error::Error;
 
 use clap::Args;
-use scheduler_core::Name;
 use scheduler_formats::status::InstanceAddresses;
+use task_names::TaskName;
 
 use super::scheduler::Scheduler;
+use super::subject::Subject;
 use crate::commands::print_text;
 
 #[derive(Debug, Args)]
 pub(crate) struct Addresses {
-    /// The service.
-    pub(super) name: Name,
+    /// The service, or one of its instances.
+    #[arg(value_name = "NAME")]
+    pub(super) subject: Subject,
     /// The name of the port. By default the first one.
     #[arg(long)]
     port: Option<String>,
@@ -26,8 +28,19 @@ pub(crate) struct Addresses {
 
 impl Addresses {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let path = format!("addresses/{}", self.name);
+        let Subject { name, instance } = &self.subject;
+        let path = format!("addresses/{name}");
         let mut instances: Vec<InstanceAddresses> = scheduler.get(&path).await?;
+        if let Some(text) = instance {
+            instances.retain(|it| {
+                TaskName::in_workload(name.as_str(), it.task_id.as_str())
+                    .is_some_and(|it| it.is_selected_by(text))
+            });
+            if instances.is_empty() {
+                let hint = format!("`mesos status {name}` lists the instances.");
+                return Err(format!("'{text}' does not run. {hint}").into());
+            }
+        }
         instances.retain(|it| it.is_available || self.all);
         if self.json {
             return print_text(&format!("{:#}\n", serde_json::json!(instances)));
@@ -38,13 +51,10 @@ impl Addresses {
             Some(format!("{}\n", port.address))
         });
         match String::from_iter(lines) {
-            none if none.is_empty() && !instances.is_empty() => {
-                let name = &self.name;
-                Err(
-                    format!("'{name}' has no such port. `mesos show {name}` lists its ports.")
-                        .into(),
-                )
-            }
+            none if none.is_empty() && !instances.is_empty() => Err(format!(
+                "'{name}' has no such port. `mesos show {name}` lists its ports."
+            )
+            .into()),
             lines => print_text(&lines),
         }
     }

@@ -13,6 +13,7 @@ use super::rollout::Watch;
 use super::scheduler::{Scheduler, Selection};
 use super::sources::assignment;
 use super::status::{headline, overview};
+use super::subject::{Subject, whole};
 use crate::commands::hints::quote;
 use crate::commands::operator::POLL_INTERVAL;
 use crate::commands::{print_hint, print_text};
@@ -20,6 +21,7 @@ use crate::commands::{print_hint, print_text};
 #[derive(Debug, Args)]
 pub(crate) struct Scale {
     /// The service.
+    #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// The number of instances.
     instances: u32,
@@ -30,7 +32,8 @@ pub(crate) struct Scale {
 #[derive(Debug, Args)]
 pub(crate) struct Restart {
     /// The service or group.
-    pub(super) name: Name,
+    #[arg(value_name = "NAME")]
+    pub(super) subject: Subject,
     #[command(flatten)]
     watch: Watch,
 }
@@ -38,6 +41,7 @@ pub(crate) struct Restart {
 #[derive(Debug, Args)]
 pub(crate) struct Promote {
     /// The service.
+    #[arg(value_parser = whole)]
     pub(super) name: Name,
     #[command(flatten)]
     watch: Watch,
@@ -46,6 +50,7 @@ pub(crate) struct Promote {
 #[derive(Debug, Args)]
 pub(crate) struct Rollback {
     /// The service or job.
+    #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// One of the versions that `mesos history NAME` lists. By default the latest one that differs in
     /// more than the number of instances. That number stays as it is.
@@ -58,6 +63,7 @@ pub(crate) struct Rollback {
 #[derive(Debug, Args)]
 pub(crate) struct Remove {
     /// The service, job or group.
+    #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// Confirms that the data in its persistent volumes is destroyed.
     #[arg(long)]
@@ -69,12 +75,14 @@ pub(crate) struct Remove {
 #[derive(Debug, Args)]
 pub(crate) struct Abandon {
     /// The service. If its old task still runs somewhere, it then runs twice.
+    #[arg(value_parser = whole)]
     pub(super) name: Name,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct Trigger {
     /// The job.
+    #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// Returns once the run is due.
     #[arg(long)]
@@ -113,11 +121,25 @@ impl Scale {
 
 impl Restart {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let verb = match scheduler.select(&self.name).await? {
+        let Subject { name, instance } = &self.subject;
+        let selection = scheduler.select(name).await?;
+        let is_service = matches!(&selection, Selection::One(it) if !it.is_job);
+        if let Some(instance) = instance.as_deref().filter(|_| is_service) {
+            return Err(format!(
+                "`mesos kill {}` stops this instance, and the scheduler then replaces it.\n\
+                 `mesos restart {name}` replaces all instances in a rollout.",
+                quote(instance)
+            )
+            .into());
+        }
+        let verb = match selection {
+            Selection::Group(_) if instance.is_some() => {
+                return Err(format!("'{name}' is a group, and has no instances of its own").into());
+            }
             Selection::One(_) => "restart",
             Selection::Group(_) => "restart-group",
         };
-        change(scheduler, verb, &self.name, "", &self.watch).await
+        change(scheduler, verb, name, "", &self.watch).await
     }
 }
 

@@ -14,6 +14,7 @@ mod secret;
 mod sources;
 mod state;
 pub(super) mod status;
+mod subject;
 pub(super) mod survey;
 mod versions;
 pub(super) mod volumes;
@@ -65,9 +66,9 @@ impl Command {
         Some(match self {
             Self::Show(command) => (&command.name, false),
             Self::History(command) => (&command.name, false),
-            Self::Addresses(command) => (&command.name, false),
+            Self::Addresses(command) => (&command.subject.name, false),
             Self::Scale(command) => (&command.name, true),
-            Self::Restart(command) => (&command.name, true),
+            Self::Restart(command) => (&command.subject.name, true),
             Self::Promote(command) => (&command.name, true),
             Self::Rollback(command) => (&command.name, true),
             Self::Remove(command) => (&command.name, true),

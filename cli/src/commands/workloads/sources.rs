@@ -221,7 +221,12 @@ impl Source {
 
     fn describe(&self, Finding { path, message }: &Finding) -> String {
         let line = self.document.line(path).map(|it| format!(":{it}"));
-        let text = format!("{path} {message}");
+        // The line says more than the number of the file's document: `(2)/cpus`.
+        let numbered = path.trim_start_matches('/').strip_prefix('(');
+        let field = numbered
+            .and_then(|it| it.split_once(')'))
+            .filter(|_| line.is_some());
+        let text = format!("{} {message}", field.map_or(path.as_str(), |it| it.1));
         let (name, text) = (self.path.display(), text.trim_start_matches(['/', ' ']));
         format!("{name}{}: {text}", line.unwrap_or_default())
     }

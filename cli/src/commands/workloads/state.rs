@@ -1,6 +1,6 @@
 //! `mesos state`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -16,6 +16,7 @@ use model::{AgentId, FrameworkId, Resources, TaskId};
 use scheduler_core::Name;
 use scheduler_core::request::{AdoptedTask, Adoption};
 use scheduler_core::state::{Restored, State, UnknownVolume};
+use task_names::TaskName;
 use tokio::time::timeout;
 use webui::is_scheduler;
 
@@ -93,7 +94,9 @@ impl Command {
                 restore(command, export, &keys, scheduler.cluster).await?;
                 print_lost_secrets(&lost)
             }
-            Self::Unknown => print_unknown(&scheduler.get("unknown").await?),
+            Self::Unknown => {
+                print_unknown(&scheduler.get("unknown").await?, scheduler.cluster).await
+            }
             Self::Adopt { name, volumes } => adopt(name, volumes, scheduler).await,
         }
     }
@@ -144,7 +147,7 @@ async fn restore(
     }
     command.write(export).await?;
     match comparison {
-        Some((unknown, _)) => print_unknown(&unknown),
+        Some((unknown, _)) => print_unknown(&unknown, cluster).await,
         None => print_hint(
             "The master can't be asked for tasks and volumes that are newer than the export. The scheduler \
              leaves them alone, and `mesos state unknown` lists them once it runs.\n",
@@ -225,13 +228,20 @@ fn print_lost_secrets(names: &[String]) -> Result<(), Box<dyn Error>> {
     ))
 }
 
-fn print_unknown(unknown: &Restored) -> Result<(), Box<dyn Error>> {
+async fn print_unknown(unknown: &Restored, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
     if unknown.tasks.is_empty() && unknown.volumes.is_empty() {
         return print_text("The state knows all tasks and volumes.\n");
     }
     let mut text = "The state doesn't know these. The scheduler leaves them alone:\n".to_owned();
+    // Without the master, the IDs must do.
+    let tasks = active_tasks(cluster).await.unwrap_or_default();
+    let named = |it: &Task| Some((TaskId::from(&it.task_id), TaskName::of(it)?));
+    let names = BTreeMap::from_iter(tasks.iter().filter_map(named));
     for id in unknown.tasks.keys() {
-        writeln!(text, "  task {id}")?;
+        match names.get(id) {
+            Some(name) => writeln!(text, "  task {name}")?,
+            None => writeln!(text, "  task {id}")?,
+        }
     }
     for (id, UnknownVolume { host, path, .. }) in &unknown.volumes {
         writeln!(text, "  volume {id} ('{path}' on {host})")?;

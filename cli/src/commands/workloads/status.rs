@@ -16,6 +16,7 @@ use crate::commands::hints::polish;
 use crate::commands::operator::{note, some_of};
 use crate::commands::{print_hint, print_text};
 use crate::table::table;
+use crate::terminal;
 
 /// Number of runs, and of earlier versions, to show. `--json` has all that are kept.
 const MAX_HISTORY: usize = 5;
@@ -120,10 +121,13 @@ pub(super) fn headline(status: &Status) -> String {
         .iter()
         .filter(|it| matches!(&*it.state, "healthy" | "running"));
     let addresses = running.filter_map(|it| it.addresses.first().filter(|it| it.contains(':')));
-    match Vec::from_iter(addresses.cloned()) {
-        all if all.is_empty() => format!("{} {}\n", status.name, status.summary),
-        all => format!("{} {}, at {}\n", status.name, status.summary, some_of(&all)),
+    let addresses = Vec::from_iter(addresses.cloned());
+    let mut text = format!("{} {}", status.name, status.summary);
+    if !addresses.is_empty() {
+        let _ = write!(text, ", at {}", some_of(&addresses));
+        text.extend(published(status).map(|it| format!(" and {it}")));
     }
+    text + "\n"
 }
 
 fn published(status: &Status) -> Option<String> {
@@ -156,17 +160,7 @@ pub(crate) fn details(status: &Status) -> String {
         let _ = writeln!(text, "  {name:<13}{value}");
     }
     if !status.instances.is_empty() {
-        let rows = Vec::from_iter(
-            status
-                .instances
-                .iter()
-                .map(|it| instance_row(&status.name, it)),
-        );
-        let _ = write!(
-            text,
-            "\n{}",
-            table(["INSTANCE", "STATE", "ADDRESSES", "AGE", "VERSION"], &rows)
-        );
+        let _ = write!(text, "\n{}", instance_table(status));
     }
     if let Some(problem) = status.instances.iter().find_map(|it| it.problem.as_ref()) {
         let _ = writeln!(text, "A health check fails: {problem}");
@@ -190,15 +184,29 @@ pub(crate) fn details(status: &Status) -> String {
     text
 }
 
-fn instance_row(workload: &str, it: &InstanceStatus) -> [String; 5] {
+fn instance_table(status: &Status) -> String {
+    let rows = status.instances.iter();
+    let rows = rows.map(|it| instance_row(&status.name, it));
+    if terminal::size().is_none() {
+        // Scripts expect the state in the first column, and the task's ID in the last.
+        let titles = ["STATE", "ADDRESSES", "AGE", "VERSION", "INSTANCE", "TASK"];
+        return table(titles, &Vec::from_iter(rows));
+    }
+    let rows = rows
+        .map(|[state, addresses, age, version, name, _]| [name, state, addresses, age, version]);
+    let titles = ["INSTANCE", "STATE", "ADDRESSES", "AGE", "VERSION"];
+    table(titles, &Vec::from_iter(rows))
+}
+
+fn instance_row(workload: &str, it: &InstanceStatus) -> [String; 6] {
     [
-        &shown_in(workload, it.task_id.as_str()),
-        &it.state,
-        &it.addresses.join(" "),
-        &it.age,
-        &it.version,
+        it.state.clone(),
+        it.addresses.join(" "),
+        it.age.clone(),
+        it.version.clone(),
+        shown_in(workload, it.task_id.as_str()),
+        it.task_id.to_string(),
     ]
-    .map(String::clone)
 }
 
 fn volume_row(it: &VolumeStatus) -> [String; 6] {

@@ -8,6 +8,7 @@ use scheduler_formats::Shown;
 use scheduler_formats::status::VersionStatus;
 
 use super::scheduler::Scheduler;
+use super::subject::whole;
 use crate::commands::hints::polish;
 use crate::commands::operator::note;
 use crate::commands::print_text;
@@ -15,6 +16,7 @@ use crate::commands::print_text;
 #[derive(Debug, Args)]
 pub(crate) struct Show {
     /// The service or job.
+    #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// One of the versions that `mesos history NAME` lists. By default the current one.
     #[arg(id = "of", value_name = "VERSION")]
@@ -24,6 +26,7 @@ pub(crate) struct Show {
 #[derive(Debug, Args)]
 pub(crate) struct History {
     /// The service or job.
+    #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// Prints JSON.
     #[arg(long)]

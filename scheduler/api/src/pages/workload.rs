@@ -102,7 +102,7 @@ pub(super) fn page(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> 
     let subject = Subject {
         visit,
         workload,
-        status: Status::full(workload, visit.call.now),
+        status: Status::full(workload, state, visit.call.now),
     };
     let chosen = visit.call.request.query("task");
     let chosen = chosen.or(instance.map(|_| path.as_str()));

@@ -220,7 +220,13 @@ impl<'text> Yaml<'_, 'text> {
             let (path, (event, start)) = (format!("{path}/{key}"), self.next()?);
             match self.value(event, start, &path, depth + 1)? {
                 Value::Object(inherited) if key == "<<" => merged.extend(inherited),
-                _ if map.contains_key(&key) => return error(line, format!("'{key}' is set twice")),
+                _ if map.contains_key(&key) => {
+                    let advice = match key.as_str() {
+                        "service" | "job" => ": write a line `---` between two definitions",
+                        _ => "",
+                    };
+                    return error(line, format!("'{key}' is set twice{advice}"));
+                }
                 Value::Null if key.contains(':') => {
                     self.warn(
                         &path,

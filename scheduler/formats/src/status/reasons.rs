@@ -1,8 +1,10 @@
 //! The reasons for which a service or job waits. A summary has room for only one of them.
 
 use scheduler_core::spec::{Job, Service, Task, Trigger};
-use scheduler_core::state::{Goal, Instance, Obstacle, Phase, Shortage, Stage, Waiting, Workload};
-use scheduler_core::{Timestamp, proxy};
+use scheduler_core::state::{
+    Goal, Instance, Obstacle, Phase, Shortage, Stage, State, Waiting, Workload,
+};
+use scheduler_core::{Name, Timestamp, proxy};
 use serde::{Deserialize, Serialize};
 use task_names::shown_in;
 
@@ -10,6 +12,9 @@ use super::{obstacle_summary, rough, wanted};
 
 /// Maximum number of instances whose wait is described.
 const MAX_INSTANCES: usize = 5;
+
+/// Maximum number of services that are named beside the one that a rollout waits for first.
+const MAX_LATER: usize = 10;
 
 /// The launches of a workload that lack nothing but a suitable offer.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,9 +63,30 @@ pub(super) fn awaited(workload: &Workload) -> Vec<String> {
     names
 }
 
-/// Returns a sentence for each reason.
-pub(super) fn all(workload: &Workload, now: Timestamp) -> Vec<String> {
+/// Returns the unfinished services in `after` and `uses`, except the one that is its obstacle.
+pub(super) fn awaited_later<'a>(workload: &Workload, state: &'a State) -> Vec<&'a Name> {
+    let (Stage::Waiting { since, .. }, Some(Obstacle::Dependency(first))) =
+        (workload.stage, &workload.obstacle)
+    else {
+        return Vec::new();
+    };
+    let spec = workload.spec();
+    let after = spec.service().into_iter().flat_map(|it| &it.dependencies);
+    let needed = Vec::from_iter(after.chain(spec.uses()));
+    let all = state.workloads.values();
+    all.filter(|it| !it.is_removed && it.stage != Stage::Done && it.current.version >= since)
+        .map(|it| &it.name)
+        .filter(|it| ![first, &workload.name].contains(it))
+        .filter(|it| needed.iter().any(|name| it.is_within(name)))
+        .take(MAX_LATER)
+        .collect()
+}
+
+/// Returns a sentence for each reason. `later` is the result of [`awaited_later`].
+pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<String> {
     let mut reasons = Vec::from_iter(workload.obstacle.iter().map(|it| obstacle(workload, it)));
+    let dependencies = later.iter().map(|it| Obstacle::Dependency(Name::clone(it)));
+    reasons.extend(dependencies.map(|it| obstacle(workload, &it)));
     if let Some(delay) = workload.delay.filter(|it| it.until > now) {
         reasons.push(format!(
             "Its instances keep ending, so its `backoff` delays the next one for {}.",

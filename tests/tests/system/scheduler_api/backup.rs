@@ -80,7 +80,9 @@ fn a_lost_state_is_noticed_and_an_older_export_kills_nothing() {
         &format!("mesos state restore PATH --work_dir={folder}"),
     );
 
-    assert_eq!(site.mesos(0, &restore, "").matches("  task ").count(), 3);
+    let unknown = site.mesos(0, &restore, "");
+    assert_eq!(unknown.matches("  task ").count(), 3);
+    assert_has(&unknown, "  task shop/db@");
     site.replace_scheduler("scheduler", &[]);
     eventually("the scheduler lists the newer tasks", || {
         site.mesos(0, "state unknown", "")

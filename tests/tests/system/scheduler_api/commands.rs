@@ -81,7 +81,7 @@ fn mistakes_are_reported_with_their_line_and_change_nothing() {
     let unknown_secret = "job: a\ncommand: x\n---\njob: b\ncommand: x\nenv:\n  A: {secret: nope}";
     assert_has(
         &site.deploy(1, unknown_secret),
-        "-:7: (1)/env/A/secret secret 'nope' does not exist",
+        "-:7: env/A/secret secret 'nope' does not exist",
     );
     assert_has(&site.mesos(0, "status", ""), "no services or jobs");
     assert_has(

@@ -28,6 +28,15 @@ fn commands_take_the_names_that_they_show_and_logs_follow_restarts() {
     }
     assert_has(&site.mesos(0, &format!("exec {first} env"), ""), digits);
     assert_has(&site.mesos(1, "kill my_shop/web", ""), first);
+    let refusal = site.mesos(1, &format!("restart {first}"), "");
+    assert_has(&refusal, &format!("kill {first}`"));
+    let one = site.mesos(0, &format!("addresses {first} --all --json"), "");
+    assert_eq!(one.matches("my_shop_web.instance-").count(), 1, "{one}");
+    assert_has(&one, digits);
+    let piped = site.mesos(0, "status my_shop/web", "");
+    let row = piped.lines().find(|it| it.contains(first)).unwrap();
+    assert!(row.starts_with("running "), "{row}");
+    assert!(row.ends_with("._app.1"), "{row}");
     assert_has(
         &site.mesos(1, "logs web", ""),
         "Did you mean 'my_shop/web'?",
@@ -98,7 +107,8 @@ fn why_names_quota_a_download_and_the_service_that_is_waited_for() {
     let shop = format!(
         "service: shop/db\ncommand: sleep 600\ncpus: 2\nports: []\nfetch: ['{url}']\n\
          volumes: [{{path: data, size: 10MB}}]\n---\n\
-         service: shop/web\ncommand: sleep 600\nafter: [db]"
+         service: shop/queue\ncommand: sleep 600\nafter: [db]\n---\n\
+         service: shop/web\ncommand: sleep 600\nafter: [db, queue]"
     );
     site.mesos(0, "deploy --no-wait -", &shop);
     let explains = |reason: &str| {
@@ -108,6 +118,7 @@ fn why_names_quota_a_download_and_the_service_that_is_waited_for() {
             text.contains(reason)
         });
         assert_has(&text, "It waits until shop/db is rolled out.");
+        assert_has(&text, "It waits until shop/queue is rolled out.");
     };
     explains("the quota of role 'scheduler' limits cpus to 1");
     site.mesos(0, "quota remove scheduler", "");
