@@ -435,7 +435,7 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
     rows.sort();
     let titles = ["ID", "HOST", "ROLE", "SIZE", "DISK", "PATH", "USED BY"];
     let narrowing = Narrowing {
-        hide_first: &["DISK", "ROLE"],
+        hide_first: &["DISK", "ROLE", "PATH"],
         cut: &[],
     };
     print_text(&narrowing.table(titles, &rows))

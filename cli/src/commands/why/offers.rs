@@ -20,6 +20,9 @@ use crate::table::table;
 /// Maximum number of agents in the table for a service or job. The causes below it cover all.
 const MAX_DEMAND_ROWS: usize = 10;
 
+/// Maximum number of ranges of free ports that are listed for an agent.
+const MAX_RANGES: usize = 2;
+
 pub(super) async fn explain_framework(
     cluster: &Cluster,
     framework: &get_frameworks::Framework,
@@ -147,7 +150,7 @@ fn explain_role(
             });
             let free = match agent.free.as_str() {
                 "" | "{}" => "nothing".to_owned(),
-                free => polish(free),
+                free => with_port_count(free),
             };
             let holders: Vec<_> = holders.collect();
             [
@@ -193,6 +196,23 @@ fn amounts(resources: &str) -> String {
     Vec::from_iter(parts).join("; ")
 }
 
+/// Returns resources with the number of their ports in place of the many ranges that tasks leave.
+fn with_port_count(resources: &str) -> String {
+    let resources = polish(resources);
+    let shorten = |part: &str| {
+        let (name, ranges) = part.strip_suffix(']')?.split_once(":[")?;
+        let length = |range: &str| {
+            let (first, last) = range.trim().split_once('-')?;
+            let (first, last) = (first.parse::<u32>().ok()?, last.parse::<u32>().ok()?);
+            Some(u64::from(last.checked_sub(first)?) + 1)
+        };
+        let count: u64 = ranges.split(',').map(length).sum::<Option<_>>()?;
+        (ranges.split(',').count() > MAX_RANGES).then(|| format!("{count} {name}"))
+    };
+    let parts = resources.split("; ");
+    Vec::from_iter(parts.map(|it| shorten(it).unwrap_or_else(|| it.to_owned()))).join("; ")
+}
+
 /// Splits what the allocator says about an agent. The causes, such as quota, are too long for a table,
 /// and usually the same for many agents.
 fn verdict_and_causes(agent: &AgentExplanation) -> (&str, impl Iterator<Item = &str>) {
@@ -206,4 +226,17 @@ fn is_enough(agent: &AgentExplanation, role: &RoleExplanation) -> bool {
     let total = parse(&agent.total).quantities();
     let mut minimum = role.minimum.iter();
     minimum.any(|minimum| total.contains(&parse(minimum).quantities()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_ranges_of_ports_become_their_count() {
+        let few = "cpus:2; ports:[80-80, 31000-32000]";
+        assert_eq!(with_port_count(few), few);
+        let many = "cpus:2; ports:[1-3, 5-5, 7-8]; mem:5";
+        assert_eq!(with_port_count(many), "cpus:2; 6 ports; mem:5");
+    }
 }

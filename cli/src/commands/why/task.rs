@@ -74,7 +74,12 @@ pub(crate) async fn explain_failure(cluster: &Cluster, failure: &FailureStatus) 
         .map(|it| shown(it).into_owned())
         .or(failure.name.clone());
     let (name, message) = (name.as_deref().unwrap_or(id), polish(&failure.message));
-    format!("Task '{name}' has failed {message}\n")
+    // A drain or `mesos kill` is a failure only to the scheduler.
+    let verb = match task.map(Task::state) {
+        Some(TaskState::TaskKilled) => "was killed",
+        _ => "has failed",
+    };
+    format!("Task '{name}' {verb} {message}\n")
 }
 
 /// Returns what an agent does for a task that does not run yet.
