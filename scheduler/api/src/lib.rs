@@ -81,6 +81,11 @@ const ROUTES: &[(&str, Handler, &str)] = &[
         marathon::info::leader,
         "Names the leader, or makes it resign.",
     ),
+    (
+        "v2/plugins",
+        marathon::info::plugins,
+        "Lists Marathon's plugins: there are none.",
+    ),
     ("v2/pods", marathon::pods::serve, "Lists and changes pods."),
     (
         "v2/queue",

@@ -21,11 +21,15 @@ use crate::submission::Reply;
 pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
     let find = |id| find_app(call.state, id);
     match (call.method(), path) {
-        ("GET", []) => list(call, None),
+        ("GET", []) => ok(&json!({"apps": list(call, None)?})),
         ("POST", []) => create(call),
         ("PUT" | "PATCH", []) => put_all(call),
-        ("GET", ["*"]) => list(call, None),
-        ("GET", [group @ .., "*"]) => list(call, Some(&name(group)?)),
+        ("GET", [group @ .., "*"]) => {
+            let group = (!group.is_empty()).then(|| name(group)).transpose()?;
+            let apps = list(call, group.as_ref())?;
+            // Marathon's key is `*`. Our earlier releases had only `apps`.
+            ok(&json!({"*": apps, "apps": apps}))
+        }
         ("GET", [id @ .., "versions"]) if !id.is_empty() => {
             let versions = find(id)?.revisions.keys().rev().map(ToString::to_string);
             ok(&json!({"versions": Vec::from_iter(versions)}))
@@ -75,7 +79,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
     }
 }
 
-fn list(call: &Call<'_>, group: Option<&Name>) -> Handled {
+fn list(call: &Call<'_>, group: Option<&Name>) -> Result<Value, Error> {
     let filter = |key| call.request.query(key).unwrap_or_default().to_lowercase();
     let (id, cmd, view) = (filter("id"), filter("cmd"), AppView::of(call));
     let selector = Selector::parse(call.request.query("label").unwrap_or_default())?;
@@ -93,7 +97,7 @@ fn list(call: &Call<'_>, group: Option<&Name>) -> Handled {
     let apps = all_apps(call.state)
         .filter(is_wanted)
         .map(|it| view.show(it));
-    ok(&Value::from_iter([("apps", Value::from_iter(apps))]))
+    Ok(Value::from_iter(apps))
 }
 
 fn show_version(app: &Workload, version: &str) -> Handled {

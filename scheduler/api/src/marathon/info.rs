@@ -1,4 +1,4 @@
-//! `/ping`, `/v2/info` and `/v2/leader`.
+//! `/ping`, `/v2/info`, `/v2/plugins` and `/v2/leader`.
 
 use runtime::http::Response;
 use scheduler_core::request::Accepted;
@@ -47,6 +47,13 @@ pub(crate) fn info(call: &Call<'_>, path: &[&str]) -> Handled {
         "zookeeper_config": {"zk": info.zk},
         "http_config": {"http_port": port.parse::<u16>().ok()},
     }))
+}
+
+pub(crate) fn plugins(call: &Call<'_>, path: &[&str]) -> Handled {
+    match (call.method(), path) {
+        ("GET", []) => ok(&json!({"plugins": []})),
+        _ => call.unknown(),
+    }
 }
 
 pub(crate) fn leader(call: &Call<'_>, path: &[&str]) -> Handled {
