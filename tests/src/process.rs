@@ -12,8 +12,9 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
 
-/// Maximum time to wait for any event in a test. Much longer than anything should take.
-pub const EVENT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum time to wait for any event in a test. It only ends a test that hangs: on a busy machine, Spark
+/// alone takes half a minute to start.
+pub const EVENT_TIMEOUT: Duration = Duration::from_secs(90);
 
 #[derive(Default)]
 struct Output {

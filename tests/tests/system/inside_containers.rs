@@ -48,7 +48,8 @@ fn execute(cluster: &Cluster, flag: &str, info: &Value) -> Process {
 #[test]
 fn a_command_runs_beside_a_task() {
     let cluster = Cluster::start();
-    let command = "echo started; until test -e end; do sleep 0.1; done; echo more; sleep 1000";
+    // `attach` shows only the output after it has connected.
+    let command = "echo started; while sleep 0.1; do test -e end && echo more; done";
     let running = execute(&cluster, "task", &task("web", command));
     running.wait_for_line("TASK_RUNNING");
 
