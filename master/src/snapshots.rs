@@ -1,8 +1,8 @@
 //! Decides when the master publishes a snapshot.
 //!
 //! A snapshot is cheap, but afterwards the master must copy each part of its state before it changes it. A calm
-//! master publishes after each batch, so its readers never wait. A busy master would spend a third of its time on
-//! these copies. It publishes only when a reader waits, and at the end of each second.
+//! master publishes after each batch, so its readers never wait. A busy master saves some of these copies: it
+//! publishes only when a reader waits, and at the end of each second.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
