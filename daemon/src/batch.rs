@@ -99,12 +99,6 @@ pub trait BatchActor: Actor {
     /// Returns a snapshot of the core's state.
     fn snapshot(&self) -> Self::Snapshot;
 
-    /// Returns whether the batch that ends gets a snapshot. If not, the published one stays, and the actor must see to
-    /// it that readers still find what they were told.
-    fn needs_snapshot(&mut self, _context: &mut Context<'_, Self>) -> bool {
-        true
-    }
-
     /// Takes the core's changes since the previous call. Returns `None` if nothing has to be stored.
     fn take_writes(&mut self, context: &mut Context<'_, Self>) -> Option<Self::Writes>;
 
@@ -152,10 +146,7 @@ pub trait BatchActor: Actor {
 }
 
 fn end<A: BatchActor>(actor: &mut A, writes: Option<A::Writes>, context: &mut Context<'_, A>) {
-    let snapshot = match actor.needs_snapshot(context) {
-        true => Arc::new(actor.snapshot()),
-        false => actor.batch().published.load_full(),
-    };
+    let snapshot = Arc::new(actor.snapshot());
     let batch = actor.batch();
     if writes.is_none() || A::PUBLISHES_EARLY {
         batch.published.store(Arc::clone(&snapshot));

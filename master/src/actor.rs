@@ -1,5 +1,5 @@
-//! The master's actor. It passes events to the core, and after each batch carries
-//! out the core's effects.
+//! The master's actor. It passes events to the core, and after each batch publishes a snapshot and
+//! carries out the core's effects.
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -24,7 +24,6 @@ use crate::election::{Election, Leader};
 use crate::launch_trace;
 use crate::rate_limits::{Admission, Throttle};
 use crate::registrar::messages::{Applied, Failed, Recovered};
-use crate::snapshots::{ReaderWaits, Snapshots};
 use crate::streams::Streams;
 
 /// Number of effects after which a batch ends early.
@@ -44,7 +43,6 @@ local_message!(AclsChanged = "master.AclsChanged");
 pub(crate) struct Master {
     core: Core,
     batch: Batch<Effect, Snapshot>,
-    pub(crate) snapshots: Snapshots,
     pub(crate) calls: Calls,
     pub(crate) streams: Streams,
     pub(crate) busy: BusyFrameworks,
@@ -90,7 +88,6 @@ impl Master {
         Self {
             core,
             batch: Batch::new(published),
-            snapshots: Snapshots::default(),
             calls: Calls::default(),
             streams: Streams::default(),
             busy: BusyFrameworks::default(),
@@ -122,7 +119,7 @@ impl Master {
     }
 
     /// Passes an input to the core. Its effects are carried out at the end of the batch, so that
-    /// their receivers find the change in a snapshot.
+    /// their receivers find the change in the published snapshot.
     pub(crate) fn input(&mut self, input: Input, context: &mut Context<'_, Self>) {
         self.input_from(context.peer(), input, context);
     }
@@ -140,7 +137,7 @@ impl Master {
         let is_subscription = |effect: &Effect| matches!(effect, Effect::OperatorSubscribed { .. });
         // An operator's stream starts with the current state, so the batch must end here.
         if added.iter().any(is_subscription) {
-            self.publish(context);
+            self.end_batch(context);
         }
     }
 
@@ -252,7 +249,7 @@ impl Actor for Master {
                 |master: &mut Self, _, recovered: Recovered, context| {
                     let registry = Registry::from_proto(*recovered.registry);
                     master.input(Input::Recovered(Box::new(registry)), context);
-                    master.publish(context);
+                    master.end_batch(context);
                     context.trace().offer(launch_trace::TOPIC);
                     info!(id = master.info.id, "elected: the registry is recovered");
                 },
@@ -281,14 +278,10 @@ impl Actor for Master {
                 |master, _, offers, context| master.make_offers(offers, context),
             )
             .on_local(
-                "A reader waits for a snapshot.",
-                |master, _, _reader: ReaderWaits, context| master.publish(context),
-            )
-            .on_local(
                 "The ACLs have changed.",
                 |master, _, AclsChanged(acls), context| {
                     master.input(Input::AclsChanged(acls), context);
-                    master.publish(context);
+                    master.end_batch(context);
                     info!("the ACLs have changed");
                 },
             );
@@ -296,7 +289,6 @@ impl Actor for Master {
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
         crate::api::publish(self.batch.published(), &self.about, context);
-        self.snapshots.hold_readers(context);
         self.stand_for_election(context);
     }
 
@@ -322,10 +314,6 @@ impl BatchActor for Master {
 
     fn snapshot(&self) -> Snapshot {
         self.core.snapshot()
-    }
-
-    fn needs_snapshot(&mut self, context: &mut Context<'_, Self>) -> bool {
-        self.is_snapshot_due(context)
     }
 
     fn take_writes(&mut self, _: &mut Context<'_, Self>) -> Option<Infallible> {

@@ -18,7 +18,6 @@ mod metrics;
 mod program;
 mod rate_limits;
 pub mod registrar;
-mod snapshots;
 mod streams;
 mod unimplemented;
 mod usage;
