@@ -5,14 +5,19 @@ use std::time::Duration;
 
 use model::ids::AgentId;
 
+/// Maximum number of agents to ping before other inputs are handled. Pings to more agents are spread out.
+pub(crate) const PINGS_AT_ONCE: usize = 256;
+
+/// Percentage of their interval over which pings are spread. The rest lets late ones catch up.
+const SPREAD_PERCENT: u32 = 80;
+
 /// The pings of all registered agents. Separate from the agents' records, because it changes often
 /// and records are shared with snapshots.
 #[derive(Debug, Default)]
 pub(crate) struct Pings {
     agents: BTreeMap<AgentId, Pinged>,
     next_epoch: u64,
-    /// Scheduled pings. All have the same interval, so the queue is sorted, and one timer is
-    /// enough.
+    /// Scheduled pings, sorted by time, so one timer is enough.
     queue: VecDeque<Turn>,
 }
 
@@ -33,9 +38,8 @@ struct Turn {
 }
 
 impl Pings {
-    /// Starts to ping an agent. `at` is the time of the next ping, and must not be earlier than
-    /// that of any other agent. Returns whether the caller must set a timer, because none is
-    /// active.
+    /// Starts to ping an agent. `at` is the earliest time of the next ping. Returns whether the
+    /// caller must set a timer, because none is active.
     pub(crate) fn begin(&mut self, agent: AgentId, at: Duration) -> bool {
         let epoch = self.next_epoch;
         self.next_epoch += 1;
@@ -46,7 +50,7 @@ impl Pings {
         };
         self.agents.insert(agent.clone(), pinged);
         let is_first = self.queue.is_empty();
-        self.queue.push_back(Turn { at, agent, epoch });
+        self.push(Turn { at, agent, epoch }, Duration::ZERO);
         is_first
     }
 
@@ -67,12 +71,28 @@ impl Pings {
         None
     }
 
-    /// Schedules an agent's next ping. `at` must not be earlier than that of any other agent.
-    pub(crate) fn again(&mut self, agent: AgentId, at: Duration) {
-        if let Some(pinged) = self.agents.get(&agent) {
-            let epoch = pinged.epoch;
-            self.queue.push_back(Turn { at, agent, epoch });
+    /// Schedules an agent's next ping, after `interval`.
+    ///
+    /// After a failover, most pings are late and then sent together. They would stay together and hold up launches in
+    /// each interval, so they are moved apart. That delays a ping once, by less than the interval.
+    pub(crate) fn again(&mut self, agent: AgentId, now: Duration, interval: Duration) {
+        let Some(&Pinged { epoch, .. }) = self.agents.get(&agent) else {
+            return;
+        };
+        let gap = match self.agents.len() {
+            ..=PINGS_AT_ONCE => Duration::ZERO,
+            count => interval / 100 * SPREAD_PERCENT / u32::try_from(count).unwrap_or(u32::MAX),
+        };
+        let at = now.saturating_add(interval);
+        self.push(Turn { at, agent, epoch }, gap);
+    }
+
+    /// Schedules a ping, at least `gap` after the last one.
+    fn push(&mut self, mut turn: Turn, gap: Duration) {
+        if let Some(last) = self.queue.back() {
+            turn.at = turn.at.max(last.at.saturating_add(gap));
         }
+        self.queue.push_back(turn);
     }
 
     /// Returns the time of the next ping.
@@ -91,5 +111,31 @@ impl Pings {
     /// Stops pinging an agent.
     pub(crate) fn end(&mut self, agent: &AgentId) {
         self.agents.remove(agent);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pings_that_were_sent_together_are_spread_and_then_keep_their_interval() {
+        let (mut pings, interval) = (Pings::default(), Duration::from_secs(10));
+        for number in 0..1000 {
+            pings.begin(number.to_string().into(), interval);
+        }
+        let mut round = || {
+            let ping = |_| {
+                let now = pings.next().unwrap();
+                let (agent, _) = pings.due(now).unwrap();
+                pings.again(agent, now, interval);
+                now.as_millis()
+            };
+            Vec::from_iter((0..1000).map(ping))
+        };
+        assert_eq!(round(), [10_000; 1000]);
+        for start in [20_000, 30_000] {
+            assert_eq!(round(), Vec::from_iter((start..).step_by(8).take(1000)));
+        }
     }
 }

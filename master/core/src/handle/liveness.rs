@@ -12,12 +12,10 @@ use super::lifecycle::{End, History};
 use crate::allocator::messages::DeactivateAgent;
 use crate::input::Timer;
 use crate::master::Master;
+use crate::pings::PINGS_AT_ONCE;
 use crate::removals::Failure;
 use crate::status::Verdict;
 use crate::turn::Turn;
-
-/// Maximum number of agents to ping before other inputs are handled.
-const PINGS_AT_ONCE: usize = 256;
 
 impl Master {
     /// Pings the agents whose next ping is due, and counts pings that were not answered.
@@ -45,8 +43,7 @@ impl Master {
         };
         turn.tell_agent(agent.pid(), MasterToAgent::Ping(ping));
         let timeout = self.config.agent_ping_timeout;
-        self.pings
-            .again(id.clone(), turn.env.now.saturating_add(timeout));
+        self.pings.again(id.clone(), turn.env.now, timeout);
         if missed >= self.config.max_agent_ping_timeouts {
             self.schedule_removal(turn, id, Failure::Pings, "health check timed out");
         }
