@@ -229,13 +229,7 @@ impl Agent {
                 path.display().to_string(),
                 paths::virtual_run(&framework_id, &executor_id, container_id),
             ];
-            for virtual_path in names {
-                turn.push(Effect::AttachFile {
-                    path: path.clone(),
-                    virtual_path,
-                    user: None,
-                });
-            }
+            attach(turn, &path, names);
             // An executor whose end this process has noticed may be younger than its folder was.
             let executor = self.state.executor(&framework_id, &executor_id);
             if executor.is_some_and(|it| it.container_id == *container_id) {
@@ -245,6 +239,14 @@ impl Agent {
             let now = turn.env.now;
             self.gc.schedule_later(run, after, now);
             if executor.is_none() {
+                // The link on the disk knows which run is the latest.
+                let link =
+                    paths::latest_run(&self.config.work_dir, agent, &framework_id, &executor_id);
+                let names = [
+                    link.display().to_string(),
+                    paths::virtual_latest_run(&framework_id, &executor_id),
+                ];
+                attach(turn, &link, names);
                 let folder = SandboxPath::Executor(framework_id.clone(), executor_id);
                 self.gc.schedule_later(folder, after, now);
             }
@@ -278,6 +280,17 @@ impl Agent {
         if !paths.is_empty() {
             turn.push(Effect::TouchSandboxes(paths));
         }
+    }
+}
+
+/// Makes a sandbox whose user is not known any more readable by these names.
+fn attach(turn: &mut Turn<'_, '_>, path: &Path, names: [String; 2]) {
+    for virtual_path in names {
+        turn.push(Effect::AttachFile {
+            path: path.to_owned(),
+            virtual_path,
+            user: None,
+        });
     }
 }
 
