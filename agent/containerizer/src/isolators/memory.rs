@@ -282,7 +282,9 @@ impl Memory {
     fn explain(&self, id: &ContainerId) -> Limitation {
         let files = self.files();
         let limit = self.read(id, files.limit);
-        let used = self.read(id, files.max_usage).or(limit).unwrap_or(0);
+        // The peak may be from a time with a higher limit, such as that of a shared executor's earlier command.
+        let peak = self.read(id, files.max_usage);
+        let used = peak.into_iter().chain(limit).min().unwrap_or(0);
         let reached = limit.filter(|limit| used + LIMIT_TOLERANCE_BYTES >= *limit);
         let user = match id.parent() {
             Some(_) => "the container",
