@@ -54,15 +54,19 @@ impl Shell {
 }
 
 /// Returns a shell command without the shell, if that would only split it into words and start a compiled program.
-/// Scripts keep the shell, since many signal their parent or their process group. `folder` is the working directory.
+/// Scripts keep the shell, since many signal their parent or their process group. So does a program with an argument
+/// that could name a script, as in `/bin/bash job`. `folder` is the working directory.
 pub(crate) fn bypass(command: &Command, folder: &Path) -> Option<Command> {
     let arguments = plain_words(command)?;
-    let program = arguments.first()?.clone();
-    is_compiled(&folder.join(&program)).then(|| Command {
-        program,
-        arguments,
-        variables: command.variables.clone(),
-    })
+    let (program, rest) = arguments.split_first()?;
+    let program = program.clone();
+    (rest.iter().all(|it| is_option_or_number(it)) && is_compiled(&folder.join(&program))).then(
+        || Command {
+            program,
+            arguments,
+            variables: command.variables.clone(),
+        },
+    )
 }
 
 /// Returns the words of a shell command that has no syntax and starts with a path. A name without a slash could be a
@@ -78,6 +82,10 @@ fn plain_words(command: &Command) -> Option<Vec<String>> {
     let words: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
     let first = words.first()?;
     (first.contains('/') && !first.contains('=')).then_some(words)
+}
+
+fn is_option_or_number(word: &str) -> bool {
+    (word.starts_with('-') && !word.contains('/')) || word.parse::<f64>().is_ok()
 }
 
 fn is_compiled(program: &Path) -> bool {
@@ -112,12 +120,14 @@ mod tests {
             std::fs::write(folder.path().join(name), content).unwrap();
         }
         let words = |text| bypass(&command(text), folder.path()).map(|it| it.arguments.join("|"));
-        let plain = words(" ./run  --seed=5 in/a.txt");
-        assert_eq!(plain.unwrap(), "./run|--seed=5|in/a.txt");
+        let plain = words(" ./run  --seed=5 0.5");
+        assert_eq!(plain.unwrap(), "./run|--seed=5|0.5");
         for text in [
             "",
             "run a/b",
             "./script",
+            "./run script",
+            "./run --file=/script",
             "./missing",
             "A=/b ./run",
             "./run $A",

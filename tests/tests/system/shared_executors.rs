@@ -100,6 +100,7 @@ fn a_command_ends_in_the_same_way_with_and_without_sharing() {
         // Written by the task, since a fork of another test could keep it open for writing.
         format!("printf '#!/bin/sh\\nkill 0' > {group}; chmod +x {group}"),
         group.clone(),
+        format!("/bin/sh {group}"),
         "./missing".to_owned(),
         "kill $PPID; sleep 1000".to_owned(),
     ] {
