@@ -46,9 +46,10 @@ impl ClusterError {
         }
     }
 
-    /// Returns whether a file of a sandbox is missing. If its agent is, the response has a text.
+    /// Returns whether a file of a sandbox is missing. If its agent is, the response says so.
     pub fn is_missing_file(&self) -> bool {
-        matches!(self, Self::Refused { status: 404, text } if text.is_empty())
+        // Only downloads get the text.
+        matches!(self, Self::Refused { status: 404, text } if ["", "404 Not Found."].contains(&text.as_str()))
     }
 }
 

@@ -125,6 +125,33 @@ fn an_interrupted_batch_fails_and_a_finished_one_starts_no_framework() {
 }
 
 #[test]
+fn output_is_found_after_a_restart_of_the_agent() {
+    let mut cluster = Cluster::start();
+    let batch = ["run", "--array=1-3", "--state=state", "--log=log"];
+    let command = "echo out{}; echo err{} >&2; [ {} != 3 ] || rm stdout";
+    printed(&cluster, &[&batch[..], &[command]].concat());
+    let (agent, at) = &mut cluster.agents[0];
+    wait_for_metric(*at, "slave/frameworks_active", |count| count == 0.0);
+    agent.kill();
+    agent.restart(at.port());
+
+    let mut run = mesos(&cluster, &[&batch[..], &["--output=out", command]].concat());
+    assert_eq!(run.wait().code(), Some(1), "{}", run.printed());
+    let text = run.printed();
+    assert!(
+        text.contains("command-3: it has removed its stdout"),
+        "{text}"
+    );
+    let read = |name| fs::read_to_string(cluster.folder.path().join("out").join(name)).unwrap();
+    assert_eq!(read("command-1.stdout"), "out1\n");
+    assert!(read("command-3.stderr").contains("err3\n"));
+    assert_eq!(
+        printed(&cluster, &["logs", "command-2", "--log=log"]),
+        "out2"
+    );
+}
+
+#[test]
 fn commands_may_come_from_a_named_pipe() {
     let cluster = Cluster::start();
     let pipe = cluster.folder.path().join("pipe");

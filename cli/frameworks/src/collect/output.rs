@@ -22,6 +22,9 @@ const STREAMS: [&str; 2] = ["stdout", "stderr"];
 /// Maximum number of commands whose output is copied at the same time.
 const MAX_DOWNLOADS: usize = 8;
 
+/// Number of files from which an agent's listing of a sandbox may be incomplete.
+const LONG_LISTING: usize = 10_000;
+
 /// Maximum time to wait for an agent or a master that does not respond.
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -54,8 +57,10 @@ impl Folder {
         cluster: Cluster,
     ) -> Result<(), String> {
         let (folder, cluster, missing) = (&self, &cluster, &Cell::new(0));
+        let may_succeed_later = &Cell::new(false);
         let fetch = |record: Record| async move {
             if let Err(error) = folder.fetch(&record, cluster).await {
+                may_succeed_later.set(may_succeed_later.get() || record.run.is_some());
                 missing.set(missing.get() + 1);
                 if missing.get() <= MAX_WARNINGS {
                     warn!("can't collect the output of {}: {error}", record.name);
@@ -64,17 +69,23 @@ impl Folder {
         };
         let records = stream::poll_fn(|context| records.poll_recv(context));
         records.for_each_concurrent(MAX_DOWNLOADS, fetch).await;
+        let advice = match may_succeed_later.get() {
+            true => ". With --state, another run tries again",
+            false => "",
+        };
         match missing.get() {
             0 => Ok(()),
             count => Err(format!(
-                "--output lacks the output of {count} commands. With --state, another run fetches it"
+                "--output lacks the output of {count} commands{advice}"
             )),
         }
     }
 
     async fn fetch(&self, record: &Record, cluster: &Cluster) -> Result<(), DownloadError> {
         let Some((task, run)) = record.task().zip(record.run.as_ref()) else {
-            return Err(io::Error::other("its sandbox is not known").into());
+            return Err(
+                io::Error::other("its task was lost, or an earlier release has run it").into(),
+            );
         };
         // A copy has the time of its run, which tells it from that of an earlier run.
         let ended = Duration::from_millis(run.start_millis.saturating_add(run.millis));
@@ -100,7 +111,8 @@ impl Folder {
 
     fn may_retry(&self, agent: &str, error: &ClusterError) -> bool {
         let mut outages = self.outages.borrow_mut();
-        error.is_temporary()
+        // An agent that has just restarted has yet to find its old sandboxes.
+        (error.is_temporary() || error.is_missing_file())
             && outages
                 .entry(agent.to_owned())
                 .or_insert_with(Instant::now)
@@ -117,33 +129,44 @@ impl Folder {
     ) -> Result<(), DownloadError> {
         // One request spares up to four, since most files are empty or missing.
         let sizes = match cluster.sandbox_sizes(task).await {
-            Err(error) if error.is_temporary() => return Err(error.into()),
-            sizes => sizes.ok().filter(|it| it.contains_key("stdout")),
+            // A command that never started may have no sandbox.
+            Err(error) if error.is_missing_file() && record.exit().is_none() => BTreeMap::new(),
+            sizes => sizes?,
         };
+        let mut removed = Vec::new();
         for stream in STREAMS {
             let part = self.copy_of(&record.name, &format!("{stream}.part"));
             let mut file = File::create(&part)?;
-            // An agent keeps one older part of a long output. A command that never started has no files.
-            let sources = [
-                (format!("{stream}.1"), true),
-                (stream.to_owned(), record.exit().is_none()),
-            ];
-            for (name, may_lack) in sources {
-                if sizes
-                    .as_ref()
-                    .is_some_and(|it| it.get(&name).is_none_or(|size| *size == 0))
-                {
-                    continue;
-                }
-                match cluster.download(task, &name, &mut file).await {
-                    Err(DownloadError::Cluster(error)) if may_lack && error.is_missing_file() => {}
-                    result => result.inspect_err(|_| drop(fs::remove_file(&part)))?,
+            let mut is_found = record.exit().is_none();
+            // An agent keeps one older part of a long output.
+            for name in [format!("{stream}.1"), stream.to_owned()] {
+                let copied = match sizes.get(&name) {
+                    Some(0) => Ok(()),
+                    None if sizes.len() < LONG_LISTING => continue,
+                    _ => cluster.download(task, &name, &mut file).await,
+                };
+                match copied {
+                    Ok(()) => is_found = true,
+                    Err(DownloadError::Cluster(error))
+                        if error.is_missing_file() && !sizes.contains_key(&name) => {}
+                    Err(error) => return Err(error).inspect_err(|_| drop(fs::remove_file(&part))),
                 }
             }
-            file.set_modified(ended)?;
-            fs::rename(&part, self.copy_of(&record.name, stream))?;
+            if is_found {
+                file.set_modified(ended)?;
+                fs::rename(&part, self.copy_of(&record.name, stream))?;
+            } else {
+                fs::remove_file(&part)?;
+                removed.push(stream);
+            }
         }
-        Ok(())
+        match removed.is_empty() {
+            true => Ok(()),
+            false => {
+                let reason = format!("it has removed its {}", removed.join(" and "));
+                Err(io::Error::other(reason).into())
+            }
+        }
     }
 
     fn copy_of(&self, name: &str, extension: &str) -> PathBuf {
