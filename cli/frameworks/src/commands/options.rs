@@ -192,14 +192,15 @@ impl Commands {
         } else if words.is_empty() {
             return Err(USAGE.into());
         }
+        if let Some(doubt) = doubt_about(words).filter(|_| !flags.is_rest_verbatim()) {
+            warn!("{doubt}");
+        }
         let command = self.command_of(words, flags);
         let (lines, array): (Option<PathBuf>, Option<String>) =
             (flags.get("each_line")?, flags.get("array")?);
         let template = Template::parse(&command);
         if lines.is_some() || array.is_some() {
             check_placeholders(&command)?;
-        } else if words.iter().any(|word| word == ":::") && !flags.is_rest_verbatim() {
-            warn!("this runs one command. For one with each input, give --each_line or --array");
         }
         let inputs = match (lines, array) {
             (None, None) => return Ok(vec![Job::new(command.clone())]),
@@ -213,6 +214,9 @@ impl Commands {
             (Some(path), _) => read(&path, |file| input_lines(file, template.needs_number()))?,
             (None, Some(array)) => numbers(&array)?,
         };
+        if template.may_be_in_here_document() {
+            warn!("in a here-document, {PLACEHOLDER} gets quotes. Write ${INPUT_VARIABLE} there");
+        }
         self.launch.template = Some(template.script());
         let job = |input: String| Job::new(template.shown(&input)).with_input(input);
         Ok(inputs.into_iter().map(job).collect())
@@ -228,6 +232,23 @@ impl Commands {
             _ if flags.is_rest_verbatim() && words.len() > 1 => quoted,
             _ => joined,
         }
+    }
+}
+
+/// Returns a warning if a shell command seems to have the syntax of GNU parallel or xargs.
+fn doubt_about(words: &[String]) -> Option<String> {
+    let first = words.first()?;
+    if first.starts_with("-j") || first.starts_with("-P") {
+        Some(format!(
+            "{first} is taken as the start of the command. For a limit, give --at_most=N"
+        ))
+    } else if first.starts_with('-') {
+        Some(format!(
+            "{first} is taken as the start of the command. Flags begin with two dashes; see --help"
+        ))
+    } else {
+        let text = "::: is taken as a part of the command. For inputs, give --each_line or --array";
+        words.iter().any(|it| it == ":::").then(|| text.to_owned())
     }
 }
 
@@ -249,7 +270,12 @@ fn input_lines(file: &TextFile, needs_number: bool) -> Result<Vec<String>, LineE
     let lines = file.untrimmed_lines();
     let lines = lines.filter(|line| !line.text.trim().is_empty());
     let checked = lines.map(|line| {
-        line.check_encoding()?;
+        if line.check_encoding().is_err() {
+            return Err(line.error(
+                "this is not UTF-8, or has a zero byte. Give one input on each line, as `find` \
+                 does without -print0",
+            ));
+        }
         if line.text.len() > MAX_INPUT_BYTES {
             return Err(line.error(format!("it has more than {MAX_INPUT_BYTES} bytes")));
         }
@@ -355,5 +381,16 @@ mod tests {
         assert_eq!(input_lines(&file, false).unwrap(), [" a ", "# 'b\\"]);
         let error = input_lines(&TextFile::decode(b"1\na[$(b)]"), true).unwrap_err();
         assert!(error.to_string().starts_with("line 2: "), "{error}");
+        let error = input_lines(&TextFile::decode(b"a\0b\0"), false).unwrap_err();
+        assert!(error.to_string().contains("-print0"), "{error}");
+    }
+
+    #[test]
+    fn the_syntax_of_gnu_parallel_gets_a_warning() {
+        let doubt = |text: &str| doubt_about(&Vec::from_iter(text.split(' ').map(str::to_owned)));
+        assert!(doubt("-j4 gzip {}").unwrap().contains("--at_most"));
+        assert!(doubt("-k gzip {}").unwrap().contains("--help"));
+        assert!(doubt("gzip ::: a b").unwrap().contains("--each_line"));
+        assert_eq!(doubt("make -j4"), None);
     }
 }

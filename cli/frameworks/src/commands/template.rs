@@ -52,12 +52,15 @@ enum Syntax {
     DoubleQuotes,
     /// One pair of parentheses in `$(( ))`.
     Arithmetic,
+    /// The rest of a line after `#`, in which quotes mean nothing.
+    Comment,
 }
 
 impl<'a> Template<'a> {
     pub(super) fn parse(text: &'a str) -> Self {
-        use Syntax::{Arithmetic, Backquotes, Command, DoubleQuotes, SingleQuotes};
+        use Syntax::{Arithmetic, Backquotes, Command, Comment, DoubleQuotes, SingleQuotes};
         let (mut parts, mut open, mut start, mut at) = (Vec::new(), Vec::new(), 0, 0);
+        let mut begins_word = true;
         while let Some(rest @ [_, ..]) = text.as_bytes().get(at..) {
             let syntax = open.last().copied().unwrap_or(Command);
             let mut length = 1;
@@ -69,10 +72,12 @@ impl<'a> Template<'a> {
                 (SingleQuotes, [b'\'', ..])
                 | (DoubleQuotes, [b'"', ..])
                 | (Backquotes, [b'`', ..])
+                | (Comment, [b'\n', ..])
                 | (Command | Arithmetic, [b')', ..]) => {
                     open.pop();
                 }
-                (SingleQuotes, _) => {}
+                (SingleQuotes | Comment, _) => {}
+                (Command, [b'#', ..]) if begins_word => open.push(Comment),
                 (_, [b'\\', ..]) => length = 2,
                 (_, [b'$', b'(', b'(', ..]) => {
                     open.extend([Arithmetic, Arithmetic]);
@@ -90,6 +95,7 @@ impl<'a> Template<'a> {
                 (_, [b'"', ..]) => open.push(DoubleQuotes),
                 _ => {}
             }
+            begins_word = matches!(rest, [b' ' | b'\t' | b'\n' | b';' | b'&' | b'|' | b'(', ..]);
             at += length;
         }
         let end = text.get(start..).unwrap_or_default();
@@ -106,12 +112,22 @@ impl<'a> Template<'a> {
         self.parts.iter().any(|it| it.1 == Syntax::Arithmetic)
     }
 
+    /// Returns whether a placeholder may be in a here-document, where the quotes around the input would stay.
+    pub(super) fn may_be_in_here_document(&self) -> bool {
+        let before: String = self.parts.iter().map(|it| it.0).collect();
+        before
+            .split_once("<<")
+            .is_some_and(|(_, rest)| rest.contains('\n'))
+    }
+
     /// Returns the shell command that takes the input from its variable.
     pub(super) fn script(&self) -> String {
         self.fill(|syntax| match syntax {
             Syntax::Command | Syntax::Backquotes => format!("\"${{{INPUT_VARIABLE}}}\""),
             Syntax::SingleQuotes => format!("'\"${{{INPUT_VARIABLE}}}\"'"),
-            Syntax::DoubleQuotes | Syntax::Arithmetic => format!("${{{INPUT_VARIABLE}}}"),
+            Syntax::DoubleQuotes | Syntax::Arithmetic | Syntax::Comment => {
+                format!("${{{INPUT_VARIABLE}}}")
+            }
         })
     }
 
@@ -165,6 +181,19 @@ mod tests {
             assert_eq!(printed(&template.script(), input), expected, "{text}");
             assert_eq!(printed(&template.shown(input), ""), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn a_quote_in_a_comment_opens_nothing() {
+        let template = Template::parse("# it's {}\nprintf '[%s]' a#'{}' \\ #'' $# {} # it's");
+        assert_eq!(printed(&template.script(), "b c"), "[a#b c][ #][0][b c]");
+    }
+
+    #[test]
+    fn a_here_document_is_noticed() {
+        let is_noticed = |text| Template::parse(text).may_be_in_here_document();
+        assert!(is_noticed("cat <<END\n{}\nEND"));
+        assert!(!is_noticed("cat <<END > {}\ntext\nEND"));
     }
 
     #[test]
