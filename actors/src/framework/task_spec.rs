@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use bytes::Bytes;
-use messages::v1::container_info::{self, DockerInfo, MesosInfo};
 use messages::v1::environment::Variable;
 use messages::v1::{
-    CommandInfo, ContainerInfo, DiscoveryInfo, Environment, ExecutorId, ExecutorInfo, Image, Port,
-    Ports, TaskId, TaskInfo, discovery_info, executor_info, image,
+    CommandInfo, DiscoveryInfo, Environment, ExecutorId, ExecutorInfo, Port, Ports, TaskId,
+    TaskInfo, discovery_info, executor_info,
 };
+use model::image_container::{any_container, mesos_container};
 
 use super::check::Check;
 use super::needs::Needs;
@@ -215,34 +215,6 @@ fn discovery(ports: &[(&str, u16)]) -> Option<DiscoveryInfo> {
         ports: Some(Ports { ports }),
         ..DiscoveryInfo::default()
     })
-}
-
-fn mesos_container(name: &str) -> ContainerInfo {
-    let image = Image {
-        r#type: image::Type::Docker.into(),
-        docker: Some(image::Docker {
-            name: name.to_owned(),
-            ..image::Docker::default()
-        }),
-        ..Image::default()
-    };
-    ContainerInfo {
-        r#type: container_info::Type::Mesos.into(),
-        mesos: Some(MesosInfo { image: Some(image) }),
-        ..ContainerInfo::default()
-    }
-}
-
-/// Returns a container with the fields of both containerizers, between which the agent chooses.
-fn any_container(name: &str) -> ContainerInfo {
-    ContainerInfo {
-        r#type: container_info::Type::Docker.into(),
-        docker: Some(DockerInfo {
-            image: name.to_owned(),
-            ..DockerInfo::default()
-        }),
-        ..mesos_container(name)
-    }
 }
 
 #[cfg(test)]

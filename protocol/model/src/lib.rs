@@ -12,6 +12,7 @@ pub mod docker_variables;
 pub mod endpoint;
 pub mod executor_words;
 pub mod ids;
+pub mod image_container;
 pub mod image_rules;
 pub mod offer_constraints;
 pub mod operation;

@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use messages::v1::container_info::{self, DockerInfo, MesosInfo};
 use messages::v1::environment::Variable;
-use messages::v1::{
-    ContainerInfo, DurationInfo, Environment, Image, Label, TaskInfo, TaskState, image,
-};
+use messages::v1::{DurationInfo, Environment, Label, TaskInfo, TaskState};
+use model::image_container::any_container;
 use model::image_rules::ImageRules;
 use model::sandbox::SHARE_EXECUTOR_LABEL;
 
@@ -71,7 +69,7 @@ impl Launch {
             command.arguments = filled.collect();
         }
         if let Some(image) = &self.image {
-            task.container = Some(container(image));
+            task.container = Some(any_container(image));
             ImageRules::Docker.mark(task);
         }
         task.max_completion_time = self.timeout.map(|time| DurationInfo {
@@ -110,26 +108,5 @@ pub(super) fn interpret(
             )
         }
         _ => (end.clone(), details.cause),
-    }
-}
-
-/// Returns a container that runs in Docker, or in the Mesos containerizer on an agent without Docker.
-fn container(name: &str) -> ContainerInfo {
-    let image = Image {
-        r#type: image::Type::Docker.into(),
-        docker: Some(image::Docker {
-            name: name.to_owned(),
-            ..image::Docker::default()
-        }),
-        ..Image::default()
-    };
-    ContainerInfo {
-        r#type: container_info::Type::Docker.into(),
-        docker: Some(DockerInfo {
-            image: name.to_owned(),
-            ..DockerInfo::default()
-        }),
-        mesos: Some(MesosInfo { image: Some(image) }),
-        ..ContainerInfo::default()
     }
 }
