@@ -18,6 +18,10 @@ use cases::{CASES, Case, messages};
 use master::{Scale, Side};
 use report::Report;
 
+/// The allocator of the daemons. The simulated agents and frameworks leave them more of the cores with it.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A result whose error names the peer or the step that failed.
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
@@ -90,8 +94,9 @@ fn run(options: &Options) -> Result<()> {
         scale: options.scale,
     };
     for case in &options.cases {
-        let measure = |side| {
-            let fail = |error| format!("{}: {error}", case.name);
+        let measure = |side: Side<'_>| {
+            let whose = side.reference.map_or("", |_| " of the reference");
+            let fail = |error| format!("{}{whose}: {error}", case.name);
             (case.run)(side).map_err(fail)
         };
         let mut report = Report::default();

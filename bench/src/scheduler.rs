@@ -100,6 +100,11 @@ impl Scheduler {
         Ok(Some(state))
     }
 
+    /// Sends the queued calls, and waits for their responses.
+    pub fn flush(&mut self) -> Result<()> {
+        self.calls.flush()
+    }
+
     /// Launches `count` tasks on an offer, or fewer if there is not enough room. Returns the number
     /// of tasks.
     pub fn launch(&mut self, offer: v1::Offer, count: usize, command: &str) -> Result<usize> {

@@ -17,6 +17,9 @@ const AGENTS: usize = 10_000;
 const FRAMEWORKS: usize = 500;
 const ROLES: usize = 50;
 
+/// Maximum number of a framework's calls that wait for a response. Apache Mesos overflows its stack with many.
+const PIPELINED_CALLS: usize = 16;
+
 /// Time for all frameworks to subscribe, in which offers don't count.
 const WARM_UP_TIME: Duration = Duration::from_secs(5);
 const MEASURED_TIME: Duration = Duration::from_secs(20);
@@ -85,6 +88,9 @@ fn count_offers(mut scheduler: Scheduler, start: Instant) -> Result<usize> {
             count += usize::from(now >= start);
             // Unlike DECLINE, an ACCEPT frees the resources before the next allocation interval.
             scheduler.launch(offer, 0, "")?;
+            if scheduler.offers.len().is_multiple_of(PIPELINED_CALLS) {
+                scheduler.flush()?;
+            }
         }
     }
 }

@@ -148,6 +148,24 @@ enum Progress {
     Killed,
 }
 
+/// The parts of an offer that a framework needs.
+struct Offer {
+    id: v1::OfferId,
+    agent_id: v1::AgentId,
+    megabytes: u64,
+}
+
+impl From<v1::Offer> for Offer {
+    fn from(offer: v1::Offer) -> Self {
+        let mem = offer.resources.iter().find(|it| it.name == "mem");
+        Self {
+            megabytes: mem.and_then(|it| it.scalar).map_or(0, |it| it.value as u64),
+            id: offer.id,
+            agent_id: offer.agent_id,
+        }
+    }
+}
+
 struct Framework {
     number: usize,
     fleet: Arc<Fleet>,
@@ -165,7 +183,7 @@ struct Framework {
     /// The tasks for which the master owes an update.
     awaited: BTreeSet<TaskKey>,
     /// Unused offers, oldest first.
-    offers: VecDeque<v1::Offer>,
+    offers: VecDeque<Offer>,
     tally: Tally,
 }
 
@@ -313,11 +331,7 @@ impl Framework {
 
     /// Launches a task on the smallest offer. Otherwise the offers would fall into ever more pieces.
     fn launch(&mut self) -> Result<()> {
-        let memory = |offer: &v1::Offer| {
-            let mem = offer.resources.iter().find(|it| it.name == "mem");
-            mem.and_then(|it| it.scalar).map(|it| it.value as u64)
-        };
-        let smallest = (0..self.offers.len()).min_by_key(|&at| memory(&self.offers[at]));
+        let smallest = (0..self.offers.len()).min_by_key(|&at| self.offers[at].megabytes);
         let Some(offer) = smallest.and_then(|at| self.offers.remove(at)) else {
             return Ok(());
         };
@@ -353,7 +367,8 @@ impl Framework {
 
     fn event(&mut self, at: Instant, event: Event) -> Result<()> {
         if let Some(offers) = event.offers {
-            self.offers.extend(offers.offers);
+            self.offers
+                .extend(offers.offers.into_iter().map(Offer::from));
         } else if let Some(rescind) = event.rescind {
             self.offers.retain(|offer| offer.id != rescind.offer_id);
         } else if let Some(error) = event.error {
