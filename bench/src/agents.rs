@@ -173,7 +173,8 @@ fn serve(
             }
             "mesos.internal.SlaveReregisteredMessage" => {
                 let number = agent.split(['(', ')']).nth(1).unwrap_or_default();
-                admit.send(number.parse()?)?;
+                // The answer to a repeated message may come when nobody waits any more.
+                let _ = admit.send(number.parse()?);
                 continue;
             }
             _ => continue,

@@ -75,22 +75,20 @@ fn set_quotas(master: &Master) -> Result<()> {
     Ok(connection.response("200", &mut Vec::new())?)
 }
 
-/// Returns each offer to the master. Counts those that arrive in the measured time.
+/// Returns each offer to the master. Counts those of the measured time.
 fn count_offers(mut scheduler: Scheduler, start: Instant) -> Result<usize> {
     let mut count = 0;
-    loop {
-        scheduler.event()?;
-        let now = Instant::now();
-        if now >= start + MEASURED_TIME {
-            return Ok(count);
-        }
-        while let Some(offer) = scheduler.offers.pop() {
-            count += usize::from(now >= start);
-            // Unlike DECLINE, an ACCEPT frees the resources before the next allocation interval.
-            scheduler.launch(offer, 0, "")?;
-            if scheduler.offers.len().is_multiple_of(PIPELINED_CALLS) {
-                scheduler.flush()?;
-            }
+    while Instant::now() < start + MEASURED_TIME {
+        let Some(offer) = scheduler.offers.pop() else {
+            scheduler.event()?;
+            continue;
+        };
+        count += usize::from(Instant::now() >= start);
+        // Unlike DECLINE, an ACCEPT frees the resources before the next allocation interval.
+        scheduler.launch(offer, 0, "")?;
+        if scheduler.offers.len().is_multiple_of(PIPELINED_CALLS) {
+            scheduler.flush()?;
         }
     }
+    Ok(count)
 }
