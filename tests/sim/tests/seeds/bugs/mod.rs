@@ -37,7 +37,7 @@ macro_rules! planted {
 const BUGS: &[Planted] = planted![
     master::forgets_the_version at 397 => "machines" | "tasks",
     master::forgets_who_was_removed at 295 => "removed",
-    zookeeper::skips_the_version_check at 201 => "epochs" | "registry",
+    zookeeper::skips_the_version_check at 224 => "epochs" | "registry",
     master::drops_an_acknowledgement at 0 => "settled",
     master::acknowledges_by_itself at 0 => "acknowledgements" | "updates",
     master::forgets_a_kill at 16 => "settled",
