@@ -60,7 +60,7 @@ impl<'a> Template<'a> {
     pub(super) fn parse(text: &'a str) -> Self {
         use Syntax::{Arithmetic, Backquotes, Command, Comment, DoubleQuotes, SingleQuotes};
         let (mut parts, mut open, mut start, mut at) = (Vec::new(), Vec::new(), 0, 0);
-        let mut begins_word = true;
+        let (mut begins_word, mut is_in_parameter) = (true, false);
         while let Some(rest @ [_, ..]) = text.as_bytes().get(at..) {
             let syntax = open.last().copied().unwrap_or(Command);
             let mut length = 1;
@@ -95,7 +95,10 @@ impl<'a> Template<'a> {
                 (_, [b'"', ..]) => open.push(DoubleQuotes),
                 _ => {}
             }
-            begins_word = matches!(rest, [b' ' | b'\t' | b'\n' | b';' | b'&' | b'|' | b'(', ..]);
+            // A space in `${name% #*}` ends no word.
+            is_in_parameter = rest.starts_with(b"${") || is_in_parameter && !rest.starts_with(b"}");
+            begins_word = !is_in_parameter
+                && matches!(rest, [b' ' | b'\t' | b'\n' | b';' | b'&' | b'|' | b'(', ..]);
             at += length;
         }
         let end = text.get(start..).unwrap_or_default();
@@ -187,6 +190,8 @@ mod tests {
     fn a_quote_in_a_comment_opens_nothing() {
         let template = Template::parse("# it's {}\nprintf '[%s]' a#'{}' \\ #'' $# {} # it's");
         assert_eq!(printed(&template.script(), "b c"), "[a#b c][ #][0][b c]");
+        let template = Template::parse("a='x #y'; printf '[%s]' ${a% #*} {}");
+        assert_eq!(printed(&template.script(), "b c"), "[x][b c]");
     }
 
     #[test]
