@@ -11,6 +11,7 @@
 //! - `<!-- not run: REASON -->`: skips the next block.
 //! - `<!-- needs: FILE -->`: skips the page if this file is not installed.
 //! - `<!-- runs in: PLACE -->`: the rest of the page is for another machine than that of the tests.
+//! - `<!-- on: ADDRESS… -->`: the rest of the section is for several machines. [`crate::guide`] runs it.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -49,7 +50,11 @@ struct Shown {
 impl Page {
     /// Reads a page. Returns `None` if it has no commands, or needs a file that is missing.
     pub fn read(path: &Path) -> Option<Self> {
-        let page = fs::read_to_string(path).unwrap();
+        Self::parse(&fs::read_to_string(path).unwrap())
+    }
+
+    /// Does the same as [`read`](Self::read) with the text of a page.
+    pub fn parse(page: &str) -> Option<Self> {
         let mut script = PRELUDE.to_owned();
         let mut shown = Vec::new();
         let mut stays_open = None;
@@ -58,10 +63,7 @@ impl Page {
         let mut is_skipped = false;
         let mut lines = page.lines();
         while let Some(line) = lines.next() {
-            let comment = line
-                .strip_prefix("<!-- ")
-                .and_then(|line| line.strip_suffix(" -->"));
-            match comment.and_then(|comment| comment.split_once(": ")) {
+            match comment(line) {
                 Some(("stays open until", text)) => stays_open = Some(text),
                 Some(("wait until", command)) => {
                     writeln!(script, "wait_until '{command}'").unwrap()
@@ -75,6 +77,7 @@ impl Page {
                 }
                 Some(("needs", _)) => {}
                 Some(("runs in", _)) => break,
+                Some(("on", _)) => _ = lines.find(|line| is_heading(line)),
                 Some((other, _)) => panic!("unknown comment '{other}'"),
                 None => {}
             }
@@ -127,20 +130,24 @@ impl Page {
                         }
                     }
                 }
-                (_, Some(_)) => panic!(
-                    "{}: 'stays open until' needs a block of 'sh', not of '{language}'",
-                    path.display()
-                ),
+                (_, Some(_)) => {
+                    panic!("'stays open until' needs a block of 'sh', not of '{language}'")
+                }
                 (_, None) => {}
             }
         }
         (script != PRELUDE).then_some(Self { script, shown })
     }
 
+    /// Returns the output of the shown commands, which is in a folder.
+    pub(crate) fn outputs(&self, folder: &Path) -> Vec<String> {
+        let read = |number| fs::read_to_string(folder.join(format!("output.{number}"))).unwrap();
+        (0..self.shown.len()).map(read).collect()
+    }
+
     /// Compares the output of the commands, which is in a folder, with the page.
     pub fn check_output(&self, folder: &Path) -> Result<(), String> {
-        for (number, shown) in self.shown.iter().enumerate() {
-            let printed = fs::read_to_string(folder.join(format!("output.{number}"))).unwrap();
+        for (shown, printed) in self.shown.iter().zip(self.outputs(folder)) {
             if !matches(shown, &printed) {
                 let command = &shown.command;
                 return Err(format!("`{command}` printed something else:\n{printed}"));
@@ -148,6 +155,18 @@ impl Page {
         }
         Ok(())
     }
+}
+
+/// Returns the name and the value of a comment.
+pub(crate) fn comment(line: &str) -> Option<(&str, &str)> {
+    line.strip_prefix("<!-- ")?
+        .strip_suffix(" -->")?
+        .split_once(": ")
+}
+
+/// Returns whether a line begins a section. A single `#` may begin a comment of the shell.
+pub(crate) fn is_heading(line: &str) -> bool {
+    line.starts_with("##")
 }
 
 /// Returns the output without numbers, IDs and the width of columns.

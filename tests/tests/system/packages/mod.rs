@@ -1,16 +1,19 @@
 //! Installs the packages on clean systems, and follows the guide there.
 
+mod by_hand;
 mod folder;
+mod machines;
 mod old_glibc;
 mod old_kernel;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Once;
+use std::sync::{LazyLock, Once};
 
 use serde_json::Value;
 use tempfile::TempDir;
+use tests::machines::Machines;
 use tests::page::Page;
 use tests::process::program;
 use tests::skip;
@@ -80,7 +83,7 @@ fn run(script: &str, folder: &Path) -> String {
 /// Returns whether `./test` has prepared what is needed to make packages and to install them.
 fn is_prepared() -> bool {
     let files = [
-        "target/debian.tar",
+        "target/debian",
         "target/linux/boot",
         "/usr/bin/rpmbuild",
         "/usr/bin/help2man",
@@ -98,12 +101,30 @@ fn packages() {
     BUILT.call_once(|| drop(run("packaging/build", Path::new("/"))));
 }
 
+/// Boots clean machines, which have the `.deb` in `/root`. Returns `None` if the test is skipped.
+fn machines(count: u8) -> Option<Machines> {
+    if !is_prepared() {
+        return None;
+    }
+    static PACKAGE: LazyLock<String> = LazyLock::new(|| {
+        packages();
+        // Without compression, which each machine would have to undo.
+        let script = r#"rm -rf target/uncompressed && mkdir target/uncompressed
+            dpkg-deb --raw-extract target/packages/*.deb "$folder/files"
+            dpkg-deb -Znone --build "$folder/files" target/uncompressed >&2
+            echo -n target/uncompressed/*.deb"#;
+        run(script, tempfile::tempdir().unwrap().path())
+    });
+    Machines::start(count, &repository().join(&*PACKAGE))
+}
+
 /// Creates the files of a clean system.
 fn system() -> TempDir {
     packages();
     let system = tempfile::tempdir().unwrap();
-    // Only the virtual machine needs Java and ZooKeeper, which are most of the bytes.
-    let script = "tar -x -C $folder -f target/debian.tar --exclude=./usr/{lib/jvm,share/java}";
+    // Only whole machines need Java, which is most of the bytes.
+    let script =
+        "tar -c -C target/debian --exclude=./usr/{lib/jvm,share/java} . | tar -x -C $folder";
     run(script, system.path());
     system
 }
@@ -130,7 +151,7 @@ fn the_guide_works_on_a_clean_machine() {
         dpkg-deb --raw-extract target/packages/*.deb "$folder/newer"
         sed -i 's/^Version: .*/&+1/' "$folder/newer/DEBIAN/control"
         dpkg-deb -Znone --build "$folder/newer" "$folder/files/target/newer"
-        tests/tests/system/packages/boot target/debian.tar target/linux "$folder"/{script,files,results}"#,
+        tests/tests/system/packages/boot target/debian target/linux "$folder"/{script,files,results}"#,
         folder.path(),
     );
     let results = folder.path().join("results");
