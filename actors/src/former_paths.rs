@@ -1,8 +1,8 @@
 //! Paths of earlier releases, for code that has moved to crates of its own.
 
 pub use ::daemon::{cram_md5, store};
-pub use client::{agent_client, cluster, http_client, login};
-pub use zookeeper::{self, detector, election};
+pub use ::zookeeper::election;
+pub use client::{agent_client, cluster, detector, http_client, login};
 
 pub use self::daemon::v1_api;
 
@@ -16,4 +16,10 @@ pub mod daemon {
         pub use ::daemon::v1_api::*;
         pub use files::v1_api::*;
     }
+}
+
+/// The crate `zookeeper`, with the functions that choose a detector.
+pub mod zookeeper {
+    pub use ::zookeeper::*;
+    pub use client::detector;
 }

@@ -65,6 +65,8 @@ pub(crate) struct Agent {
     pub(crate) about: About,
     /// Number of detections that were started. Only the result of the latest one counts.
     detections: u64,
+    /// Dropping it ends the latest detection, which may keep asking the masters.
+    detection_guard: Option<oneshot::Sender<()>>,
     /// Sender for the reason of the agent's end.
     pub(crate) ended: Option<oneshot::Sender<Ended>>,
 }
@@ -105,6 +107,7 @@ impl Agent {
             login,
             about,
             detections: 0,
+            detection_guard: None,
             ended: Some(ended),
         }
     }
@@ -144,8 +147,14 @@ impl Agent {
         let detection = self.detections;
         let detected = self.ports.detector.detect(context.node(), previous);
         let node = context.node().clone();
+        let (guard, superseded) = oneshot::channel();
+        self.detection_guard = Some(guard);
         let resolved = async move {
-            let leader = detected.await?;
+            let leader = tokio::select! {
+                biased;
+                _ = superseded => None,
+                leader = detected => leader,
+            }?;
             let master = leader::resolve(leader.clone(), &node).await;
             Some((leader, master))
         };

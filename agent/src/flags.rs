@@ -130,8 +130,8 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::text(
         "master",
-        "Address of the master: host:port, zk://host1:2181,host2:2181/mesos, or\n\
-         file:///path of a file with either.",
+        "Address of the master: host:port, a comma-separated list of these,\n\
+         zk://host1:2181,host2:2181/mesos, or file:///path of a file with any of them.",
     )
     .secret(Secret::Credentials)
     .required(),

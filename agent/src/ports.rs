@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use client::detector::{Detector, detector_with};
 use containerizer::{Containerizer, CreateError, DockerContainerizer, MesosContainerizer};
 use thiserror::Error;
 use tracing::warn;
-use zookeeper::detector::{Detector, detector_with};
 
 use crate::checkpoints::{CheckpointError, Checkpoints, FileCheckpoints};
 use crate::disk::{Disk, DiskError, RealDisk, SourceError, prepare_sources};

@@ -5,6 +5,7 @@ mod ask_agents;
 pub mod commands;
 pub mod execute;
 pub mod find;
+mod listed_masters;
 pub mod local;
 mod suggest;
 pub mod table;

@@ -24,9 +24,9 @@ use thiserror::Error;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::detector::{Detector, ListDetector, Standings, detector};
 use crate::http_client::fetch::FetchError;
 use crate::http_client::{Authorization, Client, Endpoint, EndpointError};
-use zookeeper::detector::{Detector, detector};
 
 pub use download::DownloadError;
 
@@ -36,10 +36,10 @@ const PROTOBUF: &str = "application/x-protobuf";
 /// Maximum size of a response in bytes.
 const MAX_RESPONSE_BYTES: usize = 1 << 30;
 
-/// Maximum time for finding the leading master in ZooKeeper.
+/// Maximum time for finding the leading master.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Time after which the search for the leading master checks whether ZooKeeper runs at all.
+/// Time after which the search for the leading master ends if no server of ZooKeeper, or no listed master, runs.
 const ELECTION_GRACE: Duration = Duration::from_secs(1);
 
 /// Delay before a request is repeated while the leadership passes to another master.
@@ -81,6 +81,12 @@ pub enum ClusterError {
         "found no leading master at {0}\nAre ZooKeeper and a master with the same --zk running?"
     )]
     NotElected(String),
+    /// No master of a list leads.
+    #[error("found no leading master: {0}\nAre the masters and most servers of ZooKeeper running?")]
+    NoneLeads(Standings),
+    /// The list of masters, or the file with the address, is invalid.
+    #[error("--master: {0}")]
+    Locator(String),
 }
 
 impl ClusterError {
@@ -96,49 +102,74 @@ impl ClusterError {
     }
 }
 
+/// The way to the leading master.
+#[derive(Debug)]
+enum Route {
+    /// The address of one master, which redirects to the leader.
+    Address(String),
+    /// Several masters, which are asked for the leader before each request.
+    List(Vec<Peer>),
+    ZooKeeper(ZkUrl, Arc<dyn Detector>),
+    /// There is none, for this reason.
+    Invalid(String),
+}
+
+impl Route {
+    fn parse(master: &str) -> Self {
+        let is_file = master.starts_with("file://");
+        match MasterLocator::read(master) {
+            Ok(MasterLocator::Fixed(master)) => Self::Address(master.authority()),
+            Ok(MasterLocator::List(masters)) => Self::List(masters),
+            Ok(MasterLocator::ZooKeeper(url)) => {
+                Self::ZooKeeper(url.clone(), detector(&MasterLocator::ZooKeeper(url)))
+            }
+            Err(error) if is_file || master.contains(',') => Self::Invalid(error.to_string()),
+            Err(_) => {
+                let (scheme, master) = match master.strip_prefix("https://") {
+                    Some(master) => ("https://", master),
+                    None => ("", master.strip_prefix("http://").unwrap_or(master)),
+                };
+                let master = master.trim_end_matches('/');
+                let port = if master.contains(':') { "" } else { ":5050" };
+                Self::Address(format!("{scheme}{master}{port}"))
+            }
+        }
+    }
+}
+
 /// A connection to the leading master of a cluster.
 #[derive(Debug)]
 pub struct Cluster {
     node: Node,
-    master: String,
-    /// Finds the leading master if `master` is an address of ZooKeeper.
-    detector: Option<(ZkUrl, Arc<dyn Detector>)>,
+    route: Route,
     /// The client's credentials, if it has any.
     pub authorization: Option<Authorization>,
 }
 
 impl Cluster {
-    /// Creates a client for the cluster of the master at `host:port` or `zk://…`. The port is 5050 by
-    /// default.
+    /// Creates a client for the cluster at `host:port`, a comma-separated list of these, `zk://…` or `file://…`. The
+    /// port of a single master is 5050 by default.
     pub fn new(master: &str, authorization: Option<Authorization>) -> Self {
         Self::on(Node::offline(World::Real), master, authorization)
     }
 
-    /// Creates a client that uses the sockets and the TLS settings of `node`. In a simulation, `master` must be
-    /// `host:port`.
+    /// Creates a client that uses the sockets and the TLS settings of `node`. In a simulation, `master` can't be
+    /// `zk://…`.
     pub fn on(node: Node, master: &str, authorization: Option<Authorization>) -> Self {
-        if let Ok(locator) = master.parse::<MasterLocator>()
-            && let MasterLocator::ZooKeeper(url) = &locator
-        {
-            return Self {
-                node,
-                master: locator.to_string(),
-                detector: Some((url.clone(), detector(&locator))),
-                authorization,
-            };
-        }
-        let (scheme, master) = match master.strip_prefix("https://") {
-            Some(master) => ("https://", master),
-            None => ("", master.strip_prefix("http://").unwrap_or(master)),
-        };
-        let master = master.trim_end_matches('/');
-        let port = if master.contains(':') { "" } else { ":5050" };
         Self {
             node,
-            master: format!("{scheme}{master}{port}"),
-            detector: None,
+            route: Route::parse(master),
             authorization,
         }
+    }
+
+    /// Asks each master for its part in the election. Returns `None` unless this client has a list of masters.
+    pub async fn standings(&self) -> Option<Standings> {
+        let Route::List(masters) = &self.route else {
+            return None;
+        };
+        let detector = ListDetector::new(masters.clone(), self.authorization.clone());
+        Some(detector.ask_all(&self.node).await)
     }
 
     /// Returns a client with the same credentials, for requests to single daemons.
@@ -153,9 +184,34 @@ impl Cluster {
 
     /// Returns the address of a master, if possible the leading one.
     async fn master_address(&self) -> Result<String, ClusterError> {
-        let Some((url, detector)) = &self.detector else {
-            return Ok(self.master.clone());
+        match &self.route {
+            Route::Address(address) => Ok(address.clone()),
+            Route::List(masters) => self.ask_masters(masters).await,
+            Route::ZooKeeper(url, detector) => self.ask_zookeeper(url, &**detector).await,
+            Route::Invalid(reason) => Err(ClusterError::Locator(reason.clone())),
+        }
+    }
+
+    async fn ask_masters(&self, masters: &[Peer]) -> Result<String, ClusterError> {
+        let started = Instant::now();
+        let gives_up = |standings: &Standings| match started.elapsed() {
+            _ if standings.refuser().is_some() => true,
+            waited if standings.are_all_down() => waited >= ELECTION_GRACE,
+            waited => waited >= ELECTION_TIMEOUT,
         };
+        let detector = ListDetector::new(masters.to_vec(), self.authorization.clone());
+        match detector.find(&self.node, gives_up).await {
+            Ok(leader) => Ok(leader.authority()),
+            Err(standings) if standings.refuser().is_some() => Err(ClusterError::Unauthenticated),
+            Err(standings) => Err(ClusterError::NoneLeads(standings)),
+        }
+    }
+
+    async fn ask_zookeeper(
+        &self,
+        url: &ZkUrl,
+        detector: &dyn Detector,
+    ) -> Result<String, ClusterError> {
         let detection = detector.detect(&self.node, None);
         let found = tokio::select! {
             biased;
@@ -164,7 +220,7 @@ impl Cluster {
         };
         match found {
             Some(Peer::Resolved(master)) => Ok(master.address.to_string()),
-            _ => Err(ClusterError::NotElected(self.master.clone())),
+            _ => Err(ClusterError::NotElected(url.to_string())),
         }
     }
 
@@ -184,7 +240,8 @@ impl Cluster {
                 Err(ClusterError::Unreachable(FetchError::Unreachable(_))
                     | ClusterError::Refused { status: 503, .. })
             );
-            if !is_temporary || self.detector.is_none() || started.elapsed() > ELECTION_TIMEOUT {
+            let has_others = matches!(self.route, Route::List(_) | Route::ZooKeeper(..));
+            if !is_temporary || !has_others || started.elapsed() > ELECTION_TIMEOUT {
                 return result;
             }
             sleep(RETRY_DELAY).await;

@@ -2,10 +2,11 @@
 //!
 //! [`http_client`] has the [`Client`](http_client::Client) for single requests, and the sessions on which the drivers of
 //! frameworks and executors are built. [`cluster`] and [`agent_client`] are the operator APIs on top of it. [`probe`]
-//! checks the health of tasks, whose responses need not be strict HTTP.
+//! checks the health of tasks, whose responses need not be strict HTTP. [`detector`] finds the leading master.
 
 pub mod agent_client;
 pub mod cluster;
+pub mod detector;
 pub mod http_client;
 pub mod login;
 pub mod probe;

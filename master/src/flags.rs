@@ -465,7 +465,9 @@ fn zookeeper(flags: &Flags) -> Result<Option<ZkUrl>, OptionError> {
     };
     match value.parse::<MasterLocator>() {
         Ok(MasterLocator::ZooKeeper(url)) => Ok(Some(url)),
-        Ok(MasterLocator::Fixed(_)) => unfit("zk", value, "expected zk://host:port/path"),
+        Ok(MasterLocator::Fixed(_) | MasterLocator::List(_)) => {
+            unfit("zk", value, "expected zk://host:port/path")
+        }
         Err(error) => Err(OptionError::ZooKeeper(error)),
     }
 }

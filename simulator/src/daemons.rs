@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent::MemoryCheckpoints;
+use client::detector::detector;
 use containerizer::fake::FakeContainerizer;
 use master::registrar::MemoryLog;
 use runtime::{Limits, Node};
 use tokio::sync::{mpsc, watch};
-use zookeeper::detector::detector;
 
 use crate::executors::Executors;
 use crate::parts::{self, Lives, load, node_config, place};

@@ -44,6 +44,8 @@ pub struct HaCluster {
     folder: TempDir,
     /// The masters' session timeout, such as `2secs`.
     session_timeout: &'static str,
+    /// Whether agents and the workload have a list of masters instead of the URL of ZooKeeper.
+    lists_masters: bool,
     /// Dropped last, when all processes have ended.
     _turn: Turn,
 }
@@ -111,6 +113,15 @@ impl HaCluster {
 
     /// Does the same as [`start`](Self::start) with another session timeout of the masters.
     pub fn start_with(agents: usize, session_timeout: &'static str) -> Option<Self> {
+        Self::create(agents, session_timeout, false)
+    }
+
+    /// Does the same as [`start`](Self::start), but gives agents and the workload a list of the masters.
+    pub fn start_with_list(agents: usize) -> Option<Self> {
+        Self::create(agents, "2secs", true)
+    }
+
+    fn create(agents: usize, session_timeout: &'static str, lists_masters: bool) -> Option<Self> {
         let turn = Turn::wait();
         let count = Member::Agent(agents).index();
         let network = Network::create(count.try_into().unwrap())?;
@@ -130,6 +141,7 @@ impl HaCluster {
             network,
             folder: tempfile::tempdir().unwrap(),
             session_timeout,
+            lists_masters,
             _turn: turn,
         };
         cluster.masters = (0..MASTERS)
@@ -145,6 +157,15 @@ impl HaCluster {
     /// Returns the `zk://` URL of the cluster.
     pub fn url(&self) -> String {
         self.ensemble.url("/mesos")
+    }
+
+    /// Returns the `--master` of agents and frameworks.
+    pub fn locator(&self) -> String {
+        let addresses = (0..MASTERS).map(|index| self.master_address(index).to_string());
+        match self.lists_masters {
+            true => Vec::from_iter(addresses).join(","),
+            false => self.url(),
+        }
     }
 
     /// Returns a host of the cluster.
@@ -184,7 +205,7 @@ impl HaCluster {
     fn spawn_agent(&self, member: Member, port: u16, resources: &str) -> Agent {
         let mut command = self.command(member, "mesos-agent", port);
         command
-            .arg(format!("--master={}", self.url()))
+            .arg(format!("--master={}", self.locator()))
             .args([
                 "--zk_session_timeout=2secs",
                 "--registration_backoff_factor=10ms",
@@ -203,7 +224,7 @@ impl HaCluster {
     /// Starts the workload and waits until its long tasks run.
     pub fn start_workload(&self) -> Workload {
         let command = self.host(Member::Framework).command(framework());
-        Workload::start(command, &self.url())
+        Workload::start(command, &self.locator())
     }
 
     /// Returns the address of a master.

@@ -7,6 +7,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::agent::Agent;
+use crate::cluster::address;
 use crate::process::{Process, program};
 
 /// Starts an agent for the leader at `url` and waits for its registration.
@@ -69,6 +70,12 @@ impl Masters {
         for _ in 0..count {
             self.spawn().wait_for_line("standing for election");
         }
+    }
+
+    /// Returns the addresses of the masters, as a value of `--master`.
+    pub fn list(&self) -> String {
+        let addresses = self.processes.iter().map(|it| address(it).to_string());
+        Vec::from_iter(addresses).join(",")
     }
 
     /// Starts an agent and waits for its registration.

@@ -2,18 +2,11 @@
 
 use std::future::pending;
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
 
-use daemon_flags::MasterLocator;
 use runtime::Node;
 use runtime_core::libprocess::{ParsePeerError, Peer};
 
 pub use crate::detection::{Detection, Detector};
-use crate::election::ZooKeeperDetector;
-
-/// Default session timeout of detectors with ZooKeeper.
-const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns the master that programs use by default: `MESOS_MASTER`, that of the cluster to which this machine
 /// belongs, or one on this machine.
@@ -60,21 +53,5 @@ impl Detector for FixedDetector {
         }
         let leader = self.0.clone();
         Box::pin(async move { Some(leader) })
-    }
-}
-
-/// Creates the detector for the value of `--master`.
-pub fn detector(locator: &MasterLocator) -> Arc<dyn Detector> {
-    detector_with(locator, SESSION_TIMEOUT)
-}
-
-/// Does the same as [`detector`] with another session timeout.
-pub fn detector_with(locator: &MasterLocator, session_timeout: Duration) -> Arc<dyn Detector> {
-    match locator {
-        MasterLocator::Fixed(master) => Arc::new(FixedDetector::new(master.clone())),
-        MasterLocator::ZooKeeper(url) => {
-            let zookeeper = crate::open(url, session_timeout);
-            Arc::new(ZooKeeperDetector::new(zookeeper))
-        }
     }
 }

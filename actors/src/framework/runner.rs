@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use client::detector::detector_with_login;
 use client::http_client::ContentType;
 use client::login::Login;
-use daemon::flags::LocatorError;
+use daemon::flags::{LocatorError, MasterLocator};
 use daemon::{interrupted, logging};
 use messages::v1::FrameworkInfo;
 use runtime::{Node, NodeConfig, NodeError, Placement, SpawnError, World};
@@ -13,7 +14,6 @@ use thiserror::Error;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, oneshot};
 use tracing::{Level, info};
-use zookeeper::detector::detector;
 
 use super::actor::Framework;
 use super::inbox::{Inbox, Receive};
@@ -108,7 +108,8 @@ impl Stopper {
 }
 
 impl Runner {
-    /// Creates the options of [`run`]. `master` is `host:port` or a `zk://` URL.
+    /// Creates the options of [`run`]. `master` is `host:port`, a comma-separated list of these, a `zk://` URL, or
+    /// a `file://` with any of them.
     pub fn new(master: &str, framework_info: FrameworkInfo) -> Self {
         Self {
             master: master.to_owned(),
@@ -265,12 +266,14 @@ impl Runner {
             info.user = current_user()?;
         }
         info.principal = info.principal.or_else(|| self.login.principal.clone());
+        let locator = MasterLocator::read(&self.master)?;
+        let detector = detector_with_login(&locator, self.login.authorization.as_ref());
         Ok(SchedulerConfig {
             transport: Transport::Http {
                 content_type: ContentType::Protobuf,
                 authorization: self.login.authorization.clone(),
             },
-            ..SchedulerConfig::new(detector(&self.master.parse()?), info)
+            ..SchedulerConfig::new(detector, info)
         })
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use actors::framework::current_user;
 use actors::scheduler_driver::{Acknowledgements, Backoff, SchedulerConfig, Transport};
+use client::detector::{default_master, detector_with_login};
 use client::http_client::{Authorization, ContentType};
 use client::login::Login;
 use daemon::flags::{Flag, FlagError, Flags, MasterLocator, Secret};
@@ -14,7 +15,6 @@ use messages::v1::FrameworkInfo;
 use messages::v1::framework_info::{Capability, capability::Type};
 use model::Role;
 use serde::de::DeserializeOwned;
-use zookeeper::detector::{default_master, detector};
 
 use crate::framework::Settings;
 
@@ -25,8 +25,8 @@ const RECONNECTION_TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const COMMON: &[Flag] = &[
     Flag::text(
         "master",
-        "The master, as host:port or zk://host:port/path. By default MESOS_MASTER,\n\
-         or 127.0.0.1:5050.",
+        "The master, as host:port, a comma-separated list of these, or\n\
+         zk://host:port/path. By default MESOS_MASTER, or 127.0.0.1:5050.",
     )
     .secret(Secret::Credentials),
     Flag::path(
@@ -108,7 +108,7 @@ impl Common {
         let role = Role::parse(&role).map_err(|error| format!("Invalid role '{role}': {error}"))?;
         let locator = flags.get::<Option<String>>("master")?;
         let master = locator.unwrap_or_else(default_master);
-        let locator = master.parse::<MasterLocator>()?;
+        let locator = MasterLocator::read(&master)?;
         let state: Option<PathBuf> = flags.get("state")?;
         // Without its state, only this process can take the tasks over.
         let failover = match state {
@@ -143,7 +143,7 @@ impl Common {
         Ok(Self {
             settings: Settings {
                 scheduler: SchedulerConfig {
-                    detector: detector(&locator),
+                    detector: detector_with_login(&locator, login.authorization.as_ref()),
                     framework_info,
                     suppressed_roles: Vec::new(),
                     transport,

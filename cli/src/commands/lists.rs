@@ -5,10 +5,12 @@ use std::error::Error;
 
 use crate::ask_agents::inherited;
 use crate::find::{self, last_time};
+use crate::listed_masters::ListedMaster;
 use crate::suggest::did_you_mean;
 use crate::table::{Narrowing, table};
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
+use client::detector::{Standing, Standings};
 use daemon::flags::MasterLocator;
 use messages::v1::master::response::GetAgents;
 use messages::v1::{Task, TaskState};
@@ -21,7 +23,7 @@ use zookeeper::election;
 use crate::commands::backup::SESSION_TIMEOUT;
 use crate::commands::operator::note;
 use crate::commands::workloads::by_name::is_listed;
-use crate::commands::{agent_name, now, print_json, print_text};
+use crate::commands::{agent_name, connect, now, print_json, print_text};
 
 /// The option that all lists share.
 #[derive(Debug, Args)]
@@ -230,9 +232,15 @@ pub(crate) fn state_word(task: &Task) -> String {
 
 /// Lists the masters that `locator` finds in ZooKeeper.
 pub(crate) async fn masters(locator: &str, format: &Json) -> Result<(), Box<dyn Error>> {
-    let MasterLocator::ZooKeeper(url) = locator.parse()? else {
+    let cluster = connect(locator)?;
+    if let Some(standings) = cluster.standings().await {
+        return listed_masters(&cluster, standings, format).await;
+    }
+    let MasterLocator::ZooKeeper(url) = MasterLocator::read(locator)? else {
         return Err(
-            "ZooKeeper knows the masters: give its address, as --master=zk://host:port/path".into(),
+            "One master doesn't stand for all: give --master a comma-separated list of them, or \
+                    zk://host:port/path"
+                .into(),
         );
     };
     let zookeeper = zookeeper::open(&url, SESSION_TIMEOUT);
@@ -253,6 +261,42 @@ pub(crate) async fn masters(locator: &str, format: &Json) -> Result<(), Box<dyn 
         })
         .collect();
     print_text(&table(["ADDRESS", "STATE", "VERSION", "ID"], &rows))
+}
+
+/// Prints the masters of a list. The table also has those that don't respond.
+async fn listed_masters(
+    cluster: &Cluster,
+    standings: Standings,
+    format: &Json,
+) -> Result<(), Box<dyn Error>> {
+    if standings.leader().is_none() && standings.refuser().is_some() {
+        return Err(ClusterError::Unauthenticated.into());
+    }
+    if standings.are_all_down() {
+        return Err(ClusterError::NoneLeads(standings).into());
+    }
+    let masters = ListedMaster::describe_all(cluster, standings).await;
+    if format.json {
+        let running = masters.iter().filter(|it| it.fault().is_none());
+        return print_json(&Vec::from_iter(running.map(|it| &it.info)));
+    }
+    let rows = Vec::from_iter(masters.iter().map(|master| {
+        let state = match master.standing {
+            Standing::Leads { .. } => "leads",
+            Standing::Waits { .. } => "waits",
+            Standing::Refuses => "refuses",
+            Standing::Unknown(_) => "missing",
+        };
+        let (version, id) = (master.info.version(), master.info.id.as_str());
+        [master.address.as_str(), state, version, id].map(str::to_owned)
+    }));
+    print_text(&table(["ADDRESS", "STATE", "VERSION", "ID"], &rows))?;
+    for master in &masters {
+        if let Some(fault) = master.fault() {
+            note(&format!("{}: {fault}", master.address));
+        }
+    }
+    Ok(())
 }
 
 fn id_of(id: Option<&String>) -> String {

@@ -48,8 +48,9 @@ pub(crate) fn with_exit_statuses(text: &str) -> String {
 const CLUSTER_FLAGS: &[Flag] = &[
     Flag::text(
         "master",
-        "A Mesos master, as host:port, zk://host:port/path, or file:///path of a\n\
-         file with either. If another master leads, that one is used. By default\n\
+        "A Mesos master, as host:port, a comma-separated list of these,\n\
+         zk://host:port/path, or file:///path of a file with any of them. If\n\
+         another master leads, that one is used. By default\n\
          MESOS_MASTER, or 127.0.0.1:5050.",
     )
     .secret(Secret::Credentials),

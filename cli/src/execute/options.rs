@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use actors::framework::needs_labels;
 use actors::scheduler_driver::Transport;
+use client::detector::{Detector, default_master, detector_with_login};
 use client::http_client::{Authorization, ContentType};
 use client::login::{Login, LoginError};
-use daemon::flags::{FlagError, Flags, LocatorError};
+use daemon::flags::{FlagError, Flags, LocatorError, MasterLocator};
 use messages::v1::FrameworkInfo;
 use messages::v1::framework_info::{Capability, capability::Type};
 use model::Role;
 use model::role::RoleError;
 use thiserror::Error;
-use zookeeper::detector::{Detector, default_master, detector};
 
 use crate::execute::flags::UNSUPPORTED;
 use crate::execute::work::{Work, WorkError};
@@ -72,7 +72,10 @@ impl Options {
         let master: Option<String> = flags.get("master")?;
         let master = master.unwrap_or_else(default_master);
         Ok(Self {
-            detector: detector(&master.parse()?),
+            detector: detector_with_login(
+                &MasterLocator::read(&master)?,
+                login.authorization.as_ref(),
+            ),
             master,
             transport: Transport::Http {
                 content_type: content_type(flags)?,

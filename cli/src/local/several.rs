@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
 
-use ::zookeeper::detector::detector;
 use client::cluster::Cluster;
+use client::detector::detector;
 use daemon::flags::MasterLocator;
 use runtime::{Node, World, tls};
 use runtime_core::libprocess::Peer;

@@ -106,7 +106,7 @@ impl<'a> Connection<'a> {
 }
 
 /// Opens a connection to a server.
-pub(super) async fn connect<B>(
+pub(crate) async fn connect<B>(
     node: &Node,
     endpoint: &Endpoint,
 ) -> Result<http1::SendRequest<B>, SessionEnd>
@@ -194,7 +194,7 @@ pub(super) fn broken(error: &hyper::Error) -> SessionEnd {
 }
 
 /// Returns the system's error if there is one, which says more.
-pub(super) fn cause(error: &hyper::Error) -> String {
+pub(crate) fn cause(error: &hyper::Error) -> String {
     let source = std::error::Error::source(error);
     source.map_or_else(|| error.to_string(), ToString::to_string)
 }

@@ -6,7 +6,7 @@
 //! again or give up.
 
 mod authorization;
-mod connection;
+pub(crate) mod connection;
 mod content_type;
 mod endpoint;
 pub mod fetch;

@@ -11,13 +11,13 @@ use actors::framework::{UnknownUser, current_user};
 use actors::scheduler_driver::{
     Acknowledgements, Backoff, CallError, CallId, SchedulerConfig, SchedulerDriver, Transport,
 };
+use client::detector::detector_with_login;
 use client::http_client::{Authorization, ContentType};
 use daemon::cram_md5::ClientLogin;
 use daemon::flags::MasterLocator;
 use jni::Env;
 use messages::v1::{Credential, Filters, FrameworkInfo, OfferId, offer};
 use runtime::{Context, Handle, Placement};
-use zookeeper::detector::detector;
 
 use self::framework::Framework;
 use crate::callbacks::Callbacks;
@@ -89,12 +89,18 @@ impl Driver {
             suppressed_roles,
             ..
         } = &self.fields;
-        let locator: MasterLocator = master.parse()?;
-        let settings = Settings::read(master)?;
+        let locator = MasterLocator::read(master)?;
+        let settings = Settings::read(&locator.to_string())?;
         let framework_info = with_defaults(framework.clone())?;
         let login = credential
             .as_ref()
             .map(|it| (it.principal.as_str(), it.secret()));
+        let authorization = login
+            .map(|(principal, secret)| Authorization::basic(principal, secret))
+            .transpose();
+        // Libprocess allows principals that HTTP doesn't.
+        let usable = authorization.as_ref().ok().and_then(Option::as_ref);
+        let detector = detector_with_login(&locator, usable);
         let transport = match settings.listen {
             Some(_) => Transport::Libprocess {
                 login: login
@@ -102,9 +108,7 @@ impl Driver {
             },
             None => Transport::Http {
                 content_type: ContentType::Protobuf,
-                authorization: login
-                    .map(|(principal, secret)| Authorization::basic(principal, secret))
-                    .transpose()?,
+                authorization: authorization?,
             },
         };
         let config = SchedulerConfig {
@@ -117,7 +121,7 @@ impl Driver {
                 first: settings.registration_backoff,
                 most: MAX_REGISTRATION_BACKOFF,
             },
-            ..SchedulerConfig::new(detector(&locator), framework_info)
+            ..SchedulerConfig::new(detector, framework_info)
         };
         let aborted = Arc::clone(self);
         let callbacks = Callbacks::start(

@@ -7,13 +7,13 @@ mod natives;
 
 use std::sync::{Arc, OnceLock, mpsc};
 
+use ::client::detector::detector_with_login;
 use ::client::http_client::Authorization;
 use bytes::Bytes;
 use daemon::flags::MasterLocator;
 use messages::v1::Credential;
 use messages::v1::scheduler::{Call, call};
 use runtime::{Handle, Placement};
-use zookeeper::detector::detector;
 
 use self::client::{Client, RESPONSE_TIMEOUT};
 use crate::callbacks::Callbacks;
@@ -38,9 +38,10 @@ impl Mesos {
         master: &str,
         credential: Option<&Credential>,
     ) -> Result<(), StartError> {
-        let locator: MasterLocator = master.parse()?;
+        let locator = MasterLocator::read(master)?;
         settings::load()?;
         let authorization = credential.map(|it| Authorization::basic(&it.principal, it.secret()));
+        let authorization = authorization.transpose()?;
         let life = Arc::new(Life::new());
         life.start();
         let failed = Arc::clone(self);
@@ -52,8 +53,8 @@ impl Mesos {
         })?;
         let client = Client::new(
             Arc::clone(self),
-            detector(&locator),
-            authorization.transpose()?,
+            detector_with_login(&locator, authorization.as_ref()),
+            authorization,
             callbacks,
         );
         let client = host::with_node(None, |node| {

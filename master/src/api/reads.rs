@@ -11,7 +11,7 @@ use runtime::http::{Access, Help, Published as Endpoint, Request, Response};
 
 use super::About;
 use super::body::Body;
-use super::redirect::redirect;
+use super::redirect::name_leader;
 use crate::actor::{Master, SharedSnapshot};
 
 /// Default number of tasks that `/tasks` returns.
@@ -39,7 +39,10 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
             Help::new("Leads to the leading master.", "307 to its address."),
             // Paths below this one would redirect forever.
             move |request| match request.path() {
-                "redirect" => redirect(&leader.load().info, ""),
+                "redirect" => {
+                    let own = &leader.load().info;
+                    name_leader(own, own)
+                }
                 _ => Response::not_found(),
             },
         )

@@ -1,5 +1,6 @@
 //! Redirects from masters that don't lead to the one that does.
 
+use client::detector::{LEADER_ID_HEADER, MASTER_ID_HEADER};
 use messages::v1::MasterInfo;
 use runtime::http::Response;
 
@@ -40,22 +41,30 @@ pub(crate) fn to_leader(leader: &Leader, own: &MasterInfo, target: &str) -> Opti
                 "No master leads at the moment. This one waits for the election; its log tells \
                  more.\n",
             )
-            .with("Retry-After", "1"),
+            .with("Retry-After", "1")
+            .with(MASTER_ID_HEADER, &own.id),
         );
     };
     if leader.id == own.id {
         return None;
     }
     Some(match path {
-        "redirect" => redirect(leader, ""),
+        "redirect" => name_leader(leader, own),
         // These would redirect forever.
         _ if first == "redirect" => Response::not_found(),
         _ => redirect(leader, target),
     })
 }
 
+/// Returns the response of the master `own` to `/redirect`. The IDs tell clients with a list of masters whether it leads.
+pub(super) fn name_leader(leader: &MasterInfo, own: &MasterInfo) -> Response {
+    redirect(leader, "")
+        .with(MASTER_ID_HEADER, &own.id)
+        .with(LEADER_ID_HEADER, &leader.id)
+}
+
 /// Returns a redirect to a path of the leading master.
-pub(crate) fn redirect(leader: &MasterInfo, target: &str) -> Response {
+fn redirect(leader: &MasterInfo, target: &str) -> Response {
     Response::empty(307).with("Location", format!("//{}{target}", authority(leader)))
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use actors::framework::current_user;
 use actors::scheduler_driver::{Acknowledgements, SchedulerConfig, Transport};
+use client::detector::{Detector, default_master, detector_with_login};
 use client::http_client::ContentType;
 use client::login::Login;
 use daemon::flags::{Flag, Flags, MasterLocator, Program, Secret, ZkUrl};
@@ -21,7 +22,6 @@ use scheduler_core::backend::Info;
 use scheduler_core::proxy::ProxyConfig;
 use scheduler_core::state::State;
 use scheduler_core::{Config, Name};
-use zookeeper::detector::{Detector, default_master, detector};
 
 use super::store::{Export, Keys};
 
@@ -76,8 +76,8 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::text(
         "master",
-        "Address of the master: host:port or zk://host:port/path. Defaults to\n\
-         MESOS_MASTER, or 127.0.0.1:5050.",
+        "Address of the master: host:port, a comma-separated list of these, or\n\
+         zk://host:port/path. Defaults to MESOS_MASTER, or 127.0.0.1:5050.",
     )
     .secret(Secret::Credentials),
     Flag::text("name", "Name of the framework.").default("mesos-scheduler"),
@@ -171,6 +171,7 @@ impl Options {
         let master = flags
             .get::<Option<String>>("master")?
             .unwrap_or_else(default_master);
+        let master = MasterLocator::read(&master)?;
         let role: String = flags.get("role")?;
         let role =
             Role::parse(&role).map_err(|error| format!("Invalid --role '{role}': {error}"))?;
@@ -193,7 +194,12 @@ impl Options {
         });
         let authentication = Authentication::read(PROGRAM.name, "http_credentials", None, flags)?;
         Ok(Self {
-            common: Common::read::<Box<dyn Error>>(flags, authentication, Some(&master), variable)?,
+            common: Common::read::<Box<dyn Error>>(
+                flags,
+                authentication,
+                Some(&master.to_string()),
+                variable,
+            )?,
             core: Config {
                 role,
                 group_roles: group_roles(
@@ -219,7 +225,7 @@ impl Options {
             zk_session_timeout: flags.get("zk_session_timeout")?,
             keys,
             is_fresh_start: flags.get("fresh_start")?,
-            master: master.parse()?,
+            master,
             detector: None,
             name: flags.get("name")?,
             user: match flags.get("user")? {
@@ -240,7 +246,7 @@ impl Options {
 
     pub(super) fn detector(&self) -> Arc<dyn Detector> {
         let own = self.detector.clone();
-        own.unwrap_or_else(|| detector(&self.master))
+        own.unwrap_or_else(|| detector_with_login(&self.master, self.login.authorization.as_ref()))
     }
 
     /// Returns what the HTTP API shows of the settings.

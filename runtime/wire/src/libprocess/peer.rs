@@ -42,6 +42,14 @@ impl Peer {
         }
     }
 
+    /// Returns `host:port`.
+    pub fn authority(&self) -> String {
+        match self {
+            Self::Resolved(pid) => pid.address.to_string(),
+            Self::Named { host, port, .. } => format!("{host}:{port}"),
+        }
+    }
+
     /// Parses `host:port`, the part of a pid after `@`.
     pub fn at(id: impl Into<ActorId>, address: &str) -> Result<Self, ParsePeerError> {
         let id = id.into();

@@ -191,6 +191,7 @@ impl Stage<'_> {
             timing: timing.clone(),
             processes: processes.clone(),
             zookeeper: plan.zookeeper.is_some().then(|| zookeeper.clone()),
+            listed_masters: (plan.masters > 1 && plan.seed % 4 >= 2).then_some(plan.masters),
             orders: orders.clone(),
             site: site.clone(),
         };

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::detector::{Detector, FixedDetector, detector};
 use containerizer::fake::FakeContainerizer;
 use daemon::store::MemoryStore;
 use master::registrar::RegistryCopy;
@@ -11,7 +12,6 @@ use runtime::{Limits, Node, Placement, World};
 use simulator::parts::{EPOCH, Lives, Processes, load, node_config, place, run_agent_process};
 use tokio::sync::mpsc;
 use zookeeper::ZooKeeper;
-use zookeeper::detector::{Detector, FixedDetector};
 use zookeeper::election::ZooKeeperDetector;
 use zookeeper::model::Ensemble;
 
@@ -46,6 +46,8 @@ pub struct Scene {
     pub processes: Processes,
     /// The ensemble that elects the leader, if there is one.
     pub zookeeper: Option<Ensemble>,
+    /// Number of masters, if agents and frameworks ask them for the leader instead of ZooKeeper.
+    pub listed_masters: Option<usize>,
     pub orders: Orders,
     /// The schedulers and their tasks, in a cluster that has them instead of frameworks.
     pub site: Option<Site>,
@@ -87,6 +89,11 @@ impl Scene {
 
     /// Returns the detector with which a host finds the leading master.
     pub fn detector(&self, host: &str) -> Arc<dyn Detector> {
+        if let Some(count) = self.listed_masters {
+            let addresses = (0..count).map(|number| format!("{}:5050", faults::master(number)));
+            let list = Vec::from_iter(addresses).join(",");
+            return detector(&list.parse().expect("this is a list"));
+        }
         match self.zookeeper(host, "") {
             Some(zookeeper) => Arc::new(ZooKeeperDetector::new(zookeeper)),
             None => Arc::new(FixedDetector::at("master-0:5050").expect("this is an address")),

@@ -5,6 +5,7 @@ mod agents;
 mod crashes;
 mod credentials;
 mod ensemble;
+mod lists;
 mod partitions;
 mod pauses;
 mod sessions;

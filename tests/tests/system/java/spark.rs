@@ -46,6 +46,16 @@ fn a_fine_grained_job_runs() {
 
 #[test]
 fn a_job_follows_the_leader() {
+    follow_the_leader(|url, _| url.to_owned());
+}
+
+#[test]
+fn a_job_follows_the_leader_of_a_list() {
+    follow_the_leader(|_, masters| masters.list());
+}
+
+/// Runs a job during a failover. `locator` chooses its master, given the URL of ZooKeeper.
+fn follow_the_leader(locator: impl Fn(&str, &Masters) -> String) {
     let Some(spark) = Spark::find() else {
         return;
     };
@@ -59,7 +69,7 @@ fn a_job_follows_the_leader() {
     let folder = tempfile::tempdir().unwrap();
     let gate = folder.path().join("gate");
     fs::write(&gate, "").unwrap();
-    let job = spark.start(&url, folder.path(), &[]);
+    let job = spark.start(&locator(&url, &masters), folder.path(), &[]);
     job.wait_for_line("Starting task 0.0");
     masters.replace_leader();
     job.wait_for_lines(2, &["] subscribed"]);
