@@ -15,12 +15,14 @@ use messages::protocol::{AgentToMaster, ClientToAuthenticator, FrameworkToMaster
 use messages::v1;
 use model::acls::Acls;
 use runtime::{Actor, Context, Declaration, Pid, local_message};
+use tokio::sync::Semaphore;
 use tracing::{error, info, warn};
 
 use crate::api::About;
 use crate::busy_frameworks::BusyFrameworks;
 use crate::calls::Calls;
 use crate::election::{Election, Leader};
+use crate::host_probe::MAX_HOST_PROBES;
 use crate::launch_trace;
 use crate::rate_limits::{Admission, Throttle};
 use crate::registrar::messages::{Applied, Failed, Recovered};
@@ -58,6 +60,8 @@ pub(crate) struct Master {
     pub(crate) is_leading: bool,
     /// The secrets with which agents and drivers log in.
     pub(crate) credentials: Option<CredentialsFile>,
+    /// The permits for [`MAX_HOST_PROBES`] attempts to connect to silent agents.
+    pub(crate) host_probes: Arc<Semaphore>,
     throttle: Throttle<Input>,
     about: About,
     /// Receives the reason when the master can't continue.
@@ -99,6 +103,7 @@ impl Master {
             leader,
             is_leading: false,
             credentials: None,
+            host_probes: Arc::new(Semaphore::new(MAX_HOST_PROBES)),
             throttle: Throttle::unlimited(),
             about,
             ended: Some(ended),

@@ -53,6 +53,12 @@ impl Master {
                 to,
                 reconnect: true,
             } => context.relink(&to),
+            Effect::ProbeHost {
+                agent,
+                host,
+                port,
+                limit,
+            } => self.probe_host(agent, (host, port), limit, context),
             Effect::Allocator(input) => context.send_local(&self.allocator, input),
             Effect::Write { ticket, operation } => {
                 context.send_local(&self.registrar, Apply { ticket, operation });

@@ -36,6 +36,11 @@ const FLAGS: &[Flag] = &[
     )
     .default("10mins")
     .deprecated(&["slave_reregister_timeout"]),
+    Flag::duration(
+        "agent_restart_timeout",
+        "Time for which an agent's missed pings don't count while its host is up and refuses\n\
+         connections to the agent's port, as during a restart. By default they all count.",
+    ),
     Flag::duration("allocation_interval", "Interval between allocations over all agents.")
         .default("1secs"),
     Flag::text("allocator", "Allocator to use. Only `hierarchical`, also called `HierarchicalDRF`, is supported.").default("hierarchical"),

@@ -11,6 +11,7 @@ mod driver;
 mod effects;
 mod election;
 mod flags;
+mod host_probe;
 mod launch_trace;
 mod logins;
 mod media;

@@ -20,6 +20,8 @@ pub struct Config {
     /// `--agent_reregister_timeout`: time for a known agent to reregister after a master failover
     /// or a broken connection.
     pub agent_reregister_timeout: Duration,
+    /// `--agent_restart_timeout`: time for which an answer of an agent's host counts as an answer of the agent.
+    pub agent_restart_timeout: Option<Duration>,
     /// `--recovery_agent_removal_limit`, as a fraction from 0 to 1.
     pub recovery_agent_removal_limit: f64,
     /// `--agent_removal_rate_limit`: minimum time between marking two agents unreachable, if
@@ -78,6 +80,7 @@ impl Default for Config {
             agent_ping_timeout: Duration::from_secs(15),
             max_agent_ping_timeouts: 5,
             agent_reregister_timeout: Duration::from_secs(10 * 60),
+            agent_restart_timeout: None,
             recovery_agent_removal_limit: 1.0,
             agent_removal_interval: None,
             offer_timeout: None,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use messages::protocol::{AuthenticatorToClient, MasterToAgent};
 use messages::v1;
-use model::ids::FrameworkId;
+use model::ids::{AgentId, FrameworkId};
 use prost::bytes::Bytes;
 use runtime_core::Pid;
 
@@ -67,6 +67,18 @@ pub enum Effect {
         to: Pid,
         /// Whether to replace an existing connection, which may be half open.
         reconnect: bool,
+    },
+    /// An attempt to connect to a silent agent's port. [`Input::HostAnswered`](crate::Input::HostAnswered) follows,
+    /// unless the host is silent too.
+    ProbeHost {
+        /// Returned with the result.
+        agent: AgentId,
+        /// The host's name or IP address.
+        host: String,
+        /// The agent's port.
+        port: u16,
+        /// Maximum time for the attempt.
+        limit: Duration,
     },
     /// An event for the allocator.
     Allocator(AllocatorInput),

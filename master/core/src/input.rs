@@ -91,6 +91,13 @@ pub enum Input {
     },
     /// A linked peer that is gone or whose connection broke.
     Exited(Pid),
+    /// The result of an [`Effect::ProbeHost`](crate::Effect::ProbeHost).
+    HostAnswered {
+        /// The agent whose port was tried.
+        agent: AgentId,
+        /// The reaction of its host.
+        answer: HostAnswer,
+    },
     /// The result of an allocation run.
     Offers(Offers),
     /// A timer of [`Effect::SetTimer`](crate::Effect::SetTimer) that is due.
@@ -123,6 +130,15 @@ pub enum Input {
     OperatorClosed(StreamId),
     /// Other rules for who may do what.
     AclsChanged(Arc<Acls>),
+}
+
+/// The reaction of an agent's host to a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HostAnswer {
+    /// A process listens on the agent's port.
+    Accepts,
+    /// The host is up, but the agent's process is not.
+    Refuses,
 }
 
 /// A request of an operator.

@@ -55,7 +55,7 @@ pub use counts::TaskCounts;
 pub use description::Description;
 pub use effect::{DriverDetail, Effect, ToFramework};
 pub use executor::Executor;
-pub use input::{Change, Input, OperatorCall, Timer, Unanswered};
+pub use input::{Change, HostAnswer, Input, OperatorCall, Timer, Unanswered};
 pub use logins::Login;
 pub use master::Master;
 pub use metrics::Metrics;

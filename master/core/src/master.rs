@@ -185,6 +185,7 @@ impl Master {
             } => self.secret_checked(turn, *login, peer, principal),
             Input::Agent { from, message } => self.agent_message(turn, &from, *message),
             Input::Exited(pid) => self.exited(turn, &pid),
+            Input::HostAnswered { agent, answer } => self.host_answered(turn, &agent, answer),
             Input::Offers(offers) => self.make_offers(turn, offers),
             Input::Timer(timer) => self.timer(turn, timer),
             Input::Reconcile { framework, rest } => self.answer_some(turn, &framework, rest),
@@ -259,6 +260,7 @@ impl Master {
             | Input::StreamReady(_)
             | Input::DriverBusy(_)
             | Input::DriverReady(_)
+            | Input::HostAnswered { .. }
             | Input::Offers(_)
             | Input::Timer(_)
             | Input::Reconcile { .. }

@@ -11,7 +11,7 @@ pub(crate) const PINGS_AT_ONCE: usize = 256;
 /// Percentage of their interval over which pings are spread. The rest lets late ones catch up.
 const SPREAD_PERCENT: u32 = 80;
 
-/// The pings of all registered agents. Separate from the agents' records, because it changes often
+/// The pings of all registered and recovered agents. Separate from the agents' records, because it changes often
 /// and records are shared with snapshots.
 #[derive(Debug, Default)]
 pub(crate) struct Pings {
@@ -26,6 +26,8 @@ struct Pinged {
     epoch: u64,
     answered: bool,
     missed: u32,
+    /// The time of the first answer that the host gave in place of the agent, since the agent last answered.
+    restarting_since: Option<Duration>,
 }
 
 /// The time of an agent's next ping.
@@ -47,6 +49,7 @@ impl Pings {
             epoch,
             answered: false,
             missed: 0,
+            restarting_since: None,
         };
         self.agents.insert(agent.clone(), pinged);
         let is_first = self.queue.is_empty();
@@ -105,7 +108,28 @@ impl Pings {
         if let Some(pinged) = self.agents.get_mut(agent) {
             pinged.answered = true;
             pinged.missed = 0;
+            pinged.restarting_since = None;
         }
+    }
+
+    /// Records that an agent's host is up. Returns whether that counts as the agent's response, which it does for
+    /// `limit`.
+    pub(crate) fn host_answered(
+        &mut self,
+        agent: &AgentId,
+        now: Duration,
+        limit: Duration,
+    ) -> bool {
+        let Some(pinged) = self.agents.get_mut(agent) else {
+            return false;
+        };
+        let since = *pinged.restarting_since.get_or_insert(now);
+        let counts = now.saturating_sub(since) < limit;
+        if counts {
+            pinged.answered = true;
+            pinged.missed = 0;
+        }
+        counts
     }
 
     /// Stops pinging an agent.

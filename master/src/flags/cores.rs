@@ -54,6 +54,7 @@ pub(super) fn master(
         agent_ping_timeout,
         max_agent_ping_timeouts,
         agent_reregister_timeout,
+        agent_restart_timeout: flags.get("agent_restart_timeout")?,
         recovery_agent_removal_limit: fraction(flags)?,
         agent_removal_interval: removal_interval(flags)?,
         offer_timeout,

@@ -1,4 +1,7 @@
 //! Pings to agents, and broken connections.
+//!
+//! A dead host is silent, but the host of an agent that restarts refuses connections. So the master tries the port of an
+//! agent that is not connected. This needs nothing from the agent, and also holds after a crash or a master failover.
 
 use messages::internal::PingSlaveMessage;
 use messages::protocol::MasterToAgent;
@@ -10,12 +13,16 @@ use runtime_core::units::DurationText;
 
 use super::lifecycle::{End, History};
 use crate::allocator::messages::DeactivateAgent;
-use crate::input::Timer;
+use crate::effect::Effect;
+use crate::input::{HostAnswer, Timer};
 use crate::master::Master;
 use crate::pings::PINGS_AT_ONCE;
 use crate::removals::Failure;
 use crate::status::Verdict;
 use crate::turn::Turn;
+
+/// Number of rounds before its removal in which a recovered agent's port is tried. Most agents have returned by then.
+const PROBED_ROUNDS: u32 = 2;
 
 impl Master {
     /// Pings the agents whose next ping is due, and counts pings that were not answered.
@@ -35,17 +42,61 @@ impl Master {
     /// because an answer cancels the removal.
     fn ping(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId, missed: u32) {
         let Some(agent) = self.agents.get(id) else {
-            self.pings.end(id);
-            return;
+            return self.ping_recovered(turn, id, missed);
         };
         let ping = PingSlaveMessage {
             connected: agent.is_connected(),
         };
         turn.tell_agent(agent.pid(), MasterToAgent::Ping(ping));
         let timeout = self.config.agent_ping_timeout;
+        if !agent.is_connected() && self.config.agent_restart_timeout.is_some() {
+            let address = agent.pid().address;
+            turn.push(Effect::ProbeHost {
+                agent: id.clone(),
+                host: address.ip().to_string(),
+                port: address.port(),
+                limit: timeout,
+            });
+        }
         self.pings.again(id.clone(), turn.env.now, timeout);
         if missed >= self.config.max_agent_ping_timeouts {
             self.schedule_removal(turn, id, Failure::Pings, "health check timed out");
+        }
+    }
+
+    /// Does the same as [`Self::ping`] for an agent that has not returned since the failover. The registry has no pid
+    /// to ping, so only the agent's port is tried.
+    fn ping_recovered(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId, missed: u32) {
+        let Some(info) = self.agents.view().recovered().get(id) else {
+            return self.pings.end(id);
+        };
+        let timeout = self.config.agent_ping_timeout;
+        let rounds_left = self.config.max_agent_ping_timeouts.saturating_sub(missed);
+        if rounds_left <= PROBED_ROUNDS {
+            turn.push(Effect::ProbeHost {
+                agent: id.clone(),
+                host: info.hostname.clone(),
+                port: u16::try_from(info.port()).unwrap_or_default(),
+                limit: timeout,
+            });
+        }
+        self.pings.again(id.clone(), turn.env.now, timeout);
+        // With a single round, no probe has been made yet.
+        if rounds_left == 0 && missed > 1 && !self.exceeds_recovery_limit() {
+            let why = "health check timed out after master failover";
+            self.schedule_removal(turn, id, Failure::Pings, why);
+        }
+    }
+
+    /// Handles a sign of life from the host of an agent that is not connected.
+    pub(crate) fn host_answered(&mut self, turn: &Turn<'_, '_>, id: &AgentId, answer: HostAnswer) {
+        // This agent runs, and may still look for the leader. It has `--agent_reregister_timeout` for that.
+        if answer == HostAnswer::Accepts && self.agents.view().recovered().contains_key(id) {
+            return self.forgive_missed_pings(id);
+        }
+        let limit = self.config.agent_restart_timeout.unwrap_or_default();
+        if self.pings.host_answered(id, turn.env.now, limit) {
+            self.cancel_removal(id);
         }
     }
 
@@ -60,6 +111,10 @@ impl Master {
     /// Keeps an agent that has answered or returned.
     pub(crate) fn forgive_missed_pings(&mut self, id: &AgentId) {
         self.pings.answered(id);
+        self.cancel_removal(id);
+    }
+
+    fn cancel_removal(&mut self, id: &AgentId) {
         if self.removals.answered(id) {
             self.metrics_mut().slave_unreachable_canceled += 1;
         }

@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use messages::v1;
 use model::ids::FrameworkId;
 use runtime_core::units::DurationText;
 
 use crate::allocator::FrameworkFacts;
-use crate::allocator::messages::{AddFramework, UpdateWeights};
+use crate::allocator::messages::{AddFramework, AwaitAgents, UpdateWeights};
 use crate::effect::Effect;
 use crate::frameworks::Framework;
 use crate::input::Timer;
@@ -46,6 +47,7 @@ impl Master {
         for (id, admitted) in registry.admitted() {
             self.agents.origins.add(id, None);
             self.agents.recover(id.clone(), admitted.info());
+            self.start_pings(turn, id);
         }
         for (id, unreachable) in registry.unreachable() {
             self.agents.origins.add(id, None);
@@ -145,6 +147,28 @@ impl Master {
         }
     }
 
+    /// Returns the number of the registry's agents that are still awaited, or were given up without having returned.
+    fn missing_agents(&self) -> u64 {
+        self.agents.view().recovered().len() as u64 + self.metrics.recovery_slave_removals
+    }
+
+    fn missing_share(&self) -> f64 {
+        self.missing_agents() as f64 / self.recovered_agents.max(1) as f64
+    }
+
+    /// Returns whether more agents are missing than `--recovery_agent_removal_limit` allows to remove.
+    pub(crate) fn exceeds_recovery_limit(&self) -> bool {
+        self.missing_share() > self.config.recovery_agent_removal_limit
+    }
+
+    /// Ends the allocator's wait for agents if the only missing ones were given up.
+    pub(crate) fn resume_offers(&self, turn: &mut Turn<'_, '_>) {
+        if self.agents.view().recovered().is_empty() && self.missing_agents() > 0 {
+            let timeout = Duration::ZERO;
+            turn.allocator(AwaitAgents { count: 0, timeout });
+        }
+    }
+
     /// Marks the agents unreachable that did not reregister in time. Exits instead if their share
     /// exceeds the configured limit.
     pub(crate) fn recovered_agents_stayed_away(&mut self, turn: &mut Turn<'_, '_>) {
@@ -152,16 +176,15 @@ impl Master {
         if away.is_empty() {
             return;
         }
-        let share = away.len() as f64 / self.recovered_agents.max(1) as f64;
-        if share > self.config.recovery_agent_removal_limit {
+        if self.exceeds_recovery_limit() {
             turn.push(Effect::Exit(format!(
                 "Post-recovery agent removal limit exceeded! After {} there were {} \
                  ({:.0}%) agents recovered from the registry that did not reregister. The \
                  configured removal limit is {:.0}%. Please investigate or increase this \
                  limit to proceed further",
                 DurationText(self.config.agent_reregister_timeout),
-                away.len(),
-                share * 100.0,
+                self.missing_agents(),
+                self.missing_share() * 100.0,
                 self.config.recovery_agent_removal_limit * 100.0,
             )));
             return;

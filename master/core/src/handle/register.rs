@@ -121,6 +121,11 @@ impl Master {
         self.tell_operators_of_agent(turn, agent);
         let ping = PingSlaveMessage { connected: true };
         turn.tell_agent(agent.pid(), MasterToAgent::Ping(ping));
+        self.start_pings(turn, id);
+    }
+
+    /// Schedules an agent's next ping, and forgets the earlier ones.
+    pub(crate) fn start_pings(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
         let timeout = self.config.agent_ping_timeout;
         if self
             .pings

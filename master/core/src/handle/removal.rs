@@ -57,10 +57,11 @@ impl Master {
         let Some(Waiting { why, failure }) = self.removals.take(agent) else {
             return;
         };
+        let is_recovered = self.agents.view().recovered().contains_key(agent);
         let still_lost = match failure {
-            Failure::Pings => self.agents.get(agent).is_some(),
+            Failure::Pings => self.agents.get(agent).is_some() || is_recovered,
             Failure::Return => self.agents.get(agent).is_some_and(|it| !it.is_connected()),
-            Failure::Recovery => self.agents.view().recovered().contains_key(agent),
+            Failure::Recovery => is_recovered,
         };
         if still_lost && self.writes.transition(agent).is_none() {
             tracing::info!(%agent, why, "marking an agent unreachable");
@@ -97,6 +98,7 @@ impl Master {
         if self.agents.forget_recovered(agent).is_some() {
             self.metrics_mut().recovery_slave_removals += 1;
             self.tell_agent_lost(turn, agent);
+            self.resume_offers(turn);
         } else {
             self.hold_unreachable_tasks(agent);
             self.lose_agent(turn, agent, Loss::Unreachable(since), why);

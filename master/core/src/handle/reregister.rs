@@ -149,6 +149,7 @@ impl Master {
     /// Adds an agent that was unreachable, or registered with an earlier master. Its report
     /// determines which tasks and executors it runs.
     fn take_in(&mut self, turn: &mut Turn<'_, '_>, from: &Pid, id: &AgentId, report: Report) {
+        self.forgive_missed_pings(id);
         let was_recovered = self.agents.forget_recovered(id).is_some();
         let was_unreachable = self.agents.view().unreachable().contains_key(id);
         let Report {
@@ -189,6 +190,9 @@ impl Master {
             self.recover_history(archive);
         }
         self.begin_with_agent(turn, id);
+        if was_recovered {
+            self.resume_offers(turn);
+        }
         for (framework, tasks) in lost {
             self.answer_some(turn, &framework, Unanswered::Tasks(tasks));
         }

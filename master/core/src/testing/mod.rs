@@ -54,6 +54,19 @@ pub(crate) struct World {
 }
 
 impl World {
+    /// Lets the ping timeout expire. Hosts give `answer` to the master's probes, or none.
+    pub(crate) fn ping_with_hosts(&mut self, answer: Option<crate::HostAnswer>) -> Vec<Effect> {
+        self.now += self.master.config.agent_ping_timeout;
+        let effects = self.timer(Timer::Pings);
+        for effect in &effects {
+            if let (Effect::ProbeHost { agent, .. }, Some(answer)) = (effect, answer) {
+                let agent = agent.clone();
+                self.handle(Input::HostAnswered { agent, answer });
+            }
+        }
+        effects
+    }
+
     /// Creates a leading master with an empty registry.
     pub(crate) fn new() -> Self {
         Self::with(Config::default(), Registry::default())

@@ -138,6 +138,7 @@ pub async fn run_master(
     options.core.agent_ping_timeout = plan.ping_timeout;
     options.core.max_agent_ping_timeouts = plan.ping_timeouts;
     options.core.agent_reregister_timeout = plan.reregister_timeout;
+    options.core.agent_restart_timeout = plan.restart_timeout;
     options.core.offer_timeout = plan.offer_timeout;
     let surroundings = master::Surroundings {
         world: scene.watched_world("master", &host),

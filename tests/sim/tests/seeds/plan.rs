@@ -53,6 +53,7 @@ pub struct MasterPlan {
     pub ping_timeout: Duration,
     pub ping_timeouts: u32,
     pub reregister_timeout: Duration,
+    pub restart_timeout: Option<Duration>,
     pub offer_timeout: Option<Duration>,
     pub storage: StoragePlan,
 }
@@ -268,6 +269,7 @@ impl Plan {
             ping_timeout: choose(rng, &[1, 2, 5].map(Duration::from_secs)),
             ping_timeouts: rng.random_range(2..=5),
             reregister_timeout: millis(rng, 10_000, 60_000),
+            restart_timeout: (seed % 5 == 4).then_some(Duration::from_secs(8)),
             offer_timeout: rng.random_bool(0.3).then(|| millis(rng, 2_000, 10_000)),
             storage: StoragePlan {
                 slow: choose(rng, &[0, 0, 100, 1_500]).pipe(Duration::from_millis),

@@ -4,6 +4,7 @@
 mod agents;
 mod crashes;
 mod credentials;
+mod dead_hosts;
 mod ensemble;
 mod lists;
 mod partitions;

@@ -10,7 +10,7 @@ use messages::v1::task_status::Reason;
 use crate::allocator::messages::Input as ToAllocator;
 use crate::config::Config;
 use crate::effect::Effect;
-use crate::input::{Input, Timer};
+use crate::input::{HostAnswer, Input, Timer};
 use crate::testing::*;
 
 const RESOURCES: &str = "cpus:4;mem:1024";
@@ -208,6 +208,28 @@ fn an_agent_that_does_not_return_is_unreachable() {
             .any(|effect| matches!(effect, Effect::Allocator(ToAllocator::RemoveAgent(_))))
     );
     assert!(world.registry.unreachable().contains_key(&agent));
+}
+
+#[test]
+fn an_agent_that_restarts_is_awaited_while_its_host_is_up() {
+    let config = Config {
+        agent_restart_timeout: Some(10 * PING_TIMEOUT),
+        ..Default::default()
+    };
+    let pings_until_unreachable = |host_dies_at: u32| {
+        let mut world = World::with(config.clone(), Default::default());
+        world.agent(1, RESOURCES);
+        world.agent_says(1, AgentToMaster::Pong(PongSlaveMessage {}));
+        world.handle(Input::Exited(agent_pid(1)));
+        (1..30).find(|round| {
+            world.ping_with_hosts((*round < host_dies_at).then_some(HostAnswer::Refuses));
+            !world.registry.unreachable().is_empty()
+        })
+    };
+    // The ping of one round is missed in the next.
+    assert_eq!(pings_until_unreachable(1), Some(1 + 5));
+    assert_eq!(pings_until_unreachable(7), Some(7 + 5));
+    assert_eq!(pings_until_unreachable(u32::MAX), Some(11 + 5));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use model::ids::{AgentId, FrameworkId};
 use crate::allocator::messages::Input as ToAllocator;
 use crate::config::Config;
 use crate::effect::Effect;
-use crate::input::{Input, Timer};
+use crate::input::{HostAnswer, Input, Timer};
 use crate::registry::{Operation, Registry};
 use crate::testing::*;
 
@@ -34,6 +34,7 @@ fn recovered_agents_have_time_to_return() {
     assert_eq!(
         timers(&effects),
         [
+            (Duration::from_secs(15), Timer::Pings),
             (Duration::from_secs(900), Timer::RegistryGc),
             (Duration::from_secs(600), Timer::RecoveredAgents),
         ]
@@ -53,6 +54,63 @@ fn recovered_agents_have_time_to_return() {
     );
     assert_eq!(snapshot.metrics.recovery_slave_removals, 1);
     assert_eq!(world.registry.unreachable().len(), 1);
+}
+
+/// Lets the agent "a" return to a new master, while the host of "b" gives `answer` to each probe. Returns the number of
+/// pings after which "b" is unreachable, with the effects, or `None` after 30 pings.
+fn pings_until_unreachable(
+    config: Config,
+    answer: Option<HostAnswer>,
+) -> Option<(u32, Vec<Effect>)> {
+    let mut world = World::with(config, registry(&["a", "b"]));
+    let message = report(1, &"a".into(), "cpus:4");
+    world.agent_says(1, AgentToMaster::Reregister(message));
+    (1..=30).find_map(|round| {
+        world.agent_says(1, AgentToMaster::Pong(Default::default()));
+        let effects = world.ping_with_hosts(answer);
+        (!world.registry.unreachable().is_empty()).then_some((round, effects))
+    })
+}
+
+#[test]
+fn a_host_that_dies_with_the_leader_is_unreachable_as_soon_as_any_other() {
+    let (rounds, effects) = pings_until_unreachable(Config::default(), None).unwrap();
+    assert_eq!(rounds, 5);
+    // With quota, offers would otherwise wait for the dead host.
+    let resumes = |it: &&ToAllocator| matches!(it, ToAllocator::AwaitAgents(it) if it.count == 0);
+    assert!(to_allocator(&effects).iter().any(resumes));
+}
+
+#[test]
+fn a_running_agent_keeps_its_time_to_return() {
+    assert_eq!(
+        pings_until_unreachable(Config::default(), Some(HostAnswer::Accepts)),
+        None
+    );
+}
+
+#[test]
+fn an_agent_that_restarts_during_a_failover_has_the_restart_timeout() {
+    let rounds = |agent_restart_timeout| {
+        let config = Config {
+            agent_restart_timeout,
+            ..Default::default()
+        };
+        pings_until_unreachable(config, Some(HostAnswer::Refuses))
+            .unwrap()
+            .0
+    };
+    assert_eq!(rounds(None), 5);
+    assert!(rounds(Some(Duration::from_secs(150))) > 10);
+}
+
+#[test]
+fn no_agent_is_removed_early_beyond_the_removal_limit() {
+    let config = Config {
+        recovery_agent_removal_limit: 0.4,
+        ..Default::default()
+    };
+    assert_eq!(pings_until_unreachable(config, None), None);
 }
 
 const AGENT: &str = "cpus:4;mem:1024";

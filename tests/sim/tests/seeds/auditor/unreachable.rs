@@ -20,7 +20,9 @@ impl Unreachable {
     pub fn new(plan: &Plan) -> Self {
         let master = &plan.master;
         Self {
-            patience: master.ping_timeout * (master.ping_timeouts + 2) + SLACK,
+            patience: master.ping_timeout * (master.ping_timeouts + 2)
+                + master.restart_timeout.unwrap_or_default()
+                + SLACK,
             away: vec![None; plan.agents.len()],
         }
     }
