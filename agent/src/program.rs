@@ -54,6 +54,10 @@ pub fn read_options(
     let work_dir = options::work_dir(flags)?;
     create_work_dir(&work_dir)?;
     let options = Options::read(flags, variable, &Machine::probe(&work_dir))?;
+    options
+        .common
+        .address
+        .remember(options.common.work_dir.as_deref());
     advise(flags, &options);
     Ok(options)
 }

@@ -1,7 +1,10 @@
 //! The addresses that a daemon listens on and advertises.
 
+mod choice;
+
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::flags::{FlagError, Flags};
@@ -26,6 +29,8 @@ pub struct Address {
     pub hostname: String,
     /// Whether to refuse messages whose sender's address differs from the connection's.
     pub require_peer_address_match: bool,
+    /// The address that the daemon has chosen itself, which [`Self::remember`] records.
+    pub chosen: Option<IpAddr>,
 }
 
 /// The reason why the addresses can't be determined.
@@ -86,13 +91,24 @@ impl Address {
             Some(port) if port != 0 && !flags.is_given("port") => port,
             _ => flags.get::<u16>("port")?,
         };
+        // Drivers have no work directory.
+        let work_dir: Option<PathBuf> = flags.get("work_dir").unwrap_or_default();
+        let remote = cluster.filter(|it| !is_here(it));
+        let mut chosen = None;
+        let mut own_ip = || match remote {
+            Some(cluster) => *chosen.insert(choice::choose(hosts(cluster), work_dir.as_deref())),
+            None => choice::default_route(),
+        };
+        let stays_local = is_auto && remote.is_none();
         let listen_ip = match ip {
             Some(ip) => ip,
-            None if is_auto && cluster.is_none_or(is_here) => Ipv4Addr::LOCALHOST.into(),
-            // The network may not be up yet.
-            None if is_auto && own_ip().is_loopback() => return Err(AddressError::NoNetwork),
+            None if stays_local => Ipv4Addr::LOCALHOST.into(),
             None => own_ip(),
         };
+        // The network may not be up yet.
+        if is_auto && !stays_local && ip.is_none() && listen_ip.is_loopback() {
+            return Err(AddressError::NoNetwork);
+        }
         let advertise_ip = match flags.get::<Option<String>>("advertise_ip")? {
             Some(ip) => Some(parse_ip("--advertise_ip", &ip)?),
             None => ip_variable("LIBPROCESS_ADVERTISE_IP", &variable)?,
@@ -101,11 +117,13 @@ impl Address {
             Some(port) => Some(port),
             None => port_variable("LIBPROCESS_ADVERTISE_PORT", &variable)?,
         };
-        let public_ip = advertise_ip.unwrap_or(if listen_ip.is_unspecified() {
-            own_ip()
-        } else {
-            listen_ip
-        });
+        let public_ip = match advertise_ip {
+            Some(ip) => ip,
+            None if listen_ip.is_unspecified() => own_ip(),
+            None => listen_ip,
+        };
+        // This record lets a daemon that began alone take its route to the cluster when it joins one.
+        let chosen = chosen.or((stays_local && ip.is_none()).then_some(listen_ip));
         let advertise =
             (advertise_ip.is_some() || advertise_port.is_some() || public_ip != listen_ip)
                 .then(|| SocketAddr::new(public_ip, advertise_port.unwrap_or(port)));
@@ -125,11 +143,22 @@ impl Address {
             listen: SocketAddr::new(listen_ip, port),
             advertise,
             hostname,
+            chosen,
             require_peer_address_match: bool_variable(
                 "LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH",
                 &variable,
             )?,
         })
+    }
+
+    /// Records an address that the daemon has chosen itself, so that it keeps it when the routes change. Call it before
+    /// anything else is written to the work directory.
+    pub fn remember(&self, work_dir: Option<&Path>) {
+        if let Some((ip, work_dir)) = self.chosen.zip(work_dir)
+            && let Err(error) = choice::record(ip, work_dir)
+        {
+            warn!(%error, "can't record the address {ip} in --work_dir, so it may change; set --ip");
+        }
     }
 
     /// Returns whether anybody who reaches this daemon can run commands. Logs a warning if other machines can.
@@ -167,14 +196,20 @@ impl Address {
     }
 }
 
-fn is_here(peer: &str) -> bool {
+/// Returns the hosts in `host:port`, a list of these, or `zk://…`.
+fn hosts(peer: &str) -> impl Iterator<Item = &str> {
     let peer = peer.trim();
     let peer = peer.strip_prefix("zk://").unwrap_or(peer);
     let hosts = peer.rsplit_once('@').map_or(peer, |(_, hosts)| hosts);
     let (hosts, _) = hosts.split_once('/').unwrap_or((hosts, ""));
-    hosts.split(',').all(|address| {
+    hosts.split(',').map(|address| {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-        let host = host.trim().trim_matches(['[', ']']);
+        host.trim().trim_matches(['[', ']'])
+    })
+}
+
+fn is_here(peer: &str) -> bool {
+    hosts(peer).all(|host| {
         let is_loopback = |ip: IpAddr| ip.is_loopback();
         host.is_empty()
             || host.eq_ignore_ascii_case("localhost")
@@ -244,23 +279,6 @@ fn bool_variable(
             name,
             value: value.to_owned(),
         }),
-    }
-}
-
-/// Returns the source address of packets to other hosts, or loopback without a network.
-fn own_ip() -> IpAddr {
-    let loopback = IpAddr::V4(Ipv4Addr::LOCALHOST);
-    let Ok(socket) = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)) else {
-        return loopback;
-    };
-    // Sends nothing: connecting a datagram socket only consults the routing table.
-    let documentation_only = (Ipv4Addr::new(192, 0, 2, 1), 9);
-    match socket
-        .connect(documentation_only)
-        .and_then(|()| socket.local_addr())
-    {
-        Ok(address) if !address.ip().is_unspecified() => address.ip(),
-        _ => loopback,
     }
 }
 

@@ -34,6 +34,10 @@ pub async fn start_real(
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<Running, Box<dyn Error>> {
     let options = Options::read(flags, variable)?;
+    options
+        .common
+        .address
+        .remember(options.common.work_dir.as_deref());
     let ports = Ports::real(&options)?;
     Ok(start(options, ports, Surroundings::real(flags)?).await?)
 }

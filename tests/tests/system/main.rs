@@ -1,6 +1,7 @@
 //! Tests with real processes. They share one program, so that it is linked once, and so that a test
 //! runs while others wait.
 
+mod addresses;
 mod authentication;
 mod authorization;
 mod batches;
