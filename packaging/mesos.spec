@@ -20,6 +20,8 @@ their tasks. Frameworks, drivers and agents made for Apache Mesos connect unchan
 cp -a %{root}/. %{buildroot}
 
 %post
+# Not part of the package, which would replace a file of this name.
+[ -e /etc/mesos-slave/attributes ] || mkdir -p /etc/mesos-slave/attributes
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 # After an upgrade. Tasks go on.
@@ -35,6 +37,7 @@ systemctl daemon-reload
 %dir /etc/mesos
 %dir /etc/mesos-master
 %dir /etc/mesos-agent
+%dir /etc/mesos-slave
 %dir /etc/mesos-scheduler
 %dir /var/lib/mesos
 %dir /var/log/mesos

@@ -35,7 +35,11 @@ pub(super) fn read(
             let name = name(&path);
             let given = Given::new(name.strip_prefix('?').unwrap_or(&name), None);
             let value = match (names.get(given.name.as_str()), path.is_dir()) {
-                (Some(flag), true) if flag.folder => pairs(flag, &path, warnings),
+                (Some(flag), true) if flag.folder => match pairs(flag, &path, warnings) {
+                    // Packages bring an empty folder, which must not hide the flag's other sources.
+                    Ok(pairs) if pairs.is_empty() => continue,
+                    pairs => pairs,
+                },
                 (_, true) => {
                     warnings.push(format!("Ignoring the folder '{}'", path.display()));
                     continue;
@@ -148,6 +152,12 @@ mod tests {
         let files = [("port", "6001\n")];
         assert_eq!(port(load(&files, &[]).unwrap()), 6001);
         assert_eq!(port(load(&files, &["--port=6002"]).unwrap()), 6002);
+    }
+
+    #[test]
+    fn a_folder_without_parts_sets_nothing() {
+        let flags = load(&[("attributes/.keep", "")], &[]).unwrap();
+        assert!(!flags.is_given("attributes"));
     }
 
     #[test]

@@ -189,6 +189,7 @@ fn an_rpm_keeps_the_configuration() {
         manage --install target/packages/mesos-*.rpm
         chroot "$folder" mesos-init-wrapper master --version
         echo zk://10.0.0.1:2181/mesos > "$folder/etc/mesos/zk"
+        echo r1 > "$folder/etc/mesos-slave/attributes/rack"
         echo 5mins > "$folder/etc/mesos-agent/executor_registration_timeout"
         VERSION=99 packaging/build "$folder/newer"
         manage --upgrade "$folder"/newer/mesos-99*.rpm
