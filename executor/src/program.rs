@@ -139,6 +139,10 @@ enum Failure {
     Container(String),
     #[error("{CONTAINERS_TOKEN} is not set: after replacing the programs, restart the agent")]
     FormerAgent,
+    #[error(
+        "The executor can't encrypt its connection to the agent: {0}. Start the agent with --http_executor_domain_sockets, so that executors need no key"
+    )]
+    Encryption(String),
     #[error("--stop_signal: there is no signal {0}")]
     Signal(u32),
     #[error("The executor ended without saying how")]
@@ -327,6 +331,10 @@ fn run<M: Machine>(
     read: Read<M>,
 ) -> Result<Infallible, Failure> {
     let environment = read_environment(&variables)?;
+    // Attempts to connect would hide the cause until the agent gives the executor up.
+    if !variables.contains_key(OsStr::new("MESOS_DOMAIN_SOCKET")) {
+        tls::Tls::of_process().map_err(|error| Failure::Encryption(error.to_string()))?;
+    }
     // Pass all variables to the task except the executor's secret and its settings for encryption.
     variables.remove(OsStr::new(ExecutorEnvironment::TOKEN));
     let prefix = tls::EXECUTOR_PREFIX.as_bytes();

@@ -105,6 +105,9 @@ impl Agent {
         };
         let status = termination.and_then(|termination| termination.status);
         tracing::info!(executor = %executor_id, framework = %framework_id, ?status, "Executor ended");
+        if status.is_some() {
+            self.suspect_key(&framework_id, &executor_id);
+        }
         self.kill_nested_in(turn, container_id);
         self.take_early_updates(turn, &framework_id, &executor_id);
         self.disconnect_executor(turn, &framework_id, &executor_id);
@@ -135,6 +138,31 @@ impl Agent {
             self.remove_executor(turn, &framework_id, &executor_id);
         }
         self.remove_framework_if_idle(turn, &framework_id);
+    }
+
+    /// Names the agent's key as the likely cause if an executor that needs it has exited before it connected.
+    fn suspect_key(&mut self, framework_id: &FrameworkId, executor_id: &ExecutorId) {
+        let mut settings = self.config.executor_encryption.iter();
+        let key = settings.find(|(name, _)| name.ends_with("KEY_FILE"));
+        let Some((_, key)) = key.filter(|_| self.config.domain_socket.is_none()) else {
+            return;
+        };
+        let message = format!(
+            "The executor exited before it connected to the agent. Its user must be able to read {key}, \
+             unless the agent has --http_executor_domain_sockets"
+        );
+        if let Some(executor) = self.executor_mut(framework_id, executor_id)
+            && executor.phase == ExecutorPhase::Registering
+            && (executor.generated || executor.info.r#type() == v1::executor_info::Type::Default)
+        {
+            executor
+                .pending_termination
+                .get_or_insert(PendingTermination {
+                    state: v1::TaskState::TaskFailed,
+                    reason: v1::task_status::Reason::ExecutorTerminated,
+                    message,
+                });
+        }
     }
 
     /// Ends the tasks of a terminating framework, for which no status updates are sent.
