@@ -84,6 +84,19 @@ pub(super) async fn missing(cluster: &Cluster) -> Result<Vec<MissingAgent>, Clus
     Ok(agents)
 }
 
+/// Finds the only missing agent with this name. Returns `None` if the name means a connected agent, or none.
+pub(super) async fn find_missing(
+    cluster: &Cluster,
+    name: &str,
+) -> Result<Option<MissingAgent>, Box<dyn Error>> {
+    let (registered, missing) = (cluster.agents().await?.agents, missing(cluster).await?);
+    let id = match select(&registered, name)? {
+        Some(agent) => Some(id_of(agent).into()),
+        None => agent_name::find(name, missing.iter().map(names_of_missing))?,
+    };
+    Ok(missing.into_iter().find(|it| Some(&it.id) == id.as_ref()))
+}
+
 /// Returns the host name of a missing agent, or its ID if that is all that the master knows.
 pub(super) fn name_of(agent: &MissingAgent) -> &str {
     agent.hostname.as_deref().unwrap_or(agent.id.as_str())

@@ -5,8 +5,11 @@ use std::time::Duration;
 
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
+use master_core::views::MissingAgent;
 use messages::v1::master::Call;
-use messages::v1::master::call::{DeactivateAgent, DrainAgent, ReactivateAgent, Type};
+use messages::v1::master::call::{
+    DeactivateAgent, DrainAgent, MarkAgentGone, ReactivateAgent, Type,
+};
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{AgentId, DrainState};
 use runtime::units::parse_duration;
@@ -14,7 +17,7 @@ use runtime_core::percent;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use super::agent_name::{find_agent, id_of};
+use super::agent_name::{describe, find_agent, find_missing, id_of, name_of};
 use super::hints::quote;
 use super::operator::{POLL_INTERVAL, call, note, send, some_of};
 use super::workloads::evacuate::{Evacuate, Evacuated};
@@ -42,7 +45,8 @@ pub(crate) struct Drain {
     /// Maximum time between SIGTERM and SIGKILL, such as `30secs`. By default each task has its own.
     #[arg(long, value_parser = parse_duration)]
     grace_period: Option<Duration>,
-    /// Removes the agent from the cluster when it is empty. Its ID can never register again.
+    /// Removes the agent from the cluster when it is empty. Its ID can never register again. A missing agent is
+    /// removed at once.
     #[arg(long)]
     gone: bool,
     /// Returns once services have moved and the drain has started.
@@ -84,6 +88,11 @@ impl Progress {
 
 impl Drain {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        if self.gone
+            && let Some(missing) = find_missing(cluster, &self.agent.host).await?
+        {
+            return self.mark_gone(cluster, &missing).await;
+        }
         let agent = find_agent(cluster, &self.agent.host).await?;
         let (id, host) = (id_of(&agent), &agent.agent_info.hostname);
         let agents = vec![id.to_owned()];
@@ -128,6 +137,28 @@ impl Drain {
             .into()),
             _ => Err(format!("Somebody has reactivated {host}.").into()),
         }
+    }
+
+    /// Removes an agent that can't be drained, because the master has no connection to it.
+    async fn mark_gone(
+        &self,
+        cluster: &Cluster,
+        agent: &MissingAgent,
+    ) -> Result<(), Box<dyn Error>> {
+        self.evacuate.ask(&format!(
+            "{} Its tasks will count as ended, and services with volumes there start again on empty ones.",
+            describe(agent)
+        ))?;
+        let agent_id = agent.id.to_proto();
+        let call = Call {
+            mark_agent_gone: Some(MarkAgentGone { agent_id }),
+            ..call(Type::MarkAgentGone)
+        };
+        send(cluster, call).await?;
+        print_text(&format!(
+            "{} has left the cluster for good.\n",
+            name_of(agent)
+        ))
     }
 
     /// Prints the remaining tasks whenever they change, until the drain is over.
@@ -195,6 +226,7 @@ fn is_temporary(error: &ClusterError) -> bool {
         ClusterError::Unreachable(_)
             | ClusterError::NoLeader
             | ClusterError::NotElected(_)
+            | ClusterError::NoneLeads(_)
             | ClusterError::Refused { status: 503, .. }
     )
 }

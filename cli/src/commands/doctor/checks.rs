@@ -185,12 +185,16 @@ fn agents(facts: &Facts) -> Vec<Finding> {
             .map(|it| format!("{} ({})", name_of(it), it.reason))
             .collect()
     };
+    let unreachable = facts
+        .missing
+        .iter()
+        .find(|it| it.state == Absence::Unreachable);
     check.report(
         Level::Fail,
         "Unreachable",
         &missing(&[Absence::Unreachable]),
-        "Check the machine, and the log of mesos-agent on it. If it is retired, the call \
-         MARK_AGENT_GONE removes it.",
+        &format!("Check the machine, and the log of mesos-agent on it. If it is retired, `mesos drain --gone {}` \
+         removes it.", quote(unreachable.map_or("", name_of))),
     );
     check.report(
         Level::Warn,

@@ -48,6 +48,16 @@ pub(crate) struct Evacuated<'a> {
 }
 
 impl Evacuate {
+    /// Fails unless the user confirms, at the terminal or by `--yes`.
+    pub(crate) fn ask(&self, warning: &str) -> Result<(), Box<dyn Error>> {
+        if self.yes
+            || confirm(warning)?.ok_or_else(|| format!("{warning} Add --yes to confirm."))?
+        {
+            return Ok(());
+        }
+        Err("Nothing has changed.".into())
+    }
+
     /// Waits until all schedulers have replaced their instances on the agents with these IDs, and the
     /// runs of jobs there have ended. `is_final` says whether the agents will be marked as gone.
     pub(crate) async fn run<'a>(

@@ -77,7 +77,11 @@ impl<'a> Owners<'a> {
         for (scheduler, answer) in candidates.into_iter().zip(answers) {
             match answer {
                 Ok(selection) => owners.found.push((scheduler, selection)),
-                Err(SchedulerError::Missing | SchedulerError::Refused { status: 404, .. }) => {}
+                Err(
+                    SchedulerError::Missing
+                    | SchedulerError::NotShown
+                    | SchedulerError::Refused { status: 404, .. },
+                ) => {}
                 Err(error) => owners.errors.push(error.to_string()),
             }
         }

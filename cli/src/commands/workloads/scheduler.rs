@@ -18,6 +18,8 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep};
 use webui::is_scheduler;
 
+use crate::ask_agents::master_flags;
+
 /// The variable that selects one of several schedulers.
 pub(super) const CHOICE: &str = "MESOS_SCHEDULER";
 
@@ -37,6 +39,11 @@ pub(crate) enum SchedulerError {
          `mesos-scheduler --work_dir=FOLDER`, or `systemctl enable --now mesos-scheduler`"
     )]
     Missing,
+    #[error(
+        "The master shows you no scheduler. Either its rule `view_frameworks` hides the scheduler's user from \
+         your principal, or none is registered. Set {CHOICE} to the scheduler's URL to do without the master's list"
+    )]
+    NotShown,
     #[error("Set {CHOICE} to a scheduler's URL, or to one of these names or IDs: {0}")]
     Unclear(String),
     #[error("The scheduler's address is invalid: {0}")]
@@ -278,7 +285,14 @@ impl<'a> Scheduler<'a> {
         }
         match found[..] {
             [only] => Ok(only.framework_info.webui_url().to_owned()),
-            _ if all.is_empty() => Err(SchedulerError::Missing),
+            _ if all.is_empty() => {
+                // A master that hides its flags has rules, too.
+                let flags = master_flags(self.cluster).await;
+                Err(match flags.is_empty() || flags.contains_key("acls") {
+                    true => SchedulerError::NotShown,
+                    false => SchedulerError::Missing,
+                })
+            }
             _ => {
                 let names = all
                     .iter()

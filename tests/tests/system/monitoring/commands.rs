@@ -160,6 +160,29 @@ fn a_hoarding_framework_and_an_unreachable_agent_are_reported() {
 }
 
 #[test]
+fn a_missing_agent_is_removed_after_a_confirmation() {
+    let mut cluster =
+        Cluster::master(&["--agent_ping_timeout=1secs", "--max_agent_ping_timeouts=4"]);
+    cluster.add_agent(&NODE1);
+    cluster.agents[0].0.kill();
+    cluster.wait_for_metric("master/slaves_unreachable", |count| count == 1.0);
+    assert_prints(&cluster, "doctor", 1, &["drain --gone node1"]);
+    assert_prints(
+        &cluster,
+        "drain --gone node1",
+        1,
+        &["is unreachable", "Add --yes"],
+    );
+    assert_prints(
+        &cluster,
+        "drain --gone --yes node1",
+        0,
+        &["node1 has left the cluster"],
+    );
+    assert_eq!(run(cluster.address, "agents --missing --json").1, "[]");
+}
+
+#[test]
 fn logs_and_lists_hold_up_after_a_failover() {
     let mut cluster = Cluster::master(&["--allocation_interval=50ms"]);
     let agent = cluster.add_agent(&NODE1);
