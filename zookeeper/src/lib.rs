@@ -18,6 +18,7 @@ mod detection;
 pub mod detector;
 pub mod election;
 mod ensemble;
+pub mod health;
 mod session;
 mod settings;
 mod watches;

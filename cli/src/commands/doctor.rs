@@ -52,7 +52,7 @@ impl Doctor {
         let (findings, error) = match Facts::gather(cluster, locator).await {
             Ok(facts) => (checks::all(&facts), None),
             // Without a master, ZooKeeper is the likely cause.
-            Err(error) => match zookeeper::Ensemble::ask(locator).await {
+            Err(error) => match zookeeper::ask_locator(locator).await {
                 Some(ensemble) => (checks::without_master(&ensemble), Some(error)),
                 None => return Err(error.into()),
             },

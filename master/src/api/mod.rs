@@ -4,6 +4,7 @@
 mod agent_files;
 mod agent_name;
 mod body;
+mod election;
 pub(crate) mod explain;
 mod operator;
 mod pages;
@@ -70,6 +71,7 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
     reads::publish(published, about, context);
     writes::publish(published, context);
     agent_files::publish(published, about, context);
+    election::publish(published, about, context);
     shell::publish(published, about, context);
     let usage = Usage::start(published, context.node());
     usage::publish(published, about, &usage, context);

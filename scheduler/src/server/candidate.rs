@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use messages::v1::MasterInfo;
 use runtime::http::{Access, Help, Published, Request, Responder, Response};
 use runtime::{Actor, Context, Declaration, Node, Placement, local_message};
@@ -42,6 +43,8 @@ pub(super) struct Candidate {
     has_rivals: bool,
     /// The `host:port` of the leader, if that is another scheduler.
     other_leader: Option<String>,
+    /// All schedulers that stand for election, as last read.
+    candidates: Arc<ArcSwap<Vec<zookeeper::health::Candidate>>>,
 }
 
 impl Candidate {
@@ -73,6 +76,7 @@ impl Candidate {
             is_elected: false,
             has_rivals: false,
             other_leader: None,
+            candidates: Arc::default(),
         }
     }
 
@@ -94,6 +98,30 @@ impl Candidate {
         match route.is_open {
             true => context.publish(route.path, published.gives(Access::Open)),
             false => context.publish(route.path, published),
+        }
+    }
+
+    fn publish_candidates(&self, context: &Context<'_, Self>) {
+        let help = Help::new(
+            "Lists the schedulers that stand for election.",
+            "The leader comes first.",
+        );
+        let candidates = Arc::clone(&self.candidates);
+        let list = move |_: &Request| Response::json(&serde_json::json!(**candidates.load()));
+        context.publish("candidates", Published::new(help, list));
+    }
+
+    /// Reads all candidates for `/candidates`. Keeps the former list if ZooKeeper doesn't respond.
+    fn list_candidates(&self, context: &mut Context<'_, Self>) {
+        if let Some((_, detector)) = self.election.clone() {
+            let registered = async move { detector.registered().await };
+            context.run(registered, |candidate, all, _| {
+                if let Ok(all) = all {
+                    candidate
+                        .candidates
+                        .store(Arc::new(all.iter().map(Into::into).collect()));
+                }
+            });
         }
     }
 
@@ -132,6 +160,7 @@ impl Candidate {
         }
         self.other_leader = other;
         self.has_rivals = candidates.count > 1;
+        self.list_candidates(context);
         self.report_rivals(context);
         match (self.is_elected, is_elected) {
             (false, true) => self.take_over(context),
@@ -234,6 +263,7 @@ impl Actor for Candidate {
             "health",
             Published::new(help, |_| Response::empty(200)).gives(Access::Open),
         );
+        self.publish_candidates(context);
         let leader = LeaderMailbox {
             node: context.node().clone(),
             from: context.me().clone(),

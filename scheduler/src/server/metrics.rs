@@ -56,6 +56,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Persistent volumes that are to be destroyed, and are not known to be gone.",
     ),
     Description::gauge(
+        "scheduler/state_unusable",
+        "scheduler_state_unusable",
+        "1 if this scheduler could not take over, because its key or version doesn't fit the state.",
+    ),
+    Description::gauge(
         "scheduler/state_bytes",
         "scheduler_state_bytes",
         "Size of the scheduler's state.",

@@ -82,7 +82,9 @@ impl Ports {
                 LocalCopy::open(folder).inspect_err(warn).ok()
             }
             None => {
-                warn!("without --work_dir, this scheduler keeps no copy of the state in ZooKeeper");
+                warn!(
+                    "without --work_dir, this scheduler keeps no copy of the state in ZooKeeper, and doesn't check that it could take over"
+                );
                 None
             }
         };
@@ -152,7 +154,16 @@ pub async fn start(
     let chassis = daemon::start(profile, &options.common, surroundings).await?;
     let node = chassis.node.clone();
     warn_of_rules(&options.common);
+    let unusable = node.metrics().gauge("scheduler/state_unusable");
     if let Some(copier) = ports.copier.take() {
+        let keys = options.keys.clone();
+        let copier = copier.with_review(move |state| {
+            let checked = state.check(&keys);
+            unusable.set(f64::from(u8::from(checked.is_err())));
+            if let Err(error) = checked {
+                warn!("this scheduler could not take over: {error}");
+            }
+        });
         node.spawn(Export::SUBJECT.copier, copier, Placement::OwnThread)?;
     }
     let (failed, ended) = mpsc::unbounded_channel();

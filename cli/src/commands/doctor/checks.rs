@@ -75,6 +75,7 @@ pub(super) fn all(facts: &Facts) -> Vec<Finding> {
         disks,
         settings,
         frameworks,
+        schedulers,
         services,
         access,
     ];
@@ -88,6 +89,24 @@ pub(super) fn without_master(ensemble: &Ensemble) -> Vec<Finding> {
         ..Facts::default()
     };
     election(&facts)
+}
+
+fn schedulers(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("schedulers");
+    check.report(
+        Level::Fail,
+        "Not connected, so no instance is replaced and no job starts",
+        &facts.absent_schedulers,
+        "Start mesos-scheduler, and read its log. Its tasks run on until its --failover_timeout ends.",
+    );
+    check.report(
+        Level::Fail,
+        "Could not take over, because its key or its version doesn't fit the state",
+        &daemons_at(facts, 1.0, |it| it.state_unusable),
+        "Give it the leader's --secrets_key and version, and restart it. Its log says which differs.",
+    );
+    let running = facts.daemons.iter().filter(|it| it.kind == Kind::Scheduler);
+    check.or_ok(format!("{} seen", running.count()))
 }
 
 fn services(facts: &Facts) -> Vec<Finding> {
@@ -454,7 +473,7 @@ fn frameworks(facts: &Facts) -> Vec<Finding> {
         "Disconnected",
         &facts.disconnected,
         &format!(
-            "Start its scheduler before its failover timeout ends, or remove it with `mesos teardown {}`.",
+            "Start its scheduler before its failover timeout ends, or end it and its tasks with `mesos teardown {}`.",
             quote(facts.disconnected.first().map_or("", String::as_str))
         ),
     );
@@ -496,7 +515,7 @@ fn access(facts: &Facts) -> Vec<Finding> {
                 .then(|| "Apache Mesos".to_owned()),
         }),
         "Metrics need a principal that get_endpoints allows. Agents get your credentials only if \
-         the master has --authenticate_agents.",
+         the master has --authenticate_agents, and a scheduler only if MESOS_SCHEDULER is its URL.",
     );
     check.or_ok("None lets other machines run commands without credentials")
 }

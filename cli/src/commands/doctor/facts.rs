@@ -1,23 +1,26 @@
 //! The facts that the checks judge, and their collection.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
-use client::http_client::{Authorization, Client};
+use client::detector::Standing;
+use client::http_client::Client;
+use futures_util::future::join_all;
 use master_core::views::MissingAgent;
-use messages::v1::MasterInfo;
 use messages::v1::master::call::Type;
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::master::response::get_frameworks::Framework;
 use runtime::{Node, World};
 use tokio::time::sleep;
+use webui::is_scheduler;
 
 use super::probe::{self, Answer};
-use super::zookeeper::Ensemble;
+use super::zookeeper::{self, Candidate, Ensemble};
 use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
 use crate::commands::agent_name::{self, id_of};
 use crate::commands::operator::call;
+use crate::commands::workloads::scheduler::client_for;
 use crate::commands::workloads::survey::Survey;
 
 /// Maximum time for asking all daemons.
@@ -40,8 +43,10 @@ pub(super) struct Facts {
     pub(super) ensemble: Option<Ensemble>,
     /// Number of connected frameworks.
     pub(super) frameworks: usize,
-    /// Names of the disconnected frameworks.
+    /// Names of the disconnected frameworks, without the schedulers of services.
     pub(super) disconnected: Vec<String>,
+    /// Names of those schedulers that are disconnected.
+    pub(super) absent_schedulers: Vec<String>,
     /// Names of frameworks, with the number of offers that they left unanswered.
     pub(super) hoarders: Vec<(String, usize)>,
     pub(super) survey: Survey,
@@ -78,12 +83,13 @@ impl Facts {
             cluster.agents().await?.agents,
             agent_name::missing(cluster).await?,
         );
-        let (flags, frameworks) = (master_flags(cluster).await, cluster.frameworks().await?);
-        let frameworks = frameworks.frameworks;
-        let ensemble = match flags.get("zk").filter(|_| !locator.starts_with("zk://")) {
-            Some(url) => Ensemble::ask(url).await,
-            None => Ensemble::ask(locator).await,
-        };
+        let frameworks = cluster.frameworks().await?.frameworks;
+        let schedulers = frameworks.iter().filter_map(Daemon::scheduler);
+        let (ensemble, standings, schedulers) = tokio::join!(
+            zookeeper::ask(cluster, locator),
+            cluster.standings(),
+            join_all(schedulers.map(|it| it.with_standbys(cluster)))
+        );
 
         let absent: HashSet<_> = missing.iter().map(|it| it.id.as_str()).collect();
         let connected: Vec<_> = agents
@@ -95,26 +101,42 @@ impl Facts {
             .filter_map(|it| it.masters.as_ref())
             .flatten();
         let standbys = candidates.filter(|it| it.id != leader.id);
-        let mut daemons = vec![Daemon::master(Kind::Leader, &leader)];
+        let mut daemons = vec![Daemon::master(Kind::Leader, &Candidate::from(&leader))];
         daemons.extend(standbys.map(|it| Daemon::master(Kind::Standby, it)));
-        daemons.extend(frameworks.iter().filter_map(Daemon::scheduler));
+        // ZooKeeper forgets a dead master, but the user's list does not.
+        for (master, standing) in standings.unwrap_or_default().0 {
+            let address = master.authority();
+            if matches!(standing, Some(Standing::Unknown(_)))
+                && daemons.iter().all(|it| it.address != address)
+            {
+                let (host, _) = address.rsplit_once(':').unwrap_or_default();
+                daemons.push(Daemon::new(Kind::Standby, host, &address, ""));
+            }
+        }
+        daemons.extend(schedulers.into_iter().flatten());
         daemons.extend(connected.iter().map(|it| Daemon::agent(it)));
         let count = daemons.len();
         let (daemons, hoarders, survey) = tokio::join!(
-            ask_all(daemons, cluster, &flags),
+            ask_all(daemons, cluster),
             find_hoarders(cluster, &frameworks),
             Survey::take(cluster)
         );
-        let disconnected = frameworks.iter().filter(|it| !it.connected);
+        let disconnected = |wants_schedulers: bool| {
+            let infos = frameworks
+                .iter()
+                .filter(|it| !it.connected)
+                .map(|it| &it.framework_info);
+            let wanted = infos.filter(|it| is_scheduler(it) == wants_schedulers);
+            Vec::from_iter(wanted.map(|it| it.name.clone()))
+        };
         Ok(Self {
             unasked: count - daemons.len(),
             daemons,
             agents: connected.len(),
             ensemble,
             frameworks: frameworks.iter().filter(|it| it.connected).count(),
-            disconnected: disconnected
-                .map(|it| it.framework_info.name.clone())
-                .collect(),
+            disconnected: disconnected(false),
+            absent_schedulers: disconnected(true),
             hoarders: hoarders?,
             survey: survey?,
             missing,
@@ -133,9 +155,23 @@ impl Daemon {
         }
     }
 
-    fn master(kind: Kind, info: &MasterInfo) -> Self {
-        let address = info.pid().split_once('@').map_or("", |(_, it)| it);
-        Self::new(kind, info.hostname(), address, info.version())
+    fn master(kind: Kind, master: &Candidate) -> Self {
+        Self::new(kind, &master.hostname, &master.address, &master.version)
+    }
+
+    /// Returns this leading scheduler, and the others that stand for election. Earlier releases name none.
+    async fn with_standbys(self, cluster: &Cluster) -> Vec<Self> {
+        let candidates = probe::candidates(client_for(cluster, &self.address), &self.address).await;
+        let standbys = candidates.iter().skip(1).filter_map(|it| {
+            let (_, port) = it.address.rsplit_once(':')?;
+            // As the leader's, whose certificate is for its host name.
+            let address = match it.hostname.parse::<std::net::IpAddr>() {
+                Ok(_) => it.address.clone(),
+                Err(_) => format!("{}:{port}", it.hostname),
+            };
+            Some(Self::new(Kind::Scheduler, &it.hostname, &address, ""))
+        });
+        [self].into_iter().chain(standbys).collect()
     }
 
     fn agent(agent: &Agent) -> Self {
@@ -163,8 +199,8 @@ impl Daemon {
         format!("{kind} {}", self.hostname)
     }
 
-    async fn ask(mut self, node: &Node, login: Option<&Authorization>) -> Self {
-        self.answer = probe::ask(Client::new(node.clone(), login.cloned()), &self.address).await;
+    async fn ask(mut self, node: &Node, client: Client) -> Self {
+        self.answer = probe::ask(client, &self.address).await;
         // Redirects to the leader use its host name.
         if matches!(self.kind, Kind::Leader | Kind::Standby)
             && self.answer.is_ok()
@@ -183,21 +219,16 @@ impl Daemon {
     }
 }
 
-async fn ask_all(
-    daemons: Vec<Daemon>,
-    cluster: &Cluster,
-    master_flags: &BTreeMap<String, String>,
-) -> Vec<Daemon> {
+async fn ask_all(daemons: Vec<Daemon>, cluster: &Cluster) -> Vec<Daemon> {
     let node = Node::offline(World::Real);
-    let for_agents = login_for_agents(cluster, master_flags);
+    let for_agents = login_for_agents(cluster, &master_flags(cluster).await);
     let mut daemons = within(PROBES_TIMEOUT, daemons, |daemon| {
-        let login = match daemon.kind {
-            Kind::Leader | Kind::Standby => cluster.authorization.as_ref(),
-            Kind::Agent => for_agents.as_ref(),
-            // Any framework can claim to be a scheduler.
-            Kind::Scheduler => None,
+        let client = match daemon.kind {
+            Kind::Agent => Client::new(node.clone(), for_agents.clone()),
+            Kind::Scheduler => client_for(cluster, &daemon.address),
+            Kind::Leader | Kind::Standby => cluster.client(),
         };
-        daemon.ask(&node, login)
+        daemon.ask(&node, client)
     })
     .await;
     daemons.sort_by(|a, b| (a.kind, &a.hostname).cmp(&(b.kind, &b.hostname)));

@@ -9,6 +9,7 @@ use http::{Method, StatusCode};
 use serde::Deserialize;
 use time::{Date, Month};
 
+use super::zookeeper::Candidate;
 use crate::commands::now;
 
 /// Maximum time for a daemon's response.
@@ -16,6 +17,9 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Maximum size of a response. A master has some kilobytes of metrics for each framework.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
+
+/// Maximum size of a list of schedulers.
+const MAX_CANDIDATES_BYTES: usize = 16 << 10;
 
 /// Time by which `Date` can be behind: it has whole seconds, and servers cache it for half a second.
 const DATE_LAG_SECS: f64 = 1.5;
@@ -56,6 +60,8 @@ pub(super) struct Metrics {
     pub(super) disk_free_bytes: Option<f64>,
     #[serde(rename = "slave/executor_directory_max_allowed_age_secs")]
     pub(super) sandbox_max_age: Option<f64>,
+    #[serde(rename = "scheduler/state_unusable")]
+    pub(super) state_unusable: Option<f64>,
     #[serde(rename = "master/zookeeper_connected")]
     pub(super) zookeeper_connected: Option<f64>,
     #[serde(rename = "master/masters_quorum_mismatch")]
@@ -86,6 +92,19 @@ pub(super) async fn ask(client: Client, address: &str) -> Result<Answer, String>
         metrics,
         hostname_fault: None,
     })
+}
+
+/// Returns the schedulers that stand for election with the one at `host:port`, the leader first. There are none if it
+/// doesn't tell them.
+pub(super) async fn candidates(client: Client, address: &str) -> Vec<Candidate> {
+    let ask = async {
+        let endpoint = Endpoint::at(address, "/candidates").ok()?;
+        let client = client.with_timeout(RESPONSE_TIMEOUT);
+        let client = client.with_max_response_bytes(MAX_CANDIDATES_BYTES);
+        let response = client.request(Method::GET, &endpoint, Bytes::new()).await;
+        serde_json::from_slice(response.ok()?.body()).ok()
+    };
+    ask.await.unwrap_or_default()
 }
 
 /// Parses a date such as `Sun, 06 Nov 1994 08:49:37 GMT` into seconds since 1970.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::cluster::{Cluster, ClusterError};
 use client::http_client::fetch::FetchError;
-use client::http_client::{Endpoint, EndpointError};
+use client::http_client::{Client, Endpoint, EndpointError};
 use http::Method;
 use messages::v1::master::response::get_frameworks::Framework;
 use scheduler_core::Name;
@@ -300,6 +300,15 @@ impl<'a> Scheduler<'a> {
                 Err(SchedulerError::Unclear(Vec::from_iter(names).join(", ")))
             }
         }
+    }
+}
+
+/// Returns a client for the scheduler at `host:port`. It has the user's login only if the user has named that scheduler.
+pub(crate) fn client_for(cluster: &Cluster, address: &str) -> Client {
+    let choice = Scheduler::new(cluster).choice;
+    match choice.split('/').nth(2) == Some(address) {
+        true => cluster.client(),
+        false => cluster.anonymous_client(),
     }
 }
 

@@ -26,7 +26,11 @@ pub struct Copier<C> {
     copy: LocalCopy<C>,
     /// The source of the latest copy.
     copied: Option<Source>,
+    review: Option<Review<C>>,
 }
+
+/// A function that sees each new state of the contents.
+type Review<C> = Box<dyn Fn(&C) + Send>;
 
 /// The place of the contents.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,7 +74,15 @@ impl<C: Contents> Copier<C> {
             url,
             copy,
             copied: None,
+            review: None,
         }
+    }
+
+    /// Shows the contents to `review` whenever they have changed, so that a standby can tell whether it could use them.
+    #[must_use]
+    pub fn with_review(self, review: impl Fn(&C) + Send + 'static) -> Self {
+        let review: Option<Review<C>> = Some(Box::new(review));
+        Self { review, ..self }
     }
 
     fn refresh(&mut self, context: &mut Context<'_, Self>) {
@@ -83,6 +95,9 @@ impl<C: Contents> Copier<C> {
             let mut interval = REFRESH_INTERVAL;
             let saved = match found {
                 Ok(Ok(Some((source, contents)))) => {
+                    if let Some(review) = &copier.review {
+                        review(&contents);
+                    }
                     let saved = copier.save(source, &contents);
                     interval = interval.max((context.now() - started) * PAUSE_FACTOR);
                     saved

@@ -45,6 +45,23 @@ impl Export {
         ))?)
     }
 
+    /// Checks that a scheduler with these keys could take this state over.
+    ///
+    /// # Errors
+    ///
+    /// If the records are of a newer version, or the keys don't fit a secret.
+    pub fn check(&self, keys: &Keys) -> Result<(), StoreError> {
+        self.state()?;
+        for (key, text) in self
+            .records
+            .iter()
+            .filter(|it| it.0.starts_with(SECRET_PREFIX))
+        {
+            keys.open(key, &to_bytes(key, text)?)?;
+        }
+        Ok(())
+    }
+
     /// Returns the size of its records in bytes.
     pub fn size(&self) -> usize {
         let sizes = self

@@ -331,3 +331,46 @@ fn standbys_pass_requests_on_and_redirect_pages() {
         );
     }
 }
+
+#[test]
+fn doctor_names_a_standby_with_another_key_and_fails_without_a_scheduler() {
+    let Some(mut site) = ReplicatedSite::start() else {
+        return;
+    };
+    site.mesos("secret set token", "value");
+    fs::write(site.file("key"), "x".repeat(32)).unwrap();
+    let standby = super::start_scheduler(
+        &site.cluster,
+        "standby",
+        &[
+            &format!("--zk={}", site.zookeeper.url("/mesos")),
+            &format!("--secrets_key={}", site.file("key").display()),
+        ],
+    );
+    standby.wait_for_line("could not take over");
+    let doctor = |site: &ReplicatedSite| {
+        let output = mesos_at(site.cluster.address)
+            .arg("doctor")
+            .output()
+            .unwrap();
+        (
+            output.status.success(),
+            String::from_utf8(output.stdout).unwrap(),
+        )
+    };
+    eventually("doctor names the standby", || {
+        let (is_well, report) = doctor(&site);
+        !is_well && report.contains("Could not take over")
+    });
+
+    drop(standby);
+    site.schedulers.clear();
+    site.cluster
+        .wait_for_metric("master/frameworks_connected", |count| count == 0.0);
+    let (is_well, report) = doctor(&site);
+    assert!(
+        !is_well && report.contains("no instance is replaced"),
+        "{report}"
+    );
+    assert!(!report.contains("teardown"), "{report}");
+}

@@ -62,6 +62,10 @@ fn metrics_reveal_faults() {
             "Fail A changed file can't be used: agent node1 (--acls)",
         ),
         (
+            json!({"scheduler/state_unusable": 1}),
+            "Fail Could not take over, because its key or its version doesn't fit the state: agent node1",
+        ),
+        (
             json!({"daemon/open_to_all": 1}),
             "Warn Whoever reaches these can run commands: agent node1 (192.0.2.2:5051)",
         ),
