@@ -3,6 +3,7 @@
 mod checks;
 mod facts;
 mod probe;
+mod schedulers;
 mod zookeeper;
 
 use std::error::Error;

@@ -71,12 +71,12 @@ impl Candidate {
             store: ports.store,
             view,
             ended,
+            candidates: Arc::new(ArcSwap::from_pointee(vec![(&own).into()])),
             own,
             election,
             is_elected: false,
             has_rivals: false,
             other_leader: None,
-            candidates: Arc::default(),
         }
     }
 

@@ -16,11 +16,11 @@ use tokio::time::sleep;
 use webui::is_scheduler;
 
 use super::probe::{self, Answer};
+use super::schedulers::{TrustedSchedulers, advertised};
 use super::zookeeper::{self, Candidate, Ensemble};
 use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
 use crate::commands::agent_name::{self, id_of};
 use crate::commands::operator::call;
-use crate::commands::workloads::scheduler::client_for;
 use crate::commands::workloads::survey::Survey;
 
 /// Maximum time for asking all daemons.
@@ -84,11 +84,12 @@ impl Facts {
             agent_name::missing(cluster).await?,
         );
         let frameworks = cluster.frameworks().await?.frameworks;
+        let trusted = TrustedSchedulers::find(cluster).await;
         let schedulers = frameworks.iter().filter_map(Daemon::scheduler);
         let (ensemble, standings, schedulers) = tokio::join!(
             zookeeper::ask(cluster, locator),
             cluster.standings(),
-            join_all(schedulers.map(|it| it.with_standbys(cluster)))
+            join_all(schedulers.map(|it| it.with_standbys(cluster, &trusted)))
         );
 
         let absent: HashSet<_> = missing.iter().map(|it| it.id.as_str()).collect();
@@ -117,7 +118,7 @@ impl Facts {
         daemons.extend(connected.iter().map(|it| Daemon::agent(it)));
         let count = daemons.len();
         let (daemons, hoarders, survey) = tokio::join!(
-            ask_all(daemons, cluster),
+            ask_all(daemons, cluster, &trusted),
             find_hoarders(cluster, &frameworks),
             Survey::take(cluster)
         );
@@ -160,17 +161,12 @@ impl Daemon {
     }
 
     /// Returns this leading scheduler, and the others that stand for election. Earlier releases name none.
-    async fn with_standbys(self, cluster: &Cluster) -> Vec<Self> {
-        let candidates = probe::candidates(client_for(cluster, &self.address), &self.address).await;
-        let standbys = candidates.iter().skip(1).filter_map(|it| {
-            let (_, port) = it.address.rsplit_once(':')?;
-            // As the leader's, whose certificate is for its host name.
-            let address = match it.hostname.parse::<std::net::IpAddr>() {
-                Ok(_) => it.address.clone(),
-                Err(_) => format!("{}:{port}", it.hostname),
-            };
-            Some(Self::new(Kind::Scheduler, &it.hostname, &address, ""))
-        });
+    async fn with_standbys(self, cluster: &Cluster, trusted: &TrustedSchedulers) -> Vec<Self> {
+        let client = trusted.client(cluster, &self.address);
+        let candidates = probe::candidates(client, &self.address).await;
+        let standbys = candidates.iter().skip(1);
+        let standbys =
+            standbys.map(|it| Self::new(Kind::Scheduler, &it.hostname, &advertised(it), ""));
         [self].into_iter().chain(standbys).collect()
     }
 
@@ -219,13 +215,17 @@ impl Daemon {
     }
 }
 
-async fn ask_all(daemons: Vec<Daemon>, cluster: &Cluster) -> Vec<Daemon> {
+async fn ask_all(
+    daemons: Vec<Daemon>,
+    cluster: &Cluster,
+    trusted: &TrustedSchedulers,
+) -> Vec<Daemon> {
     let node = Node::offline(World::Real);
     let for_agents = login_for_agents(cluster, &master_flags(cluster).await);
     let mut daemons = within(PROBES_TIMEOUT, daemons, |daemon| {
         let client = match daemon.kind {
             Kind::Agent => Client::new(node.clone(), for_agents.clone()),
-            Kind::Scheduler => client_for(cluster, &daemon.address),
+            Kind::Scheduler => trusted.client(cluster, &daemon.address),
             Kind::Leader | Kind::Standby => cluster.client(),
         };
         daemon.ask(&node, client)

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use client::cluster::{Cluster, ClusterError};
 use client::http_client::fetch::FetchError;
-use client::http_client::{Client, Endpoint, EndpointError};
+use client::http_client::{Endpoint, EndpointError};
 use http::Method;
 use messages::v1::master::response::get_frameworks::Framework;
 use scheduler_core::Name;
@@ -303,13 +303,10 @@ impl<'a> Scheduler<'a> {
     }
 }
 
-/// Returns a client for the scheduler at `host:port`. It has the user's login only if the user has named that scheduler.
-pub(crate) fn client_for(cluster: &Cluster, address: &str) -> Client {
+/// Returns the `host:port` of the scheduler that the user has named by its URL. That one may see the user's login.
+pub(crate) fn named_address(cluster: &Cluster) -> Option<String> {
     let choice = Scheduler::new(cluster).choice;
-    match choice.split('/').nth(2) == Some(address) {
-        true => cluster.client(),
-        false => cluster.anonymous_client(),
-    }
+    choice.split('/').nth(2).map(str::to_owned)
 }
 
 pub(crate) fn id(framework: &Framework) -> &str {
