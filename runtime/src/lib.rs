@@ -84,11 +84,12 @@ pub use request::{Request, RequestError};
 pub use runtime_actors::inspect::Queued;
 pub use runtime_actors::mark::Causes;
 pub use runtime_actors::{Placement, SpawnError, Timer, open_files, run};
+pub use runtime_core::MessageVisitor;
 pub use runtime_core::{
     ActorId, Codec, DecodeError, EncodeError, Env, LocalMessage, Message, MessageSet,
     ParsePidError, Pid, Time, local_message, message, message_set, recordio, units,
 };
 pub use tokio::time::Instant;
-pub use trace::Trace;
+pub use trace::{TRACE_REPORT, Trace};
 pub use uuid::Uuid;
 pub use world::{Socket, World};

@@ -6,12 +6,14 @@ mod sending;
 use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, RwLock};
 
 use runtime_actors::inspect::Queued;
 use runtime_actors::sync::{lock, write};
 use runtime_actors::{Placement, SpawnError};
+use runtime_core::libprocess::Incoming;
 use runtime_core::{ActorId, Pid};
+use tracing::warn;
 
 pub use self::config::{NodeConfig, NodeError};
 use crate::actor::Actor;
@@ -22,8 +24,8 @@ use crate::http::{
     Access, Answers, Endpoints, Readers, Request, Response, Settings, Site, SlowClients, Streams,
 };
 use crate::limits::Limits;
-use crate::metrics::Metrics;
-use crate::tls::Network;
+use crate::metrics::{Counter, Metrics};
+use crate::tls::{MessageGuard, Network, PeerCertificate, Tls, check_sender};
 use crate::trace::tracer::Tracer;
 use crate::world::{Socket, World};
 
@@ -37,6 +39,8 @@ pub(crate) struct Inner {
     /// Numbers given out by [`Node::next_id`], by prefix.
     last_ids: Mutex<HashMap<String, u64>>,
     pub(crate) site: Site,
+    message_guard: OnceLock<Box<MessageGuard>>,
+    refused_messages: Counter,
     pub(crate) http_settings: RwLock<Settings>,
     pub(crate) tracer: Arc<Tracer>,
     filter: Option<Arc<dyn MessageFilter>>,
@@ -63,9 +67,19 @@ impl Node {
     /// Creates a node without a port. Its actors receive no messages from other nodes. For small
     /// processes that only call others, such as executors.
     pub fn offline(world: World) -> Self {
+        Self::without_port(world, None)
+    }
+
+    /// Creates a node without a port, whose encryption is not that of the process.
+    pub fn offline_with(tls: Tls) -> Self {
+        Self::without_port(World::Real, Some(Arc::new(tls)))
+    }
+
+    fn without_port(world: World, tls: Option<Arc<Tls>>) -> Self {
         let nowhere = SocketAddr::from(([0, 0, 0, 0], 0));
         let config = NodeConfig {
             world,
+            tls,
             ..NodeConfig::new(nowhere)
         };
         Self::new(config, nowhere)
@@ -97,6 +111,8 @@ impl Node {
                 hostname: config.hostname,
                 last_ids: Mutex::default(),
                 site: Site::default(),
+                message_guard: OnceLock::new(),
+                refused_messages: metrics.counter("runtime/messages_refused"),
                 http_settings: RwLock::default(),
                 tracer,
                 filter,
@@ -176,6 +192,38 @@ impl Node {
     /// Returns whether only clients with a certificate can connect.
     pub fn requires_certificates(&self) -> bool {
         matches!(&self.inner.network.tls, Ok(Some(tls)) if tls.requires_certificates())
+    }
+
+    /// Returns whether a message needs a certificate for its sender's address.
+    pub fn requires_sender_certificates(&self) -> bool {
+        matches!(&self.inner.network.tls, Ok(Some(tls)) if tls.requires_sender_certificates())
+    }
+
+    /// Makes all messages of other nodes need a certificate for their sender's address, and lets `guard` decide about
+    /// them. It gets the certificate and the message's name, and returns the reason for a refusal. Only the first
+    /// guard counts.
+    pub fn guard_messages(
+        &self,
+        guard: impl Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync + 'static,
+    ) {
+        self.inner.message_guard.get_or_init(|| Box::new(guard));
+    }
+
+    /// Decides whether a message may be delivered. Returns the reason if not.
+    pub(crate) fn check_message(
+        &self,
+        certificate: Option<&PeerCertificate>,
+        message: &Incoming,
+    ) -> Result<(), String> {
+        let guard = self.inner.message_guard.get();
+        if guard.is_none() && !self.requires_sender_certificates() {
+            return Ok(());
+        }
+        check_sender(certificate, message, guard.map(Box::as_ref)).inspect_err(|reason| {
+            self.inner.refused_messages.increment();
+            let (from, name) = (message.from.to_string(), &message.name);
+            warn!(from, name, reason, "audit: refused a message");
+        })
     }
 
     /// Replaces the settings of the HTTP server.

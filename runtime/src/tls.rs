@@ -9,6 +9,7 @@ mod connections;
 pub(crate) mod errors;
 mod files;
 mod names;
+mod senders;
 mod setting_error;
 mod settings;
 mod verifier;
@@ -25,7 +26,8 @@ use std::sync::{Arc, OnceLock, RwLock};
 use std::time::SystemTime;
 
 use runtime_actors::sync::{read, write};
-use rustls::pki_types::ServerName;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName};
 use thiserror::Error;
 use tracing::warn;
 
@@ -33,6 +35,8 @@ use self::configs::Configs;
 pub(crate) use self::connections::Network;
 use self::errors::explain;
 pub use self::files::FileError;
+pub use self::senders::PeerCertificate;
+pub(crate) use self::senders::{MessageGuard, check_sender};
 pub use self::setting_error::SettingError;
 pub use self::settings::EXECUTOR_PREFIX;
 use self::settings::Settings;
@@ -68,6 +72,9 @@ pub struct Tls {
     /// Number of plain connections, accepted and made.
     plain: AtomicU64,
 }
+
+/// The encryption of the process if its environment asks for none that verifies servers.
+static DEFAULT: OnceLock<Arc<Tls>> = OnceLock::new();
 
 /// Returns the environment variables that are valid UTF-8.
 fn environment() -> BTreeMap<String, String> {
@@ -110,14 +117,39 @@ impl Tls {
     pub fn of_process() -> Result<Option<Arc<Self>>, TlsError> {
         static TLS: OnceLock<Result<Option<Arc<Tls>>, TlsError>> = OnceLock::new();
         let load = || {
-            let tls = Self::new(&environment())?;
-            Ok(tls.map(|tls| {
-                let tls = Arc::new(tls);
-                watch::start(&tls);
-                tls
-            }))
+            let tls = match Self::new(&environment())? {
+                Some(tls) if tls.settings.verify_servers => Some(Arc::new(tls)),
+                tls => DEFAULT.get().cloned().or(tls.map(Arc::new)),
+            };
+            Ok(tls.inspect(watch::start))
         };
         TLS.get_or_init(load).clone()
+    }
+
+    /// Makes this the encryption of the process, unless its environment asks for one that verifies servers. Has an
+    /// effect only before the first node is created.
+    pub fn use_by_default(self) {
+        DEFAULT.get_or_init(|| Arc::new(self));
+    }
+
+    /// Creates the encryption of a client without a certificate. It accepts the servers of an `authority` in PEM
+    /// format, or any server if there is none.
+    ///
+    /// # Errors
+    ///
+    /// If the authority is no certificate.
+    pub fn client(authority: Option<&str>) -> Result<Self, TlsError> {
+        let variables = [
+            ("ENABLED", "true"),
+            ("HOSTNAME_VALIDATION_SCHEME", "openssl"),
+        ];
+        let variables = variables.map(|(name, it)| (format!("LIBPROCESS_SSL_{name}"), it.into()));
+        let mut settings = Settings::parse(&variables.into())?.ok_or(SettingError::NotEnabled)?;
+        let authority = authority.map(|text| CertificateDer::from_pem_slice(text.as_bytes()));
+        let invalid = |error| TlsError::Unusable(format!("the authority is invalid: {error}"));
+        settings.authority = authority.transpose().map_err(invalid)?;
+        settings.verify_servers = settings.authority.is_some();
+        Self::with(settings)
     }
 
     /// Creates the encryption that these environment variables ask for.
@@ -126,9 +158,10 @@ impl Tls {
     ///
     /// The same as for [`Self::of_process`].
     pub fn new(variables: &BTreeMap<String, String>) -> Result<Option<Self>, TlsError> {
-        let Some(settings) = Settings::parse(variables)? else {
-            return Ok(None);
-        };
+        Settings::parse(variables)?.map(Self::with).transpose()
+    }
+
+    fn with(settings: Settings) -> Result<Self, TlsError> {
         let configs = Configs::read(&settings)?;
         if settings.downgrade && settings.verify_servers {
             warn!(
@@ -142,7 +175,7 @@ impl Tls {
             plain: AtomicU64::new(0),
         };
         tls.for_zookeeper()?;
-        Ok(Some(tls))
+        Ok(tls)
     }
 
     /// Creates encryption that accepts any server, and servers that don't encrypt.
@@ -241,6 +274,11 @@ impl Tls {
     /// Returns whether only clients with a certificate can connect.
     pub(crate) fn requires_certificates(&self) -> bool {
         self.settings.require_clients && !self.settings.downgrade
+    }
+
+    /// Returns whether a message needs a certificate for its sender's address.
+    pub(crate) fn requires_sender_certificates(&self) -> bool {
+        self.settings.require_senders
     }
 
     /// Returns whether plain connections are allowed, too.

@@ -26,6 +26,7 @@ use runtime_actors::trace::{Handling, Recorder};
 use runtime_core::Pid;
 use runtime_core::units::parse_duration;
 
+pub use self::collector::TRACE_REPORT;
 use self::event::{Arrival, HANDLED, TraceEvent};
 pub use self::guide::Trace;
 use self::tracer::{Beginning, MAX_DURATION, Tracer};

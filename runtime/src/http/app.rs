@@ -70,7 +70,7 @@ impl App {
                 let exchange = request.conn_data::<Rc<Exchange>>().cloned();
                 let exchange = exchange.unwrap_or_default();
                 let response = match scope.contains(request.path()) {
-                    true => respond(&node, &request, payload).await,
+                    true => respond(&node, &request, payload, &exchange).await,
                     false => Response::not_found(),
                 };
                 let response = write(&node, &request, response, &exchange).await;
@@ -120,7 +120,12 @@ impl App {
 }
 
 /// Reads a request and has its endpoint respond.
-async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Response {
+async fn respond(
+    node: &Node,
+    http: &HttpRequest,
+    payload: web::Payload,
+    exchange: &Exchange,
+) -> Response {
     let mut request = Request::from_http(http);
     if let Some(response) = check_origin(node, &request) {
         return response;
@@ -136,7 +141,7 @@ async fn respond(node: &Node, http: &HttpRequest, payload: web::Payload) -> Resp
             Err(refusal) => return refusal,
         }
     }
-    if let Some(response) = message(node, &request).await {
+    if let Some(response) = message(node, &request, exchange).await {
         return response;
     }
     if let Some(response) = node.inner.site.intercepted(&request) {
@@ -207,7 +212,7 @@ async fn await_response(response: oneshot::Receiver<Response>) -> Response {
 
 /// Delivers a message that came behind other requests, or from a client such as curl. Returns
 /// `None` if the request is not a message.
-async fn message(node: &Node, request: &Request) -> Option<Response> {
+async fn message(node: &Node, request: &Request, exchange: &Exchange) -> Option<Response> {
     let agent = request.header("user-agent");
     let agent = agent.and_then(|agent| agent.strip_prefix("libprocess/"));
     let from = request.header("libprocess-from").or(agent)?;
@@ -225,9 +230,6 @@ async fn message(node: &Node, request: &Request) -> Option<Response> {
         Err(error) => return Some(Response::text(400, error.to_string())),
     };
     let peer = request.peer?;
-    let Some(sender) = server::sender(node.actors(), &from, peer).await else {
-        return Some(Response::text(400, BAD_SENDER));
-    };
     let codec = request
         .header("content-type")
         .and_then(Codec::from_content_type);
@@ -238,6 +240,12 @@ async fn message(node: &Node, request: &Request) -> Option<Response> {
         codec: codec.unwrap_or(Codec::Protobuf),
         traceparent: request.header("traceparent").map(Box::from),
         body: request.body.clone(),
+    };
+    if let Err(reason) = node.check_message(exchange.certificate.as_deref(), &message) {
+        return Some(Response::text(403, reason));
+    }
+    let Some(sender) = server::sender(node.actors(), &message.from, peer).await else {
+        return Some(Response::text(400, BAD_SENDER));
     };
     let Some(mailbox) = server::deliver(node.actors(), sender, message, peer.ip()) else {
         return Some(Response::not_found());

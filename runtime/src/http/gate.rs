@@ -12,6 +12,7 @@ use std::cell::{Cell, RefCell};
 use std::io;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
@@ -24,6 +25,7 @@ use tokio_util::io::poll_read_buf;
 
 use crate::metrics::{Counter, Metrics};
 use crate::node::Node;
+use crate::tls::PeerCertificate;
 use crate::world::Socket;
 
 /// Number of bytes to read ahead while a request waits for its response.
@@ -50,6 +52,8 @@ impl SlowClients {
 /// The state that a connection's gate shares with its responses.
 #[derive(Default)]
 pub(super) struct Exchange {
+    /// The certificate that the client has shown, if any.
+    pub(super) certificate: Option<Arc<PeerCertificate>>,
     /// The response to the present request is ready: the next write begins it.
     is_responding: Cell<bool>,
     /// The client has closed its sending side.
@@ -141,7 +145,12 @@ impl Timeout {
 
 impl Gate {
     /// Wraps a socket from which `buffer` has been read already.
-    pub(super) fn new(socket: Socket, buffer: BytesMut, node: &Node) -> Self {
+    pub(super) fn new(
+        socket: Socket,
+        buffer: BytesMut,
+        certificate: Option<Arc<PeerCertificate>>,
+        node: &Node,
+    ) -> Self {
         Self {
             socket,
             node: node.clone(),
@@ -150,7 +159,10 @@ impl Gate {
             defers_flush: false,
             boundary: Boundary::new(node.actors().limits().request()),
             state: State::Open,
-            exchange: Rc::default(),
+            exchange: Rc::new(Exchange {
+                certificate,
+                ..Exchange::default()
+            }),
             reader: None,
             head_timeout: Timeout::default(),
             write_timeout: Timeout::default(),

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use runtime_actors::server::{self, Connection, Place};
 use tokio::net::TcpListener;
@@ -11,6 +12,7 @@ use tracing::{debug, error, info};
 use crate::http::app::{App, Scope};
 use crate::http::gate::Gate;
 use crate::node::Node;
+use crate::tls::PeerCertificate;
 use crate::world::{Listener, Socket};
 
 /// The response to plain requests if only encrypted ones are allowed.
@@ -77,12 +79,15 @@ async fn serve_connection(
         }
     };
     let lacks_encryption = network.lacks_required_encryption(&socket);
-    let mut connection = Connection::new(node.actors(), socket, peer, place);
+    let certificate = PeerCertificate::of(&socket).map(Arc::new);
+    let check = |message: &_| node.check_message(certificate.as_deref(), message);
+    let mut connection = Connection::new(node.actors(), socket, peer, place).checked(&check);
     if lacks_encryption {
         connection.reject(426, PLAIN_REFUSED).await;
     } else if connection.serve().await {
         let (socket, buffer) = connection.into_parts();
-        app.serve(Gate::new(socket, buffer, node), peer).await;
+        let gate = Gate::new(socket, buffer, certificate.clone(), node);
+        app.serve(gate, peer).await;
     }
 }
 

@@ -143,6 +143,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "1 if clients without a certificate are refused.",
     ),
     Description::counter(
+        "runtime/messages_refused",
+        "runtime_messages_refused_total",
+        "Messages that were refused for their sender's certificate.",
+    ),
+    Description::counter(
         "runtime/tls_plain_connections",
         "runtime_tls_plain_connections_total",
         "Connections without TLS, in both directions.",

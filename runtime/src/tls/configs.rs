@@ -30,12 +30,15 @@ impl Configs {
         let verifier = match settings.verify_servers {
             true => {
                 let (file, folder) = (settings.ca_file.as_deref(), settings.ca_dir.as_deref());
-                let authorities = authorities(file, folder)?;
-                Some(Arc::new(Verifier::new(
-                    authorities,
-                    algorithms,
-                    settings.depth,
-                )))
+                let authorities = match &settings.authority {
+                    Some(authority) => vec![authority.clone()],
+                    None => authorities(file, folder)?,
+                };
+                let verifier = Verifier::new(authorities, algorithms, settings.depth);
+                Some(Arc::new(match settings.require_clients {
+                    true => verifier,
+                    false => verifier.optional(),
+                }))
             }
             false => None,
         };
@@ -64,7 +67,8 @@ impl Configs {
                 let server = ServerConfig::builder_with_provider(provider)
                     .with_protocol_versions(&settings.versions)
                     .map_err(unusable)?;
-                let server = match verifier.filter(|_| settings.require_clients) {
+                let asks = settings.require_clients || settings.require_senders;
+                let server = match verifier.filter(|_| asks) {
                     Some(verifier) => server.with_client_cert_verifier(verifier),
                     None => server.with_no_client_auth(),
                 };

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use rustls::crypto::CryptoProvider;
+use rustls::pki_types::CertificateDer;
 use rustls::{SupportedProtocolVersion, version};
 
 use super::algorithms;
@@ -39,7 +40,8 @@ const NAMES: &[&[&str]] = &[
     &["ENABLE_TLS_V1_1"],
     &["ENABLE_TLS_V1_2"],
     &["ENABLE_TLS_V1_3"],
-    // Apache Mesos lacks this one.
+    // Apache Mesos lacks these.
+    &["REQUIRE_SENDER_CERT"],
     &["ZOOKEEPER"],
 ];
 
@@ -65,11 +67,15 @@ pub(super) struct Settings {
     pub(super) identity: Option<(PathBuf, PathBuf)>,
     pub(super) verify_servers: bool,
     pub(super) require_clients: bool,
+    /// Take messages only with a certificate for their sender's address. Other requests need none.
+    pub(super) require_senders: bool,
     pub(super) name_check: NameCheck,
     /// Maximum number of certificates between a peer's and that of the authority.
     pub(super) depth: usize,
     pub(super) ca_file: Option<PathBuf>,
     pub(super) ca_dir: Option<PathBuf>,
+    /// An authority that the program has given, in place of those in files.
+    pub(super) authority: Option<CertificateDer<'static>>,
     /// The allowed ciphers and curves.
     pub(super) provider: CryptoProvider,
     pub(super) versions: Vec<&'static SupportedProtocolVersion>,
@@ -119,6 +125,7 @@ impl Settings {
             (None, Some(_)) => return Err(incomplete("KEY_FILE", "CERT_FILE")),
         };
         let require_clients = given.bool("REQUIRE_CLIENT_CERT")?.unwrap_or(false);
+        let require_senders = given.bool("REQUIRE_SENDER_CERT")?.unwrap_or(false);
         let by_address = given.bool("VERIFY_IPADD")?.unwrap_or(false);
         let name_check = match given.get("HOSTNAME_VALIDATION_SCHEME") {
             None | Some("legacy") => NameCheck::Legacy { by_address },
@@ -139,12 +146,16 @@ impl Settings {
             downgrade: given.bool("SUPPORT_DOWNGRADE")?.unwrap_or(false),
             identity,
             // As for Apache Mesos, who asks for certificates also verifies those of servers.
-            verify_servers: require_clients || given.bool("VERIFY_SERVER_CERT")?.unwrap_or(false),
+            verify_servers: require_clients
+                || require_senders
+                || given.bool("VERIFY_SERVER_CERT")?.unwrap_or(false),
             require_clients,
+            require_senders,
             name_check,
             depth,
             ca_file: path("CA_FILE"),
             ca_dir: path("CA_DIR"),
+            authority: None,
             provider: algorithms::provider(given.get("CIPHERS"), given.get("ECDH_CURVES"))?,
             versions,
             zookeeper: given.bool("ZOOKEEPER")?.unwrap_or(false),

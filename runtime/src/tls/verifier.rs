@@ -24,6 +24,8 @@ pub(super) struct Verifier {
     algorithms: WebPkiSupportedAlgorithms,
     /// Maximum number of certificates between a peer's and that of the authority.
     depth: usize,
+    /// The authorities to name to clients if they need no certificate. Otherwise a browser would offer any that it has.
+    optional: Option<Vec<DistinguishedName>>,
 }
 
 /// A certificate that no trusted authority has signed in this way.
@@ -59,6 +61,17 @@ impl Verifier {
             authorities,
             algorithms,
             depth,
+            optional: None,
+        }
+    }
+
+    /// Also accepts clients that show no certificate.
+    pub(super) fn optional(self) -> Self {
+        let subjects = self.anchors.iter();
+        let subjects = subjects.map(|it| DistinguishedName::in_sequence(&it.subject));
+        Self {
+            optional: Some(subjects.collect()),
+            ..self
         }
     }
 
@@ -160,7 +173,11 @@ impl ServerCertVerifier for Verifier {
 
 impl ClientCertVerifier for Verifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
+        self.optional.as_deref().unwrap_or_default()
+    }
+
+    fn client_auth_mandatory(&self) -> bool {
+        self.optional.is_none()
     }
 
     fn verify_client_cert(

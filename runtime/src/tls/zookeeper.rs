@@ -8,6 +8,7 @@ use super::files::{authorities, text};
 use super::{Tls, TlsError};
 
 /// Certificates and keys in PEM format.
+#[derive(PartialEq, Eq)]
 pub struct PemTexts {
     /// The trusted authorities.
     pub authorities: String,

@@ -17,6 +17,9 @@ struct Report(TraceEvent);
 
 runtime_core::message!(Report = "runtime.TraceReport");
 
+/// The name of the message by which a node reports to the one that records a trace.
+pub const TRACE_REPORT: &str = <Report as runtime_core::Message>::NAME;
+
 /// The actor that takes the records of other nodes. It exists from a node's first recording on.
 struct Collector(Arc<Tracer>);
 

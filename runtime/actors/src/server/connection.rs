@@ -28,6 +28,9 @@ const READ_BYTES: usize = 16 << 10;
 /// would double the system calls and wake-ups of a quick exchange.
 const RESPONSE_INTERVAL: Duration = Duration::from_millis(2);
 
+/// Decides whether a connection may bring a message. Returns the reason if not.
+type MessageCheck<'n> = &'n (dyn Fn(&Incoming) -> Result<(), String> + Sync);
+
 /// The reason why no more messages are read.
 enum End {
     /// Another request follows. It is in the buffer.
@@ -42,6 +45,7 @@ pub struct Connection<'n, S> {
     socket: S,
     peer: Option<SocketAddr>,
     place: &'n mut Place,
+    check: MessageCheck<'n>,
     buffer: BytesMut,
     reader: MessageReader,
     /// Responses that have not been written yet.
@@ -58,11 +62,18 @@ impl<'n, S: Transport> Connection<'n, S> {
             socket,
             peer,
             place,
+            check: &|_| Ok(()),
             buffer: BytesMut::new(),
             reader: MessageReader::new(node.limits().request()),
             responses: Vec::new(),
             responded: None,
         }
+    }
+
+    /// Ends the connection with a 403 at the first message that `check` refuses.
+    #[must_use]
+    pub fn checked(self, check: MessageCheck<'n>) -> Self {
+        Self { check, ..self }
     }
 
     /// Delivers messages until the connection ends. Returns true if another kind of request comes before: then the
@@ -102,6 +113,10 @@ impl<'n, S: Transport> Connection<'n, S> {
                 }) => {
                     (began, is_first) = (None, false);
                     self.place.note(Use::Calls);
+                    if let Ok(Err(reason)) = message.as_ref().map(self.check) {
+                        self.refuse(403, &reason);
+                        return Ok(End::Last);
+                    }
                     self.take(message).await?;
                     if !keep_alive {
                         return Ok(End::Last);
