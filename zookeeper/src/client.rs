@@ -4,13 +4,20 @@ use std::future::ready;
 use std::time::Duration;
 
 use daemon_flags::ZkUrl;
+use runtime::tls::PemTexts;
 use tokio::time::timeout;
-use zookeeper_client::{Acl, Acls, CreateMode, Error, Permission, SessionState, TlsOptions};
+use zookeeper_client::{
+    Acl, Acls, CreateMode, Error, Permission, SessionState, StateWatcher, TlsCa, TlsCerts,
+    TlsDynamicCerts, TlsIdentity, TlsOptions,
+};
 
 use super::adapter::Adapter;
 use super::settings::{absolute, certificates, servers};
 use super::watches::Watches;
 use super::{Change, NodeKind, Pending, Session, Version, ZkError};
+
+/// Time between looks at the files of the certificates.
+const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Everything for the creator, and read for the world.
 static PROTECTED: [Acl; 2] = [
@@ -43,11 +50,11 @@ impl Adapter for Client {
         let client = match certificates()? {
             None => connector.connect(&servers).await?,
             Some(texts) => {
-                let mut options = TlsOptions::new().with_pem_ca(&texts.authorities)?;
-                if let Some((certificate, key)) = &texts.identity {
-                    options = options.with_pem_identity(certificate, key)?;
-                }
-                connector.with_tls(options).secure_connect(&servers).await?
+                let certificates = TlsDynamicCerts::new(parse(&texts)?);
+                let options = TlsOptions::new().with_certs(certificates.clone());
+                let client = connector.with_tls(options).secure_connect(&servers).await?;
+                tokio::spawn(follow_renewals(certificates, texts, client.state_watcher()));
+                client
             }
         };
         Ok(Self {
@@ -65,6 +72,29 @@ impl Adapter for Client {
 
     fn set_root(&mut self, root: &str) {
         root.clone_into(&mut self.root);
+    }
+}
+
+fn parse(texts: &PemTexts) -> Result<TlsCerts, Error> {
+    let mut certificates = TlsCerts::builder().with_ca(TlsCa::from_pem(&texts.authorities)?);
+    if let Some((certificate, key)) = &texts.identity {
+        certificates = certificates.with_identity(TlsIdentity::from_pem(certificate, key)?);
+    }
+    certificates.build()
+}
+
+/// Passes changed certificates on until the session ends. It may outlive them, and needs them to reconnect.
+async fn follow_renewals(used: TlsDynamicCerts, mut known: PemTexts, mut states: StateWatcher) {
+    while !states.state().is_terminated() {
+        // A broken connection is the moment at which they are needed.
+        let _ = timeout(CERTIFICATE_POLL_INTERVAL, states.changed()).await;
+        if let Ok(Some(texts)) = certificates()
+            && texts != known
+            && let Ok(parsed) = parse(&texts)
+        {
+            used.update(parsed);
+            known = texts;
+        }
     }
 }
 

@@ -24,7 +24,8 @@ const MAX_RESPONSE_BYTES: u64 = 4096;
 pub struct EnsembleHealth {
     /// Each server's address, and the reason if it doesn't serve.
     pub servers: Vec<(String, Option<String>)>,
-    /// Whether the URL has a user and password, which protect the nodes.
+    /// Whether the URL has a user and password, which protect the nodes, or ZooKeeper gets a certificate. An encrypted
+    /// port requires one by default.
     pub has_credentials: bool,
     /// The candidates of the election. `None` if they can't be read.
     pub masters: Option<Vec<Candidate>>,
@@ -58,6 +59,11 @@ impl From<&MasterInfo> for Candidate {
     }
 }
 
+/// Returns whether this process shows a certificate to ZooKeeper.
+fn shows_certificate() -> bool {
+    matches!(crate::settings::certificates(), Ok(Some(texts)) if texts.identity.is_some())
+}
+
 impl EnsembleHealth {
     /// Asks the servers of a URL, whose credentials may be hidden as in a daemon's flags. `registered` lists the
     /// candidates at that URL. Returns `None` if it is no URL of ZooKeeper.
@@ -87,7 +93,7 @@ impl EnsembleHealth {
         }
         Some(Self {
             servers,
-            has_credentials: url.contains('@'),
+            has_credentials: url.contains('@') || shows_certificate(),
             masters: masters.map(|all| all.iter().map(Candidate::from).collect()),
         })
     }
