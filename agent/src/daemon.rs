@@ -10,7 +10,7 @@ use daemon::flags::Program;
 use daemon::logging;
 use daemon::{Build, Chassis, Profile};
 use files::{FileRoots, Files};
-use runtime::http::Request;
+use runtime::http::{Access, Request};
 use runtime::{Env, Limits, LocalMessage, Node, NodeError, Placement, SpawnError, World};
 use thiserror::Error;
 use tokio::sync::oneshot;
@@ -150,8 +150,9 @@ pub async fn start(
     };
     let profile = Profile {
         actor: ACTOR,
-        // Even with credentials for HTTP, anybody can send messages as its master.
-        admits_anybody: true,
+        // Without roles, anybody can send messages as its master.
+        admits_anybody: options.common.roles.is_none()
+            || options.common.authentication.is_open(Access::Write),
         exemption: Some(Box::new(is_exempt)),
     };
     let surroundings = daemon::Surroundings {

@@ -54,7 +54,8 @@ pub(crate) fn login_for_agents(
 ) -> Option<Authorization> {
     let flag = master_flags.get("authenticate_agents");
     let are_trusted = flag.is_some_and(|it| it == "true");
-    cluster.authorization.clone().filter(|_| are_trusted)
+    let login = cluster.authorization.clone();
+    login.filter(|it| are_trusted || it.is_scoped())
 }
 
 /// Returns the agents that first registered with an earlier master. An agent's ID starts with the

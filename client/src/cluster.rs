@@ -59,7 +59,7 @@ pub enum ClusterError {
     Unreachable(#[from] FetchError),
     /// The master does not accept the client's credentials.
     #[error(
-        "the master needs a principal and its secret: set MESOS_PRINCIPAL and MESOS_SECRET, or correct them"
+        "the master needs a principal and its secret: set MESOS_PRINCIPAL and MESOS_SECRET, or correct them. For a cluster from `mesos init`, run `mesos login` again"
     )]
     Unauthenticated,
     /// The master refused the request.
@@ -180,6 +180,16 @@ impl Cluster {
     /// Returns a client without credentials, for servers that must not see them.
     pub fn anonymous_client(&self) -> Client {
         Client::new(self.node.clone(), None)
+    }
+
+    /// Returns a client for a server that only claims to belong to the cluster. It has the credentials only if such a
+    /// server can't use them elsewhere.
+    pub fn client_for_strangers(&self) -> Client {
+        let authorization = self.authorization.clone();
+        Client::new(
+            self.node.clone(),
+            authorization.filter(Authorization::is_scoped),
+        )
     }
 
     /// Returns the address of a master, if possible the leading one.

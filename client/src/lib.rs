@@ -10,3 +10,4 @@ pub mod detector;
 pub mod http_client;
 pub mod login;
 pub mod probe;
+pub mod settings;

@@ -28,7 +28,8 @@ pub enum LoginError {
 }
 
 impl Login {
-    /// Takes what the program's flags say. The default is `MESOS_PRINCIPAL` and `MESOS_SECRET`.
+    /// Takes what the program's flags say. The default is `MESOS_PRINCIPAL` and `MESOS_SECRET`, or else the login of
+    /// the [selected](crate::settings::Settings::select) cluster.
     ///
     /// # Errors
     ///
@@ -36,11 +37,23 @@ impl Login {
     pub fn new(principal: Option<String>, secret: Option<String>) -> Result<Self, LoginError> {
         let principal = principal.or_else(|| std::env::var("MESOS_PRINCIPAL").ok());
         let secret = secret.or_else(|| std::env::var("MESOS_SECRET").ok());
+        let cluster = crate::settings::selected();
+        let (principal, secret) = match (principal, secret, cluster) {
+            (None, None, Some(it)) => (Some(it.principal.clone()), Some(it.secret.clone())),
+            (principal, secret, _) => (principal, secret),
+        };
+        let authorization = |principal: &str, secret: &str| match cluster {
+            Some(cluster) => {
+                let servers = cluster.servers.iter().map(ToString::to_string);
+                Authorization::scoped(principal, secret, servers.collect())
+            }
+            None => Authorization::basic(principal, secret),
+        };
         let (authorization, client) = match (&principal, secret) {
             (_, None) => (None, None),
             (None, Some(_)) => return Err(LoginError::NoPrincipal),
             (Some(principal), Some(secret)) => (
-                Some(Authorization::basic(principal, &secret)?),
+                Some(authorization(principal, &secret)?),
                 Some(ClientLogin::new(principal.clone(), secret)),
             ),
         };

@@ -14,6 +14,7 @@ use tracing::warn;
 
 use super::reload::reload;
 use super::reload_flags;
+use super::roles::{REVOKED_FLAG, ROLES_FLAG};
 use super::unimplemented::{ONLY_LOCAL, missing_protection};
 
 /// The flags of both daemons.
@@ -23,6 +24,8 @@ pub const AUTHORIZATION: &[Flag] = &[
         "Access control rules, as JSON or the path of a JSON file. The file is\n\
          reloaded when it changes.",
     ),
+    ROLES_FLAG,
+    REVOKED_FLAG,
     missing_protection("authorizers", ONLY_LOCAL).default("local"),
     Flag::json(
         "firewall_rules",

@@ -16,6 +16,7 @@ use subtle::ConstantTimeEq as _;
 use thiserror::Error;
 use tracing::{info, warn};
 
+use super::host_secret::{derive, hash};
 use super::reload::reload;
 
 /// Bits of a file's mode that let every user read or change it.
@@ -52,6 +53,8 @@ pub(crate) enum Reason {
 #[derive(Default, PartialEq, Eq)]
 pub struct Credentials {
     secrets: BTreeMap<String, String>,
+    /// The address of this host, if `secrets` has only hashes of the secrets that are valid there.
+    host: Option<String>,
     /// The lines of their file that look like mistakes.
     doubts: Vec<LineError>,
 }
@@ -60,6 +63,13 @@ pub struct Credentials {
 #[derive(Deserialize)]
 struct Listed {
     credentials: Vec<Credential>,
+}
+
+/// A file with the hashes of the secrets that are [valid at one host](super::host_secret), by principal.
+#[derive(Deserialize)]
+struct Hashed {
+    host: String,
+    hashes: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]
@@ -77,8 +87,13 @@ impl Credentials {
     pub(crate) fn parse(file: &TextFile) -> Result<Self, Reason> {
         let mut all = Self::default();
         if file.is_json() {
-            for Credential { principal, secret } in listed(&file.json()?)? {
-                all.add(&principal, &secret)?;
+            let json = file.json()?;
+            if let Ok(Hashed { host, hashes }) = serde_json::from_str(&json) {
+                (all.host, all.secrets) = (Some(host), hashes);
+            } else {
+                for Credential { principal, secret } in listed(&json)? {
+                    all.add(&principal, &secret)?;
+                }
             }
         } else {
             for line in file.lines()? {
@@ -121,20 +136,26 @@ impl Credentials {
     pub fn are_valid(&self, principal: &str, secret: &str) -> bool {
         let known = self.secrets.get(principal);
         let expected = Sha256::digest(known.map_or("", String::as_str));
-        let is_same = expected.ct_eq(&Sha256::digest(secret));
+        let is_expected = |text: &str| expected.ct_eq(&Sha256::digest(text));
+        let is_same = match &self.host {
+            // Browsers and Prometheus can't derive a secret.
+            Some(host) => is_expected(&hash(secret)) | is_expected(&hash(&derive(secret, host))),
+            None => is_expected(secret),
+        };
         known.is_some() && bool::from(is_same)
     }
 
     /// Returns the only principal and its secret, or `None` if there are others.
     pub fn only(&self) -> Option<(&str, &str)> {
-        let mut all = self.secrets.iter();
-        let (principal, secret) = all.next().filter(|_| self.secrets.len() == 1)?;
-        Some((principal, secret))
+        let mut all = self.secrets.keys();
+        let principal = all.next().filter(|_| self.secrets.len() == 1)?;
+        Some((principal, self.secret(principal)?))
     }
 
-    /// Returns the secret of a principal.
+    /// Returns the secret of a principal, unless only its hash is known.
     pub fn secret(&self, principal: &str) -> Option<&str> {
-        self.secrets.get(principal).map(String::as_str)
+        let secret = self.secrets.get(principal).filter(|_| self.host.is_none());
+        secret.map(String::as_str)
     }
 }
 
@@ -297,6 +318,18 @@ mod tests {
         let text = parse("p  one\n\n q two \n").unwrap();
         assert!(text.are_valid("p", "one") && text.are_valid("q", "two"));
         assert_eq!(format!("{text:?}"), r#"{"p", "q"}"#);
+    }
+
+    #[test]
+    fn a_host_learns_no_secret_that_is_valid_elsewhere() {
+        let here = derive("one", "10.0.0.4");
+        let file = serde_json::json!({"host": "10.0.0.4", "hashes": {"p": hash(&here)}});
+        let credentials = parse(&file.to_string()).unwrap();
+        assert!(credentials.are_valid("p", "one") && credentials.are_valid("p", &here));
+        for wrong in [hash(&here), derive("one", "10.0.0.5"), String::new()] {
+            assert!(!credentials.are_valid("p", &wrong));
+        }
+        assert_eq!((credentials.secret("p"), credentials.only()), (None, None));
     }
 
     #[test]

@@ -19,10 +19,12 @@ mod credentials;
 #[cfg(test)]
 mod example;
 mod former_paths;
+pub mod host_secret;
 mod launch;
 pub mod metrics;
 mod modules;
 mod reload;
+mod roles;
 mod start;
 pub mod store;
 pub mod unimplemented;
@@ -31,6 +33,7 @@ pub mod v1_api;
 pub use address::{Address, AddressError};
 pub use authentication::{
     AUTHENTICATION, Authentication, AuthenticationError, MASTER_AUTHENTICATION,
+    basic as basic_credentials,
 };
 pub use authorization::{AUTHORIZATION, Authorization, AuthorizationError, refusal};
 pub use batch::{Batch, BatchActor, SharedSnapshot};
@@ -46,4 +49,5 @@ pub use launch::{
     ExitReason, interrupted, load_flags, log_ignored, main, notify_ready, reload_flags, run, serve,
 };
 pub use modules::{MODULES, Module, Modules};
+pub use roles::{CertificateRole, CertificateRoles};
 pub use start::{Chassis, Common, Exemption, Profile, Surroundings, start};

@@ -7,11 +7,13 @@ use std::sync::Arc;
 
 use model::acls::Acls;
 use runtime::http::Request;
+use runtime::tls::TlsError;
 use runtime::{Actor, Handle, Limits, Node, NodeConfig, NodeError, Placement, SpawnError, World};
 
 use crate::flags::{FlagError, Flags, Program};
 use crate::{
-    Address, AddressError, Authentication, Authorization, AuthorizationError, Build, publish_flags,
+    Address, AddressError, Authentication, Authorization, AuthorizationError, Build,
+    CertificateRoles, publish_flags,
 };
 
 /// The options that all daemons have.
@@ -25,6 +27,8 @@ pub struct Common {
     pub authentication: Authentication,
     /// Rules for who may do what.
     pub authorization: Authorization,
+    /// Rules for who may send which message, if certificates have roles.
+    pub roles: Option<CertificateRoles>,
     /// The folder whose file system the disk metrics describe.
     pub work_dir: Option<PathBuf>,
 }
@@ -49,6 +53,7 @@ impl Common {
             http: runtime::http::Settings::from_flags(flags)?,
             authentication,
             authorization: Authorization::read(flags)?,
+            roles: CertificateRoles::read(flags)?,
             work_dir: flags.get("work_dir")?,
         })
     }
@@ -124,6 +129,13 @@ pub async fn start(
     config.world = surroundings.world;
     config.limits = surroundings.limits;
     let node = Node::start(config).await?;
+    if let Some(roles) = common.roles.clone() {
+        roles.protect(profile.actor, &node);
+        if !node.requires_sender_certificates() {
+            let reason = "--certificate_roles needs LIBPROCESS_SSL_REQUIRE_SENDER_CERT=true";
+            return Err(TlsError::Unusable(reason.to_owned()).into());
+        }
+    }
     node.configure_http(common.http.clone());
     let is_open = address.check_access(profile.admits_anybody, &node);
     let exemption = profile.exemption;

@@ -162,6 +162,7 @@ pub async fn start(
     let config = master_core::Config {
         acls: options.common.authorization.acls(),
         authenticate_agents: options.logins.agents,
+        certifies_agents: options.common.roles.is_some(),
         authenticate_frameworks: options.logins.frameworks,
         // Agents and frameworks need connections, too.
         max_operator_streams: (options.core.max_operator_streams)
@@ -223,6 +224,7 @@ pub async fn start(
         is_open: chassis.is_open,
         admits_any_framework,
         trusts_agents: options.logins.agents,
+        certifies_agents: options.common.roles.is_some(),
         flags: shown,
         files: roots,
     };

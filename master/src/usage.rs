@@ -207,7 +207,12 @@ impl Collector {
         });
     }
 
-    fn receive_usage(&mut self, _: &Pid, mut report: UsageReport, _: &mut Context<'_, Self>) {
+    fn receive_usage(&mut self, from: &Pid, mut report: UsageReport, _: &mut Context<'_, Self>) {
+        let agent = self.awaited.get(&report.token);
+        let owner = agent.and_then(|it| model::agent_name::address_in_id(it.as_str()));
+        if owner.is_some_and(|it| it != from.address.ip()) {
+            return;
+        }
         if let Some(agent) = self.awaited.remove(&report.token) {
             let key = |it: &TaskReport| (it.task_id.clone(), it.framework_id.clone());
             report.tasks.sort_by_cached_key(key);

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use actors::framework::current_user;
 use actors::scheduler_driver::{Acknowledgements, Backoff, SchedulerConfig, Transport};
-use client::detector::{default_master, detector_with_login};
+use client::detector::detector_with_login;
 use client::http_client::{Authorization, ContentType};
 use client::login::Login;
+use client::settings::Settings as UserSettings;
 use daemon::flags::{Flag, FlagError, Flags, MasterLocator, Secret};
 use messages::v1::FrameworkInfo;
 use messages::v1::framework_info::{Capability, capability::Type};
@@ -107,7 +108,7 @@ impl Common {
         let role: String = flags.get("role")?;
         let role = Role::parse(&role).map_err(|error| format!("Invalid role '{role}': {error}"))?;
         let locator = flags.get::<Option<String>>("master")?;
-        let master = locator.unwrap_or_else(default_master);
+        let master = UserSettings::load()?.select(locator)?;
         let locator = MasterLocator::read(&master)?;
         let state: Option<PathBuf> = flags.get("state")?;
         // Without its state, only this process can take the tasks over.

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use actors::framework::needs_labels;
 use actors::scheduler_driver::Transport;
-use client::detector::{Detector, default_master, detector_with_login};
+use client::detector::{Detector, detector_with_login};
 use client::http_client::{Authorization, ContentType};
 use client::login::{Login, LoginError};
+use client::settings::{Settings, SettingsError};
 use daemon::flags::{FlagError, Flags, LocatorError, MasterLocator};
 use messages::v1::FrameworkInfo;
 use messages::v1::framework_info::{Capability, capability::Type};
@@ -54,6 +55,8 @@ pub(crate) enum OptionsError {
     Login(#[from] LoginError),
     #[error(transparent)]
     Work(#[from] WorkError),
+    #[error(transparent)]
+    Settings(#[from] SettingsError),
 }
 
 impl Options {
@@ -67,10 +70,9 @@ impl Options {
             Ok(role) => role,
             Err(error) => return Err(OptionsError::Role { role, error }),
         };
+        let master = Settings::load()?.select(flags.get("master")?)?;
         let login = Login::new(flags.get("principal")?, flags.get("secret")?)?;
         let work = Work::read(flags, role.clone())?;
-        let master: Option<String> = flags.get("master")?;
-        let master = master.unwrap_or_else(default_master);
         Ok(Self {
             detector: detector_with_login(
                 &MasterLocator::read(&master)?,

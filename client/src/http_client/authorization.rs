@@ -1,13 +1,27 @@
 //! The client's credentials in the `Authorization` header.
 
+use std::sync::Arc;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use daemon::host_secret;
 use http::HeaderValue;
 use thiserror::Error;
 
 /// The client's credentials. `Debug` hides them.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Authorization(HeaderValue);
+pub struct Authorization {
+    header: HeaderValue,
+    scope: Option<Arc<Scope>>,
+}
+
+/// A login whose secret only some hosts may see.
+#[derive(PartialEq, Eq)]
+struct Scope {
+    principal: String,
+    secret: String,
+    hosts: Vec<String>,
+}
 
 /// The reason why credentials can't be put in a header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -45,15 +59,56 @@ impl Authorization {
         ))
     }
 
+    /// Creates basic credentials whose secret a [`Client`](super::Client) sends only to `hosts`. Any other host gets a
+    /// secret that is [valid only there](host_secret).
+    ///
+    /// # Errors
+    ///
+    /// If the principal contains a colon.
+    pub fn scoped(
+        principal: &str,
+        secret: &str,
+        hosts: Vec<String>,
+    ) -> Result<Self, AuthorizationError> {
+        let scope = Scope {
+            principal: principal.to_owned(),
+            secret: secret.to_owned(),
+            hosts,
+        };
+        Ok(Self {
+            scope: Some(Arc::new(scope)),
+            ..Self::basic(principal, secret)?
+        })
+    }
+
+    /// Returns whether a host that gets these credentials can't use them elsewhere, unless it is trusted.
+    pub const fn is_scoped(&self) -> bool {
+        self.scope.is_some()
+    }
+
+    /// Returns the header's value for requests to a host.
+    pub fn header_for(&self, host: &str) -> Option<HeaderValue> {
+        match &self.scope {
+            Some(scope) if !scope.hosts.iter().any(|it| it == host) => {
+                let secret = host_secret::derive(&scope.secret, host);
+                Some(Self::basic(&scope.principal, &secret).ok()?.header)
+            }
+            _ => Some(self.header.clone()),
+        }
+    }
+
     fn sensitive(value: &str) -> Result<Self, AuthorizationError> {
         let mut value = HeaderValue::from_str(value).map_err(|_| AuthorizationError::BadToken)?;
         value.set_sensitive(true);
-        Ok(Self(value))
+        Ok(Self {
+            header: value,
+            scope: None,
+        })
     }
 
     /// Returns the header's value.
     pub fn header(&self) -> &HeaderValue {
-        &self.0
+        &self.header
     }
 }
 
@@ -72,6 +127,15 @@ mod tests {
         let basic = Authorization::basic("ops", "s:e c").unwrap();
         assert_eq!(basic.header(), "Basic b3BzOnM6ZSBj");
         assert_eq!(format!("{basic:?}"), "Authorization(…)");
+    }
+
+    #[test]
+    fn a_scoped_secret_goes_only_to_its_hosts() {
+        let scoped = Authorization::scoped("ops", "s", vec!["10.0.0.1".to_owned()]).unwrap();
+        let header = |secret: &str| Some(Authorization::basic("ops", secret).unwrap().header);
+        assert_eq!(scoped.header_for("10.0.0.1"), header("s"));
+        let derived = host_secret::derive("s", "10.0.0.4");
+        assert_eq!(scoped.header_for("10.0.0.4"), header(&derived));
     }
 
     #[test]

@@ -80,7 +80,7 @@ impl Client {
         endpoint: &Endpoint,
         request: Request<Bytes>,
     ) -> Result<Response<Bytes>, FetchError> {
-        let (request, size) = (self.authorize(request), self.max_response_bytes);
+        let (request, size) = (self.authorize(endpoint, request), self.max_response_bytes);
         fetch(&self.node, endpoint, request, self.timeout, size).await
     }
 
@@ -90,7 +90,13 @@ impl Client {
         endpoint: &Endpoint,
         request: Request<Bytes>,
     ) -> Result<Response<Incoming>, FetchError> {
-        open(&self.node, endpoint, self.authorize(request), self.timeout).await
+        open(
+            &self.node,
+            endpoint,
+            self.authorize(endpoint, request),
+            self.timeout,
+        )
+        .await
     }
 
     /// Sends a request whose body is still growing. It has no time limit.
@@ -99,12 +105,12 @@ impl Client {
         endpoint: &Endpoint,
         request: Request<impl Body<Data = Bytes, Error = Infallible> + 'static>,
     ) -> Result<Response<Incoming>, FetchError> {
-        send(&self.node, endpoint, self.authorize(request)).await
+        send(&self.node, endpoint, self.authorize(endpoint, request)).await
     }
 
-    fn authorize<B>(&self, mut request: Request<B>) -> Request<B> {
-        if let Some(authorization) = &self.authorization {
-            let value = authorization.header().clone();
+    fn authorize<B>(&self, endpoint: &Endpoint, mut request: Request<B>) -> Request<B> {
+        let authorization = self.authorization.as_ref();
+        if let Some(value) = authorization.and_then(|it| it.header_for(endpoint.host())) {
             request.headers_mut().insert(AUTHORIZATION, value);
         }
         request

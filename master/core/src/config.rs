@@ -68,6 +68,8 @@ pub struct Config {
     pub allocator_recovery_timeout: Duration,
     /// `--authenticate_agents`: whether agents must log in.
     pub authenticate_agents: bool,
+    /// `--certificate_roles`: whether a certificate proves the address in each agent's pid. It replaces the login.
+    pub certifies_agents: bool,
     /// `--authenticate_frameworks`: whether drivers must log in.
     pub authenticate_frameworks: bool,
     /// `--authentication_v0_timeout`: time to finish a login.
@@ -103,6 +105,7 @@ impl Default for Config {
             agent_recovery_factor: 0.8,
             allocator_recovery_timeout: Duration::from_secs(10 * 60),
             authenticate_agents: false,
+            certifies_agents: false,
             authenticate_frameworks: false,
             login_timeout: Duration::from_secs(15),
         }

@@ -296,9 +296,14 @@ impl Master {
         FrameworkId::from(format!("{}-{number:04}", self.info.id))
     }
 
-    pub(crate) fn next_agent_id(&mut self) -> AgentId {
-        let number = next(&mut self.ids.agent);
-        AgentId::from(format!("{}-S{number}", self.info.id))
+    /// Returns the ID of a new agent. With certificates it has the agent's address, so that no later master gives it
+    /// to another machine.
+    pub(crate) fn next_agent_id(&mut self, address: std::net::IpAddr) -> AgentId {
+        let (master, number) = (&self.info.id, next(&mut self.ids.agent));
+        AgentId::from(match self.config.certifies_agents && address.is_ipv4() {
+            true => format!("{master}-{address}-S{number}"),
+            false => format!("{master}-S{number}"),
+        })
     }
 
     pub(crate) fn next_offer_id(&mut self) -> OfferId {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::http_client::Endpoint as Address;
 use client::http_client::fetch::{self, FetchError};
+use client::http_client::{Authorization, Endpoint as Address};
 use daemon::refusal;
 use http::header::{AUTHORIZATION, CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
@@ -34,7 +34,6 @@ const JSON: &str = "application/json";
 const MAX_RESPONSE_BYTES: usize = 32 << 20;
 
 pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Context<'_, Master>) {
-    let needs_logins = about.trusts_agents;
     let endpoints = [
         (
             "files/browse",
@@ -54,7 +53,7 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
         ),
     ];
     for (path, summary, description) in endpoints {
-        let (published, node) = (published.clone(), context.node().clone());
+        let (published, about, node) = (published.clone(), about.clone(), context.node().clone());
         let requests = Arc::new(Semaphore::new(MAX_REQUESTS));
         let endpoint = Endpoint::later(
             Help::new(summary, description),
@@ -67,7 +66,7 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
                     let reason = "Too many files are being read from agents. Try again";
                     return responder.answer(Response::text(503, reason));
                 };
-                let request = forwarded(&published.load(), needs_logins, &request);
+                let request = forwarded(&published.load(), &about, &address, &request);
                 let node = node.clone();
                 tokio::task::spawn_local(async move {
                     if path == "files/download" {
@@ -83,15 +82,22 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
 }
 
 /// Returns an empty request for an agent, with the client's credentials if agents may see them.
-/// They may not if everybody can register an agent.
+/// They may not if everybody can register an agent. Agents with certificates get a secret that is valid only there.
 pub(super) fn forwarded(
     snapshot: &Snapshot,
-    needs_logins: bool,
+    about: &About,
+    agent: &Address,
     request: &Request,
 ) -> http::Request<Bytes> {
-    let trusts_agents = needs_logins && snapshot.acls.restricts(Action::RegisterAgents);
-    let credentials = request.header("authorization").filter(|_| trusts_agents);
-    let credentials = credentials.and_then(|text| HeaderValue::from_str(text).ok());
+    let credentials = request.header("authorization").and_then(|header| {
+        if about.certifies_agents {
+            let (principal, secret) = daemon::basic_credentials(header)?;
+            let scoped = Authorization::scoped(&principal, &secret, Vec::new());
+            return scoped.ok()?.header_for(agent.host());
+        }
+        let trusts_agents = about.trusts_agents && snapshot.acls.restricts(Action::RegisterAgents);
+        HeaderValue::from_str(header).ok().filter(|_| trusts_agents)
+    });
     let mut request = http::Request::new(Bytes::new());
     request
         .headers_mut()

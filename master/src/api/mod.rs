@@ -42,6 +42,8 @@ pub(crate) struct About {
     pub(crate) admits_any_framework: bool,
     /// Whether agents have to log in.
     pub(crate) trusts_agents: bool,
+    /// Whether agents have certificates, and only hashes of the clients' secrets.
+    pub(crate) certifies_agents: bool,
     /// All flags, without secrets.
     pub(crate) flags: BTreeMap<String, String>,
     /// The files that LIST_FILES and READ_FILE can access.

@@ -151,11 +151,12 @@ fn target(seen: &Seen, about: &About, request: &Request) -> Result<Target, Box<R
         )
     };
     let (agent, container) = found.ok_or_else(absent)?;
-    let mut forwarded = forwarded(&seen.snapshot, about.trusts_agents, request);
-    *forwarded.method_mut() = http::Method::POST;
     let address = agent.pid().address;
+    let address = Address::new(address.ip().to_string(), address.port(), "/slave(1)/api/v1");
+    let mut forwarded = forwarded(&seen.snapshot, about, &address, request);
+    *forwarded.method_mut() = http::Method::POST;
     Ok(Target {
-        address: Address::new(address.ip().to_string(), address.port(), "/slave(1)/api/v1"),
+        address,
         container,
         request: forwarded,
     })

@@ -34,6 +34,11 @@ impl AgentNames<'_> {
     }
 }
 
+/// Returns the address in an agent's ID. Masters with `--certificate_roles` give out IDs such as `…-10.0.0.4-S3`.
+pub fn address_in_id(id: &str) -> Option<IpAddr> {
+    id.rsplit('-').nth(1)?.parse().ok()
+}
+
 /// A name that several agents have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("'{name}' names several agents. Give one of their IDs: {ids}")]

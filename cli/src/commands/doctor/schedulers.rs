@@ -23,7 +23,7 @@ impl TrustedSchedulers {
     pub(super) fn client(&self, cluster: &Cluster, address: &str) -> Client {
         match self.0.iter().any(|it| it == address) {
             true => cluster.client(),
-            false => cluster.anonymous_client(),
+            false => cluster.client_for_strangers(),
         }
     }
 }

@@ -243,7 +243,7 @@ impl<'a> Scheduler<'a> {
         let client = match self.is_named_by_url() {
             true => self.cluster.client(),
             // Any framework can claim to be a scheduler, and must not get the secret for that.
-            false => self.cluster.anonymous_client(),
+            false => self.cluster.client_for_strangers(),
         };
         let response = client.request(method, &endpoint, body);
         let (head, body) = response.await?.into_parts();

@@ -8,9 +8,11 @@ use messages::internal::{
     AuthenticationCompletedMessage, AuthenticationErrorMessage, AuthenticationFailedMessage,
     AuthenticationMechanismsMessage, AuthenticationStepMessage,
 };
-use messages::protocol::{AuthenticatorToClient as Answer, ClientToAuthenticator};
+use messages::protocol::{AgentToMaster, AuthenticatorToClient as Answer, ClientToAuthenticator};
+use messages::v1::AgentInfo;
 use model::acls::Action;
-use model::ids::FrameworkId;
+use model::agent_name::address_in_id;
+use model::ids::{AgentId, FrameworkId};
 use runtime_core::Pid;
 use tracing::{info, warn};
 
@@ -138,6 +140,13 @@ impl Master {
         effects: &mut Vec<Effect>,
     ) -> Option<Input> {
         let (from, subscribe) = match &mut input {
+            Input::Agent { from, message } if self.config.certifies_agents => {
+                if !self.speaks_for_itself(from.address.ip(), message) {
+                    warn!(agent = %from, "audit: ignoring an agent that speaks for another one");
+                    return None;
+                }
+                return Some(input);
+            }
             Input::Agent { from, .. } => {
                 let is_known = self.logins.confirms(from, peer, ClientKind::Agent);
                 if !is_known.unwrap_or(!self.config.authenticate_agents) {
@@ -168,6 +177,30 @@ impl Master {
             driver: DriverDetail::None,
         })));
         None
+    }
+
+    /// Returns whether a message is about the agent at the address `from`, and no other.
+    fn speaks_for_itself(&self, from: IpAddr, message: &AgentToMaster) -> bool {
+        let is_own_host = |info: &AgentInfo| info.hostname.parse().unwrap_or(from) == from;
+        let id = match message {
+            AgentToMaster::Pong(_) => return true,
+            AgentToMaster::Register(it) => return is_own_host(&it.slave),
+            AgentToMaster::Reregister(it) => {
+                it.slave.id.as_ref().filter(|_| is_own_host(&it.slave))
+            }
+            AgentToMaster::Unregister(it) => Some(&it.slave_id),
+            AgentToMaster::Update(it) => Some(&it.slave_id),
+            AgentToMaster::OperationStatus(it) => it.slave_id.as_ref(),
+            AgentToMaster::StatusUpdate(it) => it.update.slave_id.as_ref(),
+            AgentToMaster::ExitedExecutor(it) => Some(&it.slave_id),
+            AgentToMaster::ExecutorToFramework(it) => Some(&it.slave_id),
+        };
+        id.map(AgentId::from).is_some_and(|id| {
+            // An ID from before the certificates has no address.
+            let registered = || self.agents.get(&id).map(|it| it.pid().address.ip());
+            let owner = address_in_id(id.as_str()).or_else(registered);
+            owner.is_none_or(|owner| owner == from)
+        })
     }
 
     /// Returns the principal whose rate limit applies to a driver's message.

@@ -74,7 +74,7 @@ impl Master {
         if !self.admit_growth(sender(turn, from), added) {
             return;
         }
-        let id = self.next_agent_id();
+        let id = self.next_agent_id(from.address.ip());
         self.count_agent(turn, from, &id);
         self.agents.origins.hold(&id, Held::Description, bytes);
         arrival.info.id = Some(id.to_proto());

@@ -1,6 +1,9 @@
 use std::net::IpAddr;
 
-use messages::internal::{AuthenticateMessage, AuthenticationStepMessage, PongSlaveMessage};
+use messages::internal::{
+    AuthenticateMessage, AuthenticationStepMessage, PongSlaveMessage, RegisterSlaveMessage,
+    ReregisterSlaveMessage, StatusUpdateMessage,
+};
 use messages::protocol::{AgentToMaster, AuthenticatorToClient, ClientToAuthenticator};
 use messages::v1::scheduler::{Call, call::Subscribe};
 
@@ -134,4 +137,34 @@ fn a_login_must_be_finished_in_time() {
             ..
         }
     ));
+}
+
+#[test]
+fn with_certificates_an_agent_speaks_only_for_itself() {
+    let config = Config {
+        authenticate_agents: true,
+        certifies_agents: true,
+        ..Config::default()
+    };
+    let mut world = World::unrecovered(config, Registry::default());
+    let id = world.master.next_agent_id(at(1).unwrap()).to_proto();
+    let mut admits = |sender: &str, message: &AgentToMaster| {
+        let (from, message) = (sender.parse().unwrap(), Box::new(message.clone()));
+        let input = Input::Agent { from, message };
+        world.master.admit(input, at(1), &mut Vec::new()).is_some()
+    };
+    let mut update = StatusUpdateMessage::default();
+    update.update.slave_id = Some(id.clone());
+    let mut returning = ReregisterSlaveMessage::default();
+    returning.slave.id = Some(id);
+    let mut new = RegisterSlaveMessage::default();
+    new.slave.hostname = "10.0.0.1".to_owned();
+    for message in [
+        AgentToMaster::StatusUpdate(update),
+        AgentToMaster::Reregister(returning),
+        AgentToMaster::Register(new),
+    ] {
+        assert!(admits("slave(1)@10.0.0.1:5051", &message));
+        assert!(!admits("slave(1)@10.0.0.2:5051", &message), "{message:?}");
+    }
 }

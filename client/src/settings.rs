@@ -1,0 +1,255 @@
+//! The user's settings file, with the clusters to which `mesos login` has logged in.
+
+use std::collections::BTreeMap;
+use std::fs::DirBuilder;
+use std::io;
+use std::net::Ipv4Addr;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use daemon::store::replace_file;
+use daemon::text_file;
+use runtime::tls::Tls;
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use zookeeper::detector::default_master;
+
+/// Version of the file's format.
+const VERSION: u32 = 1;
+
+/// The port of the masters.
+pub const MASTER_PORT: u16 = 5050;
+
+/// A file that exists on the machines of a cluster from `mesos init`.
+const MEMBER_FILE: &str = "/etc/mesos/cluster/masters";
+const NO_LOGIN: &str = "it has no login, and this machine's cluster needs one. Run `mesos login` with a token from \
+                        `mesos token admin`, which root can make on a server";
+
+/// The cluster that this process has selected.
+static SELECTED: OnceLock<KnownCluster> = OnceLock::new();
+
+/// The reason why the settings file can't be used.
+#[derive(Debug, Error)]
+#[error("cannot use '{}': {reason}", path.display())]
+pub struct SettingsError {
+    path: PathBuf,
+    reason: String,
+}
+
+/// The content of the settings file.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Settings {
+    version: u32,
+    /// The name of the cluster that commands use without `--master`.
+    #[serde(default)]
+    pub current: Option<String>,
+    /// The clusters by name.
+    pub clusters: BTreeMap<String, KnownCluster>,
+}
+
+/// A cluster from `mesos init`, and the user's login there.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KnownCluster {
+    /// The addresses of its servers. No other machine gets the secret.
+    pub servers: Vec<Ipv4Addr>,
+    /// The certificate of its authority, in PEM format.
+    pub authority: String,
+    /// The name of the login.
+    pub principal: String,
+    /// The password of the login.
+    pub secret: String,
+    /// The Unix user of tasks that name none. The user's own account is rarely on the agents.
+    pub user: String,
+}
+
+/// Returns the value of `--master` for these servers.
+pub fn masters(servers: &[Ipv4Addr]) -> String {
+    Vec::from_iter(servers.iter().map(|it| format!("{it}:{MASTER_PORT}"))).join(",")
+}
+
+impl KnownCluster {
+    /// Returns whether each address in a value of `--master` is that of one of its masters.
+    fn has_masters(&self, masters: &str) -> bool {
+        masters.split(',').all(|master| {
+            let host = master.trim().trim_start_matches("https://");
+            let host = host
+                .strip_suffix(&format!(":{MASTER_PORT}"))
+                .unwrap_or(host);
+            host.parse().is_ok_and(|it| self.servers.contains(&it))
+        })
+    }
+}
+
+impl Settings {
+    /// Returns the path of the file, or `None` if the user has no home.
+    pub fn path() -> Option<PathBuf> {
+        let configured = std::env::var_os("XDG_CONFIG_HOME").filter(|it| !it.is_empty());
+        let default = || std::env::home_dir().map(|home| home.join(".config"));
+        let folder = configured.map(PathBuf::from).or_else(default)?;
+        Some(folder.join("mesos/clusters.json"))
+    }
+
+    /// Reads the file. A user without one has no clusters.
+    ///
+    /// # Errors
+    ///
+    /// If the file is malformed, or from a later release.
+    pub fn load() -> Result<Self, SettingsError> {
+        // A process that has changed its user often keeps a home that it may not enter.
+        let Some(path) = Self::path().filter(|it| it.exists()) else {
+            return Ok(Self {
+                version: VERSION,
+                current: None,
+                clusters: BTreeMap::new(),
+            });
+        };
+        let text = text_file::read(&path).and_then(|file| Ok(file.json()?));
+        text.and_then(|it| Self::parse(&it)).map_err(failed(&path))
+    }
+
+    fn parse(json: &str) -> io::Result<Self> {
+        #[derive(Deserialize)]
+        struct Versioned {
+            version: u32,
+        }
+        if serde_json::from_str::<Versioned>(json)?.version > VERSION {
+            return Err(io::Error::other("a later release of Mesos has written it"));
+        }
+        let settings: Self = serde_json::from_str(json)?;
+        match &settings.current {
+            Some(name) if !settings.clusters.contains_key(name) => Err(io::Error::other(format!(
+                "'current' is '{name}', which is not among the 'clusters'"
+            ))),
+            _ => Ok(settings),
+        }
+    }
+
+    /// Writes the file, which only its user can read. Returns its path.
+    ///
+    /// # Errors
+    ///
+    /// If the user has no home, or the file can't be written.
+    pub fn save(&self) -> Result<PathBuf, SettingsError> {
+        let homeless = || failed(Path::new("~/.config"))(io::Error::other("set HOME"));
+        let path = Self::path().ok_or_else(homeless)?;
+        let write = || {
+            let folder = path.with_file_name("");
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(folder)?;
+            replace_file(&path, &serde_json::to_vec_pretty(self)?)
+        };
+        write().map_err(failed(&path))?;
+        Ok(path)
+    }
+
+    /// Returns the masters that a value of `--master` stands for, and their cluster if it is known.
+    fn resolve(&self, master: Option<String>) -> Option<(String, Option<&KnownCluster>)> {
+        let master = master.or_else(|| self.current.clone())?;
+        Some(match self.clusters.get(&master) {
+            Some(cluster) => (masters(&cluster.servers), Some(cluster)),
+            None => {
+                let current = self.current.as_ref().and_then(|it| self.clusters.get(it));
+                let mut all = current.into_iter().chain(self.clusters.values());
+                let cluster = all.find(|it| it.has_masters(&master));
+                (master, cluster)
+            }
+        })
+    }
+
+    /// Returns the masters that commands use without `--master`.
+    pub fn default_master(&self) -> String {
+        let resolved = self.resolve(master_variable());
+        resolved.map_or_else(default_master, |(master, _)| master)
+    }
+
+    /// Returns the masters for a command with this `--master`. If they belong to a known cluster, the process then
+    /// uses its authority and its login. Must be called before the first node is created.
+    ///
+    /// # Errors
+    ///
+    /// If the cluster's authority is invalid.
+    pub fn select(&self, master: Option<String>) -> Result<String, SettingsError> {
+        let Some((master, cluster)) = self.resolve(master.or_else(master_variable)) else {
+            return match Path::new(MEMBER_FILE).exists() {
+                true => Err(failed(&Self::path().unwrap_or_default())(io::Error::other(
+                    NO_LOGIN,
+                ))),
+                false => Ok(default_master()),
+            };
+        };
+        if let Some(cluster) = cluster {
+            let tls = Tls::client(Some(&cluster.authority)).map_err(io::Error::other);
+            let tls = tls.map_err(failed(&Self::path().unwrap_or_default()))?;
+            tls.use_by_default();
+            SELECTED.get_or_init(|| cluster.clone());
+        }
+        Ok(master)
+    }
+}
+
+/// Returns the cluster that [`Settings::select`] has selected, if any.
+pub fn selected() -> Option<&'static KnownCluster> {
+    SELECTED.get()
+}
+
+fn master_variable() -> Option<String> {
+    std::env::var("MESOS_MASTER")
+        .ok()
+        .filter(|it| !it.is_empty())
+}
+
+fn failed(path: &Path) -> impl Fn(io::Error) -> SettingsError {
+    |error| SettingsError {
+        path: path.to_owned(),
+        reason: error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn settings() -> serde_json::Value {
+        let cluster = |principal, servers| json!({"servers": servers, "authority": "", "principal": principal, "secret": "", "user": ""});
+        let (one, three) = (json!(["10.0.1.1"]), json!(["10.0.0.1", "10.0.0.2"]));
+        json!({"version": 1, "current": "prod", "clusters": {"prod": cluster("p", three), "test": cluster("t", one)}})
+    }
+
+    #[test]
+    fn a_login_is_used_only_for_its_own_masters() {
+        let settings = Settings::parse(&settings().to_string()).unwrap();
+        for (given, masters, principal) in [
+            (None, "10.0.0.1:5050,10.0.0.2:5050", Some("p")),
+            (Some("test"), "10.0.1.1:5050", Some("t")),
+            (Some("10.0.0.2"), "10.0.0.2", Some("p")),
+            (Some("10.0.1.1:5050"), "10.0.1.1:5050", Some("t")),
+            (Some("10.0.0.1:6000"), "10.0.0.1:6000", None),
+            (Some("10.0.0.1,10.0.0.9"), "10.0.0.1,10.0.0.9", None),
+        ] {
+            let (found, cluster) = settings.resolve(given.map(str::to_owned)).unwrap();
+            let login = cluster.map(|it| it.principal.as_str());
+            assert_eq!((found.as_str(), login), (masters, principal));
+        }
+    }
+
+    #[test]
+    fn mistakes_are_named() {
+        for (key, value, reason) in [
+            ("version", json!(2), "a later release"),
+            ("current", json!("staging"), "'staging'"),
+            ("cluster", json!({}), "unknown field `cluster`"),
+        ] {
+            let mut file = settings();
+            file[key] = value;
+            let error = Settings::parse(&file.to_string()).err().unwrap();
+            assert!(error.to_string().contains(reason), "{error}");
+        }
+    }
+}
