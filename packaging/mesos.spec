@@ -25,11 +25,11 @@ cp -a %{root}/. %{buildroot}
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 # After an upgrade. Tasks go on.
-[ "$1" = 1 ] || systemctl try-restart mesos-master mesos-agent mesos-scheduler || :
+[ "$1" = 1 ] || systemctl try-restart mesos-membership mesos-master mesos-agent mesos-scheduler || :
 
 %preun
 # Tasks go on, and the agent of a new installation finds them.
-[ "$1" != 0 ] || [ ! -d /run/systemd/system ] || systemctl disable --now mesos-master mesos-agent mesos-scheduler
+[ "$1" != 0 ] || [ ! -d /run/systemd/system ] || systemctl disable --now mesos-master mesos-agent mesos-scheduler mesos-zookeeper mesos-membership
 
 %files
 %config(noreplace) /etc/mesos/zk

@@ -16,6 +16,7 @@ mod inventory;
 mod lists;
 mod logs;
 mod maintenance;
+mod members;
 mod operator;
 mod quota;
 mod registry;
@@ -43,9 +44,9 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use client::cluster::Cluster;
 use client::login::Login;
+use client::settings::Settings;
 use messages::json;
 use serde::Serialize;
-use zookeeper::detector::default_master;
 
 use crate::suggest::{did_you_mean, instead_of};
 use help::PROGRAMS;
@@ -57,8 +58,8 @@ const FAILURE: u8 = 1;
 #[derive(Debug, Parser)]
 #[command(name = "mesos", version, after_help = AFTER_HELP)]
 struct Arguments {
-    /// The master, as host:port or zk://host:port/path. By default MESOS_MASTER, the content of
-    /// /etc/mesos/zk, or 127.0.0.1:5050.
+    /// The masters, as host:port,… or zk://host:port/path, or a cluster's name from `mesos login`. By
+    /// default MESOS_MASTER, the current cluster, the content of /etc/mesos/zk, or 127.0.0.1:5050.
     #[arg(long, global = true, display_order = 900)]
     master: Option<String>,
     #[command(subcommand)]
@@ -68,7 +69,7 @@ struct Arguments {
 const AFTER_HELP: &str = "\
 `mesos COMMAND --help` lists the flags of a command.
 Tasks and frameworks are given by name, or by the start or end of their ID.
-Set MESOS_PRINCIPAL and MESOS_SECRET if the cluster requires authentication.";
+If the cluster requires authentication, use `mesos login`, or set MESOS_PRINCIPAL and MESOS_SECRET.";
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -127,6 +128,26 @@ enum Command {
     /// Shows, exports or restores the masters' registry of agents.
     #[command(subcommand)]
     Registry(registry::Registry),
+    /// Creates a closed cluster, with this machine as its first server.
+    Init(setup::commands::Init),
+    /// Adds this machine to a cluster, as a server or as an agent.
+    Join(setup::commands::Join),
+    /// Takes this machine out of its cluster.
+    Leave(setup::commands::Leave),
+    /// Lets your commands use a cluster, or lists those that they can use.
+    Login(setup::commands::Login),
+    /// Makes a token for `join` or `login`.
+    Token(members::Token),
+    /// Lists the machines that have joined, or removes one.
+    Machines(members::Machines),
+    /// Lists logins, shows or resets a password, or adds a framework.
+    Logins(members::Logins),
+    /// Shows the cluster's certificate, or exports its keys.
+    #[command(subcommand)]
+    Authority(members::Authority),
+    /// Runs the daemon that keeps this machine's certificate and logins up to date.
+    #[command(hide = true)]
+    Membership,
     /// Prints a script that completes commands in a shell.
     Completions {
         /// The shell.
@@ -153,9 +174,19 @@ pub fn main() -> ExitCode {
     let matches = help::with_groups(Arguments::command()).get_matches_from(arguments());
     let Arguments { master, command } =
         Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    let master = master.unwrap_or_else(default_master);
-    hints::set_master(&master);
-    let result = match command {
+    execute(master, command).unwrap_or_else(|error| {
+        operator::note(&error.to_string());
+        ExitCode::from(FAILURE)
+    })
+}
+
+fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn Error>> {
+    match command {
+        Command::Membership => return Ok(setup::membership::main()),
+        Command::Init(command) => runtime::run(command.run()),
+        Command::Join(command) => runtime::run(command.run()),
+        Command::Leave(command) => runtime::run(command.run()),
+        Command::Login(command) => runtime::run(command.run()),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             let mut command = Arguments::command();
@@ -166,22 +197,27 @@ pub fn main() -> ExitCode {
             print(&script)
         }
         Command::Schema => print_text(scheduler_formats::SCHEMA),
-        Command::Program(arguments) => run_program(&arguments, &master),
+        Command::Program(arguments) => run_program(&arguments, master),
         Command::Exec(command) => {
-            match runtime::run(async { command.run(&connect(&master)?).await }) {
-                Ok(status) => return ExitCode::from(status),
-                Err(error) => Err(error),
-            }
+            let master = select(master)?;
+            let status = runtime::run(async { command.run(&connect(&master)?).await });
+            return status.map(ExitCode::from);
         }
-        command => runtime::run(run(&master, command)),
-    };
-    match result {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            operator::note(&error.to_string());
-            ExitCode::from(FAILURE)
-        }
+        command => runtime::run(run(&select(master)?, command)),
     }
+    .map(|()| ExitCode::SUCCESS)
+}
+
+/// Returns the masters to use. If the user has logged in to their cluster, selects its authority and login.
+fn select(given: Option<String>) -> Result<String, Box<dyn Error>> {
+    let settings = Settings::load()?;
+    if let Some(master) = given
+        .as_ref()
+        .filter(|it| **it != settings.default_master())
+    {
+        hints::set_master(master);
+    }
+    Ok(settings.select(given)?)
 }
 
 /// Returns the arguments. `mesos-cat ARGUMENTS` means `mesos cat ARGUMENTS`, so that links with such
@@ -241,9 +277,20 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         Command::Cat(file) => file.print(false, &cluster).await,
         Command::Tail(file) => file.print(true, &cluster).await,
         Command::Resolve(command) => command.run(cluster.authorization).await,
-        Command::Completions { .. } | Command::Schema | Command::Program(_) | Command::Exec(_) => {
-            Ok(())
-        }
+        Command::Token(command) => command.run().await,
+        Command::Machines(command) => command.run(&cluster).await,
+        Command::Logins(command) => command.run().await,
+        Command::Authority(command) => command.run(),
+        // `execute` runs these.
+        Command::Completions { .. }
+        | Command::Schema
+        | Command::Program(_)
+        | Command::Exec(_)
+        | Command::Init(_)
+        | Command::Join(_)
+        | Command::Leave(_)
+        | Command::Login(_)
+        | Command::Membership => Ok(()),
     }
 }
 
@@ -286,7 +333,7 @@ fn printable(text: &str) -> String {
 }
 
 /// Replaces this process by the program `mesos-NAME`, which is beside this one or in the `PATH`.
-fn run_program(arguments: &[OsString], master: &str) -> Result<(), Box<dyn Error>> {
+fn run_program(arguments: &[OsString], master: Option<String>) -> Result<(), Box<dyn Error>> {
     let Some((name, arguments)) = arguments.split_first() else {
         return Ok(());
     };
@@ -299,9 +346,14 @@ fn run_program(arguments: &[OsString], master: &str) -> Result<(), Box<dyn Error
     } else {
         program.into()
     };
+    // A program that needs the settings reports their errors itself.
+    let default = Settings::load()
+        .map(|it| it.default_master())
+        .unwrap_or_default();
+    let master = master.unwrap_or_else(|| default.clone());
     // The hints of `mesos run` repeat the flag, but not the variable.
     let has_flag = (arguments.iter()).any(|it| it.as_encoded_bytes().starts_with(b"--master"));
-    let needs_flag = name == "run" && !has_flag && master != default_master();
+    let needs_flag = name == "run" && !has_flag && master != default;
     let error = Process::new(&found)
         .args(needs_flag.then(|| format!("--master={master}")))
         .args(arguments)

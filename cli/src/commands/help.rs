@@ -34,7 +34,7 @@ pub(super) const PROGRAMS: [(&str, &str); 4] = [
 ];
 
 /// The titles of the groups, and the names of their commands.
-const GROUPS: [(&str, &str); 9] = [
+const GROUPS: [(&str, &str); 10] = [
     (
         "Run services and jobs",
         "deploy scale restart promote rollback trigger remove secret",
@@ -53,7 +53,11 @@ const GROUPS: [(&str, &str); 9] = [
         "Share the cluster",
         "frameworks teardown roles quota reserve unreserve volumes access",
     ),
-    ("Back up and restore", "state registry"),
+    (
+        "Set a cluster up",
+        "init join leave login token machines logins",
+    ),
+    ("Back up and restore", "state registry authority"),
     ("Set up your tools", "completions schema"),
     ("The old way (use `mesos deploy` instead)", "services jobs"),
 ];

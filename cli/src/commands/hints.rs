@@ -3,7 +3,6 @@
 use std::sync::OnceLock;
 
 pub(crate) use scheduler_core::shell_word as quote;
-use zookeeper::detector::default_master;
 
 /// The start of a command in a message.
 const COMMAND: &str = "`mesos ";
@@ -11,11 +10,9 @@ const COMMAND: &str = "`mesos ";
 /// The flag that a pasted command needs to reach the same cluster. Unset if it needs none.
 static MASTER_FLAG: OnceLock<String> = OnceLock::new();
 
-/// Records the master that this command uses.
+/// Records that this command uses another master than the default.
 pub(super) fn set_master(master: &str) {
-    if master != default_master() {
-        MASTER_FLAG.get_or_init(|| master_flag(master));
-    }
+    MASTER_FLAG.get_or_init(|| master_flag(master));
 }
 
 fn master_flag(master: &str) -> String {

@@ -1,0 +1,177 @@
+//! The client of the servers' `mesos-membership`.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use client::http_client::{Client, Endpoint};
+use client::login::Login;
+use client::settings;
+use http::Method;
+use runtime::Node;
+use runtime::tls::Tls;
+use serde::de::DeserializeOwned;
+use thiserror::Error;
+
+use crate::protocol::{Call, Greeting, PORT, Request};
+use crate::token::{Token, fingerprint};
+use crate::{Result, Secret};
+
+/// Maximum time for a server's greeting. It needs no work, so a dead server is passed over soon.
+const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum size of a greeting, which comes from a server that has proved nothing yet.
+const MAX_GREETING_BYTES: usize = 16 << 10;
+/// Maximum time for the response to a call.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The reason why a call failed.
+#[derive(Debug, Error)]
+pub enum CallError {
+    /// No server has responded.
+    #[error(
+        "No server answers:{0}\nDoes mesos-membership run there, and is its port {PORT} open to this machine?"
+    )]
+    Unreachable(String),
+    /// A server has refused the call.
+    #[error("{text}")]
+    Refused {
+        /// The HTTP status.
+        status: u16,
+        /// The server's words.
+        text: String,
+    },
+}
+
+/// A client of the servers that an authority has certified.
+#[derive(Debug, Clone)]
+pub struct Servers {
+    node: Node,
+    addresses: Vec<Ipv4Addr>,
+}
+
+impl Servers {
+    pub(crate) fn new(authority: &str, addresses: &[Ipv4Addr]) -> Result<Self> {
+        Ok(Self {
+            node: Node::offline_with(Tls::client(Some(authority))?),
+            addresses: addresses.to_vec(),
+        })
+    }
+
+    /// Finds a server that shows the authority of a token. Nothing secret is sent meanwhile.
+    pub(crate) async fn of_token(token: &Token) -> Result<(Self, Greeting)> {
+        let anybody = Client::new(Node::offline_with(Tls::client(None)?), None)
+            .with_timeout(GREETING_TIMEOUT)
+            .with_max_response_bytes(MAX_GREETING_BYTES);
+        let (mut reasons, mut stranger) = (String::new(), None);
+        for (index, address) in token.servers.iter().enumerate() {
+            match request::<Greeting>(&anybody, *address, None).await {
+                Ok(greeting) if fingerprint(&greeting.authority) == token.authority => {
+                    let addresses = token.servers.get(index..).unwrap_or_default();
+                    return Ok((Self::new(&greeting.authority, addresses)?, greeting));
+                }
+                Ok(_) => stranger = Some(address),
+                Err(CallError::Unreachable(reason)) => reasons += &reason,
+                Err(refusal) => reasons += &format!("\n  {address}: {refusal}"),
+            }
+        }
+        Err(match stranger {
+            Some(address) => format!(
+                "{address} has another authority than the token, which was not sent. Is the token from another \
+                 cluster, or from an earlier one at this address? Run `mesos token {}` on a server for a new one.",
+                token.ticket.kind.name()
+            )
+            .into(),
+            None => CallError::Unreachable(reasons).into(),
+        })
+    }
+
+    /// Returns a client of other servers with the same authority.
+    pub(crate) fn at(&self, addresses: &[Ipv4Addr]) -> Self {
+        Self {
+            node: self.node.clone(),
+            addresses: addresses.to_vec(),
+        }
+    }
+
+    /// Returns a client for each of the servers.
+    pub(crate) fn each(&self) -> impl Iterator<Item = Self> {
+        self.addresses.iter().map(|it| self.at(&[*it]))
+    }
+
+    /// Returns a node that trusts only the cluster's authority.
+    pub(crate) const fn node(&self) -> &Node {
+        &self.node
+    }
+
+    /// Makes a call at one server after another, until one decides about it.
+    pub(crate) async fn call<T: DeserializeOwned>(&self, call: &Call) -> Result<T, CallError> {
+        let client = Client::new(self.node.clone(), None).with_timeout(CALL_TIMEOUT);
+        let (mut reasons, mut refusal) = (String::new(), None);
+        for address in &self.addresses {
+            match request(&client, *address, Some(call)).await {
+                Err(CallError::Unreachable(reason)) => reasons += &reason,
+                // Another server may know more, or have a disk that works.
+                Err(
+                    error @ CallError::Refused {
+                        status: 404 | 500..,
+                        ..
+                    },
+                ) => refusal = Some(error),
+                result => return result,
+            }
+        }
+        Err(refusal.unwrap_or(CallError::Unreachable(reasons)))
+    }
+}
+
+/// Makes a call, or else asks for the greeting.
+async fn request<T: DeserializeOwned>(
+    client: &Client,
+    address: Ipv4Addr,
+    call: Option<&Call>,
+) -> Result<T, CallError> {
+    let unreachable =
+        |reason: &dyn std::fmt::Display| CallError::Unreachable(format!("\n  {reason}"));
+    let (method, path, body) = match call.map(serde_json::to_vec) {
+        Some(body) => (Method::POST, "/v1", body.map_err(|it| unreachable(&it))?),
+        None => (Method::GET, "/authority", Vec::new()),
+    };
+    let endpoint = Endpoint::new(address.to_string(), PORT, path);
+    let response = client.request(method, &endpoint, body.into()).await;
+    let (head, body) = response.map_err(|it| unreachable(&it))?.into_parts();
+    match head.status.as_u16() {
+        200 => serde_json::from_slice(&body)
+            .map_err(|_| unreachable(&format!("{address}:{PORT} is no mesos-membership"))),
+        status => {
+            let text = String::from_utf8_lossy(&body).trim().to_owned();
+            Err(CallError::Refused { status, text })
+        }
+    }
+}
+
+/// Returns the cluster that this command has selected.
+///
+/// # Errors
+///
+/// If the user has not logged in to it.
+pub fn selected() -> Result<&'static settings::KnownCluster> {
+    let advice = "This needs a cluster from `mesos init`. Run it as root on a server, or after `mesos login`.";
+    Ok(settings::selected().ok_or(advice)?)
+}
+
+/// Makes a request of a person at the selected cluster.
+///
+/// # Errors
+///
+/// If no server answers, or it refuses the request.
+pub async fn operate<T: DeserializeOwned>(request: Request) -> Result<T> {
+    let cluster = selected()?;
+    let principal = Login::new(None, None)?.principal.unwrap_or_default();
+    let secret = std::env::var("MESOS_SECRET").unwrap_or_else(|_| cluster.secret.clone());
+    let call = Call::Operate {
+        principal,
+        secret: Secret::from(secret),
+        request,
+    };
+    let servers = Servers::new(&cluster.authority, &cluster.servers)?;
+    Ok(servers.call(&call).await?)
+}

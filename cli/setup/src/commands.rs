@@ -1,0 +1,45 @@
+//! The commands that set a machine or a person up.
+
+mod framework;
+mod grow;
+mod init;
+mod install;
+mod join;
+mod leave;
+mod login;
+mod restore;
+mod state;
+
+use std::io::{self, Read as _, Write as _};
+
+pub use framework::AddFramework;
+pub use init::Init;
+pub use join::Join;
+pub use leave::Leave;
+pub use login::Login;
+
+use crate::Result;
+use crate::token::Token;
+
+/// Maximum size of a token on the standard input.
+const MAX_TOKEN_BYTES: u64 = 4 << 10;
+
+/// Prints a line. A reader that has left must not interrupt a set-up.
+fn say(line: &str) {
+    let _ = writeln!(io::stdout(), "{line}");
+}
+
+/// Parses a token for a command such as `mesos join`. `-` stands for the standard input.
+fn read_token(argument: &str, command: &str) -> Result<Token> {
+    let token: Token = match argument {
+        "-" => io::read_to_string(io::stdin().take(MAX_TOKEN_BYTES))?.parse()?,
+        text => text.parse()?,
+    };
+    let (kind, expected) = (token.ticket.kind.name(), token.ticket.kind.command());
+    match expected == command {
+        true => Ok(token),
+        false => {
+            Err(format!("This is a token of the kind '{kind}'. It is for `{expected}`.").into())
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! The requests of people: tokens, logins, and the removal of machines.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use daemon::CertificateRole;
+use serde_json::Value;
+use tracing::info;
+
+use super::{Desk, Outcome, Refusal, json, refuse};
+use crate::authority::{DAY, Member, PublicKey};
+use crate::protocol::{FRAMEWORK_PREFIX, ListedMachine, Listing, Password, Request};
+use crate::roster::{ADMIN, Login, READER, Roster};
+use crate::secret::Secret;
+
+/// Maximum validity of a token in days. It can't be revoked.
+const MAX_TOKEN_DAYS: u32 = 30;
+/// Maximum length of a framework's name.
+const MAX_NAME_BYTES: usize = 64;
+
+impl Desk {
+    pub(super) fn operate(
+        &mut self,
+        principal: &str,
+        secret: &Secret,
+        request: Request,
+        now: Duration,
+    ) -> Result<Outcome, Refusal> {
+        let login = self.roster().login(principal);
+        if !login.is_some_and(|it| it.secret.matches(secret)) {
+            return refuse(
+                401,
+                "The principal or its secret is wrong. Run `mesos login` with a new token.",
+            );
+        }
+        if principal != ADMIN && !(principal == READER && matches!(request, Request::List)) {
+            return refuse(403, format!("Only the login '{ADMIN}' may do that."));
+        }
+        if !matches!(request, Request::List) {
+            info!(principal, ?request, "audit: a request");
+        }
+        match request {
+            Request::List => Ok(Outcome::Answer(json(self.listing()))),
+            Request::Token { kind, seconds } => {
+                let validity = Duration::from_secs(seconds);
+                if validity.is_zero() || validity > DAY * MAX_TOKEN_DAYS {
+                    return refuse(
+                        400,
+                        format!("A token is valid for 1 second to {MAX_TOKEN_DAYS} days."),
+                    );
+                }
+                let token =
+                    (self.cluster.authority).invite(kind, self.roster().servers(), now, validity);
+                Ok(Outcome::Answer(token.to_string().into()))
+            }
+            Request::RemoveMachine(address) => self.remove_machine(address, now),
+            Request::ShowLogin(name) => Ok(Outcome::Answer(json(self.password(&name)?))),
+            Request::ResetLogin { principal, secret } => {
+                if ![ADMIN, READER].contains(&principal.as_str()) {
+                    return refuse(
+                        400,
+                        format!(
+                            "Only '{ADMIN}' and '{READER}' can be reset. Remove a framework's login, and add it again."
+                        ),
+                    );
+                }
+                let change = self.set_login(&principal, secret, None, now)?;
+                Ok(Outcome::Changed(
+                    change.into(),
+                    json(self.password(&principal)?),
+                ))
+            }
+            Request::AddFramework {
+                name,
+                secret,
+                certificate,
+            } => self.add_framework(&name, secret, certificate, now),
+            Request::RemoveLogin(name) => {
+                self.password(&name)?;
+                if !name.starts_with(FRAMEWORK_PREFIX) {
+                    return refuse(
+                        400,
+                        "Only logins of frameworks can be removed. `mesos logins reset` changes a password.",
+                    );
+                }
+                let change = self.roster().with_login(&name, None, now);
+                self.merge(change.clone());
+                Ok(Outcome::Changed(change.into(), Value::Null))
+            }
+        }
+    }
+
+    fn listing(&self) -> Listing {
+        let roster = self.roster();
+        let awaited = roster
+            .servers()
+            .iter()
+            .filter(|it| roster.machine(**it).is_none());
+        let awaited = awaited.map(|address| (*address, CertificateRole::Server, None));
+        let joined = (roster.machines.iter()).filter_map(|(address, it)| {
+            Some((*address, it.value.as_ref()?.role, Some(it.seconds())))
+        });
+        let machines = awaited.chain(joined);
+        let mut machines = Vec::from_iter(machines.map(|(address, role, joined)| ListedMachine {
+            address,
+            role,
+            joined,
+        }));
+        machines.sort_by_key(|it| (it.role, it.address));
+        let logins = roster.logins.iter().filter(|(_, it)| it.value.is_some());
+        Listing {
+            machines,
+            logins: logins
+                .map(|(name, it)| (name.clone(), it.seconds()))
+                .collect(),
+        }
+    }
+
+    fn remove_machine(&mut self, address: Ipv4Addr, now: Duration) -> Result<Outcome, Refusal> {
+        if self.roster().servers().contains(&address) {
+            return refuse(
+                400,
+                format!(
+                    "{address} is a server, and their list is fixed. To replace it, run `mesos join` on a new machine with this address."
+                ),
+            );
+        }
+        if !self.roster().machines.contains_key(&address) {
+            return refuse(
+                404,
+                format!("No machine has joined as {address}. `mesos machines` lists them."),
+            );
+        }
+        let change = self.roster().with_machine(address, None, now);
+        self.merge(change.clone());
+        Ok(Outcome::Changed(change.into(), Value::Null))
+    }
+
+    /// Stores a login, and returns the change.
+    fn set_login(
+        &mut self,
+        principal: &str,
+        secret: Secret,
+        member: Option<Member>,
+        now: Duration,
+    ) -> Result<Roster, Refusal> {
+        // Agents hold plain hashes of passwords, and the masters' file has one on each line.
+        let text = secret.expose();
+        if !(32..=128).contains(&text.len()) || !text.chars().all(|it| it.is_ascii_alphanumeric()) {
+            return refuse(400, "A password has 32 to 128 random letters and digits.");
+        }
+        let change = self
+            .roster()
+            .with_login(principal, Some(Login { secret, member }), now);
+        self.merge(change.clone());
+        Ok(change)
+    }
+
+    fn add_framework(
+        &mut self,
+        name: &str,
+        secret: Secret,
+        certificate: Option<(Ipv4Addr, PublicKey)>,
+        now: Duration,
+    ) -> Result<Outcome, Refusal> {
+        let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_.".contains(it);
+        if !(1..=MAX_NAME_BYTES).contains(&name.len()) || !name.chars().all(is_plain) {
+            return refuse(
+                400,
+                format!(
+                    "A framework's name has up to {MAX_NAME_BYTES} letters, digits, '-', '_' and '.'."
+                ),
+            );
+        }
+        self.check_room()?;
+        let principal = format!("{FRAMEWORK_PREFIX}{name}");
+        let former = self.roster().login(&principal).cloned();
+        let (member, certificate) = match certificate {
+            // Clients would take the framework for the master.
+            Some((address, _)) if self.roster().servers().contains(&address) => {
+                return refuse(
+                    400,
+                    format!(
+                        "{address} is a server. Run the framework on another machine, or leave --address out, so that it uses HTTP."
+                    ),
+                );
+            }
+            Some((address, key)) => {
+                let member = Member {
+                    role: CertificateRole::Framework,
+                    id: secret.derive("certificate").id(),
+                    key,
+                };
+                let certificate = self.cluster.authority.certify(&member, address, now)?;
+                (Some(member), Some(certificate))
+            }
+            None => (former.as_ref().and_then(|it| it.member.clone()), None),
+        };
+        let change = self.set_login(
+            &principal,
+            former.map_or(secret, |it| it.secret),
+            member,
+            now,
+        )?;
+        let password = Password {
+            certificate,
+            ..self.password(&principal)?
+        };
+        Ok(Outcome::Changed(change.into(), json(password)))
+    }
+}

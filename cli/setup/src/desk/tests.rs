@@ -1,0 +1,265 @@
+use serde::de::DeserializeOwned;
+
+use super::*;
+use crate::authority::{Authority, DAY, new_key};
+use crate::protocol::{Grant, Request};
+use crate::secret::Secret;
+
+const START: Duration = Duration::from_secs(1_800_000_000);
+const MINUTE: Duration = Duration::from_secs(60);
+
+fn host(number: u8) -> Ipv4Addr {
+    [10, 0, 0, number].into()
+}
+
+/// A server of a cluster whose servers are the hosts 1 to 3.
+struct Server {
+    desk: Desk,
+    now: Duration,
+}
+
+impl Server {
+    fn new() -> Self {
+        let roster = Roster::new([1, 2, 3].map(host).to_vec(), START);
+        let desk = Desk::new(Cluster::new(Authority::new(Vec::new()).unwrap(), roster));
+        Self { desk, now: START }
+    }
+
+    fn ticket(&self, kind: TokenKind) -> Ticket {
+        let authority = &self.desk.cluster.authority;
+        authority.invite(kind, &[], self.now, DAY).ticket
+    }
+
+    fn call<T: DeserializeOwned>(&mut self, from: u8, call: Call) -> Result<T, String> {
+        match self.desk.handle(call, host(from).into(), self.now) {
+            Ok(Outcome::Answer(it) | Outcome::Changed(_, it)) => {
+                Ok(serde_json::from_value(it).unwrap())
+            }
+            Ok(probe) => panic!("{probe:?}"),
+            Err(refusal) => Err(refusal.text),
+        }
+    }
+
+    fn join_as(
+        &mut self,
+        ticket: &Ticket,
+        from: u8,
+        claimed: u8,
+    ) -> Result<(MachineProof, Welcome), String> {
+        let (address, secret, key) = (host(claimed), Secret::random(), new_key().unwrap().1);
+        let proof = MachineProof {
+            address,
+            secret: secret.clone(),
+        };
+        let ticket = ticket.clone();
+        Ok((
+            proof,
+            self.call(
+                from,
+                Call::Join {
+                    ticket,
+                    address,
+                    secret,
+                    key,
+                },
+            )?,
+        ))
+    }
+
+    fn refresh(&mut self, machine: &MachineProof) -> Result<Grant, String> {
+        let machine = machine.clone();
+        self.call(
+            9,
+            Call::Refresh {
+                machine,
+                renews: true,
+            },
+        )
+    }
+
+    fn operate<T: DeserializeOwned>(
+        &mut self,
+        principal: &str,
+        request: Request,
+    ) -> Result<T, String> {
+        let secret = self.desk.password(principal).unwrap().secret;
+        let principal = principal.to_owned();
+        self.call(
+            9,
+            Call::Operate {
+                principal,
+                secret,
+                request,
+            },
+        )
+    }
+}
+
+#[track_caller]
+fn assert_refused<T: std::fmt::Debug>(result: Result<T, String>, reason: &str) {
+    let text = result.unwrap_err();
+    assert!(text.contains(reason), "{text}");
+}
+
+#[test]
+fn a_token_gives_only_its_own_role_and_address() {
+    let mut server = Server::new();
+    let [of_server, of_agent, of_admin] =
+        [TokenKind::Server, TokenKind::Agent, TokenKind::Admin].map(|it| server.ticket(it));
+    let promoted = Ticket {
+        kind: TokenKind::Server,
+        ..of_agent.clone()
+    };
+    let prolonged = Ticket {
+        seconds: u32::MAX,
+        ..of_agent.clone()
+    };
+    let foreign = Server::new().ticket(TokenKind::Agent);
+    for (ticket, from, claimed, reason) in [
+        (&of_agent, 2, 2, "is a server"),
+        (&of_agent, 4, 5, "sees this machine as 10.0.0.4"),
+        (&of_server, 4, 4, "none of the servers"),
+        (&of_admin, 4, 4, "mesos login"),
+        (&promoted, 2, 2, "did not make"),
+        (&prolonged, 4, 4, "did not make"),
+        (&foreign, 4, 4, "did not make"),
+    ] {
+        assert_refused(server.join_as(ticket, from, claimed), reason);
+    }
+    assert_refused(
+        server.call::<Password>(
+            4,
+            Call::LogIn {
+                ticket: of_agent.clone(),
+            },
+        ),
+        "mesos join",
+    );
+    assert!(!server.desk.take_change());
+
+    let (_, agent) = server.join_as(&of_agent, 4, 4).unwrap();
+    let sent = serde_json::to_string(&agent).unwrap();
+    assert!(agent.cluster.is_none());
+    assert!((server.desk.roster().logins()).all(|(_, it)| !sent.contains(it.secret.expose())));
+    assert!(
+        server
+            .join_as(&of_server, 2, 2)
+            .unwrap()
+            .1
+            .cluster
+            .is_some()
+    );
+    server.now += DAY;
+    assert_refused(
+        server.join_as(&of_agent, 5, 5),
+        "expired at 2027-01-16T08:00:00Z",
+    );
+}
+
+#[test]
+fn a_machine_returns_after_years_but_not_after_its_removal() {
+    let mut server = Server::new();
+    let (machine, _) = server
+        .join_as(&server.ticket(TokenKind::Agent), 4, 4)
+        .unwrap();
+    server.now += DAY * 1000;
+    assert!(server.refresh(&machine).unwrap().certificate.is_some());
+
+    let old = server.ticket(TokenKind::Agent);
+    server.now += MINUTE;
+    assert_refused(
+        server.operate::<()>("reader", Request::RemoveMachine(host(4))),
+        "Only the login",
+    );
+    assert_refused(
+        server.operate::<()>("admin", Request::RemoveMachine(host(2))),
+        "list is fixed",
+    );
+    server
+        .operate::<()>("admin", Request::RemoveMachine(host(4)))
+        .unwrap();
+    assert_refused(server.refresh(&machine), "was removed");
+    assert_refused(server.join_as(&old, 4, 4), "the token is older");
+    let (again, _) = server
+        .join_as(&server.ticket(TokenKind::Agent), 4, 4)
+        .unwrap();
+    assert!(server.refresh(&again).is_ok() && server.refresh(&machine).is_err());
+}
+
+#[test]
+fn attempts_are_limited_for_each_address() {
+    let mut server = Server::new();
+    let (wrong, right) = (
+        Server::new().ticket(TokenKind::Agent),
+        server.ticket(TokenKind::Agent),
+    );
+    for _ in 0..MAX_ATTEMPTS {
+        assert_refused(server.join_as(&wrong, 4, 4), "did not make");
+    }
+    assert_refused(server.join_as(&right, 4, 4), "Too many attempts");
+    server.join_as(&right, 5, 5).unwrap();
+    server.now += ATTEMPT_PERIOD;
+    server.join_as(&right, 4, 4).unwrap();
+}
+
+#[test]
+fn a_reset_ends_the_password_and_its_tokens() {
+    let mut server = Server::new();
+    let log_in = Call::LogIn {
+        ticket: server.ticket(TokenKind::Reader),
+    };
+    let Password {
+        principal, secret, ..
+    } = server.call(9, log_in.clone()).unwrap();
+    server.now += MINUTE;
+    let reset = Request::ResetLogin {
+        principal: principal.clone(),
+        secret: Secret::random(),
+    };
+    server.operate::<Password>("admin", reset).unwrap();
+    assert_refused(server.call::<Password>(9, log_in), "was reset");
+    let request = Request::List;
+    assert_refused(
+        server.call::<Value>(
+            9,
+            Call::Operate {
+                principal,
+                secret,
+                request,
+            },
+        ),
+        "is wrong",
+    );
+}
+
+#[test]
+fn a_framework_loses_its_certificate_with_its_login() {
+    let mut server = Server::new();
+    let add = |name: &str, at| Request::AddFramework {
+        name: name.to_owned(),
+        secret: Secret::random(),
+        certificate: Some((host(at), new_key().unwrap().1)),
+    };
+    assert_refused(
+        server.operate::<Password>("admin", add("a\nb c", 4)),
+        "letters",
+    );
+    assert_refused(
+        server.operate::<Password>("admin", add("spark", 1)),
+        "is a server",
+    );
+    let first: Password = server.operate("admin", add("spark", 4)).unwrap();
+    let moved: Password = server.operate("admin", add("spark", 5)).unwrap();
+    assert_eq!(
+        (&first.secret, server.desk.roster().revoked.len()),
+        (&moved.secret, 1)
+    );
+    assert_refused(
+        server.operate::<Value>(&first.principal, Request::List),
+        "Only the login",
+    );
+    server
+        .operate::<()>("admin", Request::RemoveLogin(first.principal))
+        .unwrap();
+    assert_eq!(server.desk.roster().revoked.len(), 2);
+}

@@ -1,0 +1,203 @@
+//! The calls that `mesos-membership` takes on a server, as JSON over HTTPS.
+//!
+//! `GET /authority` returns a [`Greeting`]. `POST /v1` takes a [`Call`], which carries its own proof. The port asks for
+//! no client certificate, so that a machine can return after its certificate has expired.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use daemon::CertificateRole;
+use serde::{Deserialize, Serialize};
+
+pub use crate::authority::PublicKey;
+use crate::machine::Cluster;
+pub use crate::roster::Roster;
+use crate::secret::Secret;
+pub use crate::token::Ticket;
+use crate::token::TokenKind;
+
+/// The port of `mesos-membership`.
+pub const PORT: u16 = 5055;
+
+/// The start of the principals of frameworks. The rules name them all as `frameworks/%`.
+pub const FRAMEWORK_PREFIX: &str = "frameworks/";
+
+/// The facts that a server tells everybody.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Greeting {
+    /// The certificate of the cluster's authority.
+    pub authority: String,
+    /// The server's clock, in seconds since 1970.
+    pub time: u64,
+}
+
+/// A request to a server.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Call {
+    /// Checks that a machine could join, and that the server reaches it. Changes nothing, and returns `null`.
+    Check {
+        /// The proof.
+        ticket: Ticket,
+        /// The machine's address.
+        address: Ipv4Addr,
+    },
+    /// Adds a machine, in place of any other at its address. Returns a [`Welcome`].
+    Join {
+        /// The proof.
+        ticket: Ticket,
+        /// The machine's address.
+        address: Ipv4Addr,
+        /// A new secret, with which the machine will make its further calls.
+        secret: Secret,
+        /// The key to certify.
+        key: PublicKey,
+    },
+    /// Returns a machine's [`Grant`].
+    Refresh {
+        /// The proof.
+        machine: MachineProof,
+        /// Whether to issue a new certificate.
+        renews: bool,
+    },
+    /// Removes the calling machine. Returns `null`.
+    Leave {
+        /// The proof.
+        machine: MachineProof,
+    },
+    /// Returns the [`Password`] for a token of a person.
+    LogIn {
+        /// The proof.
+        ticket: Ticket,
+    },
+    /// Serves a person who has logged in.
+    Operate {
+        /// The name of the login.
+        principal: String,
+        /// Its password.
+        secret: Secret,
+        /// The request.
+        request: Request,
+    },
+    /// Passes a change on to another server, and compares the rosters. Returns an [`Exchange`].
+    Exchange {
+        /// The secret of the servers.
+        secret: Secret,
+        /// The change. It may be empty.
+        change: Roster,
+        /// The hash of the caller's roster, if it wants one that differs.
+        digest: Option<String>,
+    },
+}
+
+/// The proof that a call comes from a machine of the cluster.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct MachineProof {
+    /// The address with which it has joined.
+    pub address: Ipv4Addr,
+    /// The secret with which it has joined.
+    pub secret: Secret,
+}
+
+/// A request of a person. Only the first is open to others than the administrator.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Request {
+    /// Returns a [`Listing`].
+    List,
+    /// Returns a new token as a text.
+    Token {
+        /// The right that it gives.
+        kind: TokenKind,
+        /// The time for which it is valid.
+        seconds: u64,
+    },
+    /// Removes an agent's machine, and revokes its certificate. Returns `null`.
+    RemoveMachine(Ipv4Addr),
+    /// Returns a [`Password`].
+    ShowLogin(String),
+    /// Gives a login another password. Returns that [`Password`].
+    ResetLogin {
+        /// The name of the login.
+        principal: String,
+        /// The new password.
+        secret: Secret,
+    },
+    /// Adds the login of a framework unless it exists. Returns its [`Password`].
+    AddFramework {
+        /// The name of the framework, without [`FRAMEWORK_PREFIX`].
+        name: String,
+        /// The password, if the login is new.
+        secret: Secret,
+        /// The address and key for a certificate, which replaces any former one.
+        certificate: Option<(Ipv4Addr, PublicKey)>,
+    },
+    /// Removes the login of a framework, and revokes its certificate. Returns `null`.
+    RemoveLogin(String),
+}
+
+/// The part of the roster that one machine needs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grant {
+    /// The addresses of all servers.
+    pub servers: Vec<Ipv4Addr>,
+    /// Whether most servers have joined, so that a master can lead.
+    pub has_majority: bool,
+    /// The logins of people, as hashes that are of use on this machine only.
+    pub hashes: BTreeMap<String, String>,
+    /// The revoked certificates that could otherwise send messages to this machine.
+    pub revoked: Vec<String>,
+    /// A new certificate, if the machine has asked for one.
+    pub certificate: Option<String>,
+}
+
+/// The response to a machine that has joined.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Welcome {
+    /// The machine's first grant.
+    pub grant: Grant,
+    /// The keys and the roster, if the machine is a server.
+    pub cluster: Option<Cluster>,
+}
+
+/// A login with its password.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Password {
+    /// The name of the login.
+    pub principal: String,
+    /// Its password.
+    pub secret: Secret,
+    /// A framework's new certificate, if one was asked for.
+    pub certificate: Option<String>,
+    /// The addresses of all servers.
+    pub servers: Vec<Ipv4Addr>,
+}
+
+/// The machines and logins of a cluster.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Listing {
+    /// The machines, and the servers that have not joined yet.
+    pub machines: Vec<ListedMachine>,
+    /// The names of the logins, each with the time of its last change in seconds since 1970.
+    pub logins: BTreeMap<String, u64>,
+}
+
+/// A machine of a cluster.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ListedMachine {
+    /// Its address.
+    pub address: Ipv4Addr,
+    /// Its role.
+    pub role: CertificateRole,
+    /// The time at which it has joined, in seconds since 1970. `None` for a server that is awaited.
+    pub joined: Option<u64>,
+}
+
+/// The response of one server to another.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Exchange {
+    /// The whole roster, if it differs from the caller's.
+    pub roster: Option<Roster>,
+    /// Whether this server restarts its ZooKeeper. The others must not do so meanwhile.
+    pub restarts_zookeeper: bool,
+}

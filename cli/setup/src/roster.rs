@@ -1,0 +1,216 @@
+//! The list of a cluster's machines and logins, of which each server has a copy.
+//!
+//! Each server takes changes by itself, so a machine can join or renew its certificate while no master leads. A change
+//! is a small roster. Merging rosters in any order gives the same result: for each key the latest entry counts, and
+//! the certificate of an entry that is replaced is revoked for good.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use daemon::CertificateRole;
+use serde::{Deserialize, Serialize};
+
+use crate::authority::Member;
+use crate::secret::Secret;
+
+/// The login that may do everything.
+pub(crate) const ADMIN: &str = "admin";
+/// The login that may look.
+pub(crate) const READER: &str = "reader";
+/// The login of `mesos-scheduler` at the master.
+pub(crate) const SCHEDULER: &str = "scheduler";
+
+/// A value with the time of its change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Entry<T> {
+    /// Milliseconds since 1970. Later than those of the entry that it replaces, whatever the clock says.
+    pub(crate) time: u64,
+    pub(crate) value: T,
+}
+
+impl<T> Entry<T> {
+    fn after(former: Option<&Self>, value: T, now: Duration) -> Self {
+        let now = now.as_millis().try_into().unwrap_or(u64::MAX);
+        let time = former.map_or(now, |it| now.max(it.time.saturating_add(1)));
+        Self { time, value }
+    }
+
+    pub(crate) const fn seconds(&self) -> u64 {
+        self.time / 1000
+    }
+}
+
+/// The credentials of a person or a framework.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Login {
+    pub(crate) secret: Secret,
+    /// The certificate of a framework whose driver uses libprocess.
+    pub(crate) member: Option<Member>,
+}
+
+/// The machines and logins of a cluster. An entry without a value records a removal.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Roster {
+    pub(crate) servers: Entry<Vec<Ipv4Addr>>,
+    pub(crate) machines: BTreeMap<Ipv4Addr, Entry<Option<Member>>>,
+    pub(crate) logins: BTreeMap<String, Entry<Option<Login>>>,
+    /// The common names of the certificates that are no longer valid.
+    pub(crate) revoked: BTreeMap<String, CertificateRole>,
+}
+
+impl Roster {
+    /// Creates the roster of a new cluster, with new passwords.
+    pub(crate) fn new(servers: Vec<Ipv4Addr>, now: Duration) -> Self {
+        let mut roster = Self::default().with_servers(servers, now);
+        for name in [ADMIN, READER, SCHEDULER] {
+            let (secret, member) = (Secret::random(), None);
+            roster.merge(roster.with_login(name, Some(Login { secret, member }), now));
+        }
+        roster
+    }
+
+    pub(crate) fn servers(&self) -> &[Ipv4Addr] {
+        &self.servers.value
+    }
+
+    pub(crate) fn machine(&self, address: Ipv4Addr) -> Option<&Member> {
+        self.machines.get(&address)?.value.as_ref()
+    }
+
+    pub(crate) fn login(&self, name: &str) -> Option<&Login> {
+        self.logins.get(name)?.value.as_ref()
+    }
+
+    /// Returns the logins that have not been removed.
+    pub(crate) fn logins(&self) -> impl Iterator<Item = (&str, &Login)> {
+        let all = self.logins.iter();
+        all.filter_map(|(name, entry)| Some((name.as_str(), entry.value.as_ref()?)))
+    }
+
+    /// Returns the number of entries, including removed and revoked ones.
+    pub(crate) fn size(&self) -> usize {
+        self.machines.len() + self.logins.len() + self.revoked.len()
+    }
+
+    /// Returns the change that sets the servers.
+    pub(crate) fn with_servers(&self, servers: Vec<Ipv4Addr>, now: Duration) -> Self {
+        Self {
+            servers: Entry::after(Some(&self.servers), servers, now),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the change that sets or removes the machine at an address.
+    pub(crate) fn with_machine(
+        &self,
+        address: Ipv4Addr,
+        member: Option<Member>,
+        now: Duration,
+    ) -> Self {
+        let entry = Entry::after(self.machines.get(&address), member, now);
+        Self {
+            machines: [(address, entry)].into(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the change that sets or removes a login.
+    pub(crate) fn with_login(&self, name: &str, login: Option<Login>, now: Duration) -> Self {
+        let entry = Entry::after(self.logins.get(name), login, now);
+        Self {
+            logins: [(name.to_owned(), entry)].into(),
+            ..Self::default()
+        }
+    }
+
+    /// Adds what another roster knows. Returns whether that has changed this one.
+    pub(crate) fn merge(&mut self, other: Self) -> bool {
+        let revoked = self.revoked.len();
+        self.revoked.extend(other.revoked);
+        let mut has_changed = other.servers > self.servers;
+        if has_changed {
+            self.servers = other.servers;
+        }
+        let Self {
+            machines, logins, ..
+        } = self;
+        has_changed |= merge(machines, other.machines, |it| Some(it), &mut self.revoked);
+        has_changed |= merge(
+            logins,
+            other.logins,
+            |it| it.member.as_ref(),
+            &mut self.revoked,
+        );
+        has_changed || self.revoked.len() > revoked
+    }
+}
+
+/// Keeps the later entry for each key, and revokes the certificate of the earlier one if that differs. Returns whether
+/// `own` has changed.
+fn merge<K: Ord, T: Ord>(
+    own: &mut BTreeMap<K, Entry<Option<T>>>,
+    other: BTreeMap<K, Entry<Option<T>>>,
+    member: fn(&T) -> Option<&Member>,
+    revoked: &mut BTreeMap<String, CertificateRole>,
+) -> bool {
+    let mut has_changed = false;
+    for (key, mut entry) in other {
+        let Some(kept) = own.get_mut(&key) else {
+            own.insert(key, entry);
+            has_changed = true;
+            continue;
+        };
+        if entry > *kept {
+            std::mem::swap(kept, &mut entry);
+            has_changed = true;
+        }
+        let [kept, replaced] = [&*kept, &entry].map(|it| it.value.as_ref().and_then(member));
+        if let Some(replaced) = replaced.filter(|it| kept.is_none_or(|kept| kept.id != it.id)) {
+            revoked.insert(replaced.id.clone(), replaced.role);
+        }
+    }
+    has_changed
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::authority::new_key;
+
+    proptest! {
+        /// Three servers with wrong clocks take joins and removals, and their exchanges are lost at random.
+        #[test]
+        fn servers_agree_and_accept_one_certificate_for_each_address(
+            steps in prop::collection::vec((0..3_usize, 0..3_u8, any::<bool>(), 0..9_u64, 0..9_usize), 1..40)
+        ) {
+            let key = new_key().unwrap().1;
+            let mut servers = [(); 3].map(|()| Roster::default());
+            let mut issued = Vec::new();
+            for (number, (at, host, joins, clock, listener)) in steps.into_iter().enumerate() {
+                let (role, id, key) = (CertificateRole::Agent, number.to_string(), key.clone());
+                let member = joins.then_some(Member { role, id, key });
+                issued.extend(member.clone());
+                let (address, now) = ([10, 0, 0, host].into(), Duration::from_millis(clock));
+                let change = servers[at].with_machine(address, member.clone(), now);
+                servers[at].merge(change.clone());
+                prop_assert_eq!(servers[at].machine(address), member.as_ref());
+                if let Some(listener) = servers.get_mut(listener) {
+                    listener.merge(change);
+                }
+            }
+            for (to, from) in [(0, 1), (0, 2), (1, 0), (2, 1), (0, 2), (1, 0)] {
+                let from = servers[from].clone();
+                servers[to].merge(from);
+            }
+            let [first, second, third] = &servers;
+            prop_assert!(first == second && second == third);
+            for member in issued {
+                let is_listed = first.machines.values().any(|it| it.value.as_ref() == Some(&member));
+                prop_assert_eq!(is_listed, !first.revoked.contains_key(&member.id));
+            }
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! Tokens: one line with all that a machine or a person needs to enter a cluster.
+//!
+//! A token is `mesos1-KIND-DATA`. The data has the servers' addresses, the hash of the authority's certificate, a
+//! [`Ticket`] and a checksum. No server stores tokens: each one can check the signature of a ticket.
+
+use std::fmt;
+use std::net::Ipv4Addr;
+use std::str::FromStr;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use thiserror::Error;
+
+/// The first word of a token, with the version of its format.
+const PREFIX: &str = "mesos1";
+
+/// The hash of an authority's certificate.
+pub(crate) type Fingerprint = [u8; 20];
+
+/// The right that a token gives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum TokenKind {
+    /// For `mesos join` on a server. It gives all of the cluster's keys.
+    Server,
+    /// For `mesos join` on any other machine.
+    Agent,
+    /// For `mesos login`, with the right to do everything.
+    Admin,
+    /// For `mesos login`, with the right to look.
+    Reader,
+}
+
+impl TokenKind {
+    const ALL: [Self; 4] = [Self::Server, Self::Agent, Self::Admin, Self::Reader];
+
+    /// Returns the word for this kind. For people, it is also the name of their login.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Server => "server",
+            Self::Agent => "agent",
+            Self::Admin => "admin",
+            Self::Reader => "reader",
+        }
+    }
+
+    /// Returns the command that takes tokens of this kind.
+    pub const fn command(self) -> &'static str {
+        match self {
+            Self::Server | Self::Agent => "mesos join",
+            Self::Admin | Self::Reader => "mesos login",
+        }
+    }
+}
+
+/// The secret part of a token.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ticket {
+    pub(crate) kind: TokenKind,
+    /// The time of its creation, in seconds since 1970.
+    pub(crate) issued: u64,
+    /// The number of seconds for which it is valid.
+    pub(crate) seconds: u32,
+    pub(crate) signature: [u8; 16],
+}
+
+impl fmt::Debug for Ticket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Ticket({})", self.kind.name())
+    }
+}
+
+/// An invitation to a cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Token {
+    pub(crate) servers: Vec<Ipv4Addr>,
+    pub(crate) authority: Fingerprint,
+    pub(crate) ticket: Ticket,
+}
+
+/// The reason why a text is no token. It never repeats the text.
+#[derive(Debug, PartialEq, Eq, Error)]
+pub(crate) enum TokenError {
+    #[error(
+        "This is no token. Tokens begin with `{PREFIX}-`; `mesos init` prints them, and `mesos token` makes new ones."
+    )]
+    Foreign,
+    #[error("This token is from a later release. Upgrade Mesos on this machine.")]
+    Later,
+    #[error("This token is incomplete or mistyped. Copy it again, as one word.")]
+    Damaged,
+}
+
+/// Returns the hash of an authority's certificate in PEM format.
+pub(crate) fn fingerprint(authority: &str) -> Fingerprint {
+    first_bytes(&Sha256::digest(authority))
+}
+
+/// Returns the start of a hash.
+pub(crate) fn first_bytes<const N: usize>(hash: &[u8]) -> [u8; N] {
+    hash.first_chunk().copied().unwrap_or([0; N])
+}
+
+fn checksum(kind: TokenKind, data: &[u8]) -> [u8; 4] {
+    first_bytes(&Sha256::digest([kind.name().as_bytes(), data].concat()))
+}
+
+impl fmt::Display for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ticket = &self.ticket;
+        let mut data = self.authority.to_vec();
+        data.extend(ticket.issued.to_be_bytes());
+        data.extend(ticket.seconds.to_be_bytes());
+        data.extend(ticket.signature);
+        data.extend(self.servers.iter().flat_map(Ipv4Addr::octets));
+        data.extend(checksum(ticket.kind, &data));
+        write!(f, "{PREFIX}-{}-{}", ticket.kind.name(), BASE64.encode(data))
+    }
+}
+
+impl FromStr for Token {
+    type Err = TokenError;
+
+    fn from_str(text: &str) -> Result<Self, TokenError> {
+        let text = text.trim_matches(|it: char| it.is_whitespace() || it == '\u{feff}');
+        let (prefix, rest) = text.split_once('-').unwrap_or((text, ""));
+        match prefix.strip_prefix("mesos").map(str::parse::<u32>) {
+            Some(Ok(1)) => decode(rest).ok_or(TokenError::Damaged),
+            Some(Ok(2..)) => Err(TokenError::Later),
+            _ => Err(TokenError::Foreign),
+        }
+    }
+}
+
+fn decode(text: &str) -> Option<Token> {
+    let (kind, data) = text.split_once('-')?;
+    let kind = TokenKind::ALL.into_iter().find(|it| it.name() == kind)?;
+    let data = BASE64.decode(data).ok()?;
+    let (data, sum) = data.split_last_chunk()?;
+    let (authority, rest) = data.split_first_chunk()?;
+    let (issued, rest) = rest.split_first_chunk()?;
+    let (seconds, rest) = rest.split_first_chunk()?;
+    let (signature, rest) = rest.split_first_chunk()?;
+    let (servers, rest) = rest.as_chunks::<4>();
+    let is_whole = *sum == checksum(kind, data) && rest.is_empty() && !servers.is_empty();
+    is_whole.then(|| Token {
+        servers: servers.iter().copied().map(Ipv4Addr::from).collect(),
+        authority: *authority,
+        ticket: Ticket {
+            kind,
+            issued: u64::from_be_bytes(*issued),
+            seconds: u32::from_be_bytes(*seconds),
+            signature: *signature,
+        },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn token() -> Token {
+        Token {
+            servers: vec![[10, 0, 0, 1].into(), [10, 0, 0, 2].into()],
+            authority: [7; 20],
+            ticket: Ticket {
+                kind: TokenKind::Agent,
+                issued: 1_800_000_000,
+                seconds: 60,
+                signature: [9; 16],
+            },
+        }
+    }
+
+    #[test]
+    fn a_token_is_read_as_it_is_pasted() {
+        assert_eq!(format!("\u{feff} {}\r\n", token()).parse(), Ok(token()));
+    }
+
+    #[test]
+    fn each_typo_and_each_cut_is_noticed() {
+        let text = token().to_string();
+        for (at, letter) in text.char_indices().skip(PREFIX.len() + 1) {
+            let mut mistyped = text.clone();
+            mistyped.replace_range(at..=at, if letter == 'A' { "B" } else { "A" });
+            assert_eq!(mistyped.parse::<Token>(), Err(TokenError::Damaged));
+            assert_eq!(text[..at].parse::<Token>(), Err(TokenError::Damaged));
+        }
+        let promoted = text.replace("agent", "server");
+        assert_eq!(promoted.parse::<Token>(), Err(TokenError::Damaged));
+        assert_eq!("mesos2-x".parse::<Token>(), Err(TokenError::Later));
+        assert_eq!("K10abc::x".parse::<Token>(), Err(TokenError::Foreign));
+    }
+}

@@ -1,0 +1,232 @@
+//! The commands for the machines, logins and keys of a cluster from `mesos init`.
+
+use std::error::Error;
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use client::cluster::Cluster;
+use client::settings::Settings;
+use daemon::store::replace_file;
+use messages::v1::AgentId;
+use messages::v1::master::Call;
+use messages::v1::master::call::{MarkAgentGone, Type};
+use model::agent_name::address_in_id;
+use runtime::units::parse_duration;
+use setup::api::{operate, selected};
+use setup::commands::AddFramework;
+use setup::protocol::{FRAMEWORK_PREFIX, Listing, Password, Request};
+use setup::{Secret, TokenKind};
+
+use super::agent_name::{id_of, missing};
+use super::operator::{call, note, send};
+use super::{print_hint, print_text};
+use crate::table::table;
+
+/// Makes a token.
+#[derive(Debug, Args)]
+#[command(after_help = "Example: mesos token agent --valid=1hrs")]
+pub(crate) struct Token {
+    /// The right that it gives.
+    kind: TokenKind,
+    /// The time until it expires, at most `30days`. It can't be revoked.
+    #[arg(long, value_name = "DURATION", default_value = "1days", value_parser = parse_duration)]
+    valid: Duration,
+}
+
+impl Token {
+    pub(crate) async fn run(&self) -> Result<(), Box<dyn Error>> {
+        let (kind, seconds) = (self.kind, self.valid.as_secs());
+        let token: String = operate(Request::Token { kind, seconds }).await?;
+        print_text(&format!("{token}\n"))
+    }
+}
+
+/// Lists or removes machines.
+#[derive(Debug, Args)]
+pub(crate) struct Machines {
+    #[command(subcommand)]
+    command: Option<MachinesCommand>,
+}
+
+#[derive(Debug, Subcommand)]
+enum MachinesCommand {
+    /// Removes an agent's machine, which may be dead. Its certificate is refused from then on.
+    Remove {
+        /// The machine's address.
+        address: Ipv4Addr,
+        /// Also removes a machine that runs tasks, and kills them.
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+impl Machines {
+    pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        if let Some(MachinesCommand::Remove { address, force }) = self.command {
+            return remove_machine(address, force, cluster).await;
+        }
+        let listing: Listing = operate(Request::List).await?;
+        let rows = listing.machines.iter().map(|it| {
+            let joined = it.joined.map_or_else(|| "not yet".to_owned(), setup::date);
+            [it.address.to_string(), it.role.name().to_owned(), joined]
+        });
+        print_text(&table(["ADDRESS", "ROLE", "JOINED"], &Vec::from_iter(rows)))
+    }
+}
+
+async fn remove_machine(
+    address: Ipv4Addr,
+    force: bool,
+    cluster: &Cluster,
+) -> Result<(), Box<dyn Error>> {
+    selected()?;
+    let is_there = |id: &str| address_in_id(id) == Some(IpAddr::V4(address));
+    let agents = match cluster.agents().await {
+        Ok(all) => all.agents,
+        // A stolen machine must be locked out even while no master leads.
+        Err(error) if force => {
+            operate::<()>(Request::RemoveMachine(address)).await?;
+            return Err(format!("{address} is locked out, but its tasks don't count as ended yet. Repeat this later.\n{error}").into());
+        }
+        Err(error) => return Err(error.into()),
+    };
+    let agents = Vec::from_iter(agents.iter().filter(|it| is_there(id_of(it))));
+    let is_server = selected()?.servers.contains(&address);
+    if !force
+        && !is_server
+        && agents
+            .iter()
+            .any(|it| it.active && !it.allocated_resources.is_empty())
+    {
+        return Err(format!("{address} runs tasks. Move them with `mesos drain {address}`, or add --force to kill them.").into());
+    }
+    let mut ids = Vec::from_iter(agents.iter().map(|it| id_of(it).to_owned()));
+    ids.extend(
+        missing(cluster)
+            .await?
+            .iter()
+            .map(|it| it.id.to_string())
+            .filter(|it| is_there(it)),
+    );
+    ids.sort();
+    ids.dedup();
+    operate::<()>(Request::RemoveMachine(address)).await?;
+    for value in ids {
+        let mark_agent_gone = Some(MarkAgentGone {
+            agent_id: AgentId { value },
+        });
+        send(
+            cluster,
+            Call {
+                mark_agent_gone,
+                ..call(Type::MarkAgentGone)
+            },
+        )
+        .await?;
+    }
+    print_hint(&format!(
+        "Removed {address}. To return, it needs `mesos join` with a new token.\n"
+    ))
+}
+
+/// Lists or changes logins.
+#[derive(Debug, Args)]
+pub(crate) struct Logins {
+    #[command(subcommand)]
+    command: Option<LoginsCommand>,
+}
+
+#[derive(Debug, Subcommand)]
+enum LoginsCommand {
+    /// Prints the password of a login, for a browser or for Prometheus.
+    Show {
+        /// The login, such as `admin` or `reader`.
+        name: String,
+    },
+    /// Gives `admin` or `reader` a new password. Everybody else who uses it must log in again.
+    Reset {
+        /// The login.
+        name: String,
+    },
+    AddFramework(AddFramework),
+    /// Removes the login of a framework, and revokes its certificate.
+    Remove {
+        /// The framework's name.
+        name: String,
+    },
+}
+
+impl Logins {
+    pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
+        match self.command {
+            None => {
+                let listing: Listing = operate(Request::List).await?;
+                let rows = listing
+                    .logins
+                    .into_iter()
+                    .map(|(name, time)| [name, setup::date(time)]);
+                print_text(&table(["LOGIN", "CHANGED"], &Vec::from_iter(rows)))
+            }
+            Some(LoginsCommand::Show { name }) => {
+                let password: Password = operate(Request::ShowLogin(name)).await?;
+                print_text(&format!("{}\n", password.secret.expose()))
+            }
+            Some(LoginsCommand::Reset { name }) => reset(name).await,
+            Some(LoginsCommand::AddFramework(command)) => command.run().await,
+            Some(LoginsCommand::Remove { name }) => {
+                let is_whole =
+                    name.starts_with(FRAMEWORK_PREFIX) || ["admin", "reader"].contains(&&*name);
+                let prefix = if is_whole { "" } else { FRAMEWORK_PREFIX };
+                operate::<()>(Request::RemoveLogin(format!("{prefix}{name}"))).await?;
+                print_hint(&format!(
+                    "Removed {prefix}{name}. Its tasks go on until `mesos teardown`.\n"
+                ))
+            }
+        }
+    }
+}
+
+async fn reset(principal: String) -> Result<(), Box<dyn Error>> {
+    let secret = Secret::random();
+    let Password {
+        principal, secret, ..
+    } = operate(Request::ResetLogin { principal, secret }).await?;
+    let (mut settings, authority) = (Settings::load()?, &selected()?.authority);
+    let own = settings.clusters.values_mut();
+    for cluster in own.filter(|it| it.authority == *authority && it.principal == principal) {
+        secret.expose().clone_into(&mut cluster.secret);
+    }
+    settings.save()?;
+    print_hint(&format!(
+        "{principal} has a new password, which servers take within 10 seconds and agents within a minute. Others need \
+         `mesos login` with a new token, and root on the servers needs `mesos init`.\n"
+    ))
+}
+
+/// Shows or exports the cluster's authority.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Authority {
+    /// Prints its certificate, for a browser, curl or Prometheus.
+    Show,
+    /// Writes its keys, machines and logins to a file, for a backup. Runs on a server.
+    Export {
+        /// The file to write.
+        #[arg(short, long)]
+        output: PathBuf,
+    },
+}
+
+impl Authority {
+    pub(crate) fn run(&self) -> Result<(), Box<dyn Error>> {
+        let Self::Export { output } = self else {
+            return print_text(&selected()?.authority);
+        };
+        let text = serde_json::to_vec_pretty(&setup::Cluster::load()?)?;
+        replace_file(output, &text)
+            .map_err(|error| format!("can't write {}: {error}", output.display()))?;
+        note("Whoever has this file can do everything in the cluster, and decrypt its secrets.");
+        Ok(())
+    }
+}
