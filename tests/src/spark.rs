@@ -37,6 +37,11 @@ impl Spark {
         })
     }
 
+    /// Returns the folder with its programs and libraries.
+    pub fn home(&self) -> &Path {
+        &self.home
+    }
+
     /// Returns the path of the Java classes of Apache Mesos 1.4.3.
     pub fn mesos_jar(&self) -> PathBuf {
         self.home.join("jars/mesos-1.4.3-shaded-protobuf.jar")

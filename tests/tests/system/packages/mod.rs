@@ -1,6 +1,7 @@
 //! Installs the packages on clean systems, and follows the guide there.
 
 mod by_hand;
+mod closed;
 mod folder;
 mod machines;
 mod old_glibc;
@@ -50,6 +51,14 @@ scheduler_keeps_its_jobs() {
   wait_until 'mesos status greet'
   mesos trigger greet
   systemctl disable --now mesos-scheduler
+}
+# Makes a closed cluster of this machine, with the kernel's own systemd and version 2 of cgroups.
+closed_cluster_runs_a_task() {
+  rm -r /etc/mesos-agent/isolation /var/lib/mesos/*
+  apt install ./mesos_*.deb
+  ip address add 10.0.0.1/24 dev lo
+  mesos init
+  mesos run 'id -un' | grep -x nobody
 }
 is_removed() {
   if command -v mesos-master || systemctl is-active mesos-agent; then exit 1; fi
@@ -142,7 +151,10 @@ fn the_guide_works_on_a_clean_machine() {
         .unwrap();
     fs::write(folder.path().join("guide"), guide).unwrap();
     let page = Page::read(&folder.path().join("guide")).unwrap();
-    let script = format!("{PRELUDE}{}\necho done > /files/done\n", page.script);
+    let script = format!(
+        "{PRELUDE}{}\nclosed_cluster_runs_a_task\necho done > /files/done\n",
+        page.script
+    );
     fs::write(folder.path().join("script"), script).unwrap();
     let console = run(
         r#"mkdir -p "$folder"/{results,files/target/{packages,newer}}

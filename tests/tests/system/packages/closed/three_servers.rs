@@ -1,0 +1,116 @@
+//! The life of a cluster with three servers, an agent, and a person's computer.
+
+use tests::guide::Guide;
+use tests::machines::Machines;
+
+use super::{
+    DAY, DEPLOY, INSTALLING, MEMBERSHIP, TASKS, assert_refused, await_agent, await_service, guards,
+};
+
+const LAPTOP: u8 = 5;
+
+#[test]
+fn the_guide_makes_a_cluster_that_lasts() {
+    let Some(mut machines) = crate::packages::machines(5) else {
+        return;
+    };
+    machines[4].run("rm -r /usr/lib/jvm");
+    Guide::read(INSTALLING).follow("Three servers", &machines);
+    let laptop = &machines[LAPTOP];
+    laptop.run(DEPLOY);
+    await_service(laptop, 4);
+    assert_eq!(laptop.run("mesos exec web id -un"), "nobody");
+    laptop.wait_until("mesos logs web | grep 'GET /'");
+    assert!(!laptop.run("mesos access").contains("EVERYONE"));
+    laptop.run("mesos doctor");
+    Guide::read(MEMBERSHIP).follow("Browsers and Prometheus", &machines);
+    guards::check(&machines);
+
+    renew_under_load(&mut machines);
+    reboot_after_the_certificates_end(&mut machines);
+    replace_the_leading_server(&mut machines);
+    remove_a_dead_agent(&mut machines);
+}
+
+fn renew_under_load(machines: &mut Machines) {
+    let before = machines[LAPTOP].run(TASKS);
+    let requests = "while [ ! -e enough ]; do curl -sSf 10.0.0.4:8000; mesos status; mesos agents; sleep 0.5; done > /dev/null";
+    let mut client = machines[LAPTOP].spawn_as("root", requests);
+    machines.advance_clocks(DAY * 45);
+    for number in 1..=4 {
+        let ports: &[u16] = if number == 4 {
+            &[5051]
+        } else {
+            &[5050, 5051, 5055, 8080, 2281]
+        };
+        let machine = &machines[number];
+        // In 60 days, only a new certificate is still valid.
+        let is_new = format!("openssl x509 -noout -checkend {}", (DAY * 60).as_secs());
+        for port in ports {
+            let shown = format!(
+                "openssl s_client -connect {}:{port} < /dev/null 2> /dev/null",
+                machine.ip()
+            );
+            machine.wait_until(&format!("{{ {shown} || true; }} | {is_new}"));
+        }
+    }
+    machines[LAPTOP].run("touch enough");
+    assert!(client.wait().success(), "{}", client.printed());
+    assert_eq!(machines[LAPTOP].run(TASKS), before);
+}
+
+fn reboot_after_the_certificates_end(machines: &mut Machines) {
+    (1..=4)
+        .rev()
+        .for_each(|number| machines[number].shut_down());
+    machines.advance_clocks(DAY * 400);
+    (1..=4).rev().for_each(|number| machines[number].power_on());
+    (1..=4).for_each(|number| await_agent(&machines[LAPTOP], number));
+    await_service(&machines[LAPTOP], 4);
+}
+
+fn replace_the_leading_server(machines: &mut Machines) {
+    let leader =
+        machines[LAPTOP].run(r"mesos masters | sed -En 's/^10\.0\.0\.([0-9]):5050 +leads.*/\1/p'");
+    let leader: u8 = leader.parse().unwrap();
+    machines[leader].cut_power();
+    let laptop = &machines[LAPTOP];
+    laptop.wait_until(&format!(
+        "mesos agents | grep -E '^10.0.0.{leader} +unreachable'"
+    ));
+    await_service(laptop, 4);
+    assert_refused(
+        laptop,
+        &format!("mesos machines remove 10.0.0.{leader}"),
+        "list is fixed",
+    );
+
+    let token = laptop.run("mesos token server");
+    machines.install(leader);
+    machines[leader].run(&format!(
+        "apt install ./mesos_*.deb zookeeper; mesos join {token}"
+    ));
+    await_agent(&machines[LAPTOP], leader);
+    machines[LAPTOP].wait_until("[ $(mesos masters | grep -c waits) = 2 ]");
+}
+
+fn remove_a_dead_agent(machines: &mut Machines) {
+    let old_token = machines[LAPTOP].run("mesos token agent");
+    machines[4].cut_power();
+    machines[LAPTOP].wait_until("mesos agents | grep -E '^10.0.0.4 +unreachable'");
+    machines[LAPTOP].run("mesos machines remove 10.0.0.4");
+    await_service(&machines[LAPTOP], 1);
+    machines[4].power_on();
+    let (agent, laptop) = (&machines[4], &machines[LAPTOP]);
+    agent.wait_until("journalctl -u mesos-membership | grep 'was removed from the cluster'");
+    guards::await_refusal(agent);
+    assert_refused(
+        agent,
+        &format!("mesos join {old_token}"),
+        "the token is older",
+    );
+
+    agent.run(&format!("mesos join {}", laptop.run("mesos token agent")));
+    await_agent(laptop, 4);
+    await_service(laptop, 4);
+}
