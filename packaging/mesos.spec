@@ -9,8 +9,8 @@ Release: 1
 Summary: Cluster manager that speaks the protocols of Apache Mesos
 License: Apache-2.0
 Requires: bash, glibc >= %{glibc}, systemd
-Recommends: zookeeper, /usr/bin/curl, containernetworking-plugins, iptables, (docker-ce-cli or docker-cli)
-Suggests: bsdtar, containernetworking-plugins, iptables
+Recommends: /usr/bin/curl, containernetworking-plugins, iptables, (docker-ce-cli or docker-cli)
+Suggests: zookeeper, bsdtar, containernetworking-plugins, iptables
 
 %description
 The master offers the resources of many machines to frameworks, and the agents on the machines run

@@ -12,6 +12,7 @@ use std::ops::{Index, IndexMut};
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command, ExitStatus};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -36,6 +37,7 @@ pub struct Machines {
     /// The process that removes the site when its input ends.
     keeper: Process,
     input: Option<ChildStdin>,
+    _turn: MutexGuard<'static, ()>,
 }
 
 /// A machine, which may be off.
@@ -89,6 +91,9 @@ impl Machines {
             skip::because("machines need root, and target/debian, which ./test creates");
             return None;
         }
+        // Several sites at a time would starve each other, and the other tests.
+        static TURN: Mutex<()> = Mutex::new(());
+        let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
         let number = SITES.fetch_add(1, Ordering::Relaxed);
         let cgroup = format!("mesos-machines-{}-{number}", std::process::id());
         // In a session of its own, so that it outlives a signal to the test's process group.
@@ -102,6 +107,7 @@ impl Machines {
             cgroup,
             keeper,
             input: Some(input),
+            _turn: turn,
         };
         let package = package.canonicalize().unwrap();
         machines.site.call(&["prepare", package.to_str().unwrap()]);

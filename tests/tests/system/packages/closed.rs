@@ -24,7 +24,7 @@ ports: [{publish: 8000}]
 END";
 
 /// Lists the IDs of the service's tasks.
-const TASKS: &str = r"mesos ps web | grep -Eo 'web@\w+' | sort";
+const TASKS: &str = r"mesos ps web 2> /dev/null | grep -Eo 'web@\w+' | sort";
 
 /// Waits until the service has all its instances, and answers at the published port of a machine.
 #[track_caller]

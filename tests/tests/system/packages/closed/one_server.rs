@@ -64,7 +64,7 @@ fn mistakes_are_refused_and_change_nothing() {
     );
     other.run("rm -r /var/lib/mesos/*; mesos init --servers 10.0.0.2 --no-agent");
     agent.wait_until(&format!(
-        "{{ mesos join --dry-run {brief} || true; }} | grep 'expired at'"
+        "{{ mesos join --dry-run {brief} 2>&1 || true; }} | grep 'expired at'"
     ));
     for (token, reason) in [
         (&token[..token.len() - 3], "incomplete or mistyped"),
@@ -173,7 +173,8 @@ fn frameworks_run_with_what_one_command_issues() {
     Guide::read(INSTALLING).follow("One server", &machines);
     let (server, other) = (&machines[1], &machines[2]);
     copy(spark.home(), server, "/opt/spark");
-    server.run("chmod -R a+rX /opt/spark");
+    // The package for Python leaves out the folder in which Spark looks for that package.
+    server.run("chmod -R a+rX /opt/spark; ln -s /opt/spark /usr/lib/python3/dist-packages/pyspark");
     Guide::read(MEMBERSHIP).follow("Frameworks", &machines);
 
     for name in ["example-framework", "example-primes"] {
