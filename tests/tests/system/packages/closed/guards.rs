@@ -119,9 +119,10 @@ pub(super) fn check(machines: &Machines) {
             .run(&format!("echo srvr | {connect} || true"))
             .contains("Zookeeper version")
     };
-    let chain = "-cert /etc/mesos/cluster/certificate.pem -cert_chain /etc/mesos/cluster/certificate.pem -key /etc/mesos/cluster/key.pem";
-    assert!(zookeeper(&machines[2], chain));
-    assert!(!zookeeper(agent, chain) && !zookeeper(laptop, ""));
+    let own = "-cert /etc/mesos/cluster/certificate.pem -key /etc/mesos/cluster/key.pem";
+    let chain = format!("{own} -cert_chain /etc/mesos/zookeeper/truststore.pem");
+    assert!(zookeeper(&machines[2], &chain));
+    assert!(!zookeeper(agent, own) && !zookeeper(laptop, ""));
 
     let readable =
         "find /etc/mesos /var/lib/mesos/zookeeper -type f -readable 2> /dev/null || true";

@@ -20,7 +20,7 @@ fn the_guide_makes_a_cluster_that_lasts() {
     laptop.run(DEPLOY);
     await_service(laptop, 4);
     assert_eq!(laptop.run("mesos exec web id -un 2> /dev/null"), "nobody");
-    laptop.wait_until("mesos logs web | grep 'GET /'");
+    laptop.wait_until("mesos logs web 2>&1 | grep 'GET /'");
     assert!(!laptop.run("mesos access").contains("EVERYONE"));
     laptop.run("mesos doctor");
     Guide::read(MEMBERSHIP).follow("Browsers and Prometheus", &machines);
