@@ -69,7 +69,7 @@ fn follow_the_leader(locator: impl Fn(&str, &Masters) -> String) {
     let folder = tempfile::tempdir().unwrap();
     let gate = folder.path().join("gate");
     fs::write(&gate, "").unwrap();
-    let job = spark.start(&locator(&url, &masters), folder.path(), &[]);
+    let job = spark.start(locator(&url, &masters), folder.path(), &[]);
     job.wait_for_line("Starting task 0.0");
     masters.replace_leader();
     job.wait_for_lines(2, &["] subscribed"]);
