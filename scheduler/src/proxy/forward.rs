@@ -9,18 +9,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use scheduler_core::proxy::Report;
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::balancer::Balancer;
+use super::balancer::{Balancer, Failure};
 use super::interfaces::bridge_address;
 use super::metrics::Counters;
+use super::relay::{prepare, relay};
 use super::wire::Lists;
 use super::{ACCEPT_RETRY, log};
 
-/// Maximum number of connections. Each has two buffers of 8 kB. Further ones are closed at once.
+/// Maximum number of connections. Each has two buffers of 8 kB. Further ones are reset at once.
 const MAX_CONNECTIONS: u32 = 4096;
 
 /// Maximum number of connections to one port, so that one service can't shut the others out.
@@ -199,9 +201,7 @@ fn bind(address: SocketAddr) -> io::Result<TcpListener> {
         SocketAddr::V6(_) => TcpSocket::new_v6()?,
     };
     socket.set_reuseaddr(true)?;
-    // Accepted connections inherit both. Keepalive frees those whose client has vanished.
-    socket.set_nodelay(true)?;
-    socket.set_keepalive(true)?;
+    prepare(&SockRef::from(&socket))?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }
@@ -231,13 +231,13 @@ impl Route {
         }
     }
 
-    async fn forward(&self, mut client: TcpStream) {
-        let Ok(mut instance) = timeout(INSTANCE_TIMEOUT, self.connect()).await else {
+    async fn forward(&self, client: TcpStream) {
+        let Ok(instance) = timeout(INSTANCE_TIMEOUT, self.connect()).await else {
             return self.shared.counters.unserved.increment();
         };
-        let _ = instance.set_nodelay(true);
-        // An error of either side ends both, which is all that the other side can be told.
-        let _ = tokio::io::copy_bidirectional(&mut client, &mut instance).await;
+        if prepare(&SockRef::from(&instance)).is_ok() {
+            relay(client, instance).await;
+        }
     }
 
     /// Tries the instances until one accepts.
@@ -250,11 +250,18 @@ impl Route {
                 sleep(RETRY_INTERVAL).await;
                 continue;
             };
-            if let Ok(Ok(stream)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(&*address)).await {
-                return stream;
-            }
+            let failure = match timeout(CONNECT_TIMEOUT, TcpStream::connect(&*address)).await {
+                Ok(Ok(stream)) => {
+                    self.balancer.borrow_mut().accepted(&address);
+                    return stream;
+                }
+                Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                    Failure::Refused
+                }
+                _ => Failure::Silent,
+            };
             self.shared.counters.connect_failures.increment();
-            self.balancer.borrow_mut().failed(&address, now());
+            self.balancer.borrow_mut().failed(&address, failure, now());
             tried.push(address);
         }
     }

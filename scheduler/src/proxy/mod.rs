@@ -2,13 +2,15 @@
 //!
 //! The scheduler runs one on each agent, connects to its control port, and sends it each version of the address lists
 //! (`wire.rs`, `control.rs`). The proxy keeps the latest lists for as long as it gets no others. It listens on each
-//! port (`forward.rs`), and takes the instances in turn (`balancer.rs`). One thread does all of it.
+//! port (`forward.rs`), takes the instances in turn (`balancer.rs`), and copies the bytes (`relay.rs`). One thread does
+//! all of it.
 
 mod balancer;
 mod control;
 mod forward;
 mod interfaces;
 mod metrics;
+mod relay;
 pub(crate) mod wire;
 
 use std::error::Error;
