@@ -75,7 +75,8 @@ impl Cron {
     fn times(&self) -> Result<Times, String> {
         // As in Vixie cron, `30 2,14 * * *` runs once when daylight saving skips or repeats 02:30.
         let parser = CronParser::builder().fixed_time_rule(FixedTimeRule::NoWildcard);
-        let cron = parser.build().parse(&self.expression).map_err(|error| {
+        let fields = Vec::from_iter(self.expression.split_whitespace().map(without_unit_step));
+        let cron = parser.build().parse(&fields.join(" ")).map_err(|error| {
             let expression = &self.expression;
             format!("'{expression}' is not a cron expression such as '0 3 * * *': {error}")
         })?;
@@ -144,6 +145,16 @@ impl Repeat {
             period,
             count,
         })
+    }
+}
+
+/// Turns `*/1` into `*`. The parser takes a day field with a step for a restriction, and then runs on the days that
+/// match either day field.
+fn without_unit_step(field: &str) -> &str {
+    let first = field.split(',').next().and_then(|it| it.strip_prefix("*/"));
+    match first.and_then(|step| step.parse::<u8>().ok()) {
+        Some(1) => "*",
+        _ => field,
     }
 }
 
@@ -355,6 +366,23 @@ mod tests {
         ] {
             let error = schedule.times(Timestamp(0)).unwrap_err();
             assert!(error.contains(part), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_step_of_one_leaves_the_choice_to_the_other_day_field() {
+        for (expression, days) in [
+            ("0 3 */1 * MON", ["01-05", "01-12", "01-19"]),
+            ("0 0 3 */01 */1 MON", ["01-05", "01-12", "01-19"]),
+            ("0 3 15 * */1", ["01-15", "02-15", "03-15"]),
+            ("0 3 */10 * MON", ["01-01", "01-05", "01-11"]),
+        ] {
+            let times = three(&cron(expression, ""), "2026-01-01T00:00:00Z");
+            assert_eq!(
+                times,
+                days.map(|day| format!("{day}T03:00")),
+                "{expression}"
+            );
         }
     }
 }
