@@ -2,7 +2,7 @@
 
 use std::error::Error;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read as _};
 use std::marker::PhantomData;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
@@ -10,9 +10,10 @@ use std::sync::Arc;
 
 use daemon::store::keep_private;
 use messages::v1::MasterInfo;
+use redb::backends::InMemoryBackend;
 use redb::{
     Builder, ConcurrencyMode, Database, DatabaseError, ReadableDatabase, ReadableTable,
-    StorageError, TableDefinition, TableError,
+    StorageBackend as _, StorageError, TableDefinition, TableError,
 };
 
 use crate::{Contents, Log, LogError, Pending, Position};
@@ -82,22 +83,21 @@ impl<C: Contents> RedbLog<C> {
         overwrite().map_err(|error| Self::unusable(&path, error))
     }
 
-    /// Returns the entries of an existing file.
+    /// Returns the entries of an existing file, and leaves it unchanged.
     pub(crate) fn read(path: &Path) -> Result<Vec<Vec<u8>>, LogError> {
         let read = || -> Result<_, Box<dyn Error>> {
-            Ok(match Self::builder().open_read_only(path) {
-                Ok(database) => Self::entries(&database)?.0,
-                // After a crash, only a writer can open the file.
-                Err(DatabaseError::RepairAborted) => Self::entries(&Self::builder().open(path)?)?.0,
-                Err(error) => return Err(error.into()),
-            })
+            let Some(copy) = copy_unless_in_use(path)? else {
+                // Its daemon has checked it.
+                return Ok(Self::entries(&Self::builder().open_read_only(path)?)?.0);
+            };
+            // Only a writer can check a file, or open it after a crash.
+            Ok(Self::entries(&checking_builder().create_with_backend(copy)?)?.0)
         };
         read().map_err(|error| Self::unusable(path, error))
     }
 
     fn builder() -> Builder {
-        let mut builder = Database::builder();
-        builder.set_cache_size(CACHE_BYTES);
+        let mut builder = checking_builder();
         if C::SUBJECT.allows_readers {
             builder.set_concurrency_mode(ConcurrencyMode::SingleWriter);
         }
@@ -176,6 +176,31 @@ impl<C: Contents> RedbLog<C> {
                 .map_err(|error| LogError::Storage(error.to_string()))
         })
     }
+}
+
+/// Returns a builder that verifies all checksums first. Otherwise redb may panic on a damaged page, or trust it.
+fn checking_builder() -> Builder {
+    let mut builder = Database::builder();
+    builder.set_cache_size(CACHE_BYTES);
+    builder.set_check_integrity_on_open(true);
+    builder
+}
+
+/// Returns a copy of a file in memory, or `None` if a daemon has the file open.
+fn copy_unless_in_use(path: &Path) -> Result<Option<InMemoryBackend>, Box<dyn Error>> {
+    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    match file.try_lock_shared() {
+        Err(TryLockError::WouldBlock) => return Ok(None),
+        result => result?,
+    }
+    if file.read_to_end(&mut bytes)? == 0 {
+        let empty = StorageError::Corrupted("the file is empty".to_owned());
+        Err(DatabaseError::Storage(empty))?;
+    }
+    let copy = InMemoryBackend::new();
+    copy.set_len(bytes.len() as u64)?;
+    copy.write(0, &bytes)?;
+    Ok(Some(copy))
 }
 
 /// Opens a file that only its owner can read. Creates it and its folder if needed.
@@ -272,5 +297,40 @@ mod tests {
         std::fs::write(&file, "").unwrap();
         let error = RedbLog::<Notes>::open(&file).unwrap_err();
         assert!(error.to_string().contains("registry.redb"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn damage_in_any_page_is_reported_or_harmless() {
+        let folder = tempfile::tempdir().unwrap();
+        let entries = Vec::from_iter((0..20).map(|it| vec![it; 1000]));
+        let log = RedbLog::<Notes>::open(folder.path()).unwrap();
+        for entry in &entries {
+            log.append(entry.clone()).await.unwrap();
+        }
+        drop(log);
+        let path = folder.path().join(Notes::SUBJECT.file);
+        let (whole, mut reports) = (fs::read(&path).unwrap(), 0);
+        let pages = whole.chunks(4096).enumerate();
+        let used = pages.filter(|(_, page)| page.iter().any(|it| *it != 0));
+        for start in used.flat_map(|(page, _)| [0, 4, 40, 900].map(|it| page * 4096 + it)) {
+            let mut damaged = whole.clone();
+            damaged[start..start + 8].fill(0xfe);
+            fs::write(&path, &damaged).unwrap();
+            let read = RedbLog::<Notes>::read(&path);
+            assert!(fs::read(&path).unwrap() == damaged);
+            let mut opened = Vec::new();
+            let log = RedbLog::<Notes>::open_and_review(folder.path(), |found| {
+                opened = found.to_vec();
+                Ok::<_, LogError>(None)
+            });
+            for result in [read, log.map(|_| opened)] {
+                match result.map_err(|it| it.to_string()) {
+                    Ok(found) => assert!(found == entries, "at {start}"),
+                    Err(error) if error.contains("it is damaged") => reports += 1,
+                    Err(error) => panic!("at {start}: {error}"),
+                }
+            }
+        }
+        assert!(reports > 0);
     }
 }
