@@ -13,6 +13,8 @@ use crate::{Contents, LogError};
 
 /// Time between looks at the log. It is copied if it has changed.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
+/// Maximum time for a session, for one node, or for a predecessor's contents.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time between copies from a predecessor, which may stop for good at any time.
 const PREDECESSOR_REFRESH_INTERVAL: Duration = Duration::from_secs(3);
 /// Minimum pause after a copy, as a multiple of its duration. Large logs are copied less often.
@@ -53,7 +55,8 @@ async fn read<C: Contents>(
         Some(Source::ZooKeeper(head)) => Some(head),
         _ => None,
     };
-    let nodes = Nodes::connect(zookeeper, url, C::SUBJECT).await?;
+    let nodes = in_time(Nodes::connect(zookeeper, url, C::SUBJECT)).await?;
+    let nodes = nodes.with_read_timeout(RESPONSE_TIMEOUT);
     if let Some((head, entries)) = nodes.read_log_if(|head| Some(head) != known).await? {
         let contents = C::replay(head.stamp(now), &entries)?;
         return Ok((!contents.is_blank()).then_some((Source::ZooKeeper(head), contents)));
@@ -62,8 +65,13 @@ async fn read<C: Contents>(
         return Ok(None);
     }
     drop(nodes);
-    let found = C::fetch_inherited(node, zookeeper, now).await?;
+    let found = in_time(C::fetch_inherited(node, zookeeper, now)).await?;
     Ok(found.map(|(leader, contents)| (Source::Predecessor(leader), contents)))
+}
+
+async fn in_time<T>(request: impl Future<Output = Result<T, LogError>>) -> Result<T, LogError> {
+    let result = tokio::time::timeout(RESPONSE_TIMEOUT, request).await;
+    result.map_err(|_| LogError::Storage("ZooKeeper doesn't respond".to_owned()))?
 }
 
 impl<C: Contents> Copier<C> {
@@ -90,11 +98,10 @@ impl<C: Contents> Copier<C> {
         let (node, copied) = (context.node().clone(), self.copied.clone());
         let (started, now) = (context.now(), context.wall_time().as_secs());
         let read = async move { read::<C>(&node, &*zookeeper, &url, copied.as_ref(), now).await };
-        let read = tokio::time::timeout(REFRESH_INTERVAL, read);
         context.run(read, move |copier, found, context| {
             let mut interval = REFRESH_INTERVAL;
             let saved = match found {
-                Ok(Ok(Some((source, contents)))) => {
+                Ok(Some((source, contents))) => {
                     if let Some(review) = &copier.review {
                         review(&contents);
                     }
@@ -102,9 +109,8 @@ impl<C: Contents> Copier<C> {
                     interval = interval.max((context.now() - started) * PAUSE_FACTOR);
                     saved
                 }
-                Ok(Ok(None)) => Ok(()),
-                Ok(Err(error)) => Err(error),
-                Err(_) => Err(LogError::Storage("ZooKeeper doesn't respond".to_owned())),
+                Ok(None) => Ok(()),
+                Err(error) => Err(error),
             };
             if let Err(error) = saved {
                 warn!(%error, "the {} can't be copied to this machine", C::SUBJECT.name);
@@ -199,6 +205,30 @@ mod tests {
             elect(&server, "other").await;
             let next = tokio::time::timeout(3 * REFRESH_INTERVAL, saved.recv());
             assert!(next.await.is_err());
+            Ok(())
+        });
+        simulation.run().unwrap();
+    }
+
+    #[test]
+    fn a_log_that_takes_minutes_to_read_is_copied() {
+        let mut simulation = turmoil::Builder::new()
+            .simulation_duration(10 * REFRESH_INTERVAL)
+            .tick_duration(Duration::from_millis(100))
+            .build();
+        simulation.client("master", async {
+            let server = FakeZooKeeper::default();
+            let (log, _) = elect(&server, "one").await;
+            for _ in 0..10 {
+                log.append("a".into()).await.unwrap();
+            }
+            server.delay_responses(RESPONSE_TIMEOUT / 2);
+            let (sender, mut saved) = unbounded_channel();
+            let copy = LocalCopy::<Notes>::new(ReportingStore(MemoryStore::default(), sender), "");
+            let node = Node::offline(World::simulated(1, Duration::ZERO));
+            let copier = Copier::new(Arc::new(server), url(), copy);
+            node.spawn("copier", copier, Placement::Here).unwrap();
+            assert_eq!(saved.recv().await.unwrap().text.len(), 10);
             Ok(())
         });
         simulation.run().unwrap();

@@ -29,6 +29,9 @@ struct State {
     requests: usize,
     /// The request to interrupt.
     fault: Option<(usize, Fault)>,
+    latency: Option<Duration>,
+    /// The size above which a new node ends the connection.
+    max_bytes: Option<usize>,
 }
 
 /// An interruption of a request.
@@ -55,6 +58,16 @@ impl FakeZooKeeper {
     /// Has the request with this number interrupted.
     pub(super) fn interrupt(&self, request: usize, fault: Fault) {
         self.0.state.lock().unwrap().fault = Some((request, fault));
+    }
+
+    /// Has each request take this long.
+    pub(super) fn delay_responses(&self, latency: Duration) {
+        self.0.state.lock().unwrap().latency = Some(latency);
+    }
+
+    /// Acts like a server with this `jute.maxbuffer`.
+    pub(super) fn limit_nodes(&self, bytes: usize) {
+        self.0.state.lock().unwrap().max_bytes = Some(bytes);
     }
 
     /// Resolves when the client has crashed.
@@ -103,7 +116,11 @@ impl FakeZooKeeper {
     ) -> Pending<T> {
         let server = Arc::clone(&self.0);
         Box::pin(async move {
-            yield_now().await;
+            let latency = server.state.lock().unwrap().latency;
+            match latency {
+                Some(latency) => tokio::time::sleep(latency).await,
+                None => yield_now().await,
+            }
             let (result, fault) = {
                 let mut state = server.state.lock().unwrap();
                 let number = state.requests;
@@ -139,7 +156,11 @@ impl ZooKeeper for FakeZooKeeper {
 impl Session for FakeZooKeeper {
     fn create(&self, path: &str, data: &[u8], _: NodeKind) -> Pending<String> {
         let (path, data) = (path.to_owned(), data.to_vec());
+        let max_bytes = self.0.state.lock().unwrap().max_bytes;
         self.serve(move |nodes| {
+            if max_bytes.is_some_and(|most| data.len() > most) {
+                return Err(ZkError::Disconnected);
+            }
             let (parent, _) = path.rsplit_once('/').unwrap();
             if !parent.is_empty() && !nodes.contains_key(parent) {
                 return Err(ZkError::NoNode);

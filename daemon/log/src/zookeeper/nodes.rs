@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::flags::ZkUrl;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
+use tracing::warn;
 use zookeeper::{NodeKind, Pending, Session, Version, ZkError, ZooKeeper};
 
 use super::entries::decompress;
@@ -14,6 +15,10 @@ use crate::{LogError, Predecessor, Subject};
 
 /// Maximum size of a part. By default ZooKeeper refuses nodes of more than a megabyte.
 const MAX_PART_BYTES: usize = 512 << 10;
+/// Size from which a part may exceed a server's `jute.maxbuffer`.
+const LARGE_PART_BYTES: usize = 4 << 10;
+/// Number of connections in a row that a large part may lose, while small writes pass.
+const MAX_LOST_CONNECTIONS: u32 = 4;
 /// Delay before a request is repeated.
 pub(super) const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -24,6 +29,8 @@ pub(crate) struct Nodes {
     /// The path of the ensemble's URL, for messages.
     root: String,
     subject: &'static Subject,
+    /// Maximum time for reading one node, if there is a limit.
+    read_timeout: Option<Duration>,
 }
 
 impl Nodes {
@@ -39,11 +46,30 @@ impl Nodes {
                 session,
                 root,
                 subject,
+                read_timeout: None,
             }),
             Err(error) => Err(LogError::ZooKeeper {
                 path: root + subject.head,
                 error,
             }),
+        }
+    }
+
+    /// Limits the time for reading one node. A whole log may take any time.
+    pub(super) fn with_read_timeout(self, limit: Duration) -> Self {
+        Self {
+            read_timeout: Some(limit),
+            ..self
+        }
+    }
+
+    async fn read_node(&self, path: &str) -> Result<(Vec<u8>, Version), ZkError> {
+        let read = repeat(|| self.session.read(path));
+        match self.read_timeout {
+            Some(limit) => timeout(limit, read)
+                .await
+                .unwrap_or(Err(ZkError::Disconnected)),
+            None => read.await,
         }
     }
 
@@ -58,7 +84,7 @@ impl Nodes {
     }
 
     pub(super) async fn read_head_data(&self) -> Result<Option<(Vec<u8>, Version)>, LogError> {
-        match repeat(|| self.session.read(self.subject.head)).await {
+        match self.read_node(self.subject.head).await {
             Ok(found) => Ok(Some(found)),
             Err(ZkError::NoNode) => Ok(None),
             Err(error) => Err(self.failed(self.subject.head, error)),
@@ -144,20 +170,42 @@ impl Nodes {
             is_plain: false,
         };
         for (name, piece) in parts.names().zip(pieces) {
-            let path = self.path(&name);
-            let create = || self.session.create(&path, piece, NodeKind::Persistent);
-            match repeat(create).await {
-                Ok(_) => {}
-                // An earlier attempt succeeded, although its response was lost.
-                Err(ZkError::NodeExists) if self.read(&path).await? == piece => {}
-                Err(error) => return Err(self.failed(&path, error)),
-            }
+            self.create_part(&self.path(&name), piece).await?;
         }
         Ok(parts)
     }
 
+    async fn create_part(&self, path: &str, piece: &[u8]) -> Result<(), LogError> {
+        let mut losses = 0;
+        // A server closes the connection if a request is too large, and gives no reason.
+        while losses < MAX_LOST_CONNECTIONS {
+            match self.session.create(path, piece, NodeKind::Persistent).await {
+                Ok(_) => return Ok(()),
+                // An earlier attempt succeeded, although its response was lost.
+                Err(ZkError::NodeExists) if self.read(path).await? == piece => return Ok(()),
+                Err(error) if error.is_temporary() => sleep(RETRY_DELAY).await,
+                Err(error) => return Err(self.failed(path, error)),
+            }
+            if piece.len() >= LARGE_PART_BYTES {
+                let bytes = piece.len();
+                warn!(
+                    bytes,
+                    "ZooKeeper has closed the connection during a large write. If that repeats, check its jute.maxbuffer"
+                );
+                self.reach_majority().await?;
+                losses += 1;
+            }
+        }
+        let reason = format!(
+            "ZooKeeper takes small writes, but closes the connection at each of {} bytes. Set \
+             jute.maxbuffer on its servers to the default of 1 MB or more",
+            piece.len()
+        );
+        Err(self.unusable(path, &reason))
+    }
+
     async fn read(&self, path: &str) -> Result<Vec<u8>, LogError> {
-        match repeat(|| self.session.read(path)).await {
+        match self.read_node(path).await {
             Ok((data, _)) => Ok(data),
             Err(error @ ZkError::NoNode) => Err(self.damaged(path, &error)),
             Err(error) => Err(self.failed(path, error)),

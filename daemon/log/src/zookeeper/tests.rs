@@ -317,3 +317,16 @@ async fn a_master_without_a_copy_does_not_begin_anew() {
     assert!(error.contains("/mesos/log_replicas"), "{error}");
     assert_adopted(&server).await;
 }
+
+#[tokio::test]
+async fn a_server_that_takes_only_small_nodes_is_named_as_the_cause() {
+    let server = FakeZooKeeper::default();
+    server.create_node("");
+    server.limit_nodes(10_000);
+    let (log, _) = elect(&server, "one").await;
+    let noise = |bytes| Vec::from_iter((0..bytes).map(|_| rand::random::<u8>()));
+    server.interrupt(server.requests(), Fault::RequestLost);
+    log.append(noise(8_000)).await.unwrap();
+    let error = log.append(noise(20_000)).await.unwrap_err().to_string();
+    assert!(error.contains("jute.maxbuffer"), "{error}");
+}
