@@ -124,17 +124,26 @@ impl<C: Contents> Copier<C> {
 
     fn save(&mut self, source: Source, contents: &C) -> Result<(), LogError> {
         let name = C::SUBJECT.name;
-        match (&source, &C::SUBJECT.predecessor) {
-            (Source::ZooKeeper(head), _) => self.copy.check_cluster(&head.cluster, &self.url)?,
+        let progress = match (&source, &C::SUBJECT.predecessor) {
+            (Source::ZooKeeper(head), _) => {
+                self.copy.check_cluster(&head.cluster, &self.url)?;
+                if self.copy.origin()?.is_some_and(|it| it.is_ahead_of(head)) {
+                    return Err(LogError::Refused(format!(
+                        "keeping the copy, which is newer than the {name} that ZooKeeper's server has"
+                    )));
+                }
+                Some(head.progress())
+            }
             (Source::Predecessor(leader), predecessor) => {
                 self.copy.check_may_begin(&self.url)?;
                 if self.copied.as_ref() != Some(&source) {
                     let system = predecessor.as_ref().map_or("", |it| it.name);
                     info!(leader, "copying the {name} of {system} to this machine");
                 }
+                None
             }
-        }
-        self.copy.save(contents)?;
+        };
+        self.copy.save(contents, progress)?;
         if self.copied.replace(source).is_none() {
             info!("the {name} is copied to this machine");
         }
@@ -159,7 +168,8 @@ mod tests {
     use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
     use super::super::fake::FakeZooKeeper;
-    use super::super::tests::{elect, url};
+    use super::super::tests::{elect, leader, url};
+    use super::super::{ZooKeeperLog, to_zookeeper};
     use super::*;
     use crate::Log as _;
     use crate::example::Notes;
@@ -232,5 +242,44 @@ mod tests {
             Ok(())
         });
         simulation.run().unwrap();
+    }
+
+    #[tokio::test]
+    async fn an_older_log_neither_leads_nor_replaces_the_copy_until_it_is_restored() {
+        let server = FakeZooKeeper::default();
+        server.create_node("");
+        let copy = LocalCopy::<Notes>::new(MemoryStore::default(), "/work/registry_copy");
+        let mut copier = Copier::new(Arc::new(server.clone()), url(), copy.clone());
+        let mut refresh = async || {
+            let nodes = Nodes::connect(&server, &url(), Notes::SUBJECT).await?;
+            let (head, entries) = nodes.read_log_if(|_| true).await?.unwrap();
+            let notes = Notes::replay(head.stamp(0), &entries)?;
+            copier.save(Source::ZooKeeper(head), &notes)
+        };
+        let own = ZooKeeperLog::new(Arc::new(server.clone()), url(), copy);
+        let (log, _) = elect(&server, "one").await;
+        log.append("a".into()).await.unwrap();
+        let backup = server.data("/registry");
+        log.append("b".into()).await.unwrap();
+        refresh().await.unwrap();
+
+        server.set_data("/registry", &backup);
+        refresh().await.unwrap_err();
+        let error = own.take_over(&leader("two")).await.unwrap_err().to_string();
+        assert!(
+            error.contains("restore /work/registry_copy --force"),
+            "{error}"
+        );
+        assert_eq!(server.data("/registry"), backup);
+
+        // An operator may choose an export that is older still, also after a complete loss.
+        for _ in 0..2 {
+            server.delete_all("/registry");
+            to_zookeeper(&server, &url(), Notes::new("one", 1), false)
+                .await
+                .unwrap();
+            assert_eq!(own.take_over(&leader("two")).await.unwrap(), [b"one"]);
+            refresh().await.unwrap();
+        }
     }
 }

@@ -10,7 +10,9 @@ use daemon::store::{FileStore, Store};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
+use super::head::{Head, Progress};
 use crate::export::parse;
 use crate::{Contents, LogError, Stamp, Subject};
 
@@ -20,6 +22,33 @@ pub struct LocalCopy<C> {
     store: Arc<Mutex<Box<dyn Store>>>,
     path: PathBuf,
     contents: PhantomData<C>,
+}
+
+/// The JSON of a copy: an export with one more field.
+#[derive(Serialize)]
+struct Saved<'a, C> {
+    #[serde(flatten)]
+    contents: &'a C,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    progress: Option<Progress>,
+}
+
+/// The log from which a copy was made.
+#[derive(Deserialize)]
+pub(super) struct Origin {
+    cluster: String,
+    /// `None` if a predecessor had the contents, or an earlier release has copied them.
+    progress: Option<Progress>,
+}
+
+impl Origin {
+    /// Returns whether `head` is an earlier one of the same log.
+    pub(super) fn is_ahead_of(&self, head: &Head) -> bool {
+        self.cluster == head.cluster
+            && self
+                .progress
+                .is_some_and(|it| head.progress().is_behind(it))
+    }
 }
 
 impl<C> Clone for LocalCopy<C> {
@@ -79,6 +108,26 @@ impl<C: Contents> LocalCopy<C> {
         Ok(own.map(|stamp| stamp.cluster))
     }
 
+    pub(super) fn origin(&self) -> Result<Option<Origin>, LogError> {
+        self.load()
+    }
+
+    /// Returns the error for a log that is older than the copy.
+    pub(super) fn refusal_of_older(&self, url: &ZkUrl) -> LogError {
+        let Subject {
+            name,
+            daemon,
+            command,
+            ..
+        } = C::SUBJECT;
+        let (path, hint) = (self.path.display(), credentials_hint(url));
+        LogError::Refused(format!(
+            "The {name} at {url} is older than this {daemon}'s copy, so ZooKeeper has lost changes. Stop \
+             all {daemon}s, and restore the newest of their copies with '{command} restore {path} --force \
+             --zk={url}'{hint}. To go on with the older {name}, delete {path} on all {daemon}s"
+        ))
+    }
+
     /// Returns the copy if it is that of a predecessor.
     pub(super) fn inherited(&self) -> Result<Option<C>, LogError> {
         Ok(self.load::<C>()?.filter(|it| it.stamp().is_inherited()))
@@ -112,10 +161,7 @@ impl<C: Contents> LocalCopy<C> {
         } = C::SUBJECT;
         let (path, folder) = (self.path.display(), C::SUBJECT.url(url).path);
         let node = format!("{}{head}", folder.trim_end_matches('/'));
-        let hint = match &url.credentials {
-            Some(_) => " and the user and password in place of ****",
-            None => "",
-        };
+        let hint = credentials_hint(url);
         Err(LogError::Refused(format!(
             "There is no {name} at {url}, but this {daemon} has a copy of one. Correct --zk if it is \
              wrong. If ZooKeeper has lost its data, restore the newest copy of all {daemon}s with \
@@ -125,18 +171,26 @@ impl<C: Contents> LocalCopy<C> {
     }
 
     /// Replaces the copy.
-    pub(super) fn save(&self, contents: &C) -> Result<(), LogError> {
-        let text = Self::encode(contents).map_err(|error| LogError::Storage(error.to_string()))?;
+    pub(super) fn save(&self, contents: &C, progress: Option<Progress>) -> Result<(), LogError> {
+        let text = Self::encode(&Saved { contents, progress })
+            .map_err(|error| LogError::Storage(error.to_string()))?;
         let saved = self.store().save(&text);
         saved.map_err(|error| LogError::Storage(error.to_string()))
     }
 
-    fn encode(contents: &C) -> io::Result<Vec<u8>> {
+    fn encode(contents: &Saved<'_, C>) -> io::Result<Vec<u8>> {
         if !C::SUBJECT.compresses_copy {
             return Ok(serde_json::to_vec(contents)?);
         }
         let mut writer = BufWriter::new(GzEncoder::new(Vec::new(), Compression::fast()));
         serde_json::to_writer(&mut writer, contents)?;
         writer.into_inner()?.finish()
+    }
+}
+
+fn credentials_hint(url: &ZkUrl) -> &'static str {
+    match &url.credentials {
+        Some(_) => " and the user and password in place of ****",
+        None => "",
     }
 }

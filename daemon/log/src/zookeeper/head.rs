@@ -24,6 +24,25 @@ pub(crate) struct Head {
     pub(super) leader: String,
     /// The log's entries, in order.
     pub(super) parts: Vec<Parts>,
+    /// The mark of the latest restore. Earlier releases leave it out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restore: Option<u64>,
+}
+
+/// The extent of a log. It only grows between two restores.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Progress {
+    restore: Option<u64>,
+    epoch: u64,
+    /// Number of the parts of operations that this epoch's leader has written.
+    parts: u64,
+}
+
+impl Progress {
+    /// Returns whether `other` has entries or leaders that this one has lost.
+    pub(super) fn is_behind(self, other: Self) -> bool {
+        self.restore == other.restore && (self.epoch, self.parts) < (other.epoch, other.parts)
+    }
 }
 
 /// Consecutive parts, whose names are `<prefix>-<number>`.
@@ -52,6 +71,7 @@ impl Head {
             epoch: 1,
             leader: address(leader),
             parts: Vec::new(),
+            restore: None,
         }
     }
 
@@ -100,6 +120,7 @@ impl Head {
                 end: former.numbers.end,
                 is_plain: true,
             }],
+            restore: None,
         }
     }
 
@@ -114,6 +135,18 @@ impl Head {
             cluster: self.cluster.clone(),
             epoch: self.epoch,
             saved: now,
+        }
+    }
+
+    pub(super) fn progress(&self) -> Progress {
+        let own = self
+            .parts
+            .last()
+            .filter(|it| it.prefix == self.epoch.to_string());
+        Progress {
+            restore: self.restore,
+            epoch: self.epoch,
+            parts: own.map_or(0, |it| it.end),
         }
     }
 
@@ -134,13 +167,20 @@ impl Head {
     }
 
     /// Creates the head of a restored log.
-    pub(super) fn restored(cluster: String, epoch: u64, parts: Parts, subject: &Subject) -> Self {
+    pub(super) fn restored(
+        cluster: String,
+        epoch: u64,
+        parts: Parts,
+        restore: Option<u64>,
+        subject: &Subject,
+    ) -> Self {
         Self {
             format: subject.node_format,
             cluster,
             epoch,
             leader: format!("{} restore", subject.command),
             parts: vec![parts],
+            restore,
         }
     }
 

@@ -147,6 +147,7 @@ impl<C: Contents> Shared<C> {
         *leadership = None;
         let nodes = connect(&*self.zookeeper, &self.url, C::SUBJECT).await?;
         self.inherit(&nodes).await?;
+        self.check_not_older(&nodes).await?;
         let mut new = loop {
             match self.replace_leader(&nodes, leader).await? {
                 Some(new) => break new,
@@ -196,7 +197,7 @@ impl<C: Contents> Shared<C> {
         if previous.is_some() {
             stamp.epoch = nodes.last_epoch().await?;
         }
-        restore::write(nodes, contents, stamp, previous).await
+        restore::write(nodes, contents, stamp, previous, None).await
     }
 
     /// Writes the head of the next epoch. Returns `None` if it must be tried again.
@@ -224,6 +225,27 @@ impl<C: Contents> Shared<C> {
             version,
             next: 0,
         }))
+    }
+
+    /// Fails if this daemon's copy is newer than the log, as after ZooKeeper was restored from a backup.
+    async fn check_not_older(&self, nodes: &Nodes) -> Result<(), LogError> {
+        let Some(origin) = self.copy.origin()? else {
+            return Ok(());
+        };
+        let is_older = async || {
+            let data = nodes.read_head_data().await?;
+            let head = data.and_then(|(data, _)| Head::parse(&data, C::SUBJECT).ok());
+            Ok::<_, LogError>(head.is_some_and(|it| origin.is_ahead_of(&it)))
+        };
+        if !is_older().await? {
+            return Ok(());
+        }
+        // The session's server may lag behind the others.
+        nodes.reach_majority().await?;
+        match is_older().await? {
+            true => Err(self.copy.refusal_of_older(&self.url)),
+            false => Ok(()),
+        }
     }
 
     /// Fails if ZooKeeper has no log, but this daemon has a copy. Then no other daemon may begin

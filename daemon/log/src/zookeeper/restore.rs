@@ -1,5 +1,7 @@
 //! Writes exported contents to ZooKeeper.
 
+use std::time::UNIX_EPOCH;
+
 use daemon::flags::ZkUrl;
 use zookeeper::{Version, ZooKeeper};
 
@@ -54,7 +56,9 @@ pub async fn to_zookeeper<C: Contents>(
             Some(version)
         }
     };
-    write(&nodes, contents, stamp, previous).await
+    // The daemons may have copies that are newer than the contents. The mark tells them that this is meant.
+    let mark = UNIX_EPOCH.elapsed().map_or(0, |it| it.as_micros() as u64);
+    write(&nodes, contents, stamp, previous, Some(mark)).await
 }
 
 async fn is_blank<C: Contents>(nodes: &Nodes) -> bool {
@@ -70,6 +74,7 @@ pub(super) async fn write<C: Contents>(
     contents: C,
     stamp: Stamp,
     previous: Option<Version>,
+    mark: Option<u64>,
 ) -> Result<(), LogError> {
     let epoch = stamp.epoch.saturating_add(1);
     let snapshot = compress(&contents.into_snapshot()?).await?;
@@ -79,7 +84,7 @@ pub(super) async fn write<C: Contents>(
         None => nodes.write_head(RESTORING, None).await?,
     };
     let parts = nodes.create_parts(format!("{epoch}-0"), 0, &snapshot);
-    let head = Head::restored(stamp.cluster, epoch, parts.await?, C::SUBJECT);
+    let head = Head::restored(stamp.cluster, epoch, parts.await?, mark, C::SUBJECT);
     nodes.write_head(&head.to_json()?, Some(version)).await?;
     nodes.delete_older(epoch, 0).await
 }

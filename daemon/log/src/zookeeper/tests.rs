@@ -245,7 +245,9 @@ async fn missing_parts_are_named() {
 async fn a_master_with_a_copy_refuses_other_registries() {
     let copy = MemoryStore::default();
     let export = Notes::new("one", 1);
-    LocalCopy::new(copy.clone(), "").save(&export).unwrap();
+    LocalCopy::new(copy.clone(), "")
+        .save(&export, None)
+        .unwrap();
 
     let server = FakeZooKeeper::default();
     let lost = log_with(&server, copy.clone()).take_over(&leader("two"));
