@@ -57,6 +57,11 @@ impl Name {
         ends.filter_map(|end| Some(Self(self.0.get(..end)?.into())))
     }
 
+    /// Iterates over all names that it [is within](Self::is_within).
+    pub(crate) fn with_groups(&self) -> impl Iterator<Item = Self> {
+        self.groups().chain([self.clone()])
+    }
+
     /// Returns the name of its tasks, as Marathon forms it: `web.shop` for `shop/web`.
     pub fn task_name(&self) -> String {
         self.0.rsplit('/').collect::<Vec<_>>().join(".")

@@ -276,6 +276,8 @@ fn durable(instance: &Instance) -> Instance {
 
 fn deployment_changes(old: &State, new: &State, writes: &mut Vec<Write>) {
     let mut changed: BTreeMap<_, _> = differences(&old.deployments, &new.deployments)
+        // Only the step of a deployment changes. Writing all actions for each step would take quadratic time.
+        .filter(|(_, old, new)| old.is_none() || new.is_none())
         .map(|(id, _, it)| (id, it))
         .collect();
     // Ended deployments are added at the back and dropped at the front.

@@ -82,7 +82,7 @@ impl Rights {
         }
         whole.actions().find(|it| self.sees(&it.name))?;
         let mut part = Deployment::clone(whole);
-        for step in &mut part.steps {
+        for step in Arc::make_mut(&mut part.steps) {
             step.retain(|it| self.sees(&it.name));
         }
         if let Some((_, Outcome::Failed { reason, .. })) = &mut part.end {

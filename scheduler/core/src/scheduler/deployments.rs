@@ -1,11 +1,10 @@
 //! The life of a deployment: its steps, its end, and its revert.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
 use std::sync::Arc;
 
-use super::deploy::{Edits, invalid};
-use super::{Scheduler, Turn};
+use super::deploy::Edits;
+use super::{Scheduler, Turn, steps};
 use crate::Name;
 use crate::event::Event;
 use crate::request::{Accepted, Answer, Change, Refusal};
@@ -31,7 +30,7 @@ impl Scheduler {
         edits: &Edits,
         turn: &mut Turn<'_, '_>,
     ) -> Result<Option<Deployment>, Refusal> {
-        let mut open = BTreeMap::new();
+        let (mut actions, mut dependencies) = (BTreeMap::new(), BTreeMap::new());
         for (name, next) in &edits.workloads {
             let old = self.state.workload(name).map(|it| &*it.current);
             let kind = match (old, next) {
@@ -56,33 +55,12 @@ impl Scheduler {
                     .workload(name)
                     .and_then(|it| Some(it.target()?.version)),
             };
-            open.insert(name.clone(), (action, self.dependencies(edits, name)));
+            actions.insert(name, action);
+            dependencies.insert(name, self.dependencies(edits, name));
         }
-        let mut steps = Vec::new();
-        while let Some(first) = open.keys().next() {
-            let awaited = |name: &Name| {
-                let (_, all) = open.get(name)?;
-                all.iter().find_map(|on| {
-                    let from = open.range::<Name, _>(on..).map(|(other, _)| other);
-                    let mut near = from.take_while(|other| other.as_str().starts_with(on.as_str()));
-                    near.find(|other| *other != name && other.is_within(on))
-                })
-            };
-            let ready = open.iter().filter(|(name, _)| awaited(name).is_none());
-            let step: Vec<_> = ready.map(|(_, (action, _))| action.clone()).collect();
-            if step.is_empty() {
-                let mut seen = BTreeSet::new();
-                let path =
-                    iter::successors(Some(first), |&it| awaited(it).filter(|_| seen.insert(it)));
-                let names = Vec::from_iter(path.map(Name::as_str)).join(" -> ");
-                let message = format!("leads to a circle, {names}: they would wait for each other");
-                return Err(invalid(first, "dependencies", message));
-            }
-            for action in &step {
-                open.remove(&action.name);
-            }
-            steps.push(step);
-        }
+        let steps = steps::sort(&dependencies)?.into_iter();
+        let steps = steps.map(|step| step.iter().filter_map(|it| actions.remove(it)).collect());
+        let steps = Arc::new(steps.collect());
         Ok(edits.needs_deployment.then(|| Deployment {
             id: turn.env.uuid().to_string().into(),
             version: edits.version,
@@ -188,7 +166,7 @@ impl Scheduler {
             return;
         };
         self.end_deployment(id, Outcome::Cancelled, turn);
-        for step in &mut rest.steps {
+        for step in Arc::make_mut(&mut rest.steps) {
             step.retain(|it| !edits.workloads.contains_key(&it.name));
         }
         if rest.steps.get(rest.step).is_some_and(Vec::is_empty) {
@@ -196,7 +174,7 @@ impl Scheduler {
         }
         let done = rest.steps.iter().take(rest.step);
         rest.step = done.filter(|it| !it.is_empty()).count();
-        rest.steps.retain(|it| !it.is_empty());
+        Arc::make_mut(&mut rest.steps).retain(|it| !it.is_empty());
         if let Some(last) = rest.steps.len().checked_sub(1) {
             rest.id = turn.env.uuid().to_string().into();
             rest.step = rest.step.min(last);

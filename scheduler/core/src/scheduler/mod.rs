@@ -27,6 +27,7 @@ mod requests;
 mod restored;
 mod roles;
 mod service_ports;
+mod steps;
 mod updates;
 mod volumes;
 

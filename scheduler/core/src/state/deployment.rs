@@ -1,5 +1,7 @@
 //! The progress of a change of services.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{DeploymentId, Name, Timestamp, Version};
@@ -13,8 +15,8 @@ pub struct Deployment {
     pub version: Version,
     /// Its actions in the order of the dependencies, as Marathon shows them. An action waits only for
     /// its own dependencies, so one of a later step may begin early.
-    pub steps: Vec<Vec<Action>>,
-    /// Index of the first step that is not complete.
+    pub steps: Arc<Vec<Vec<Action>>>,
+    /// Index of the first step that is not complete. Its changes are not stored: a new leader finds it again.
     pub step: usize,
     /// Time when the step before it was completed.
     pub step_started: Timestamp,

@@ -465,3 +465,27 @@ fn only_unasked_ends_count_as_restarts() {
         assert_eq!(cluster.workload("web").restarts, 1);
     });
 }
+
+#[test]
+fn the_steps_of_a_chain_share_their_actions_and_rewrite_no_deployment() {
+    let mut cluster = Cluster::new(1);
+    let link = |number: u32| {
+        let after = name(&format!("s{}", number + 1));
+        let count = u32::from(number.is_multiple_of(1000));
+        put(
+            &format!("s{number}"),
+            service("link", count, |it| it.dependencies.push(after)),
+        )
+    };
+    let accepted = cluster.change((0..3000).map(link).collect()).unwrap();
+    let first = accepted.deployment.unwrap();
+    let key = format!("deployment/{}", first.id);
+    let stored = cluster.records[&key].clone();
+    let outcome = cluster.finish(&first.id, |it| {
+        if let Some(now) = it.scheduler.state().deployments.get(&first.id) {
+            assert!(std::sync::Arc::ptr_eq(&now.steps, &first.steps));
+            assert!(it.records[&key] == stored);
+        }
+    });
+    assert_eq!((outcome, first.steps.len()), (Outcome::Succeeded, 3000));
+}
