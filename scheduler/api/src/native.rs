@@ -1,13 +1,10 @@
 //! `/v1`: the API of the `mesos` command and of the pages' buttons.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
 use model::AgentId;
 use runtime::http::Response;
 use scheduler_core::request::{Change, Expect, Request};
-use scheduler_core::spec::{Kind, Service, Spec};
-use scheduler_core::state::{Outcome, Revision, State, Workload};
+use scheduler_core::spec::Service;
+use scheduler_core::state::{State, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
     DeploymentStatus, Evacuation, InstanceAddresses, Receipt, RunInputs, Status, VersionStatus,
@@ -47,13 +44,17 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             change(Change::Scale(scalable(state, path, count)?, count))
         }
         ("POST", ["restart", path @ ..]) => change(Change::Restart(service(state, path)?)),
+        ("POST", ["rollback", path @ ..]) if is_group(state, path) => roll_back_group(call, path),
         ("POST", ["rollback", path @ ..]) => {
             let workload = find(state, path)?;
             let version = match call.parameter("version")? {
                 Some(version) => version,
-                None => previous_version(workload, state)?,
+                None => previous_version(workload)?,
             };
             change(Change::Revert(workload.name.clone(), Some(version)))
+        }
+        ("POST", ["promote", path @ ..]) if is_group(state, path) => {
+            Ok(receipt(Request::Promote(name(path)?), Vec::new()))
         }
         ("POST", ["promote", path @ ..]) => {
             Ok(receipt(Request::Promote(service(state, path)?), Vec::new()))
@@ -177,47 +178,50 @@ fn job(state: &State, path: &[&str]) -> Result<Name, Error> {
     }
 }
 
-/// Returns the latest version that differs in more than its scale, and whose deployment has not failed.
-/// One whose deployment was cancelled may never have worked, so it is the last choice, and none
-/// if that would skip its job or its promotion.
-fn previous_version(workload: &Workload, state: &State) -> Result<Version, Error> {
-    if let Some(serving) = workload.target().filter(|_| !workload.gates.is_empty()) {
-        return Ok(serving.version);
+fn previous_version(workload: &Workload) -> Result<Version, Error> {
+    let message = format!("'{}' has no other version that has worked", workload.name);
+    workload
+        .previous_version()
+        .ok_or_else(|| Error::new(404, message))
+}
+
+fn members<'a>(state: &'a State, group: &Name) -> impl Iterator<Item = &'a Workload> {
+    (state.services().chain(state.jobs())).filter(|it| it.name.is_within(group))
+}
+
+fn is_group(state: &State, path: &[&str]) -> bool {
+    name(path)
+        .is_ok_and(|it| !state.workloads.contains_key(&it) && members(state, &it).next().is_some())
+}
+
+/// Undoes the latest change of a group's members. The receipt says what happens to each that it has changed.
+fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
+    let group = name(path)?;
+    if call.parameter::<Version>("version")?.is_some() {
+        let message = format!("'{group}' is a group: name a member to choose its version");
+        return Err(Error::new(422, message));
     }
-    let has_gates = |spec: &Spec| {
-        (spec.service()).is_some_and(|it| !it.jobs.is_empty() || it.rollout.canary > 0)
-    };
-    let past = state.past_deployments.iter();
-    let own = past.filter(|it| it.actions().any(|action| action.name == workload.name));
-    let outcomes = own.filter_map(|it| Some((it.version, &it.end.as_ref()?.1)));
-    let outcomes = BTreeMap::from_iter(outcomes);
-    let differs = |spec: &Spec| match spec.job() {
-        Some(job) => {
-            // A rollback neither pauses nor resumes.
-            let mut present = workload.spec().clone();
-            if let Kind::Job(present) = &mut present.kind {
-                present.disabled = job.disabled;
-            }
-            *spec != present
-        }
-        None => !spec.has_same_instances(workload.spec()),
-    };
-    let rank = |it: &&Arc<Revision>| match outcomes.get(&it.version) {
-        Some(Outcome::Failed { .. }) => None,
-        Some(Outcome::Cancelled) if has_gates(&it.spec) => None,
-        Some(Outcome::Cancelled) => Some((false, it.version)),
-        Some(Outcome::Succeeded) | None => Some((true, it.version)),
-    };
-    let others = workload.revisions.values().filter(|it| differs(&it.spec));
-    let found = others.filter(|it| rank(it).is_some()).max_by_key(rank);
-    let name = &workload.name;
-    let missing = || {
-        Error::new(
-            404,
-            format!("'{name}' has no other version that has worked"),
-        )
-    };
-    Ok(found.ok_or_else(missing)?.version)
+    // Scaling keeps the configuration, and is no change to undo.
+    let latest = members(call.state, &group)
+        .map(|it| it.current.config)
+        .max();
+    let (mut changes, mut lines) = (Vec::new(), Vec::new());
+    for member in members(call.state, &group).filter(|it| Some(it.current.config) == latest) {
+        let (name, previous) = (&member.name, member.previous_version());
+        changes.extend(previous.map(|it| Change::Revert(name.clone(), Some(it))));
+        lines.push(match previous {
+            Some(version) => format!("{name}: returns to {version}"),
+            None => format!("{name}: stays, since no other version has worked"),
+        });
+    }
+    if changes.is_empty() {
+        let message = format!(
+            "The last change of '{group}' can't be undone. {}",
+            lines.join(". ")
+        );
+        return Err(Error::new(404, message));
+    }
+    Ok(receipt(call.deploy(changes)?, lines))
 }
 
 fn receipt(request: Request, changes: Vec<String>) -> Reply {

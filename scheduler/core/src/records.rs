@@ -5,6 +5,7 @@
 //! | `scheduler` | the format, the framework's ID and the latest version |
 //! | `workload/NAME` | which version is current, the backoff, a job's runs |
 //! | `workload/NAME@version/VERSION` | a definition |
+//! | `workload/NAME@outcome/VERSION` | the end of that version's rollout |
 //! | `workload/NAME@instance/ID` | an instance |
 //! | `deployment/ID`, `group/NAME`, `volume/ID` | a deployment, a group, a discarded volume |
 //! | `restored` | the tasks and volumes that a restored state doesn't know |
@@ -33,8 +34,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 2 has added pods, logins for registries and the choice of either containerizer. Format 3
 /// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
 /// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, files,
-/// `uses`, published ports and the proxy.
-const FORMAT: u32 = 4;
+/// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions.
+const FORMAT: u32 = 5;
 
 /// The key of the record with the format.
 pub const HEADER_KEY: &str = "scheduler";
@@ -253,6 +254,13 @@ fn workload_changes(
             revision,
         ));
     }
+    let [before, after] = [old, new].map(|it| it.map(|it| it.outcomes.clone()).unwrap_or_default());
+    for (version, _, outcome) in differences(&before, &after) {
+        writes.push(Write::json(
+            format!("workload/{name}@outcome/{}", version.0),
+            outcome,
+        ));
+    }
     let [before, after] =
         [old, new].map(|it| it.map(|it| it.instances.clone()).unwrap_or_default());
     for (id, old, new) in differences(&before, &after) {
@@ -394,6 +402,14 @@ fn load_workload(
         let instance: Arc<Instance> = parse(key, value)?;
         instances.insert(instance.id.clone(), instance);
     }
+    let mut outcomes = OrdMap::new();
+    for (key, value) in below("outcome") {
+        let version = key.rsplit('/').next().unwrap_or_default();
+        outcomes.insert(
+            Timestamp(parse(key, version.as_bytes())?),
+            parse(key, value)?,
+        );
+    }
     let current = revisions.get(&record.current).cloned();
     let mut workload = Workload {
         name,
@@ -406,6 +422,7 @@ fn load_workload(
         deployment: record.deployment,
         stage: record.stage.unwrap_or(Stage::Done),
         gates: record.gates,
+        outcomes,
         stable: record.stable,
         rollout_failures: record.rollout_failures,
         restarts: record.restarts,

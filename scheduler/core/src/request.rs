@@ -54,7 +54,7 @@ pub enum Request {
     /// Destroys the persistent volume with this ID, and the others of its instance. The instance must
     /// not run.
     DestroyVolume(VolumeId),
-    /// Lets the version of a service's canaries replace the old one.
+    /// Lets the versions of the canaries of a service or group replace the old ones.
     Promote(Name),
     /// Ends the backoff of a service.
     ResetDelay(Name),

@@ -51,6 +51,7 @@ impl Workloads {
             let mut workload = Workload::clone(workload);
             (workload.wanted, workload.waiting) = (0, None);
             workload.instances.clear();
+            workload.outcomes.clear();
             workload.runs.history.clear();
             let own = [Some(workload.current.version), workload.stable];
             let revisions = workload.revisions.into_iter();

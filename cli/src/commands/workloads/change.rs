@@ -40,7 +40,7 @@ pub(crate) struct Restart {
 
 #[derive(Debug, Args)]
 pub(crate) struct Promote {
-    /// The service.
+    /// The service or group.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     #[command(flatten)]
@@ -49,7 +49,7 @@ pub(crate) struct Promote {
 
 #[derive(Debug, Args)]
 pub(crate) struct Rollback {
-    /// The service or job.
+    /// The service or job, or a group, whose last change is then undone.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// One of the versions that `mesos history NAME` lists. By default the latest one that differs in
@@ -105,6 +105,7 @@ async fn change(
 ) -> Result<(), Box<dyn Error>> {
     let path = format!("{verb}/{name}?force=true&{query}");
     let receipt: Receipt = scheduler.call(Method::POST, &path, Bytes::new()).await?;
+    (receipt.changes.iter()).try_for_each(|line| print_text(&format!("{line}\n")))?;
     watch.follow(scheduler, receipt.deployment).await?;
     print_text(&match scheduler.select(name).await? {
         Selection::One(status) => headline(&status),

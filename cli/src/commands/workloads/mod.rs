@@ -33,9 +33,9 @@ pub(super) enum Command {
     Deploy(deploy::Deploy),
     /// Lists services and jobs, or shows one, or those of a group.
     Status(status::Show),
-    /// Prints a service or job as a file for `mesos deploy`.
+    /// Prints a service, job or group as a file for `mesos deploy`.
     Show(versions::Show),
-    /// Lists the versions of a service or job, and what each changed.
+    /// Lists the versions of a service, job or group, and what each changed.
     History(versions::History),
     /// Lists the addresses of a service's available instances.
     Addresses(addresses::Addresses),
@@ -43,9 +43,9 @@ pub(super) enum Command {
     Scale(change::Scale),
     /// Replaces the instances of a service or a group by new ones.
     Restart(change::Restart),
-    /// Rolls out the version of a service's canaries.
+    /// Rolls out the canaries' version of a service or group.
     Promote(change::Promote),
-    /// Returns a service or job to an earlier version.
+    /// Returns a service, job or group to an earlier version.
     Rollback(change::Rollback),
     /// Removes a service, a job or a group, and kills its tasks.
     Remove(change::Remove),

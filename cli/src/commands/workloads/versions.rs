@@ -1,5 +1,6 @@
 //! `mesos show` and `mesos history`.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 
 use clap::Args;
@@ -7,7 +8,7 @@ use scheduler_core::{Name, Version};
 use scheduler_formats::Shown;
 use scheduler_formats::status::VersionStatus;
 
-use super::scheduler::Scheduler;
+use super::scheduler::{Scheduler, Selection};
 use super::subject::whole;
 use crate::commands::hints::polish;
 use crate::commands::operator::note;
@@ -15,7 +16,7 @@ use crate::commands::print_text;
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {
-    /// The service or job.
+    /// The service, job or group.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// One of the versions that `mesos history NAME` lists. By default the current one.
@@ -25,7 +26,7 @@ pub(crate) struct Show {
 
 #[derive(Debug, Args)]
 pub(crate) struct History {
-    /// The service or job.
+    /// The service, job or group.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// Prints JSON.
@@ -35,27 +36,74 @@ pub(crate) struct History {
 
 impl Show {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
+        let names = match members(scheduler, &self.name).await? {
+            Some(_) if self.version.is_some() => {
+                let name = &self.name;
+                return Err(
+                    format!("'{name}' is a group: name a member to choose its version").into(),
+                );
+            }
+            Some(names) => names,
+            None => vec![self.name.to_string()],
+        };
         let version = self.version.map(|it| it.to_string()).unwrap_or_default();
-        let path = format!("definitions/{}?version={version}", self.name);
-        let shown: Shown = scheduler.get(&path).await?;
-        if !shown.is_complete {
-            note(
-                "warning: it has settings of two formats, and this one lacks some. \
-                 `mesos deploy --dry-run` lists them.",
-            );
+        let mut texts = Vec::new();
+        for name in names {
+            let path = format!("definitions/{name}?version={version}");
+            let shown: Shown = scheduler.get(&path).await?;
+            if !shown.is_complete {
+                note(&format!(
+                    "warning: {name} has settings of two formats, and this one lacks some. \
+                     `mesos deploy --dry-run` lists them."
+                ));
+            }
+            texts.push(shown.text);
         }
-        print_text(&shown.text)
+        print_text(&texts.join("---\n"))
     }
 }
 
 impl History {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let all: Vec<VersionStatus> = scheduler.get(&format!("history/{}", self.name)).await?;
-        match self.json {
-            true => print_text(&format!("{:#}\n", serde_json::json!(all))),
-            false => print_text(&String::from_iter(all.into_iter().map(describe))),
+        let Some(names) = members(scheduler, &self.name).await? else {
+            let all: Vec<VersionStatus> = scheduler.get(&format!("history/{}", self.name)).await?;
+            return match self.json {
+                true => print_text(&format!("{:#}\n", serde_json::json!(all))),
+                false => print_text(&String::from_iter(all.into_iter().map(describe))),
+            };
+        };
+        let mut all = BTreeMap::<String, Vec<VersionStatus>>::new();
+        for name in names {
+            let versions = scheduler.get(&format!("history/{name}")).await?;
+            all.insert(name, versions);
         }
+        if self.json {
+            return print_text(&format!("{:#}\n", serde_json::json!(all)));
+        }
+        let named = all.into_iter().flat_map(|(name, versions)| {
+            let line =
+                move |it: VersionStatus| (it.version.clone(), format!("{name} {}", describe(it)));
+            versions.into_iter().map(line)
+        });
+        let mut lines = Vec::from_iter(named);
+        lines.sort_by(|one, other| other.0.cmp(&one.0));
+        print_text(&String::from_iter(lines.into_iter().map(|(_, line)| line)))
     }
+}
+
+/// Returns the names of a group's members, or `None` for a service or job.
+async fn members(
+    scheduler: &Scheduler<'_>,
+    name: &Name,
+) -> Result<Option<Vec<String>>, Box<dyn Error>> {
+    let Selection::Group(all) = scheduler.select(name).await? else {
+        return Ok(None);
+    };
+    // A removed service is listed for its volumes. Deploying it would bring it back.
+    let present = all
+        .into_iter()
+        .filter(|it| it.is_job || it.availability.is_some());
+    Ok(Some(present.map(|it| it.name).collect()))
 }
 
 fn describe(it: VersionStatus) -> String {

@@ -9,7 +9,7 @@ use super::{Scheduler, Turn};
 use crate::Name;
 use crate::event::Event;
 use crate::spec::{Kind, Spec, Trigger};
-use crate::state::{Gates, Goal, Group, Revision, Stage, Workload};
+use crate::state::{Gates, Goal, Group, Outcome, Revision, Stage, Workload};
 
 /// Number of versions that are kept of a workload, besides those in use.
 pub const MAX_REVISIONS: usize = 50;
@@ -77,6 +77,7 @@ impl Scheduler {
         if let Some(job) = revision.spec.job() {
             workload.runs.redefine(before, job, turn.now);
         }
+        cancel_unfinished(&mut workload);
         let running = old.as_ref().and_then(|it| Some(it.target()?.version));
         // A change that waits goes on waiting, unless this one undoes it.
         let is_undone = (old.as_ref().and_then(|it| it.target()))
@@ -108,6 +109,7 @@ impl Scheduler {
             .collect::<Vec<_>>()
         {
             workload.revisions.remove(&version);
+            workload.outcomes.remove(&version);
         }
         workload.current = Arc::clone(&revision);
         workload.is_removed = false;
@@ -124,6 +126,7 @@ impl Scheduler {
         let Some(workload) = self.edit(name) else {
             return;
         };
+        cancel_unfinished(workload);
         workload.is_removed = true;
         workload.stage = Stage::Started(turn.now);
         workload.gates = Gates::default();
@@ -166,5 +169,13 @@ impl Scheduler {
                 self.service_ports.remove(&port.service);
             }
         }
+    }
+}
+
+/// Records that the current version is replaced before it has an outcome.
+fn cancel_unfinished(workload: &mut Workload) {
+    if workload.stage != Stage::Done && !workload.is_removed {
+        let outcome = workload.outcomes.entry(workload.current.version);
+        outcome.or_insert(Outcome::Cancelled);
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use super::Scheduler;
 use super::deploy::Edits;
 use super::gates::Wait;
-use crate::state::{Stage, Workload};
+use crate::state::{Outcome, Stage, Workload};
 use crate::{Name, Timestamp, Version};
 
 /// The services that wait, and what for.
@@ -93,20 +93,6 @@ impl Scheduler {
         found
     }
 
-    /// Returns the services in other deployments that wait for the current version of this one.
-    pub(super) fn waiting_elsewhere_for(&self, workload: &Workload) -> Vec<Name> {
-        let waits = |name: &&Name| {
-            let stage = self.state.workloads.get(*name).map(|it| it.stage);
-            matches!(stage, Some(Stage::Waiting { since, .. }) if since <= workload.current.version)
-                && (self.dependencies(&Edits::default(), name).iter())
-                    .any(|it| workload.name.is_within(it))
-        };
-        let all = self.state.deployments.values();
-        let others = all.filter(|it| workload.deployment.as_ref() != Some(&it.id));
-        let names = others.flat_map(|it| it.actions()).map(|it| &it.name);
-        names.filter(waits).cloned().collect()
-    }
-
     /// Records that a workload has all that its stage asks for.
     pub(super) fn rolled_out(&mut self, name: &Name) {
         let next = match self.state.workloads.get(name).map(|it| it.stage) {
@@ -124,6 +110,13 @@ impl Scheduler {
         };
         if let Some(workload) = self.edit_quietly(name) {
             workload.stage = next;
+            if next == Stage::Done {
+                workload.stable = Some(workload.current.version).filter(|_| !workload.is_removed);
+                // A version that has missed its deadline, and was not reverted, may still arrive.
+                workload
+                    .outcomes
+                    .extend(workload.stable.map(|it| (it, Outcome::Succeeded)));
+            }
         }
         self.wake_dependents_of(name);
     }

@@ -9,7 +9,7 @@ use crate::name::MAX_NAME_BYTES;
 use crate::request::{Accepted, Answer, Change, Expect, Refusal};
 use crate::spec::{Count, DiskKind, Kind, Problem, Spec, Task};
 use crate::state::{Gates, Revision, Stage, Workload};
-use crate::{Name, Timestamp, Version};
+use crate::{Name, Timestamp, Version, shell_word};
 
 /// Maximum number of services and jobs together, and of groups.
 const MAX_WORKLOADS: usize = 20_000;
@@ -22,6 +22,10 @@ pub(super) struct Edits {
     pub(super) workloads: BTreeMap<Name, Option<Revision>>,
     /// The gates of the services that get a new definition or an earlier one. The others keep theirs.
     pub(super) gates: BTreeMap<Name, Gates>,
+    /// The workloads that the request names, even without a difference.
+    pub(super) named: BTreeSet<Name>,
+    /// Those that return to an earlier version.
+    pub(super) rolled_back: BTreeSet<Name>,
     /// The removed workloads whose volumes are destroyed.
     pub(super) wiped: BTreeSet<Name>,
     /// The dependencies of each group that changes, or `None` if it is removed.
@@ -84,6 +88,7 @@ impl Scheduler {
             run: None,
         };
         if !dry_run {
+            let held_back = self.held_back_by(&edits);
             for id in locks {
                 self.supersede_deployment(&id, &edits, turn);
             }
@@ -91,6 +96,7 @@ impl Scheduler {
             if let Some(deployment) = deployment {
                 self.start_deployment(deployment, turn);
             }
+            self.end_versions(held_back, turn);
         }
         Ok(accepted)
     }
@@ -103,7 +109,6 @@ impl Scheduler {
             ports: self.requested_ports(&changes),
             ..Edits::default()
         };
-        let mut named = BTreeSet::new();
         for change in changes {
             let (name, next) = match change {
                 Change::PutGroup(name, dependencies) => {
@@ -129,16 +134,8 @@ impl Scheduler {
                     (name, Some(next))
                 }
                 Change::Restart(name) => {
-                    let spec = self.service(&name)?.spec().clone();
-                    (
-                        name,
-                        Some(Revision {
-                            version,
-                            config: version,
-                            spec,
-                            author: None,
-                        }),
-                    )
+                    let next = self.check_restart(&name, version)?;
+                    (name, Some(next))
                 }
                 Change::Rollback(name, to) => {
                     let next = self.check_rollback(&name, to, |_, _| {}, &mut edits)?;
@@ -161,7 +158,7 @@ impl Scheduler {
                     (name, None)
                 }
             };
-            if !named.insert(name.clone()) {
+            if !edits.named.insert(name.clone()) {
                 return Err(invalid(&name, "name", "must appear only once in a request"));
             }
             let old = self.state.workload(&name).map(|it| &*it.current);
@@ -335,6 +332,31 @@ impl Scheduler {
         Ok(())
     }
 
+    /// Refuses a restart that would replace none of the instances that serve.
+    fn check_restart(&self, name: &Name, version: Version) -> Result<Revision, Refusal> {
+        let workload = self.service(name)?;
+        let is_held = workload
+            .target()
+            .is_some_and(|it| it.config != workload.current.config);
+        if is_held && !workload.gates.is_empty() {
+            let word = shell_word(name.as_str());
+            let way = match workload.canary() {
+                Some(_) => format!("`mesos promote {word}`"),
+                None => "the end of that wait".to_owned(),
+            };
+            return Err(Refusal::Conflict(format!(
+                "'{name}' has a new version that waits, so the instances that serve can't be restarted. \
+                 Try again after {way}, or after `mesos rollback {word}`"
+            )));
+        }
+        Ok(Revision {
+            version,
+            config: version,
+            spec: workload.spec().clone(),
+            author: None,
+        })
+    }
+
     fn check_scale(&self, name: &Name, count: u32, edits: &mut Edits) -> Result<Revision, Refusal> {
         let mut spec = self.service(name)?.spec().clone();
         match &mut spec.kind {
@@ -380,6 +402,7 @@ impl Scheduler {
         keep(&mut spec, workload.spec());
         let next = self.check_put(name, spec, Expect::Anything, edits)?;
         edits.gates.insert(name.clone(), Gates::default());
+        edits.rolled_back.insert(name.clone());
         // After a restart, two configurations have the same definition.
         let still_runs = workload.tasks().any(|it| it.config == revision.config);
         Ok(Revision {

@@ -1,4 +1,4 @@
-//! The life of a deployment: its steps, its end, and its revert.
+//! The life of a deployment: its steps, its end, and its cancellation. `outcomes.rs` has its failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use super::{Scheduler, Turn, steps};
 use crate::Name;
 use crate::event::Event;
 use crate::request::{Accepted, Answer, Change, Refusal};
-use crate::state::{Action, ActionKind, Deployment, DeploymentId, Outcome, Stage, Workload};
+use crate::state::{Action, ActionKind, Deployment, DeploymentId, Outcome, Stage};
 
 /// Number of ended deployments that are kept.
 pub const MAX_PAST_DEPLOYMENTS: usize = 1000;
@@ -110,7 +110,7 @@ impl Scheduler {
         }
     }
 
-    fn stage_of(&self, action: &Action) -> Stage {
+    pub(super) fn stage_of(&self, action: &Action) -> Stage {
         let workload = self.state.workloads.get(&action.name);
         workload.map_or(Stage::Done, |it| it.stage)
     }
@@ -127,10 +127,6 @@ impl Scheduler {
         for action in deployment.actions() {
             if let Some(workload) = self.edit(&action.name) {
                 workload.deployment = None;
-                if outcome == Outcome::Succeeded {
-                    workload.stable =
-                        Some(workload.current.version).filter(|_| !workload.is_removed);
-                }
                 // Otherwise, this is published when the workload is dropped.
                 if workload.is_removed && workload.volume_holders().next().is_some() {
                     turn.publish(Event::Terminated(action.name.clone()));
@@ -149,25 +145,30 @@ impl Scheduler {
         turn.publish(Event::DeploymentEnded(ended));
     }
 
-    /// Cancels a deployment for a forced change. The services that the change leaves alone go on in
-    /// a new one, so that they keep their order and their revert.
+    /// Cancels a deployment for a forced change.
     pub(super) fn supersede_deployment(
         &mut self,
         id: &DeploymentId,
         edits: &Edits,
         turn: &mut Turn<'_, '_>,
     ) {
-        let Some(mut rest) = self
-            .state
-            .deployments
-            .get(id)
-            .map(|it| Deployment::clone(it))
-        else {
-            return;
-        };
-        self.end_deployment(id, Outcome::Cancelled, turn);
+        if let Some(deployment) = self.state.deployments.get(id).cloned() {
+            self.end_deployment(id, Outcome::Cancelled, turn);
+            self.continue_without(&deployment, |it| edits.workloads.contains_key(it), turn);
+        }
+    }
+
+    /// Lets the other services of an ended deployment go on in a new one, so that they keep their
+    /// order and their revert.
+    pub(super) fn continue_without(
+        &mut self,
+        ended: &Deployment,
+        is_left_out: impl Fn(&Name) -> bool,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let mut rest = ended.clone();
         for step in Arc::make_mut(&mut rest.steps) {
-            step.retain(|it| !edits.workloads.contains_key(&it.name));
+            step.retain(|it| !is_left_out(&it.name));
         }
         if rest.steps.get(rest.step).is_some_and(Vec::is_empty) {
             rest.step_started = turn.now;
@@ -179,87 +180,6 @@ impl Scheduler {
             rest.id = turn.env.uuid().to_string().into();
             rest.step = rest.step.min(last);
             self.start_deployment(rest, turn);
-        }
-    }
-
-    /// Ends the deployment of a service that has failed, and reverts it if the service asks for that.
-    /// Services that never had a good version stay, so that their failure can be inspected. The
-    /// changes that still wait are undone in any case.
-    pub(super) fn fail_deployment(
-        &mut self,
-        workload: &Workload,
-        reason: &str,
-        turn: &mut Turn<'_, '_>,
-    ) {
-        let Some(deployment) = workload
-            .deployment
-            .as_ref()
-            .and_then(|id| self.state.deployments.get(id))
-            .cloned()
-        else {
-            return;
-        };
-        let may_revert = deployment.reverts.is_none()
-            && workload
-                .spec()
-                .service()
-                .is_some_and(|it| it.rollout.auto_revert);
-        let back = |action: &Action| {
-            let (name, workload) = (action.name.clone(), self.state.workload(&action.name)?);
-            match (workload.stage, workload.stable.filter(|_| may_revert)) {
-                // A later request may have set the count.
-                (Stage::Waiting { before, since }, _)
-                    if before.is_some()
-                        && (since < workload.current.version
-                            || workload.gates.kept_count.is_some()) =>
-                {
-                    Some(Change::Revert(name, before))
-                }
-                (Stage::Waiting { .. }, _) => Some(undo(action)),
-                (_, Some(stable)) if self.differs_from(workload, stable) => {
-                    Some(Change::Revert(name, Some(stable)))
-                }
-                (Stage::Canary { before, .. }, None) if may_revert => {
-                    Some(Change::Revert(name, Some(before)))
-                }
-                _ => None,
-            }
-        };
-        let changes: Vec<_> = deployment.actions().filter_map(back).collect();
-        let (dependents, failed) = (self.waiting_elsewhere_for(workload), self.state.version);
-        let mut reason = format!("{}: {reason}", workload.name);
-        let revert = match changes.is_empty() {
-            true => None,
-            false => self.prepare_revert(&deployment, changes, turn).map_or_else(
-                |refusal| {
-                    reason = format!("{reason}. It can't be reverted: {refusal}");
-                    None
-                },
-                Some,
-            ),
-        };
-        let reverted_by = revert.as_ref().map(|(_, revert)| revert.id.clone());
-        self.end_deployment(
-            &deployment.id,
-            Outcome::Failed {
-                reason,
-                reverted_by,
-            },
-            turn,
-        );
-        if let Some((edits, revert)) = revert {
-            self.apply(edits, turn);
-            self.start_deployment(revert, turn);
-        }
-        let reason = format!("it waits for {}, which has failed", workload.name);
-        for name in dependents {
-            let dependent = self.state.workloads.get(&name).cloned();
-            // An earlier one may have ended the same deployment.
-            if let Some(dependent) =
-                dependent.filter(|it| it.current.version <= failed && !it.is_removed)
-            {
-                self.fail_deployment(&dependent, &reason, turn);
-            }
         }
     }
 
@@ -292,8 +212,10 @@ impl Scheduler {
             self.end_wait(&action.name, turn.now);
         }
         let deployment = revert.map(|(edits, revert)| {
+            let held_back = self.held_back_by(&edits);
             self.apply(edits, turn);
             self.start_deployment(revert.clone(), turn);
+            self.end_versions(held_back, turn);
             Arc::new(revert)
         });
         Ok(Accepted {
@@ -303,7 +225,7 @@ impl Scheduler {
         })
     }
 
-    fn prepare_revert(
+    pub(super) fn prepare_revert(
         &self,
         of: &Deployment,
         changes: Vec<Change>,
@@ -323,7 +245,7 @@ impl Scheduler {
 }
 
 /// Returns the change that restores what ran before an action. It deletes no data.
-fn undo(action: &Action) -> Change {
+pub(super) fn undo(action: &Action) -> Change {
     match action.before {
         Some(version) => Change::Rollback(action.name.clone(), Some(version)),
         None => Change::Retire(action.name.clone()),

@@ -21,7 +21,6 @@ impl Scheduler {
         let Some(service) = next.spec.service() else {
             return Gates::default();
         };
-        // A version is stable only once all services of its deployment are done.
         let has_served = |it: &&Workload| {
             let has_worked = it.stable.is_some() || it.stage == Stage::Done;
             (has_worked || it.gates.needs_promotion) && it.count() > 0
@@ -118,18 +117,27 @@ impl Scheduler {
         wait
     }
 
-    /// Lets the version of a service's canaries replace the old one.
+    /// Lets the versions of the canaries of a service or group replace the old ones.
     pub(super) fn promote(&mut self, name: &Name, turn: &Turn<'_, '_>) -> Answer {
-        let workload = self.service(name)?;
-        if workload.canary().is_none() {
-            return Err(Refusal::Conflict(format!("'{name}' has no canary")));
-        }
-        let deployment = workload.deployment.as_ref();
+        let services = match self.state.workload(name) {
+            Some(_) => vec![self.service(name)?],
+            None => Vec::from_iter(self.state.services().filter(|it| it.name.is_within(name))),
+        };
+        let on_trial = Vec::from_iter(services.iter().filter(|it| it.canary().is_some()));
+        let Some(latest) = on_trial.iter().max_by_key(|it| it.current.version) else {
+            return Err(match services.is_empty() {
+                true => Refusal::UnknownWorkload(name.clone()),
+                false => Refusal::Conflict(format!("'{name}' has no canary")),
+            });
+        };
+        let deployment = latest.deployment.as_ref();
         let deployment = deployment.and_then(|id| self.state.deployments.get(id).cloned());
-        if let Some(workload) = self.edit(name) {
-            workload.gates = Gates::default();
-            workload.stage = Stage::Started(turn.now);
-            workload.rollout_failures = 0;
+        for name in Vec::from_iter(on_trial.iter().map(|it| it.name.clone())) {
+            if let Some(workload) = self.edit(&name) {
+                workload.gates = Gates::default();
+                workload.stage = Stage::Started(turn.now);
+                workload.rollout_failures = 0;
+            }
         }
         Ok(Accepted {
             version: self.state.version,

@@ -18,6 +18,7 @@ mod fit;
 mod gates;
 mod launch;
 mod offers;
+mod outcomes;
 mod parents;
 mod pods;
 mod probes;
@@ -270,6 +271,7 @@ impl Scheduler {
                 }
             }
         }
+        scheduler.migrate_outcomes();
         scheduler.doubt_tasks();
         scheduler
     }

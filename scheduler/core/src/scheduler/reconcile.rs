@@ -85,7 +85,7 @@ impl Scheduler {
         match std::mem::take(&mut plan.progress) {
             Progress::Done => self.rolled_out(name),
             Progress::Ongoing => {}
-            Progress::Failed(reason) => self.fail_deployment(&workload, &reason, turn),
+            Progress::Failed(reason) => self.fail_version(&workload, reason, turn),
         }
         let follow_up = self.follow_up(name, turn);
         let delay = workload

@@ -50,7 +50,7 @@ pub enum ActionKind {
     Stop,
 }
 
-/// The end of a deployment.
+/// The end of a deployment, or of one service's version.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// All instances have the new version and are available.

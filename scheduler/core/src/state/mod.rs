@@ -7,6 +7,7 @@ mod gates;
 mod instance;
 mod restored;
 mod runs;
+mod versions;
 mod workload;
 
 use std::fmt;

@@ -9,7 +9,7 @@ use model::abilities::Ability;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{DeploymentId, Gates, Instance, Phase, Runs};
+use super::{DeploymentId, Gates, Instance, Outcome, Phase, Runs};
 use crate::spec::{Count, Service, Spec};
 use crate::{InstanceId, Name, Timestamp, Version, VolumeId};
 
@@ -37,7 +37,9 @@ pub struct Workload {
     pub stage: Stage,
     /// The conditions for the rollout of its current version.
     pub gates: Gates,
-    /// The latest version whose deployment has succeeded.
+    /// The end of each of a service's versions that has one.
+    pub outcomes: OrdMap<Version, Outcome>,
+    /// The latest version that has succeeded.
     pub stable: Option<Version>,
     /// Number of instances of the current version that have failed since its deployment began.
     pub rollout_failures: u32,
@@ -252,6 +254,7 @@ impl Workload {
             deployment: None,
             stage: Stage::Done,
             gates: Gates::default(),
+            outcomes: OrdMap::new(),
             stable: None,
             rollout_failures: 0,
             delay: None,

@@ -19,11 +19,11 @@ fn migration(command: &str) -> Change {
     put("migrate", job(command, Job::default()))
 }
 
-fn with_canary(command: &str) -> Spec {
+pub(crate) fn with_canary(command: &str) -> Spec {
     service(command, 3, |it| it.rollout.canary = 1)
 }
 
-fn force(cluster: &mut Cluster, changes: Vec<Change>) -> DeploymentId {
+pub(crate) fn force(cluster: &mut Cluster, changes: Vec<Change>) -> DeploymentId {
     let request = Request::Deploy {
         changes,
         force: true,
@@ -33,13 +33,13 @@ fn force(cluster: &mut Cluster, changes: Vec<Change>) -> DeploymentId {
     accepted.deployment.unwrap().id.clone()
 }
 
-fn task_of(cluster: &Cluster, wanted: &str) -> String {
+pub(crate) fn task_of(cluster: &Cluster, wanted: &str) -> String {
     let mut tasks = cluster.running.iter();
     let (id, _) = tasks.find(|(_, it)| command(it) == wanted).unwrap();
     id.clone()
 }
 
-fn launches(cluster: &Cluster) -> Vec<&str> {
+pub(crate) fn launches(cluster: &Cluster) -> Vec<&str> {
     cluster.launched.iter().map(command).collect()
 }
 
@@ -208,7 +208,7 @@ fn a_service_has_a_canary_although_its_first_deployment_has_not_ended() {
         let first = vec![migration("slow"), other, put("web", with_canary("v1"))];
         force(cluster, first);
         cluster.pass(30);
-        assert_eq!(cluster.workload("web").stable, None);
+        assert!(cluster.workload("web").deployment.is_some());
         force(cluster, vec![put("web", with_canary("v2"))]);
         cluster.pass(30);
         assert_eq!((cluster.count("v1"), cluster.count("v2")), (3, 1));

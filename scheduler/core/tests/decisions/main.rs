@@ -8,6 +8,7 @@ mod disks;
 mod doubt;
 mod gates;
 mod jobs;
+mod outcomes;
 mod placement;
 mod pods;
 mod ports;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use scheduler_core::state::{Deployment, Outcome, Revision, State, Workload};
+use scheduler_core::state::{Outcome, Revision, Stage, State, Workload};
 use serde::{Deserialize, Serialize};
 
 use crate::differences;
@@ -15,7 +15,7 @@ pub struct VersionStatus {
     pub version: String,
     /// The user who has asked for it, if that is known.
     pub author: Option<String>,
-    /// The end of its deployment, such as `succeeded`. `None` for a job, and once it is forgotten.
+    /// The end of its rollout, such as `succeeded`. `None` for a job, and if it is not known.
     pub outcome: Option<String>,
     /// Its differences from the version before it.
     pub changes: Vec<String>,
@@ -39,7 +39,7 @@ impl VersionStatus {
             Self {
                 version: it.version.to_string(),
                 author: (it.author.clone()).or(is_revert.then(|| "the scheduler".to_owned())),
-                outcome: deployment.map(outcome),
+                outcome: outcome(workload, it),
                 changes: before.map_or_else(Vec::new, |before| changes(before, it)),
             }
         };
@@ -59,11 +59,12 @@ fn changes(before: &Revision, revision: &Revision) -> Vec<String> {
     }
 }
 
-fn outcome(deployment: &Deployment) -> String {
-    match deployment.end.as_ref().map(|(_, outcome)| outcome) {
-        None => "in progress".to_owned(),
+fn outcome(workload: &Workload, revision: &Revision) -> Option<String> {
+    let is_open = revision.version == workload.current.version && workload.stage != Stage::Done;
+    Some(match workload.outcomes.get(&revision.version) {
+        None => is_open.then_some("in progress")?.to_owned(),
         Some(Outcome::Succeeded) => "succeeded".to_owned(),
         Some(Outcome::Cancelled) => "cancelled".to_owned(),
         Some(Outcome::Failed { reason, .. }) => format!("failed: {reason}"),
-    }
+    })
 }

@@ -57,7 +57,16 @@ fn a_folder_is_deployed_changed_and_removed_as_a_group() {
     assert_has(&history, "by the scheduler, succeeded");
     assert_has(&history, "command: \"sleep 600\" -> \"sleep 700\"");
 
-    assert_has(&site.mesos(1, "history test", ""), "It is a group");
+    let history = site.mesos(0, "history test", "");
+    assert!(history.starts_with("test/web ") && history.contains("\ntest/migrate "));
+    let shown = site.mesos(0, "show test", "");
+    let report = site.mesos(0, "deploy --dry-run -", &shown);
+    assert_eq!(report.matches(": unchanged").count(), 3, "{report}");
+    assert_has(&site.mesos(1, "promote test", ""), "'test' has no canary");
+    // Only the job has kept its change.
+    let undone = site.mesos(0, "rollback test", "");
+    assert!(undone.starts_with("test/migrate: returns to") && !undone.contains("test/web:"));
+    assert_eq!(tasks(), before);
 
     site.mesos(0, "restart test", "");
     assert_ne!(tasks()["tasks"][0]["id"], before["tasks"][0]["id"]);

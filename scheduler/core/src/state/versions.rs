@@ -1,0 +1,47 @@
+//! The choice of the version to which a rollback returns.
+
+use std::collections::BTreeSet;
+
+use super::{Outcome, Revision, Workload};
+use crate::Version;
+use crate::spec::{Kind, Spec};
+
+impl Workload {
+    /// Returns the latest version that differs in more than its scale, and has not failed. One that was cancelled
+    /// may never have worked, so it is the last choice, and none if that would skip its job or its promotion.
+    pub fn previous_version(&self) -> Option<Version> {
+        if let Some(serving) = self.target().filter(|_| !self.gates.is_empty()) {
+            return Some(serving.version);
+        }
+        let all = || self.revisions.values().map(|it| &**it);
+        let has_failed =
+            |it: &&Revision| matches!(self.outcomes.get(&it.version), Some(Outcome::Failed { .. }));
+        let failed = BTreeSet::from_iter(all().filter(has_failed).map(|it| it.config));
+        let has_worked = |it: &Revision| match (self.outcomes.get(&it.version), it.spec.service()) {
+            (_, None) | (Some(Outcome::Succeeded), _) => Some(true),
+            (Some(Outcome::Failed { .. }), _) => None,
+            (Some(Outcome::Cancelled), Some(service)) => {
+                let has_gates = !service.jobs.is_empty() || service.rollout.canary > 0;
+                (!has_gates && !failed.contains(&it.config)).then_some(false)
+            }
+            // An earlier release has forgotten the outcome. No version after the stable one has succeeded.
+            (None, _) => (Some(it.version) <= self.stable).then_some(true),
+        };
+        let others = all().filter(|it| self.differs_from(&it.spec));
+        let ranks = others.filter_map(|it| Some((has_worked(it)?, it.version)));
+        ranks.max().map(|(_, version)| version)
+    }
+
+    /// Returns whether a rollback to a definition would change more than the scale.
+    fn differs_from(&self, spec: &Spec) -> bool {
+        let Some(job) = spec.job() else {
+            return !spec.has_same_instances(self.spec());
+        };
+        // A rollback neither pauses nor resumes.
+        let mut present = self.spec().clone();
+        if let Kind::Job(present) = &mut present.kind {
+            present.disabled = job.disabled;
+        }
+        *spec != present
+    }
+}
