@@ -3,7 +3,7 @@
 //! The proxy is an ordinary service with one instance on each agent. The scheduler defines it while any port is
 //! published.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::Name;
 use crate::spec::{
-    Checker, Command, Count, EnvValue, HealthCheck, Kind, Port, PortRef, Probe, Resources, Rollout,
-    Service, Spec, Task,
+    Checker, Command, Count, EnvValue, HealthCheck, HostPort, Kind, Port, PortRef, Probe,
+    Resources, Rollout, Service, Spec, Task,
 };
 use crate::state::{SecretValue, Workload};
 
@@ -48,7 +48,7 @@ pub struct ProxyConfig {
 /// The proxies that run, and all that they must know.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Routing {
-    /// The `host:port` of the available instances behind each published port.
+    /// The `host:port` of the instances behind each published port.
     pub lists: OrdMap<u16, Arc<[String]>>,
     /// The `host:port` at which each proxy takes the lists, by its task's ID.
     pub proxies: OrdMap<TaskId, String>,
@@ -65,6 +65,9 @@ pub struct Report {
     /// The address at which containers with their own network reach it, if its agent is on loopback.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bridge: Option<IpAddr>,
+    /// The ports that take no further connection.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub full: BTreeSet<u16>,
 }
 
 impl Default for ProxyConfig {
@@ -74,6 +77,26 @@ impl Default for ProxyConfig {
             search_path: None,
             serves_service_ports: false,
         }
+    }
+}
+
+impl ProxyConfig {
+    /// Returns the numbers that a definition publishes by itself, each with its port's key.
+    pub(crate) fn numbers(&self, spec: &Spec) -> Vec<(u16, String)> {
+        let mut numbers = Vec::new();
+        for (_, key, port) in spec.task.tcp_ports() {
+            // A task that listens on its service port needs that number for itself.
+            let is_served = self.serves_service_ports
+                && port.service != 0
+                && port.host != HostPort::Fixed(port.service)
+                && !port.wants_service_port;
+            let all = port
+                .publish
+                .into_iter()
+                .chain(is_served.then_some(port.service));
+            numbers.extend(all.map(|number| (number, key.clone())));
+        }
+        numbers
     }
 }
 
@@ -122,10 +145,11 @@ pub(crate) fn spec(config: &ProxyConfig) -> Spec {
         },
         checker: Checker::Scheduler,
         grace: Duration::from_secs(60),
-        interval: Duration::from_secs(10),
-        timeout: Duration::from_secs(10),
+        // All requests through a frozen proxy hang. With its kill, it is replaced within 15 seconds.
+        interval: Duration::from_secs(2),
+        timeout: Duration::from_secs(3),
         delay: Duration::ZERO,
-        max_failures: 6,
+        max_failures: 2,
     };
     let service = Service {
         count: Count::PerAgent,

@@ -25,8 +25,8 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::state::{
-    Delay, Deployment, DeploymentId, Failure, Gates, Instance, Restored, Revision, Runs, Secret,
-    Stage, State, Workload,
+    Delay, Deployment, DeploymentId, Failure, FormerPort, Gates, Instance, Restored, Revision,
+    Runs, Secret, Stage, State, Workload,
 };
 use crate::{InstanceId, Name, Timestamp, Version};
 
@@ -34,7 +34,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 2 has added pods, logins for registries and the choice of either containerizer. Format 3
 /// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
 /// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, files,
-/// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions.
+/// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, and former ports.
 const FORMAT: u32 = 5;
 
 /// The key of the record with the format.
@@ -97,6 +97,8 @@ struct WorkloadRecord {
     spares: Vec<InstanceId>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     used_ports: BTreeMap<String, u16>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    former_ports: BTreeMap<u16, FormerPort>,
     stable: Option<Version>,
     rollout_failures: u32,
     delay: Option<Delay>,
@@ -158,6 +160,7 @@ impl WorkloadRecord {
             gates: workload.gates.clone(),
             spares: workload.spares.clone(),
             used_ports: workload.used_ports.clone(),
+            former_ports: workload.former_ports.clone(),
             stable: workload.stable,
             rollout_failures: workload.rollout_failures,
             delay: workload.delay,
@@ -418,6 +421,7 @@ fn load_workload(
         instances,
         spares: record.spares,
         used_ports: record.used_ports,
+        former_ports: record.former_ports,
         is_removed: record.is_removed,
         deployment: record.deployment,
         stage: record.stage.unwrap_or(Stage::Done),

@@ -49,7 +49,7 @@ pub struct Status {
     pub availability: Option<Availability>,
     /// Whether it is a service with an instance on each agent.
     pub is_per_agent: bool,
-    /// A published port that can't be opened, with the cause.
+    /// A published port that can't be opened or may not work, with the cause.
     pub port_fault: Option<String>,
     /// The offer that its launches wait for.
     pub demand: Option<Demand>,
@@ -220,6 +220,9 @@ impl Status {
                 Some(Obstacle::PortTaken { port, reason }) => {
                     Some(format!("port {port}: {reason}"))
                 }
+                Some(it @ (Obstacle::ProxySilent(_) | Obstacle::ProxyFull(_))) => {
+                    Some(obstacle_summary(it))
+                }
                 _ => None,
             },
             demand: reasons::demand(workload, now),
@@ -382,6 +385,10 @@ fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
         Obstacle::PortTaken { port, reason } => format!("port {port} is not published: {reason}"),
+        Obstacle::ProxySilent(host) => {
+            format!("the proxy on {host} doesn't answer, and may be out of date")
+        }
+        Obstacle::ProxyFull(host) => format!("the proxy on {host} is full"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
         Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
         Obstacle::UnknownVolume(_) => {
@@ -408,6 +415,16 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
                 ),
                 _ => format!("Free port {port}, or choose another number."),
             });
+        }
+        Obstacle::ProxySilent(host) => {
+            return Some(format!(
+                "The scheduler must reach the proxy on {host}. `mesos addresses mesos-proxy --all` lists its port."
+            ));
+        }
+        Obstacle::ProxyFull(host) => {
+            return Some(format!(
+                "Have the clients of {host} close connections, or use other agents."
+            ));
         }
         Obstacle::UnknownTask(task) if spec.job().is_some() => {
             // A later run of the restored state may have the same number, so only the ID is certain.

@@ -156,7 +156,16 @@ impl Ports {
     pub(super) fn report(&self) -> Report {
         let ports = self.ports.borrow();
         let failures = ports.iter().map(|(at, it)| (*at, it.failure.clone()));
+        let is_full = |it: &Port| {
+            let limits = [&it.route.connections, &self.shared.connections];
+            limits.iter().any(|it| it.available_permits() == 0)
+        };
         Report {
+            full: ports
+                .iter()
+                .filter(|it| is_full(it.1))
+                .map(|it| *it.0)
+                .collect(),
             ports: failures.collect(),
             bridge: self.bridge.get(),
         }

@@ -10,7 +10,7 @@ use runtime::{Context, Node, Pid, Socket, local_message};
 use scheduler_core::proxy::{Report, Routing};
 use tokio::io::{AsyncWriteExt as _, BufReader};
 use tokio::sync::{oneshot, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use super::leader::Leader;
@@ -26,7 +26,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 const FIRST_RETRY: Duration = Duration::from_millis(20);
 const LAST_RETRY: Duration = Duration::from_secs(2);
 
-/// A change of a proxy's report. `None` if it has stopped answering.
+/// A change of a proxy's report. `None` if it has stopped answering, or has not begun in time.
 pub(super) struct Reported(pub(super) TaskId, pub(super) Option<Report>);
 
 local_message!(Reported = "scheduler.Reported");
@@ -47,7 +47,8 @@ struct Link {
     address: String,
     key: Vec<u8>,
     lists: watch::Receiver<Arc<str>>,
-    report: Option<Report>,
+    /// What the leader was last told, once it was.
+    report: Option<Option<Report>>,
 }
 
 impl Proxies {
@@ -91,12 +92,13 @@ impl Proxies {
 
 impl Link {
     async fn run(mut self) {
-        let mut delay = FIRST_RETRY;
+        let (mut delay, started) = (FIRST_RETRY, Instant::now());
         loop {
             if let Err(error) = self.stream().await
-                && self.report.is_some()
+                && (self.report.as_ref())
+                    .map_or(started.elapsed() >= ANSWER_TIMEOUT, Option::is_some)
             {
-                warn!(proxy = self.address, %error, "lost the connection to a proxy");
+                warn!(proxy = self.address, %error, "no connection to a proxy");
                 self.pass_on(None);
                 delay = FIRST_RETRY;
             }
@@ -137,8 +139,8 @@ impl Link {
     }
 
     fn pass_on(&mut self, report: Option<Report>) {
-        if report != self.report {
-            self.report.clone_from(&report);
+        if Some(&report) != self.report.as_ref() {
+            self.report = Some(report.clone());
             let message = Reported(self.task.clone(), report);
             self.node.send_local(&self.leader, &self.leader, message);
         }

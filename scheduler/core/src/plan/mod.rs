@@ -6,6 +6,7 @@
 mod backoff;
 mod canary;
 mod members;
+mod routes;
 pub mod runs;
 mod service;
 mod stop_order;
@@ -14,6 +15,7 @@ mod triggers;
 pub(crate) use backoff::STABLE_UPTIME;
 pub use backoff::delay_after_end;
 pub(crate) use members::proven_at;
+pub(crate) use routes::routes;
 
 use std::time::Duration;
 

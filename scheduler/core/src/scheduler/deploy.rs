@@ -9,7 +9,7 @@ use crate::name::MAX_NAME_BYTES;
 use crate::request::{Accepted, Answer, Change, Expect, Refusal};
 use crate::spec::{Count, DiskKind, Kind, Problem, Spec, Task};
 use crate::state::{Gates, Revision, Stage, Workload};
-use crate::{Name, Timestamp, Version, shell_word};
+use crate::{Name, Timestamp, Version, proxy, shell_word};
 
 /// Maximum number of services and jobs together, and of groups.
 const MAX_WORKLOADS: usize = 20_000;
@@ -352,7 +352,11 @@ impl Scheduler {
         Ok(Revision {
             version,
             config: version,
-            spec: workload.spec().clone(),
+            spec: match workload.is_proxy() {
+                // An earlier release may have defined it.
+                true => proxy::spec(&self.config.proxy),
+                false => workload.spec().clone(),
+            },
             author: None,
         })
     }

@@ -136,6 +136,7 @@ impl Scheduler {
         self.plan_all(turn);
         self.volumes_offered(&mut rooms, turn);
         self.plan_all(turn);
+        self.keep_room_for_proxies(&mut rooms, turn);
         let mut by_role = BTreeMap::<Role, Vec<Room>>::new();
         for room in rooms {
             by_role.entry(room.role.clone()).or_default().push(room);

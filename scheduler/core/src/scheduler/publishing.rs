@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use super::{Scheduler, Turn};
 use crate::placement::{Variables, variable_name};
-use crate::plan::{Plan, Progress};
+use crate::plan::{Plan, Progress, routes};
 use crate::proxy::{self, Routing};
-use crate::spec::{HostPort, SERVICE_PORTS, Spec, variable_prefix};
-use crate::state::{Agent, Instance, Obstacle, Stage, Workload, authority};
+use crate::spec::{SERVICE_PORTS, Spec, variable_prefix};
+use crate::state::{Agent, FormerPort, Obstacle, Stage, Workload, authority};
 use crate::{Name, Timestamp};
 
 /// The indexes of published ports.
@@ -58,6 +58,12 @@ impl Scheduler {
             }
             self.unplanned.insert(service.clone());
         }
+        for service in used.iter().filter_map(|it| self.state.workloads.get(it)) {
+            let mut holders = service.former_ports.values().flat_map(|it| &it.users);
+            if holders.any(|it| !self.tasks.contains_key(it)) {
+                self.unplanned.insert(service.name.clone());
+            }
+        }
         if !used.is_empty() {
             index.used.insert(name.clone(), used);
         }
@@ -79,8 +85,8 @@ impl Scheduler {
         if workload.spec().job().is_some() {
             return self.hold_back_runs(workload, plan);
         }
-        let for_users = self.number_used_ports(workload, turn);
-        let lost = self.route(workload, for_users, turn.now);
+        self.number_used_ports(workload, turn);
+        let lost = self.route(&workload.name, turn.now);
         let ports = self.publishing.ports.get(&workload.name);
         let (ports, reports) = (ports.into_iter().flatten(), &self.publishing.reports);
         // Whoever waits for the deployment will connect next.
@@ -92,6 +98,7 @@ impl Scheduler {
             return Some(Obstacle::Dependency(proxy::name()));
         }
         lost.or_else(|| ports.clone().find_map(|port| reports.failure(*port)))
+            .or_else(|| ports.clone().find_map(|port| reports.fault(*port)))
     }
 
     /// Keeps a job from running while a service that it uses is deployed for the first time.
@@ -103,26 +110,46 @@ impl Scheduler {
         Some(Obstacle::Dependency(service))
     }
 
-    /// Gives each TCP port of a used service a number, which it keeps for as long as the service is used.
-    fn number_used_ports(
-        &mut self,
-        service: &Workload,
-        turn: &mut Turn<'_, '_>,
-    ) -> BTreeMap<String, u16> {
-        let (name, mut numbers) = (&service.name, BTreeMap::new());
+    /// Gives each TCP port of a used service a number: the one that it publishes, or else one that it keeps for as
+    /// long as the service is used.
+    fn number_used_ports(&mut self, service: &Workload, turn: &mut Turn<'_, '_>) {
+        let (name, mut numbers, mut former) = (&service.name, BTreeMap::new(), BTreeMap::new());
         let users = self.publishing.users.get(name);
         if let Some(users) = users.filter(|_| !service.is_removed) {
-            let ports = Vec::from_iter(service.spec().task.tcp_ports());
-            numbers.clone_from(&service.used_ports);
-            for (_, key, port) in ports {
+            let was_published = |number: &u16| {
+                let mut all = service.revisions.values();
+                all.any(|it| it.spec.published().any(|it| it == *number))
+            };
+            for (_, key, port) in service.serving_spec().task.tcp_ports() {
+                let kept = service.used_ports.get(&key).copied();
                 let is_new = |it: &u16| !numbers.values().any(|held| held == it);
-                if !numbers.contains_key(&key)
-                    && let Some(number) =
-                        (port.publish.filter(is_new)).or_else(|| self.random_port(is_new, turn))
-                {
-                    numbers.insert(key, number);
-                }
+                let number = (port.publish)
+                    .or_else(|| kept.filter(|it| !was_published(it)))
+                    .or_else(|| self.random_port(is_new, turn));
+                numbers.extend(number.map(|it| (key, it)));
             }
+            former.clone_from(&service.former_ports);
+            for (key, number) in service
+                .used_ports
+                .iter()
+                .filter(|it| numbers.get(it.0) != Some(it.1))
+            {
+                let workloads = users.iter().filter_map(|it| self.state.workloads.get(it));
+                let users = workloads
+                    .flat_map(|it| it.tasks())
+                    .map(|it| it.task_id.clone());
+                former.insert(
+                    *number,
+                    FormerPort {
+                        key: key.clone(),
+                        users: users.collect(),
+                    },
+                );
+            }
+            former.retain(|number, port| {
+                port.users.retain(|it| self.tasks.contains_key(it));
+                !port.users.is_empty() && !numbers.values().any(|it| it == number)
+            });
             let is_held = |it: &&Name| {
                 let obstacle = self.state.workload(it).and_then(|it| it.obstacle.as_ref());
                 matches!(obstacle, Some(Obstacle::Dependency(other)) if other == name)
@@ -134,13 +161,14 @@ impl Scheduler {
                 self.unplanned.extend(jobs.cloned());
             }
         }
-        if numbers != service.used_ports
-            && let Some(service) = self.edit_quietly(name)
-        {
-            service.used_ports.clone_from(&numbers);
+        if numbers != service.used_ports {
             self.offers.revive();
         }
-        numbers
+        if (&numbers, &former) != (&service.used_ports, &service.former_ports)
+            && let Some(service) = self.edit_quietly(name)
+        {
+            (service.used_ports, service.former_ports) = (numbers, former);
+        }
     }
 
     /// Returns a free number. It is random, so that two schedulers on the same agents rarely choose the same.
@@ -156,36 +184,10 @@ impl Scheduler {
         self.service_ports.contains_key(&number) || self.publishing.owners.contains_key(&number)
     }
 
-    /// Returns the numbers that a definition publishes by itself, each with its port's key.
-    fn own_numbers(&self, spec: &Spec) -> Vec<(u16, String)> {
-        let mut numbers = Vec::new();
-        for (_, key, port) in spec.task.tcp_ports() {
-            // A task that listens on its service port needs that number for itself.
-            let is_served = self.config.proxy.serves_service_ports
-                && port.service != 0
-                && port.host != HostPort::Fixed(port.service)
-                && !port.wants_service_port;
-            let all = port
-                .publish
-                .into_iter()
-                .chain(is_served.then_some(port.service));
-            numbers.extend(all.map(|number| (number, key.clone())));
-        }
-        numbers
-    }
-
-    /// Lists the available instances behind a service's ports. Returns a port that another service has.
-    fn route(
-        &mut self,
-        service: &Workload,
-        for_users: BTreeMap<String, u16>,
-        now: Timestamp,
-    ) -> Option<Obstacle> {
-        let for_users = for_users.into_iter().map(|(key, number)| (number, key));
-        let mut wanted = BTreeMap::from_iter(for_users);
-        if !service.is_removed {
-            wanted.extend(self.own_numbers(service.spec()));
-        }
+    /// Lists the instances behind a service's ports. Returns a port that another service has.
+    fn route(&mut self, service: &Name, now: Timestamp) -> Option<Obstacle> {
+        let service = self.state.workloads.get(service)?;
+        let wanted = routes(service, &self.config.proxy, now);
         let (name, index) = (&service.name, &mut self.publishing);
         let before = index.ports.remove(name).unwrap_or_default();
         for number in before.iter().filter(|it| !wanted.contains_key(it)) {
@@ -195,7 +197,7 @@ impl Scheduler {
             self.unplanned.append(&mut index.rivals);
         }
         let mut lost = None;
-        for (port, key) in wanted {
+        for (port, list) in wanted {
             let owner = index.owners.entry(port).or_insert_with(|| name.clone());
             if owner != name {
                 let reason = format!("{owner} publishes it");
@@ -204,8 +206,7 @@ impl Scheduler {
                 continue;
             }
             index.ports.entry(name.clone()).or_default().push(port);
-            let available = service.tasks().filter(|it| service.is_available(it, now));
-            let list = Arc::from_iter(available.filter_map(|it| address(service, it, &key)));
+            let list = Arc::from(list);
             index.has_changed |= index.routing.lists.insert(port, Arc::clone(&list)) != Some(list);
         }
         lost
@@ -238,7 +239,7 @@ impl Scheduler {
             let prefix = variable_prefix(&service.name);
             let mut set = |name: &str, value| variables.insert(format!("{prefix}_{name}"), value);
             set("HOST", host.to_owned());
-            let ports = service.spec().task.tcp_ports();
+            let ports = service.serving_spec().task.tcp_ports();
             let ports = ports.filter_map(|(_, key, _)| service.used_ports.get_key_value(&key));
             for (index, (key, number)) in ports.enumerate() {
                 set(&format!("PORT_{}", variable_name(key)), number.to_string());
@@ -254,18 +255,4 @@ impl Scheduler {
 
 fn is_first_deployment(service: &Workload) -> bool {
     service.stable.is_none() && service.deployment.is_some() && service.stage != Stage::Done
-}
-
-/// Returns the address of an instance's port with this key. A port that was renamed is found by its place.
-fn address(service: &Workload, instance: &Instance, key: &str) -> Option<String> {
-    let find = |spec: &Spec| Some(spec.task.tcp_ports().find(|it| it.1 == key)?.0);
-    let own = service.spec_of(instance);
-    let renamed = |other: &Spec| {
-        let index = find(other)?;
-        let name = &own.task.ports.get(index)?.name;
-        (other.task.ports.iter().all(|it| it.name != *name)).then_some(index)
-    };
-    let mut versions = service.revisions.values().rev();
-    let index = find(own).or_else(|| versions.find_map(|it| renamed(&it.spec)));
-    service.address_of(instance, index?)
 }

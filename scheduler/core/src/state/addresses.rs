@@ -1,9 +1,24 @@
 //! The addresses at which instances are reached.
 
+use std::collections::BTreeSet;
+
+use model::TaskId;
+use serde::{Deserialize, Serialize};
+
 use super::{Agent, Goal, Instance, Workload};
 use crate::Timestamp;
 use crate::placement::inner_port;
 use crate::plan::proven_at;
+use crate::spec::Spec;
+
+/// A number that new users of a service no longer get. It stays open for the tasks that have it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FormerPort {
+    /// The key of the port that it leads to.
+    pub key: String,
+    /// The tasks that may have been given the number, and have not ended.
+    pub users: BTreeSet<TaskId>,
+}
 
 impl Agent {
     /// Returns its IP address, or else its host name. Containers often can't resolve the name.
@@ -13,6 +28,28 @@ impl Agent {
 }
 
 impl Workload {
+    /// Returns the definition that serves: the current one, unless that waits behind an earlier one.
+    pub fn serving_spec(&self) -> &Spec {
+        &self.target().unwrap_or(&self.current).spec
+    }
+
+    /// Iterates over the definitions whose published ports are open, the oldest first: the one that serves, and those
+    /// of canaries and of other instances that are meant to run.
+    pub fn publishing_specs(&self) -> impl Iterator<Item = &Spec> {
+        let running = self.tasks().filter(|it| it.goal == Goal::Run);
+        let serving = self.target().unwrap_or(&self.current);
+        let wanted = self
+            .canary()
+            .into_iter()
+            .chain([serving])
+            .map(|it| it.version);
+        // Scaling keeps the instances, and so does a change of `publish` alone.
+        let outdated = running.filter(|it| it.config != serving.config);
+        let versions = BTreeSet::from_iter(outdated.map(|it| it.version).chain(wanted));
+        let open = versions.into_iter().filter(|_| !self.is_removed);
+        open.filter_map(|it| Some(&self.revisions.get(&it)?.spec))
+    }
+
     /// Returns whether an instance should get connections: it runs, passes its checks, and is not leaving.
     pub fn is_available(&self, instance: &Instance, now: Timestamp) -> bool {
         let revision = match instance.config == self.current.config {

@@ -17,6 +17,7 @@ use imbl::{OrdMap, Vector};
 use model::{AgentId, FrameworkId};
 use serde::{Deserialize, Serialize};
 
+pub use addresses::FormerPort;
 pub(crate) use addresses::authority;
 pub use availability::Availability;
 pub use deployment::{Action, ActionKind, Deployment, Outcome};

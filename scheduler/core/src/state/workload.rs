@@ -9,7 +9,7 @@ use model::abilities::Ability;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{DeploymentId, Gates, Instance, Outcome, Phase, Runs};
+use super::{DeploymentId, FormerPort, Gates, Instance, Outcome, Phase, Runs};
 use crate::spec::{Count, Service, Spec};
 use crate::{InstanceId, Name, Timestamp, Version, VolumeId};
 
@@ -29,6 +29,8 @@ pub struct Workload {
     pub spares: Vec<InstanceId>,
     /// The published numbers that the users of a service were given, by the keys of its ports.
     pub used_ports: BTreeMap<String, u16>,
+    /// The numbers that only earlier tasks of its users have.
+    pub former_ports: BTreeMap<u16, FormerPort>,
     /// Whether it was removed. It stays until its tasks have ended and its volumes are destroyed.
     pub is_removed: bool,
     /// The deployment that locks it.
@@ -110,6 +112,10 @@ pub enum Obstacle {
         /// The host and the cause, or the service that has the port.
         reason: String,
     },
+    /// The proxy on this host doesn't answer the scheduler, so its addresses may be out of date.
+    ProxySilent(String),
+    /// The proxy on this host has as many connections as it may have.
+    ProxyFull(String),
     /// This task was launched after the export from which the state was restored.
     UnknownTask(TaskId),
     /// This volume was created after that export, and may have the service's data.
@@ -250,6 +256,7 @@ impl Workload {
             instances: OrdMap::new(),
             spares: Vec::new(),
             used_ports: BTreeMap::new(),
+            former_ports: BTreeMap::new(),
             is_removed: false,
             deployment: None,
             stage: Stage::Done,

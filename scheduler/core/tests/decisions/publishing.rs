@@ -1,5 +1,6 @@
 //! `uses`, `publish`, and the proxies.
 
+use messages::v1::TaskState;
 use scheduler_core::Input;
 use scheduler_core::proxy::Report;
 use scheduler_core::request::{Change, Request};
@@ -7,8 +8,10 @@ use scheduler_core::spec::{Job, Kind, Port, Spec};
 use scheduler_core::state::{Obstacle, Outcome};
 
 use crate::cluster::{Cluster, command, job, name, put, service};
+use crate::gates::{force, task_of};
+use crate::rollouts::checked;
 
-fn server(text: &str, publish: Option<u16>, uses: &[&str]) -> Spec {
+pub(crate) fn server(text: &str, publish: Option<u16>, uses: &[&str]) -> Spec {
     let mut spec = service(text, 2, |_| {});
     spec.task.ports.push(Port {
         name: Some("main".to_owned()),
@@ -20,15 +23,17 @@ fn server(text: &str, publish: Option<u16>, uses: &[&str]) -> Spec {
 }
 
 /// Lets time pass while all proxies answer, and those on the agent `taken` can't listen.
-fn serve(cluster: &mut Cluster, seconds: u64, taken: Option<&str>) {
+pub(crate) fn serve(cluster: &mut Cluster, seconds: u64, taken: Option<&str>) {
     for _ in 0..seconds {
         let routing = cluster.routing.clone();
         for task in routing.proxies.keys() {
             let agent = &cluster.running[task.as_str()].agent_id.value;
             let failure = (taken == Some(agent)).then(|| "it is taken".to_owned());
             let ports = routing.lists.keys().map(|port| (*port, failure.clone()));
-            let (ports, bridge) = (ports.collect(), None);
-            let report = Some(Report { ports, bridge });
+            let report = Some(Report {
+                ports: ports.collect(),
+                ..Report::default()
+            });
             cluster.feed(Input::ProxyReported(task.clone(), report));
         }
         cluster.pass(1);
@@ -187,4 +192,131 @@ fn a_circle_names_the_job_that_is_part_of_it() {
     let changes = vec![put("migrate", migrate), put("web", web)];
     let refusal = refusal(&mut Cluster::new(1), changes);
     assert!(refusal.contains("web -> migrate -> web:"), "{refusal}");
+}
+
+fn open_ports(cluster: &Cluster) -> Vec<u16> {
+    cluster.routing.lists.keys().copied().collect()
+}
+
+#[test]
+fn a_port_without_an_available_instance_leads_to_those_that_may_run() {
+    let mut cluster = Cluster::new(2);
+    let mut spec = checked("db", 2);
+    spec.task.ports[0].publish = Some(5432);
+    if let Kind::Service(service) = &mut spec.kind {
+        (service.unreachable, service.health_checks[0].max_failures) = (None, 1000);
+    }
+    cluster.start(put("db", spec));
+    serve(&mut cluster, 20, None);
+    let both = cluster.routing.lists[&5432].clone();
+    cluster.cut_off("a0");
+    serve(&mut cluster, 5, None);
+    assert!(matches!(&*cluster.routing.lists[&5432], [only] if only.starts_with("a1:")));
+    cluster.sick.extend(cluster.tasks_on("a1"));
+    serve(&mut cluster, 5, None);
+    assert_eq!((&cluster.routing.lists[&5432], both.len()), (&both, 2));
+}
+
+#[test]
+fn the_ports_of_a_version_stay_until_its_instances_are_replaced() {
+    let cluster = &mut Cluster::new(2);
+    cluster.start(put("web", server("old", Some(8000), &[])));
+    serve(cluster, 20, None);
+    let before = cluster.routing.lists[&8000].clone();
+    let mut next = server("new", Some(9000), &[]);
+    if let Kind::Service(service) = &mut next.kind {
+        service.jobs.push(name("migrate"));
+        service.rollout.canary = 1;
+    }
+    force(
+        cluster,
+        vec![
+            put("migrate", job("slow", Job::default())),
+            put("web", next),
+        ],
+    );
+    serve(cluster, 20, None);
+    assert_eq!(
+        (open_ports(cluster), &cluster.routing.lists[&8000]),
+        (vec![8000], &before)
+    );
+    let taken = refusal(
+        cluster,
+        vec![put("other", server("other", Some(8000), &[]))],
+    );
+    assert!(taken.contains("'web' has that port"), "{taken}");
+    cluster.end(&task_of(cluster, "slow"), TaskState::TaskFinished);
+    serve(cluster, 20, None);
+    assert_eq!(open_ports(cluster), [8000, 9000]);
+    cluster.request(Request::Promote(name("web"))).unwrap();
+    assert_eq!(open_ports(cluster), [8000, 9000]);
+    serve(cluster, 20, None);
+    assert_eq!(open_ports(cluster), [9000]);
+}
+
+#[test]
+fn a_number_that_is_no_longer_published_closes_after_its_last_user() {
+    let cluster = &mut Cluster::new(2);
+    let db = |publish| put("db", server("db", publish, &[]));
+    force(
+        cluster,
+        vec![db(Some(5432)), put("web", server("web", None, &["db"]))],
+    );
+    serve(cluster, 30, None);
+    let mut before = 5432;
+    for publish in [Some(5433), None] {
+        cluster.start(db(publish));
+        serve(cluster, 30, None);
+        cluster.restart_after(std::time::Duration::ZERO);
+        serve(cluster, 10, None);
+        assert_eq!(cluster.routing.lists[&before].len(), 2);
+        cluster.start(Change::Restart(name("web")));
+        serve(cluster, 30, None);
+        let number: u16 = variable(cluster, "web", "DB_PORT").parse().unwrap();
+        assert!(number != before && publish.is_none_or(|it| it == number));
+        assert_eq!(open_ports(cluster), [number]);
+        before = number;
+    }
+}
+
+#[test]
+fn a_silent_or_full_proxy_shows_in_the_status_of_the_services() {
+    let cluster = &mut Cluster::new(1);
+    cluster.start(put("web", server("web", Some(8000), &[])));
+    serve(cluster, 20, None);
+    let proxy = cluster.routing.proxies.keys().next().unwrap().clone();
+    let full = Report {
+        ports: [(8000, None)].into(),
+        full: [8000].into(),
+        bridge: None,
+    };
+    for (report, obstacle) in [
+        (None, Obstacle::ProxySilent("a0".to_owned())),
+        (Some(full), Obstacle::ProxyFull("a0".to_owned())),
+    ] {
+        cluster.feed(Input::ProxyReported(proxy.clone(), report));
+        cluster.step();
+        assert_eq!(cluster.workload("web").obstacle, Some(obstacle));
+        serve(cluster, 1, None);
+        assert_eq!(cluster.workload("web").obstacle, None);
+    }
+}
+
+#[test]
+fn a_proxy_that_crashes_gets_its_place_on_a_full_agent_back() {
+    let cluster = &mut Cluster::new(1);
+    force(cluster, vec![put("web", server("web", Some(8000), &[]))]);
+    serve(cluster, 10, None);
+    force(cluster, vec![put("worker", service("worker", 50, |_| {}))]);
+    serve(cluster, 10, None);
+    let workers = cluster.count("worker");
+    for _ in 0..3 {
+        let proxy = cluster.routing.proxies.keys().next().unwrap().clone();
+        cluster.end(proxy.as_str(), TaskState::TaskFailed);
+        cluster.pass(10);
+        assert_eq!(
+            (cluster.routing.proxies.len(), cluster.count("worker")),
+            (1, workers)
+        );
+    }
 }

@@ -51,10 +51,15 @@ impl InstanceAddresses {
 
 /// Returns the ports on which the proxies offer a service.
 pub(super) fn published(workload: &Workload) -> Vec<u16> {
-    let mut ports = Vec::from_iter(workload.spec().published());
-    for port in workload.used_ports.values() {
-        if !ports.contains(port) {
-            ports.push(*port);
+    let own = workload.publishing_specs().flat_map(|it| it.published());
+    let used = workload
+        .used_ports
+        .values()
+        .chain(workload.former_ports.keys());
+    let mut ports = Vec::new();
+    for port in own.chain(used.copied()) {
+        if !ports.contains(&port) {
+            ports.push(port);
         }
     }
     ports

@@ -104,10 +104,15 @@ impl Scheduler {
         for service in self.state.services() {
             let name = &service.name;
             if self.spec_after(edits, name).is_some() {
-                owners.extend(service.used_ports.values().map(|it| (*it, name)));
+                let numbers = service
+                    .used_ports
+                    .values()
+                    .chain(service.former_ports.keys());
+                owners.extend(numbers.map(|it| (*it, name)));
             }
             if !edits.workloads.contains_key(name) {
-                let numbers = self.own_numbers(service.spec()).into_iter();
+                let specs = service.publishing_specs().chain([service.spec()]);
+                let numbers = specs.flat_map(|it| self.config.proxy.numbers(it));
                 owners.extend(numbers.map(|(number, _)| (number, name)));
             }
         }

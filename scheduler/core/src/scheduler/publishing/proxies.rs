@@ -1,12 +1,13 @@
 //! Runs a proxy on each agent while any port is published, and keeps their reports.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use imbl::OrdMap;
 use model::TaskId;
 
+use crate::placement::Room;
 use crate::proxy::{self, Report};
 use crate::scheduler::deploy::Edits;
 use crate::scheduler::{Effect, Scheduler, Turn};
@@ -23,6 +24,8 @@ struct Machine {
     host: String,
     /// The latest report of each proxy. `None` while it doesn't answer.
     proxies: BTreeMap<TaskId, Option<Report>>,
+    /// Those that should have answered by now.
+    silent: BTreeSet<TaskId>,
 }
 
 impl Machine {
@@ -65,6 +68,18 @@ impl Reports {
             Some(Obstacle::PortTaken { port, reason })
         })
     }
+
+    /// Returns the first machine on which requests to a port may fail for the state of its proxy.
+    pub(super) fn fault(&self, port: u16) -> Option<Obstacle> {
+        self.0.values().find_map(|machine| {
+            if !machine.silent.is_empty() {
+                return Some(Obstacle::ProxySilent(machine.host.clone()));
+            }
+            let mut reports = machine.proxies.values().flatten();
+            let is_full = reports.any(|it| it.full.contains(&port));
+            is_full.then(|| Obstacle::ProxyFull(machine.host.clone()))
+        })
+    }
 }
 
 impl Scheduler {
@@ -89,6 +104,26 @@ impl Scheduler {
             let mut routing = self.publishing.routing.clone();
             routing.key = self.state.secrets.get(&name).map(|it| it.value.clone());
             turn.effects.push(Effect::Route(routing));
+        }
+    }
+
+    /// Takes the resources of a missing proxy out of its agent's offer while it waits for its next start. Otherwise
+    /// another task might take them for good.
+    pub(in crate::scheduler) fn keep_room_for_proxies(
+        &self,
+        rooms: &mut [Room],
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let is_delayed = |it: &&Workload| {
+            it.is_proxy() && it.waiting.is_some() && !self.demands.contains_key(&it.name)
+        };
+        let Some(proxy) = self.state.workload(&proxy::name()).filter(is_delayed) else {
+            return;
+        };
+        let served = BTreeSet::from_iter(proxy.tasks().map(|it| &it.agent.id));
+        for room in rooms.iter_mut().filter(|it| !served.contains(&it.agent.id)) {
+            // An offer that is too small has nothing to keep.
+            let _ = room.take(&proxy.spec().task, &BTreeMap::new(), turn.env);
         }
     }
 
@@ -130,12 +165,14 @@ impl Scheduler {
         for instance in workload.tasks().filter(|it| it.phase == Phase::Running) {
             let (task, agent) = (&instance.task_id, &instance.agent);
             proxies.extend((workload.address_of(instance, 0)).map(|it| (task.clone(), it)));
-            let known = before.get_mut(agent.address());
-            let report = known.and_then(|it| it.proxies.remove(task)).flatten();
+            let known = before.entry(agent.address().to_owned()).or_default();
             let machine = index.reports.0.entry(agent.address().to_owned());
             let machine = machine.or_default();
             machine.host.clone_from(&agent.host);
-            machine.proxies.insert(task.clone(), report);
+            machine
+                .proxies
+                .insert(task.clone(), known.proxies.remove(task).flatten());
+            machine.silent.extend(known.silent.take(task));
         }
         if proxies != index.routing.proxies {
             index.routing.proxies = proxies;
@@ -150,13 +187,23 @@ impl Scheduler {
         };
         let index = &mut self.publishing;
         let machine = index.reports.0.get_mut(instance.agent.address());
-        let Some(latest) = machine.and_then(|it| it.proxies.get_mut(task)) else {
+        let Some(machine) = machine.filter(|it| it.proxies.contains_key(task)) else {
             return;
         };
-        let before = std::mem::replace(latest, report);
+        let has_turned = match report {
+            Some(_) => machine.silent.remove(task),
+            None => machine.silent.insert(task.clone()),
+        };
+        let before = machine
+            .proxies
+            .insert(task.clone(), report.clone())
+            .flatten();
         let changed = index.owners.iter().filter(|(port, _)| {
-            let [old, new] = [&before, &*latest].map(|it| it.as_ref().map(|it| it.ports.get(port)));
-            old != new
+            let [old, new] = [&before, &report].map(|it| {
+                it.as_ref()
+                    .map(|it| (it.ports.get(port), it.full.contains(port)))
+            });
+            has_turned || old != new
         });
         self.unplanned.extend(changed.map(|(_, it)| it.clone()));
         if self.demands.keys().any(|it| index.used.contains_key(it)) {
