@@ -69,7 +69,9 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("GET", ["unknown"]) => {
             call.require_operator()?;
             let restored = state.restored.clone().unwrap_or_default();
-            ok(&json!({"tasks": restored.tasks, "volumes": restored.volumes}))
+            ok(
+                &json!({"tasks": restored.tasks, "volumes": restored.volumes, "absent": restored.absent}),
+            )
         }
         ("POST", ["adopt", path @ ..]) => {
             let invalid = |error| Error::new(400, format!("Invalid body, {error}"));

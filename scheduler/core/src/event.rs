@@ -42,4 +42,8 @@ pub enum Event {
     RunEnded(Name, FinishedRun),
     /// The master has reported a task that the restored state doesn't know.
     UnknownTask(TaskId),
+    /// This task is newer than the stored state, which now counts as a restored one.
+    OlderState(TaskId),
+    /// A task is killed because no instance has it.
+    KilledStray(TaskId),
 }

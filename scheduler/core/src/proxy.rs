@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use model::TaskId;
 use serde::{Deserialize, Serialize};
 
@@ -54,6 +54,17 @@ pub struct Routing {
     pub proxies: OrdMap<TaskId, String>,
     /// The key that signs the lists.
     pub key: Option<SecretValue>,
+    /// The rule for addresses that the proxies have from earlier leaders. `None` once these are dropped.
+    pub kept: Option<Kept>,
+}
+
+/// The addresses of earlier leaders that stay beside the lists. They may be those of tasks which the state doesn't know.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Kept {
+    /// The ports whose tasks are all known.
+    pub except_ports: OrdSet<u16>,
+    /// The addresses of the tasks that this leader has launched or stopped.
+    pub except_addresses: OrdSet<String>,
 }
 
 /// A proxy's answer to the lists.
@@ -101,6 +112,28 @@ impl ProxyConfig {
 }
 
 impl Routing {
+    /// Returns the lists for a proxy that had `inherited` before this leader. Removes from those what is not kept.
+    pub fn lists_with(
+        &self,
+        inherited: &mut BTreeMap<u16, Vec<String>>,
+    ) -> BTreeMap<u16, Vec<String>> {
+        inherited.retain(|port, addresses| {
+            let kept = self
+                .kept
+                .as_ref()
+                .filter(|it| !it.except_ports.contains(port));
+            addresses.retain(|it| kept.is_some_and(|kept| !kept.except_addresses.contains(it)));
+            !addresses.is_empty()
+        });
+        let mut lists = inherited.clone();
+        for (port, own) in &self.lists {
+            let list = lists.entry(*port).or_default();
+            let present = BTreeSet::from_iter(list.iter().cloned());
+            list.extend(own.iter().filter(|it| !present.contains(*it)).cloned());
+        }
+        lists
+    }
+
     /// Returns the bytes of the key.
     pub fn key_bytes(&self) -> Option<&[u8]> {
         self.key.as_ref().map(|it| &*it.0)

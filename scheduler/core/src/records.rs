@@ -2,7 +2,7 @@
 //!
 //! | key | value |
 //! | --- | --- |
-//! | `scheduler` | the format, the framework's ID and the latest version |
+//! | `scheduler` | the format, the framework's ID, and the times of the latest version and launch |
 //! | `workload/NAME` | which version is current, the backoff, a job's runs |
 //! | `workload/NAME@version/VERSION` | a definition |
 //! | `workload/NAME@outcome/VERSION` | the end of that version's rollout |
@@ -34,7 +34,8 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 2 has added pods, logins for registries and the choice of either containerizer. Format 3
 /// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
 /// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, files,
-/// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, and former ports.
+/// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, former ports, the time
+/// of the latest launch, and the absent agents of a restore.
 const FORMAT: u32 = 5;
 
 /// The key of the record with the format.
@@ -81,6 +82,8 @@ struct Header {
     framework_id: Option<FrameworkId>,
     #[serde(default)]
     version: Version,
+    #[serde(default)]
+    launched: Timestamp,
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -146,6 +149,7 @@ impl Header {
             format: FORMAT,
             framework_id: state.framework_id.clone(),
             version: state.version,
+            launched: state.launched,
         }
     }
 }
@@ -339,6 +343,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
             return Err(RecordError::Newer(header.format));
         }
         (state.framework_id, state.version) = (header.framework_id, header.version);
+        state.launched = header.launched;
     }
     let mut past = Vec::new();
     for (key, value) in records {

@@ -37,8 +37,8 @@ impl Balancer {
         self.addresses = addresses;
     }
 
-    pub(super) fn count(&self) -> usize {
-        self.addresses.len()
+    pub(super) fn addresses(&self) -> &[Address] {
+        &self.addresses
     }
 
     /// Returns the next instance for a connection that has `tried` others, or `None` if none is left.

@@ -13,7 +13,9 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::forward::Ports;
-use super::wire::{self, GREETING, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line};
+use super::wire::{
+    self, GREETING, Introduction, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line,
+};
 use super::{ACCEPT_RETRY, log};
 
 /// Maximum number of connections that have not proven to come from the scheduler.
@@ -86,10 +88,11 @@ impl Control {
     async fn follow(&self, connection: &mut Connection, mut signer: Signer) -> io::Result<()> {
         let number = self.latest.get() + 1;
         self.latest.set(number);
+        let lists = self.ports.lists();
+        let mut answer = serde_json::to_string(&Introduction { lists })? + "\n";
         loop {
-            let report = serde_json::to_string(&self.ports.report())? + "\n";
             let exchange = async {
-                connection.write_all(report.as_bytes()).await?;
+                connection.write_all(answer.as_bytes()).await?;
                 read_line(connection, MAX_LINE_BYTES).await
             };
             let line = timeout(SILENCE_TIMEOUT, exchange).await??;
@@ -101,6 +104,7 @@ impl Control {
                 self.ports.replace(serde_json::from_str(body)?);
                 self.ports.counters().lists.increment();
             }
+            answer = serde_json::to_string(&self.ports.report())? + "\n";
         }
     }
 

@@ -153,6 +153,22 @@ impl Ports {
         let _ = self.shared.connections.acquire_many(MAX_CONNECTIONS).await;
     }
 
+    pub(super) fn lists(&self) -> Lists {
+        let list = |port: &Port| {
+            let balancer = port.route.balancer.borrow();
+            balancer
+                .addresses()
+                .iter()
+                .map(ToString::to_string)
+                .collect()
+        };
+        let ports = self.ports.borrow();
+        ports
+            .iter()
+            .map(|(number, it)| (*number, list(it)))
+            .collect()
+    }
+
     pub(super) fn report(&self) -> Report {
         let ports = self.ports.borrow();
         let failures = ports.iter().map(|(at, it)| (*at, it.failure.clone()));
@@ -179,7 +195,9 @@ impl Ports {
         let (ports, most) = (self.ports.borrow(), MAX_CONNECTIONS as usize);
         let open = most - self.shared.connections.available_permits();
         let taken = ports.values().filter(|it| it.failure.is_some()).count();
-        let counts = ports.values().map(|it| it.route.balancer.borrow().count());
+        let counts = ports
+            .values()
+            .map(|it| it.route.balancer.borrow().addresses().len());
         self.counters().text(&[
             ("connections", open, "Open connections."),
             ("connections_max", most, "Limit of open connections."),

@@ -4,9 +4,9 @@
 //! scheduler: mesos-proxy/1
 //! proxy:     CHALLENGE
 //! scheduler: SIGNATURE                               no change
-//! proxy:     {"ports":{}}                            its report
+//! proxy:     {"lists":{}}                            the lists that it has
 //! scheduler: SIGNATURE {"8000":["10.0.0.7:31004"]}   new lists
-//! proxy:     {"ports":{"8000":null}}
+//! proxy:     {"ports":{"8000":null}}                 its report
 //! ```
 //!
 //! The scheduler connects, so a proxy needs no login, no certificate and no way to find the leader. A signature covers
@@ -18,6 +18,7 @@ use std::io;
 use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _};
 
 /// The scheduler's first line, with the version of this protocol.
@@ -31,6 +32,14 @@ pub(crate) const MAX_GREETING_BYTES: u64 = 4096;
 
 /// The addresses behind each published port.
 pub(crate) type Lists = BTreeMap<u16, Vec<String>>;
+
+/// A proxy's first answer on a connection.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Introduction {
+    /// The lists that it has. Earlier releases don't send them.
+    #[serde(default)]
+    pub(crate) lists: Lists,
+}
 
 /// Signs or verifies the lines of one connection, in their order.
 pub(crate) struct Signer {

@@ -205,6 +205,12 @@ fn log(event: &Event) {
         Event::UnknownTask(task) => {
             warn!(%task, "the restored state doesn't know this task: see `mesos state unknown`")
         }
+        Event::OlderState(task) => {
+            warn!(%task, "the stored state is older than this task, so it counts as restored from a backup")
+        }
+        Event::KilledStray(task) => {
+            warn!(%task, "killing a task that no instance has: it was given up, or reported as ended")
+        }
         Event::RunEnded(name, run) => {
             info!(%name, run = run.number, result = ?run.result, "a run has ended")
         }

@@ -14,7 +14,9 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use super::leader::Leader;
-use crate::proxy::wire::{GREETING, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line};
+use crate::proxy::wire::{
+    GREETING, Introduction, Lists, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line,
+};
 
 /// Time for a proxy to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -34,8 +36,8 @@ local_message!(Reported = "scheduler.Reported");
 /// The connections to all proxies.
 #[derive(Default)]
 pub(super) struct Proxies {
-    /// The latest lists as JSON. A slow proxy skips versions.
-    lists: watch::Sender<Arc<str>>,
+    /// The latest lists, also as JSON. A slow proxy skips versions.
+    lists: watch::Sender<(Routing, Arc<str>)>,
     /// Dropping a sender ends the connection to the proxy with this task.
     links: BTreeMap<TaskId, oneshot::Sender<()>>,
 }
@@ -46,7 +48,7 @@ struct Link {
     task: TaskId,
     address: String,
     key: Vec<u8>,
-    lists: watch::Receiver<Arc<str>>,
+    lists: watch::Receiver<(Routing, Arc<str>)>,
     /// What the leader was last told, once it was.
     report: Option<Option<Report>>,
 }
@@ -55,10 +57,12 @@ impl Proxies {
     /// Sends new lists to all proxies, and connects to the new ones.
     pub(super) fn route(&mut self, routing: &Routing, context: &mut Context<'_, Leader>) {
         let lists = BTreeMap::from_iter(routing.lists.iter().map(|(port, it)| (port, &**it)));
-        let lists = Arc::from(serde_json::json!(lists).to_string());
-        if *self.lists.borrow() != lists {
-            self.lists.send_replace(lists);
-        }
+        let lists = Arc::<str>::from(serde_json::json!(lists).to_string());
+        self.lists.send_if_modified(|latest| {
+            let is_new = latest.1 != lists || latest.0.kept != routing.kept;
+            *latest = (routing.clone(), lists);
+            is_new
+        });
         self.links.retain(|it, _| routing.proxies.contains_key(it));
         let Some(key) = routing.key_bytes() else {
             return;
@@ -109,11 +113,12 @@ impl Link {
 
     /// Sends the lists and their changes until the connection fails.
     async fn stream(&mut self) -> io::Result<()> {
-        let (mut connection, mut signer) = timeout(ANSWER_TIMEOUT, self.connect()).await??;
+        let (mut connection, mut signer, mut inherited) =
+            timeout(ANSWER_TIMEOUT, self.connect()).await??;
         let mut has_changed = true;
         loop {
             let line = match has_changed {
-                true => signer.sign(&self.lists.borrow_and_update()),
+                true => signer.sign(&self.next_lists(&mut inherited)),
                 false => signer.sign(""),
             };
             let answer = ask(&mut connection, &line, MAX_LINE_BYTES);
@@ -126,7 +131,19 @@ impl Link {
         }
     }
 
-    async fn connect(&self) -> io::Result<(BufReader<Socket>, Signer)> {
+    /// Returns the latest lists as JSON, with the `inherited` addresses that are still kept.
+    fn next_lists(&mut self, inherited: &mut Lists) -> Arc<str> {
+        let (routing, json) = &*self.lists.borrow_and_update();
+        match inherited.is_empty() || routing.kept.is_none() {
+            true => Arc::clone(json),
+            false => serde_json::json!(routing.lists_with(inherited))
+                .to_string()
+                .into(),
+        }
+    }
+
+    /// Connects to the proxy, and returns the lists that it has.
+    async fn connect(&self) -> io::Result<(BufReader<Socket>, Signer, Lists)> {
         let (host, port) = self.address.rsplit_once(':').unwrap_or_default();
         let (world, port) = (self.node.world(), port.parse().map_err(io::Error::other)?);
         let address = world.resolve(host.trim_matches(['[', ']']), port).await?;
@@ -134,8 +151,9 @@ impl Link {
         let greeting = format!("{GREETING}\n");
         let challenge = ask(&mut connection, &greeting, MAX_GREETING_BYTES).await?;
         let mut signer = Signer::new(&self.key, challenge);
-        ask(&mut connection, &signer.sign(""), MAX_LINE_BYTES).await?;
-        Ok((connection, signer))
+        let answer = ask(&mut connection, &signer.sign(""), MAX_LINE_BYTES).await?;
+        let Introduction { lists } = serde_json::from_str(&answer)?;
+        Ok((connection, signer, lists))
     }
 
     fn pass_on(&mut self, report: Option<Report>) {

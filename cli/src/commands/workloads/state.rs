@@ -195,7 +195,14 @@ async fn compare(
         own.map(|it| it.framework_info.role()),
         state.known_volumes(),
     );
-    for agent in cluster.agents().await?.agents {
+    let listed = cluster.agents().await?;
+    let inactive = listed.agents.iter().filter(|it| !it.active);
+    let absent = inactive
+        .map(|it| &it.agent_info)
+        .chain(&listed.recovered_agents);
+    let absent = absent.filter_map(|it| Some((it.id.as_ref()?.into(), it.hostname.clone())));
+    unknown.absent = Some(absent.collect());
+    for agent in listed.agents {
         let (info, resources) = (
             &agent.agent_info,
             Resources::from_proto_lossy(&agent.total_resources),
@@ -229,8 +236,17 @@ fn print_lost_secrets(names: &[String]) -> Result<(), Box<dyn Error>> {
 }
 
 async fn print_unknown(unknown: &Restored, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    let absent = Vec::from_iter(unknown.absent_hosts().map(String::as_str)).join(", ");
+    if !absent.is_empty() {
+        print_text(&format!(
+            "These agents are away, and may have tasks and volumes that the state doesn't know: {absent}\n"
+        ))?;
+    }
     if unknown.tasks.is_empty() && unknown.volumes.is_empty() {
-        return print_text("The state knows all tasks and volumes.\n");
+        return print_text(match absent.is_empty() {
+            true => "The state knows all tasks and volumes.\n",
+            false => "It knows those of the other agents.\n",
+        });
     }
     let mut text = "The state doesn't know these. The scheduler leaves them alone:\n".to_owned();
     // Without the master, the IDs must do.

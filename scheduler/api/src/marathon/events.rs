@@ -213,7 +213,11 @@ fn translate(event: &Event, state: &State) -> Option<(&'static str, Value)> {
             Some((_, Outcome::Succeeded)) => ("deployment_success", progress(deployment, state)),
             _ => ("deployment_failed", progress(deployment, state)),
         },
-        Event::TaskChanged { .. } | Event::RunEnded(..) | Event::UnknownTask(_) => return None,
+        Event::TaskChanged { .. }
+        | Event::RunEnded(..)
+        | Event::UnknownTask(_)
+        | Event::OlderState(_)
+        | Event::KilledStray(_) => return None,
     })
 }
 

@@ -250,6 +250,7 @@ impl Scheduler {
             self.fill_in_ports();
         }
         self.volumes_listed(turn);
+        self.note_absent_agents(turn);
         self.note_unknown_volumes(turn.now);
     }
 

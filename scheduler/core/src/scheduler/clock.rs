@@ -23,6 +23,8 @@ pub(super) struct Clock {
     latest: Option<(Duration, Timestamp)>,
     /// The end of the latest outage. `None` while there is no master.
     pub(super) resumed: Option<Timestamp>,
+    /// The time by which the master has answered a request for tasks that the state may not know.
+    pub(super) reports_due: Option<Timestamp>,
 }
 
 impl Clock {
@@ -30,6 +32,7 @@ impl Clock {
         Self {
             latest: None,
             resumed: Some(now),
+            reports_due: None,
         }
     }
 }
@@ -91,6 +94,7 @@ impl Scheduler {
         let times = (self.wakes.values_mut().chain(calls))
             .chain(deferrals.filter_map(|it| it.deferred_since.as_mut()))
             .chain(&mut self.clock.resumed)
+            .chain(&mut self.clock.reports_due)
             .chain(self.agents.times_mut())
             .chain(self.drains.times_mut());
         times.for_each(|time| *time = shift.of(*time));

@@ -23,6 +23,7 @@ impl Scheduler {
         turn: &mut Turn<'_, '_>,
     ) {
         let run = self.count_launch(name, before.run);
+        self.stamp_launch(run.as_ref().map_or(turn.now, |it| it.due.max(turn.now)));
         let launches = before.launches + 1;
         let container = |it: &PodContainer| ContainerTask {
             name: it.name.clone(),
@@ -82,6 +83,7 @@ impl Scheduler {
         } else {
             room.launch(task_info(&parts, allotment.resources));
         }
+        self.retire_addresses(&instance);
         self.index_task(name, &instance, turn.now);
         turn.publish(Event::TaskChanged {
             name: name.clone(),

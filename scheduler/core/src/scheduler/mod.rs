@@ -18,6 +18,7 @@ mod fit;
 mod gates;
 mod launch;
 mod offers;
+mod older_state;
 mod outcomes;
 mod parents;
 mod pods;
@@ -172,6 +173,7 @@ pub struct Scheduler {
     wakes: BTreeMap<Name, Timestamp>,
     timers: BTreeSet<(Timestamp, Timer)>,
     clock: clock::Clock,
+    gap: older_state::Gap,
     agents: agents::Agents,
     drains: drains::Drains,
     failures: failures::Failures,
@@ -251,12 +253,13 @@ impl Scheduler {
             wakes: BTreeMap::new(),
             timers: BTreeSet::from([(now + updates::RECONCILE_INTERVAL, Timer::ReconcileAll)]),
             clock: clock::Clock::new(now),
+            gap: older_state::Gap::new(state.launched),
             agents: agents::Agents::default(),
             drains: drains::Drains::default(),
             failures: failures::Failures::default(),
             volumes: volumes::Volumes::default(),
             offers: offers::OfferFlow::default(),
-            publishing: publishing::Publishing::default(),
+            publishing: publishing::Publishing::new(),
             is_subscribed: false,
             has_written: false,
         };
@@ -368,6 +371,8 @@ impl Scheduler {
         self.offers.revive();
         self.doubt_tasks();
         self.resume(now);
+        self.timers
+            .insert((now + restored::REPORT_TIME, Timer::Review));
     }
 
     fn disconnected(&mut self) {

@@ -300,7 +300,7 @@ impl Scheduler {
         };
         match launches.pop() {
             Some(Launch::Run(number)) => instance.run = Some(number),
-            _ => instance.id = format!("{}.instance-{}", id_prefix(name), turn.env.uuid()).into(),
+            _ => instance.id = self.new_instance_id(name, turn),
         }
         self.launch(name, revision, &instance, allotment, room, turn);
         Ok(())

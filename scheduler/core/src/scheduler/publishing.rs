@@ -1,9 +1,11 @@
 //! Published ports: their numbers, and the instances behind them.
 //!
 //! A port is published by its `publish` key, by a workload that `uses` its service, or as a service port if the
-//! operator asks for that. `checks.rs` refuses bad requests, and `proxies.rs` runs the proxies.
+//! operator asks for that. `checks.rs` refuses bad requests, `proxies.rs` runs the proxies, and `kept.rs` leaves
+//! them the addresses of unknown tasks.
 
 mod checks;
+mod kept;
 mod proxies;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +15,7 @@ use std::time::Duration;
 use super::{Scheduler, Turn};
 use crate::placement::{Variables, variable_name};
 use crate::plan::{Plan, Progress, routes};
-use crate::proxy::{self, Routing};
+use crate::proxy::{self, Kept, Routing};
 use crate::spec::{SERVICE_PORTS, Spec, variable_prefix};
 use crate::state::{Agent, FormerPort, Obstacle, Stage, Workload, authority};
 use crate::{Name, Timestamp};
@@ -35,6 +37,15 @@ pub(super) struct Publishing {
     /// Whether `routing` has changed since the latest [`Effect::Route`](super::Effect::Route).
     has_changed: bool,
     reports: proxies::Reports,
+}
+
+impl Publishing {
+    /// Creates the indexes of a leader, which can't know yet whether its state has all tasks.
+    pub(super) fn new() -> Self {
+        let mut publishing = Self::default();
+        publishing.routing.kept = Some(Kept::default());
+        publishing
+    }
 }
 
 impl Scheduler {

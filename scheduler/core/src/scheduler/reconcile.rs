@@ -172,6 +172,8 @@ impl Scheduler {
         } else {
             goal
         };
+        let message = self.reason_to_stop(workload, instance, &goal);
+        self.retire_addresses(instance);
         let kill_at = turn.now + delay;
         let stopped = self.put_instance(
             &workload.name,
@@ -190,9 +192,23 @@ impl Scheduler {
                 name: workload.name.clone(),
                 instance: stopped,
                 state: TaskState::TaskKilling,
-                message: String::new(),
+                message,
             });
         }
+    }
+
+    fn reason_to_stop(&self, workload: &Workload, instance: &Instance, goal: &Goal) -> String {
+        let mut wanted = workload.target().into_iter().chain(workload.canary());
+        let reason = match goal {
+            Goal::Fail(reason) => reason,
+            _ if workload.is_removed => "its service or job was removed",
+            Goal::Wipe => "its volumes are to be destroyed",
+            _ if instance.run.is_some() => "a user has ended its run",
+            _ if !wanted.any(|it| it.config == instance.config) => "another version replaces it",
+            _ if self.drains.contains(&instance.agent.id) => "its agent is being emptied",
+            _ => "there are more instances than wanted, or a user has killed it",
+        };
+        reason.to_owned()
     }
 
     /// Sends kills, and asks about tasks whose state is in doubt. Returns the next time to do so.

@@ -11,12 +11,13 @@ use std::time::Duration;
 use messages::v1::TaskStatus;
 use model::{AgentId, TaskId};
 
+use super::agents::Presence;
 use super::updates::has_ended;
 use super::{Effect, Scheduler, TaskRef, Turn};
 use crate::event::Event;
 use crate::plan::{Launch, Plan};
 use crate::request::{AdoptedTask, Adoption, Refusal};
-use crate::spec::{Count, HostPort, Task};
+use crate::spec::{Count, HostPort, Service, Task};
 use crate::state::{
     Goal, Health, Instance, Obstacle, Phase, Restored, Revision, UnknownVolume, Workload,
 };
@@ -26,7 +27,7 @@ use crate::{InstanceId, Name, Timestamp, VolumeId};
 const SEARCH_TIME: Duration = Duration::from_secs(24 * 3600);
 
 /// Time after a subscription in which the master reports the tasks. It doesn't say when it is done.
-const REPORT_TIME: Duration = Duration::from_secs(5);
+pub(super) const REPORT_TIME: Duration = Duration::from_secs(5);
 
 /// Length of a UUID as text.
 const UUID_BYTES: usize = 36;
@@ -101,6 +102,43 @@ impl Scheduler {
         }
     }
 
+    /// Records the agents that are away at a restore, and asks for the tasks of those that return.
+    pub(super) fn note_absent_agents(&mut self, turn: &mut Turn<'_, '_>) {
+        let Some(restored) = self
+            .state
+            .restored
+            .as_ref()
+            .filter(|_| self.agents.is_listed.is_some())
+        else {
+            return;
+        };
+        let known = &self.agents.known;
+        let away = known.values().filter(|it| it.presence == Presence::Away);
+        let away = away.map(|it| (it.agent.id.clone(), it.agent.host.clone()));
+        let mut absent = restored.absent.clone().unwrap_or_else(|| away.collect());
+        let before = absent.len();
+        // One that is no longer listed is unreachable, which proves nothing about its tasks.
+        absent.retain(|id, _| {
+            restored.is_looking(turn.now)
+                && known.get(id).is_none_or(|it| it.presence == Presence::Away)
+        });
+        if restored.absent.as_ref() == Some(&absent) {
+            return;
+        }
+        if absent.len() < before {
+            turn.effects.push(Effect::Reconcile(Vec::new()));
+            self.await_reports(turn.now);
+        }
+        self.edit_restored(|it| it.absent = Some(absent));
+        self.unplanned.extend(self.state.workloads.keys().cloned());
+    }
+
+    /// Has nothing launched until the master has answered a request for all tasks.
+    pub(super) fn await_reports(&mut self, now: Timestamp) {
+        self.clock.reports_due = Some(now + REPORT_TIME);
+        self.unplanned.extend(self.demands.keys().cloned());
+    }
+
     /// Records the volumes of the listed agents that no instance has. Ends the restore once nothing is
     /// left or expected.
     pub(super) fn note_unknown_volumes(&mut self, now: Timestamp) {
@@ -161,16 +199,19 @@ impl Scheduler {
         plan: &mut Plan,
         now: Timestamp,
     ) -> Option<Obstacle> {
-        let restored = self.restored_for(&workload.name)?;
-        if self.awaits_reports(restored, now) {
-            let end = self.clock.resumed.map(|time| time + REPORT_TIME);
-            plan.wake = plan
-                .wake
-                .into_iter()
-                .chain(end.filter(|it| *it > now))
-                .min();
+        let restored = self.restored_for(&workload.name);
+        let is_early = restored.is_some_and(|it| self.awaits_reports(it, now));
+        let first = self
+            .clock
+            .resumed
+            .filter(|_| is_early)
+            .map(|time| time + REPORT_TIME);
+        let end = first.max(self.clock.reports_due).filter(|it| *it > now);
+        if is_early || end.is_some() {
+            plan.wake = plan.wake.into_iter().chain(end).min();
             return (!std::mem::take(&mut plan.launch).is_empty()).then_some(Obstacle::Unconfirmed);
         }
+        let restored = restored?;
         let tasks = Vec::from_iter(restored.tasks_of(&workload.name).map(|(id, _)| id));
         let mut others =
             BTreeSet::from_iter(tasks.iter().filter_map(|id| Some(instance_of(id)?.0)));
@@ -199,20 +240,40 @@ impl Scheduler {
                 obstacle.get_or_insert(reason);
             }
         }
+        // An absent agent may have the singleton's task, or the service's data.
+        let is_singleton = workload.spec().service().is_some_and(Service::is_singleton);
+        if (is_singleton || !paths.is_empty()) && plan.launch.contains(&Launch::New) {
+            let reason = match &restored.absent {
+                None => Some(Obstacle::Unconfirmed),
+                Some(_) => restored
+                    .absent_hosts()
+                    .next()
+                    .cloned()
+                    .map(Obstacle::AgentAway),
+            };
+            if let Some(reason) = reason {
+                plan.launch.retain(|it| *it != Launch::New);
+                obstacle.get_or_insert(reason);
+            }
+        }
         obstacle
     }
 
     /// Lets a service go on beside unknown tasks and volumes. Returns whether it has waited for any.
     pub(super) fn abandon_unknown(&mut self, name: &Name) -> bool {
-        let obstacle = self
-            .state
-            .workloads
-            .get(name)
-            .and_then(|it| it.obstacle.as_ref());
-        let waits = matches!(
-            obstacle,
-            Some(Obstacle::UnknownTask(_) | Obstacle::UnknownVolume(_))
-        );
+        let Some((workload, restored)) =
+            self.state.workloads.get(name).zip(self.restored_for(name))
+        else {
+            return false;
+        };
+        let waits = match &workload.obstacle {
+            Some(Obstacle::UnknownTask(_) | Obstacle::UnknownVolume(_)) => true,
+            Some(Obstacle::AgentAway(host)) => {
+                restored.absent_hosts().any(|it| it == host)
+                    && workload.instances.values().all(|it| it.agent.host != *host)
+            }
+            _ => false,
+        };
         if waits {
             self.edit_restored(|it| _ = it.abandoned.insert(name.clone()));
             self.unplanned.insert(name.clone());
@@ -388,7 +449,7 @@ impl Adopter<'_> {
 }
 
 /// Returns the instance of a service's task, and the number of the task in it.
-fn instance_of(task: &TaskId) -> Option<(InstanceId, u32)> {
+pub(super) fn instance_of(task: &TaskId) -> Option<(InstanceId, u32)> {
     const SEPARATOR: &str = ".instance-";
     let text = task.as_str();
     let id = text.get(..text.find(SEPARATOR)? + SEPARATOR.len() + UUID_BYTES)?;

@@ -24,6 +24,7 @@ impl Scheduler {
         let agent_id = status.agent_id.as_ref().map(AgentId::from);
         let task = self.find_task(&task_id);
         if let Some((workload, instance)) = &task {
+            self.suspect_older_state(instance, &status, turn);
             // Only the master's own updates, which have no UUID, are certain to be the latest.
             if (status.uuid.is_none() || has_ended(&status)) && self.unconfirmed.remove(&task_id) {
                 self.unplanned.insert(workload.name.clone());
@@ -34,6 +35,9 @@ impl Scheduler {
             }
         }
         let (state, has_ended) = (status.state(), has_ended(&status));
+        if task.is_none() && !has_ended {
+            self.notice_older_state(&task_id, turn);
+        }
         match task {
             Some((workload, instance)) if !instance.containers.is_empty() => {
                 self.container_changed(&workload, &instance, &status, turn);
@@ -55,6 +59,7 @@ impl Scheduler {
             None if !has_ended
                 && !matches!(state, TaskState::TaskKilling | TaskState::TaskUnreachable) =>
             {
+                turn.publish(Event::KilledStray(task_id.clone()));
                 turn.effects.push(Effect::Kill(TaskRef {
                     task_id,
                     agent_id: agent_id.clone(),

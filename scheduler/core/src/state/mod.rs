@@ -39,6 +39,8 @@ pub struct State {
     pub framework_id: Option<FrameworkId>,
     /// The version of the latest change.
     pub version: Version,
+    /// The time of the latest launch. 0 if only earlier releases have launched tasks.
+    pub launched: Timestamp,
     /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].
     pub workloads: OrdMap<Name, Arc<Workload>>,
     /// The groups that were created explicitly. Others exist only as prefixes of names.

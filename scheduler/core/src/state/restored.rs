@@ -20,6 +20,9 @@ pub struct Restored {
     pub tasks: BTreeMap<TaskId, AgentId>,
     /// The unknown volumes.
     pub volumes: BTreeMap<VolumeId, UnknownVolume>,
+    /// The hosts of the agents that have not been seen since the restore, and may have more. `None` before the
+    /// master has listed the agents.
+    pub absent: Option<BTreeMap<AgentId, String>>,
     /// The tasks that were given up since the restore. They are killed if they return.
     pub given_up: BTreeSet<TaskId>,
     /// The services that may start instances beside unknown tasks and volumes.
@@ -41,6 +44,11 @@ impl Restored {
     /// Returns whether further unknown tasks and volumes are expected.
     pub fn is_looking(&self, now: Timestamp) -> bool {
         self.until.is_none_or(|until| now < until)
+    }
+
+    /// Iterates over the hosts of the absent agents.
+    pub fn absent_hosts(&self) -> impl Iterator<Item = &String> {
+        self.absent.iter().flat_map(BTreeMap::values)
     }
 
     /// Iterates over the unknown tasks whose IDs say that they belong to a service or job.

@@ -90,7 +90,7 @@ fn a_used_service_starts_first_and_keeps_its_number() {
 
     let before = cluster.routing.clone();
     cluster.restart_after(std::time::Duration::from_secs(1));
-    serve(&mut cluster, 2, None);
+    serve(&mut cluster, 7, None);
     assert_eq!(cluster.routing, before);
     cluster.start(put("shop/db", server("db2", Some(5432), &[])));
     serve(&mut cluster, 30, None);

@@ -5,18 +5,25 @@ use std::time::Duration;
 use messages::v1::TaskState;
 use scheduler_core::records::{self, Records};
 use scheduler_core::request::{AdoptedTask, Adoption, Answer, Change, Request};
+use scheduler_core::spec::{Job, Spec};
 use scheduler_core::state::{Obstacle, Outcome};
 
-use crate::cluster::{Cluster, name, put, service};
+use crate::cluster::{Cluster, job, name, put, service};
+use crate::publishing::{serve, server};
 use crate::volumes::database;
 
 /// Restores an export, lets time pass, and asserts that no task has started or ended.
 fn restore(cluster: &mut Cluster, export: Records) {
-    let before = (cluster.running.clone(), cluster.volumes());
     cluster.records = export;
     for write in records::restore(&records::load(&cluster.records).unwrap()) {
         write.apply_to(&mut cluster.records);
     }
+    lead_twice(cluster);
+}
+
+/// Lets time pass under two leaders, and asserts that no task has started or ended.
+fn lead_twice(cluster: &mut Cluster) {
+    let before = (cluster.running.clone(), cluster.volumes());
     // The second leader must know what the first one has found.
     for _ in 0..2 {
         cluster.restart_after(Duration::from_secs(60));
@@ -135,4 +142,124 @@ fn a_task_that_is_given_up_after_the_restore_is_killed_when_it_returns() {
     cluster.report(&task, TaskState::TaskRunning);
     cluster.pass(1);
     assert_eq!((cluster.count("web"), unknown(&cluster)), (0, (0, 0)));
+}
+
+fn singleton() -> Spec {
+    service("one", 1, |it| {
+        it.unreachable = None;
+        (it.rollout.min_healthy, it.rollout.max_over) = (0.0, 0.0);
+    })
+}
+
+#[test]
+fn an_older_store_counts_as_a_restore() {
+    let changes: [fn(&mut Cluster); 4] = [
+        |it| it.deploy(put("new", database("new", 1))),
+        |it| it.deploy(Change::Restart(name("one"))),
+        |it| it.deploy(Change::Restart(name("db"))),
+        |it| {
+            let (name, env) = (name("job"), [].into());
+            it.request(Request::Trigger {
+                name,
+                arguments: None,
+                env,
+            })
+            .unwrap();
+            it.pass(5);
+        },
+    ];
+    for change in changes {
+        let mut cluster = Cluster::new(2);
+        cluster
+            .change(vec![put("job", job("slow", Job::default()))])
+            .unwrap();
+        cluster.deploy(put("one", singleton()));
+        cluster.deploy(put("db", database("db", 1)));
+        let backup = cluster.records.clone();
+        change(&mut cluster);
+        cluster.records = backup;
+        // The driver asks for all tasks only after the known ones, so offers may come first.
+        let before = cluster.running.clone();
+        cluster.restart_after(Duration::from_secs(60));
+        cluster.pass(2);
+        for task in before.keys() {
+            cluster.report(task, TaskState::TaskRunning);
+        }
+        cluster.pass(60);
+        assert_eq!((unknown(&cluster).0, &cluster.running), (1, &before));
+        lead_twice(&mut cluster);
+    }
+}
+
+#[test]
+fn a_task_that_any_leader_has_given_up_is_no_sign_of_an_older_store() {
+    for fails_over in [false, true] {
+        let mut cluster = Cluster::new(1);
+        cluster.deploy(put("web", service("web", 1, |_| {})));
+        let task = cluster.tasks_on("a0").remove(0);
+        cluster.cut_off("a0");
+        cluster.deploy(Change::Remove(name("web")));
+        if fails_over {
+            cluster.restart_after(Duration::from_secs(60));
+        }
+        cluster.heal();
+        cluster.report(&task, TaskState::TaskRunning);
+        cluster.pass(1);
+        assert!(cluster.running.is_empty() && cluster.scheduler.state().restored.is_none());
+    }
+}
+
+#[test]
+fn a_restored_singleton_waits_for_an_agent_that_may_run_it() {
+    for returns in [true, false] {
+        let mut cluster = Cluster::new(2);
+        cluster.deploy(put("one", singleton()));
+        let export = cluster.records.clone();
+        cluster.request(Request::Evacuate("a0".into())).unwrap();
+        cluster.pass(30);
+        assert_eq!(cluster.agents(), ["a1"]);
+        cluster.away.insert("a1".to_owned());
+        restore(&mut cluster, export);
+        cluster.cut_off("a1");
+        cluster.pass(30);
+        let waits = Some(Obstacle::AgentAway("a1".to_owned()));
+        assert_eq!(
+            (&cluster.workload("one").obstacle, cluster.count("one")),
+            (&waits, 1)
+        );
+        match returns {
+            true => cluster.heal(),
+            false => drop(cluster.request(Request::Abandon(name("one"))).unwrap()),
+        }
+        cluster.pass(30);
+        let expected = if returns { (1, 1) } else { (2, 0) };
+        assert_eq!((cluster.count("one"), unknown(&cluster).0), expected);
+    }
+}
+
+#[test]
+fn the_proxies_keep_the_addresses_of_unknown_tasks_until_these_have_ended() {
+    let cluster = &mut Cluster::new(2);
+    cluster.start(put("web", server("v1", Some(8000), &[])));
+    serve(cluster, 20, None);
+    let export = cluster.records.clone();
+    cluster.start(put("web", server("v2", Some(8000), &[])));
+    cluster.start(put("new", server("new", Some(9000), &[])));
+    serve(cluster, 30, None);
+    let before = cluster.routing.lists_with(&mut [].into());
+    assert_eq!((before[&8000].len(), before[&9000].len()), (2, 2));
+    restore(cluster, export);
+    let mut inherited = before.clone();
+    assert_eq!(cluster.routing.lists_with(&mut inherited), before);
+
+    let restored = cluster.scheduler.state().restored.clone().unwrap();
+    for (service, ports) in [("web", vec![9000]), ("new", Vec::new())] {
+        for (task, _) in restored.tasks_of(&name(service)) {
+            cluster.end(task.as_str(), TaskState::TaskKilled);
+        }
+        serve(cluster, 20, None);
+        let lists = cluster.routing.lists_with(&mut inherited);
+        assert_eq!(lists[&8000], *cluster.routing.lists[&8000]);
+        assert_eq!(Vec::from_iter(inherited.keys().copied()), ports);
+    }
 }

@@ -85,6 +85,7 @@ impl Reports {
 impl Scheduler {
     /// Defines the proxy for the first published port, removes it after the last, and tells it of changes.
     pub(in crate::scheduler) fn keep_proxies(&mut self, turn: &mut Turn<'_, '_>) {
+        self.review_kept(turn.now);
         let name = proxy::name();
         let present = self.state.workload(&name).filter(|it| it.is_proxy());
         let cpus = present.map(|it| it.spec().task.resources.cpus);
@@ -94,7 +95,15 @@ impl Scheduler {
             true => {
                 !(cpus == Some(self.config.proxy.cpus) && has_key || self.is_proxy_name_taken())
             }
-            false => present.is_some(),
+            // Unknown tasks may have ports.
+            false => {
+                present.is_some()
+                    && self
+                        .state
+                        .restored
+                        .as_ref()
+                        .is_none_or(|it| it.tasks.is_empty())
+            }
         };
         if is_outdated {
             self.define_proxy(is_needed, turn);

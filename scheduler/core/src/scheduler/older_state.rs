@@ -1,0 +1,148 @@
+//! Notices a stored state that is older than the running tasks, and treats it as a restored one.
+//!
+//! An unknown task is usually one that was given up, and is killed. Its ID tells the two apart: the UUID of an
+//! instance ends with the time of its first launch, and the state has the time of the latest launch.
+
+use std::sync::Arc;
+
+use messages::v1::task_status::Reason;
+use messages::v1::{TaskState, TaskStatus};
+use model::TaskId;
+
+use super::restored::instance_of;
+use super::{Scheduler, Turn};
+use crate::event::Event;
+use crate::state::{Instance, Restored};
+use crate::{InstanceId, Name, Timestamp};
+
+/// The UUID version for custom layouts, and its position in the text. Earlier releases have used version 4.
+const STAMPED: char = '8';
+const VERSION_INDEX: usize = 14;
+
+/// The position of the time in a UUID's text.
+const STAMP_INDEX: usize = 24;
+
+/// The times in which neither this leader nor its predecessors can have launched a task.
+#[derive(Debug, Clone)]
+pub(super) struct Gap {
+    /// The latest launch that the state had at the takeover.
+    after: Timestamp,
+    /// This leader's first launch.
+    before: Option<Timestamp>,
+    /// Whether the master has been asked for all tasks because it had forgotten one.
+    is_searched: bool,
+}
+
+impl Gap {
+    pub(super) fn new(after: Timestamp) -> Self {
+        Self {
+            after,
+            before: None,
+            is_searched: false,
+        }
+    }
+}
+
+impl Scheduler {
+    /// Records that a task is launched, and returns the time that stands for it. That never goes back.
+    pub(super) fn stamp_launch(&mut self, time: Timestamp) -> Timestamp {
+        let stamp = time
+            .max(self.state.launched)
+            .max(Timestamp(self.gap.after.0 + 1));
+        self.state.launched = stamp;
+        self.gap.before.get_or_insert(stamp);
+        stamp
+    }
+
+    /// Returns the ID of an instance that is launched now.
+    pub(super) fn new_instance_id(&mut self, name: &Name, turn: &mut Turn<'_, '_>) -> InstanceId {
+        let random = turn.env.uuid().to_string();
+        let digit = |(index, it)| if index == VERSION_INDEX { STAMPED } else { it };
+        let start = String::from_iter(random.char_indices().take(STAMP_INDEX).map(digit));
+        let (prefix, stamp) = (
+            super::offers::id_prefix(name),
+            self.stamp_launch(turn.now).0,
+        );
+        format!("{prefix}.instance-{start}{stamp:012x}").into()
+    }
+
+    /// Begins a restore if an unknown task was launched by a state that is lost.
+    pub(super) fn notice_older_state(&mut self, task: &TaskId, turn: &mut Turn<'_, '_>) {
+        let is_looking = self
+            .state
+            .restored
+            .as_ref()
+            .is_some_and(|it| it.is_looking(turn.now));
+        if is_looking || !self.is_newer_than_state(task) {
+            return;
+        }
+        let restored = self.state.restored.get_or_insert_default();
+        *restored = Arc::new(Restored {
+            until: None,
+            absent: None,
+            ..Restored::clone(restored)
+        });
+        for workload in self.state.workloads.clone().values() {
+            self.unplanned.insert(workload.name.clone());
+            // A task that was only launched at the time of this state has probably run since.
+            for instance in workload.instances.values().filter(|it| !it.has_data) {
+                self.put_instance(
+                    &workload.name,
+                    Instance {
+                        has_data: true,
+                        ..Instance::clone(instance)
+                    },
+                );
+            }
+        }
+        turn.publish(Event::OlderState(task.clone()));
+        self.look_for_unknown(turn);
+        self.await_reports(turn.now);
+    }
+
+    fn is_newer_than_state(&self, task: &TaskId) -> bool {
+        let Gap { after, before, .. } = self.gap;
+        let Some((id, launches)) = instance_of(task) else {
+            // A run is due before its launch. One of this leader's may have been due in the gap.
+            let due = task
+                .as_str()
+                .strip_prefix("ct:")
+                .and_then(|it| it.split(':').next()?.parse().ok());
+            return before.is_none() && after > Timestamp(0) && due.map(Timestamp) > Some(after);
+        };
+        match self.find_instance(id.as_str()) {
+            Some((_, known)) => launches > known.launches,
+            None => {
+                stamp_of(&id).is_some_and(|it| after < it && before.is_none_or(|first| it < first))
+            }
+        }
+    }
+
+    /// Looks for the successor of a task whose end somebody else has acknowledged, before another one is launched.
+    pub(super) fn suspect_older_state(
+        &mut self,
+        instance: &Instance,
+        status: &TaskStatus,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let is_forgotten = matches!(status.state(), TaskState::TaskGone | TaskState::TaskUnknown)
+            && status.reason() == Reason::Reconciliation
+            && instance.started.is_some()
+            && self.unconfirmed.contains(&instance.task_id);
+        if is_forgotten && !std::mem::replace(&mut self.gap.is_searched, true) {
+            turn.effects.push(super::Effect::Reconcile(Vec::new()));
+            self.await_reports(turn.now);
+        }
+    }
+}
+
+/// Returns the time of an instance's first launch, unless an earlier release has launched it.
+fn stamp_of(instance: &InstanceId) -> Option<Timestamp> {
+    let (_, uuid) = instance.as_str().rsplit_once(".instance-")?;
+    uuid.get(VERSION_INDEX..)?
+        .starts_with(STAMPED)
+        .then_some(())?;
+    u64::from_str_radix(uuid.get(STAMP_INDEX..)?, 16)
+        .ok()
+        .map(Timestamp)
+}
