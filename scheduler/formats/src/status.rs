@@ -214,7 +214,7 @@ impl Status {
             is_troubled: is_failing
                 || never_fits.is_some()
                 || advice.is_some() && !awaits_promotion(workload),
-            availability: Availability::of(workload),
+            availability: Availability::of(workload, now),
             is_per_agent: spec.service().is_some_and(|it| it.count == Count::PerAgent),
             port_fault: match obstacle {
                 Some(Obstacle::PortTaken { port, reason }) => {
@@ -297,7 +297,7 @@ fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
         };
         return (vec![summary], false);
     }
-    let is_up = |it: &&Instance| it.is_up();
+    let is_up = |it: &&Instance| workload.is_available(it, now);
     let is_canary = |it: &&Instance| workload.canary().is_some_and(|of| of.config == it.config);
     let serving = workload.canary().and(workload.target());
     let is_current = |it: &&Instance| it.config == serving.unwrap_or(&workload.current).config;

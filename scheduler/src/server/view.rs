@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::UNIX_EPOCH;
 
 use arc_swap::ArcSwapOption;
 use daemon::{Authorization, SharedSnapshot};
 use runtime::metrics::Metrics;
+use scheduler_core::Timestamp;
 use scheduler_core::access::Rights;
 use scheduler_core::backend::{Backend, Info};
 use scheduler_core::state::State;
@@ -40,8 +42,14 @@ impl View {
         // Followers have these too, although only a leader has streams.
         metrics.gauge("scheduler/event_streams");
         metrics.counter("scheduler/event_streams_refused");
+        // As for the routes, this is the machine's clock also in a simulation.
+        let now = || Timestamp::from(UNIX_EPOCH.elapsed().unwrap_or_default());
         let weak = Arc::downgrade(&view);
-        metrics.pull_many(move || weak.upgrade().map(|it| it.gauges()).unwrap_or_default());
+        metrics.pull_many(move || {
+            weak.upgrade()
+                .map(|it| it.gauges(now()))
+                .unwrap_or_default()
+        });
         view
     }
 
@@ -54,7 +62,7 @@ impl View {
         self.is_leading.load(Ordering::Acquire)
     }
 
-    fn gauges(&self) -> Vec<(String, f64)> {
+    fn gauges(&self, now: Timestamp) -> Vec<(String, f64)> {
         let state = self.snapshot.load();
         let workloads = || state.workloads.values();
         let waiting = workloads().filter_map(|it| it.waiting.as_ref());
@@ -79,7 +87,7 @@ impl View {
         counts
             .map(|(name, count)| (format!("scheduler/{name}"), count as f64))
             .into_iter()
-            .chain(super::workload_metrics::collect(&state))
+            .chain(super::workload_metrics::collect(&state, now))
             .collect()
     }
 }

@@ -16,7 +16,7 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
     Description::gauge(
         "scheduler/service/available/{name:*}",
         "scheduler_service_instances_available",
-        "Instances of any version that run and pass their checks.",
+        "Instances of any version that pass their checks, or have reached their min_uptime.",
     ),
     Description::gauge(
         "scheduler/service/hosts/{name:*}",
@@ -56,10 +56,10 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
 ];
 
 /// Returns the metrics by their keys. Jobs come first, since nobody notices their failures otherwise.
-pub(super) fn collect(state: &State) -> Vec<(String, f64)> {
+pub(super) fn collect(state: &State, now: Timestamp) -> Vec<(String, f64)> {
     let (mut workloads, mut metrics) = (state.jobs().chain(state.services()), Vec::new());
     for workload in workloads.by_ref().take(MAX_WORKLOADS) {
-        let own = match Availability::of(workload) {
+        let own = match Availability::of(workload, now) {
             Some(availability) => of_service(workload, availability),
             None => of_job(workload),
         };

@@ -39,6 +39,8 @@ pub struct Situation<'a> {
     pub is_draining: &'a dyn Fn(&AgentId) -> bool,
     /// Whether the master has reported all tasks of the workload since the scheduler's last outage.
     pub is_confirmed: bool,
+    /// Returns whether the master has reported this instance since then, and no unknown task may have replaced it.
+    pub is_reported: &'a dyn Fn(&Instance) -> bool,
     /// The end of that outage. `None` while there is no master.
     pub resumed: Option<Timestamp>,
     /// The time.

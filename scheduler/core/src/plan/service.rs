@@ -52,8 +52,8 @@ pub(super) fn plan(
         true => planner.fill_in_place(),
         false => planner.fill_side_by_side(),
     };
+    planner.stop_unhealthy();
     if situation.is_confirmed {
-        planner.stop_unhealthy();
         planner.stop_outdated(min_available);
         planner.plan.progress = planner.progress();
     }
@@ -195,9 +195,18 @@ impl<'a> Planner<'a> {
     /// probably elsewhere, so only one is stopped until its replacement is available.
     fn stop_unhealthy(&mut self) {
         let fatal = |it: &Member<'a>| Some((*it, it.fatal_failure(self.workload)?));
-        let (mut proven, unproven): (Vec<_>, Vec<_>) = (self.members.iter().filter_map(fatal))
+        // Doubt about other instances is no reason to keep one that is known to be dead.
+        let reported = self
+            .members
+            .iter()
+            .filter(|it| (self.situation.is_reported)(it.instance));
+        let available = reported
+            .clone()
+            .filter(|it| it.standing == Standing::Available)
+            .count();
+        let (mut proven, unproven): (Vec<_>, Vec<_>) = (reported.filter_map(fatal))
             .partition(|(member, _)| member.standing == Standing::Failing);
-        let are_most_failing = self.count(Standing::Failing) > self.count(Standing::Available);
+        let are_most_failing = self.count(Standing::Failing) > available;
         if are_most_failing && !proven.is_empty() {
             let allowed = usize::from(!self.is_replacing());
             if proven.len() > allowed {

@@ -46,7 +46,11 @@ impl Scheduler {
             return;
         };
         let target = workload.target().cloned();
+        let agents = target
+            .as_deref()
+            .and_then(|it| self.count_agents(&workload, it));
         let is_confirmed = |it: &Instance| !it.task_ids().any(|id| self.unconfirmed.contains(id));
+        let knows_all = !self.may_have_unknown_tasks(name, turn.now);
         let situation = Situation {
             target: target.as_deref(),
             rollout_started: match workload.stage {
@@ -58,10 +62,9 @@ impl Scheduler {
                 _ => None,
             },
             is_confirmed: (self.unconfirmed.is_empty() || workload.tasks().all(is_confirmed))
-                && !self.may_have_unknown_tasks(name, turn.now),
-            agents: target
-                .as_deref()
-                .and_then(|it| self.count_agents(&workload, it)),
+                && knows_all,
+            is_reported: &|it| knows_all && is_confirmed(it),
+            agents,
             is_draining: &|agent| self.drains.contains(agent),
             resumed: self.clock.resumed,
             now: turn.now,

@@ -338,3 +338,39 @@ fn scaling_stops_unhealthy_instances_first_and_does_not_wait_for_them() {
     cluster.deploy(Change::Scale(name("web"), 4));
     assert_eq!(cluster.workload("web").counts().healthy, 3);
 }
+
+#[test]
+fn an_unreported_instance_holds_up_no_repair_of_another() {
+    let mut cluster = Cluster::new(3);
+    cluster.deploy(put("web", crate::rollouts::checked("web", 2)));
+    let (unreported, hung) = (
+        cluster.tasks_on("a0").remove(0),
+        cluster.tasks_on("a1").remove(0),
+    );
+    cluster.away.insert("a0".to_owned());
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.sick.insert(hung.clone());
+    cluster.pass(30);
+    assert!(cluster.running.contains_key(&unreported) && !cluster.running.contains_key(&hung));
+    assert_eq!(cluster.count("web"), 2);
+}
+
+#[test]
+fn a_crash_loop_is_never_available() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    let mut starts = 0;
+    for _ in 0..120 {
+        for task in cluster.tasks_on("a0") {
+            cluster.end(&task, messages::v1::TaskState::TaskFailed);
+            starts += 1;
+        }
+        for _ in 0..4 {
+            cluster.step();
+            let counts =
+                scheduler_core::state::Availability::of(cluster.workload("web"), cluster.now);
+            assert_eq!(counts.unwrap().available, 0);
+        }
+    }
+    assert!(starts > 3);
+}
