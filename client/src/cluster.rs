@@ -316,6 +316,16 @@ impl Cluster {
         Ok(response.get_tasks.unwrap_or_default())
     }
 
+    /// Returns the quota of each role that has one.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Self::call`].
+    pub async fn quotas(&self) -> Result<Vec<v1::quota::QuotaConfig>, ClusterError> {
+        let response = self.get(Type::GetQuota).await?;
+        Ok(response.get_quota.unwrap_or_default().status.configs)
+    }
+
     /// Returns the agents.
     ///
     /// # Errors

@@ -118,12 +118,16 @@ impl Leader {
         }
     }
 
-    /// Asks the master for its agents. Offers only tell what is free, not what exists.
+    /// Asks the master for its agents and quotas. Offers only tell what is free, not what exists.
     fn list_agents(&mut self, context: &mut Context<'_, Self>) {
         let (node, master) = (context.node().clone(), self.master().unwrap_or_default());
         let cluster = Cluster::on(node, &master, self.authorization.clone());
-        let list = async move { cluster.agents().await };
-        context.run(list, |leader, agents, context| {
+        let list = async move { tokio::join!(cluster.agents(), cluster.quotas()) };
+        context.run(list, |leader, (agents, quotas), context| {
+            // A master that refuses this call still enforces its quota.
+            if agents.is_ok() {
+                leader.feed(Input::Quotas(quotas.unwrap_or_default()), context);
+            }
             if let (Err(error), true) = (&agents, leader.has_listed_agents) {
                 // Further lines advise users of the commands.
                 let error = error.to_string();

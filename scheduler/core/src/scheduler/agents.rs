@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 use messages::v1::master::response::get_agents;
+use messages::v1::quota::QuotaConfig;
 use model::abilities;
 use model::resources::Resource;
 use model::{AgentId, Resources, Role};
@@ -34,6 +35,8 @@ pub(super) struct Agents {
     /// Whether the master tells its agents. `None` before the first answer.
     pub(super) is_listed: Option<bool>,
     is_listing: bool,
+    /// The quotas that limit the scheduler's roles, including those of their ancestors.
+    pub(super) quotas: Vec<QuotaConfig>,
     /// Whether the next list should fill in agents' ports, which earlier releases did not store.
     pub(super) lacks_ports: bool,
     /// Number of requests that have failed since the latest list.
@@ -165,6 +168,10 @@ impl Agents {
     }
 }
 
+pub(super) fn limits_role(quota: &QuotaConfig, role: &Role) -> bool {
+    Role::parse(&quota.role).is_ok_and(|own| *role == own || role.is_within(&own))
+}
+
 impl Scheduler {
     /// Returns whether something waits that only a change of the agents can bring about.
     pub(super) fn watches_agents(&self) -> bool {
@@ -190,6 +197,14 @@ impl Scheduler {
         self.agents.is_listing = true;
         self.agents.requested = turn.now;
         turn.effects.push(Effect::ListAgents);
+    }
+
+    pub(super) fn quotas_listed(&mut self, mut quotas: Vec<QuotaConfig>) {
+        quotas.retain(|quota| self.roles.iter().any(|role| limits_role(quota, role)));
+        if quotas != self.agents.quotas {
+            self.agents.quotas = quotas;
+            self.unplanned.extend(self.demands.keys().cloned());
+        }
     }
 
     pub(super) fn agents_listed(

@@ -5,8 +5,10 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use model::Scalar;
+
 use super::Scheduler;
-use super::agents::Presence;
+use super::agents::{Presence, limits_role};
 use crate::Name;
 use crate::placement::{Constraints, amounts, shortage};
 use crate::plan::Plan;
@@ -28,6 +30,9 @@ impl Scheduler {
             return None;
         }
         let (task, role) = (&target.spec.task, self.role_of(name));
+        if let Some(reason) = self.why_beyond_quota(name, task) {
+            return Some(reason);
+        }
         let is_unique = task
             .constraints
             .iter()
@@ -57,6 +62,31 @@ impl Scheduler {
             None => "the cluster has no agents".to_owned(),
             Some(Shortage::Constraint) => "no agent satisfies the constraints".to_owned(),
             Some(shortage) => format!("no suitable agent has {}", lacking(task, shortage)),
+        })
+    }
+
+    /// Returns the limit of a quota that one task alone would exceed.
+    fn why_beyond_quota(&self, name: &Name, task: &Task) -> Option<String> {
+        let (needs, role) = (task.total_resources(), self.role_of(name));
+        let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
+        let amounts = [
+            ("cpus", needs.cpus),
+            ("mem", needs.mem),
+            ("disk", needs.disk + volumes as f64),
+            ("gpus", needs.gpus.into()),
+        ];
+        let mut quotas = self
+            .agents
+            .quotas
+            .iter()
+            .filter(|it| limits_role(it, &role));
+        quotas.find_map(|quota| {
+            amounts.iter().find_map(|(resource, amount)| {
+                let (limit, role) = (quota.limits.get(*resource)?.value, &quota.role);
+                (Scalar::round(*amount) > Scalar::round(limit)).then(|| {
+                    format!("it needs {resource}:{amount}, and the quota of the role '{role}' allows {limit}")
+                })
+            })
         })
     }
 
@@ -92,7 +122,8 @@ impl Scheduler {
             };
             let reason = match old.volumes.is_empty() {
                 true => anywhere.clone(),
-                false => self.why_not_at_volumes(workload, old, &target.spec.task),
+                false => (self.why_beyond_quota(&workload.name, &target.spec.task))
+                    .or_else(|| self.why_not_at_volumes(workload, old, &target.spec.task)),
             };
             // After a failover, the master does not know an agent's resources until it returns.
             let is_known = match old.volumes.is_empty() {

@@ -39,6 +39,7 @@ use std::time::Duration;
 
 use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
+use messages::v1::quota::QuotaConfig;
 use messages::v1::{InverseOffer, Offer, OfferId, TaskStatus};
 use model::{AgentId, FrameworkId, Role, TaskId};
 use runtime_core::Env;
@@ -95,6 +96,8 @@ pub enum Input {
     /// The result of [`Effect::ListAgents`]. `None` if the master did not tell. Agents that have not
     /// returned to a new master yet are listed as inactive.
     Agents(Option<Vec<get_agents::Agent>>),
+    /// The quotas that the master had at that time. They come before the agents.
+    Quotas(Vec<QuotaConfig>),
     /// The result of [`Effect::Probe`].
     Probed(CheckId, ProbeResult),
     /// The result of [`Effect::Probe`] if neither the task nor its agent could be reached, with the
@@ -309,6 +312,7 @@ impl Scheduler {
             Input::InverseOffers(offers) => self.inverse_offered(offers, turn),
             Input::Update(status) => self.update(status, turn),
             Input::Agents(agents) => self.agents_listed(agents, turn),
+            Input::Quotas(quotas) => self.quotas_listed(quotas),
             Input::Probed(check, result) => self.probed(check, result, turn),
             Input::NotReached(check, reason) => self.not_reached(check, reason, turn.now),
             Input::ProxyReported(task, report) => self.proxy_reported(&task, report),

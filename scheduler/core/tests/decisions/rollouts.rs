@@ -489,3 +489,36 @@ fn the_steps_of_a_chain_share_their_actions_and_rewrite_no_deployment() {
     });
     assert_eq!((outcome, first.steps.len()), (Outcome::Succeeded, 3000));
 }
+
+#[test]
+fn a_version_beyond_its_quota_stops_nothing_until_the_quota_is_raised() {
+    use messages::v1::{quota::QuotaConfig, value::Scalar};
+    let quota = |value| {
+        scheduler_core::Input::Quotas(vec![QuotaConfig {
+            role: "apps".to_owned(),
+            limits: [("mem".to_owned(), Scalar { value })].into(),
+            ..QuotaConfig::default()
+        }])
+    };
+    let eager = service("db", 1, |it| {
+        (it.rollout.min_healthy, it.rollout.max_over) = (0.0, 0.0)
+    });
+    for mut spec in [eager, crate::volumes::database("db", 1)] {
+        let mut cluster = Cluster::new(1);
+        cluster.deploy(put("db", spec.clone()));
+        let before = cluster.running.clone();
+        cluster.feed(quota(256.0));
+        spec.task.resources.mem = 512.0;
+        let id = cluster.start(put("db", spec));
+        cluster.pass(60);
+        assert_eq!(cluster.running, before);
+        let reason = cluster.workload("db").waiting.clone().unwrap().never_fits;
+        assert!(
+            reason
+                .unwrap()
+                .contains("quota of the role 'apps' allows 256")
+        );
+        cluster.feed(quota(512.0));
+        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+    }
+}
