@@ -280,6 +280,8 @@ tests:
       - {series: 'mesos_scheduler_service_instances_available{name="ok/stopped"}', values: 0x60}
       - {series: 'mesos_scheduler_service_restarts_total{name="short"}', values: 0+1x60}
       - {series: 'mesos_scheduler_service_restarts_total{name="ok"}', values: 90x55 91x5}
+      - {series: 'mesos_scheduler_proxies_missing{instance="a"}', values: 0x60}
+      - {series: 'mesos_scheduler_services_with_port_faults{instance="a"}', values: 0x50 2x10}
       - {series: 'mesos_scheduler_job_failing{name="backup"}', values: 0x58 1x2}
       - {series: 'mesos_scheduler_job_failing{name="ok"}', values: 1x30 0x30}
       - {series: 'mesos_scheduler_workloads_without_metrics{instance="a"}', values: 1x60}
@@ -299,6 +301,13 @@ tests:
             exp_annotations:
               summary: "The service short is short of instances."
               description: "`mesos why short` explains it."
+      - alertname: MesosProxyFault
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "Published ports don't work on some agent."
+              description: "`mesos status` names the services, and `mesos why mesos-proxy` explains a missing proxy."
       - alertname: MesosServiceRestarting
         eval_time: 1h
         exp_alerts:

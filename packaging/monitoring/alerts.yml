@@ -147,6 +147,13 @@ groups:
         annotations:
           summary: "The service {{ $labels.name }} is short of instances."
           description: "`mesos why {{ $labels.name }}` explains it."
+      - alert: MesosProxyFault
+        expr: max by (cluster) (mesos_scheduler_proxies_missing + mesos_scheduler_services_with_port_faults) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Published ports don't work on some agent."
+          description: "`mesos status` names the services, and `mesos why mesos-proxy` explains a missing proxy."
       - alert: MesosServiceRestarting
         expr: max by (cluster, name) (increase(mesos_scheduler_service_restarts_total[30m])) > 5
         labels: {severity: warning}

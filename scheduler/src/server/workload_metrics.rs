@@ -2,7 +2,7 @@
 
 use runtime::metrics::Description;
 use scheduler_core::Timestamp;
-use scheduler_core::state::{Availability, RunResult, State, Workload};
+use scheduler_core::state::{Availability, Obstacle, RunResult, State, Workload};
 
 /// Maximum number of services and jobs that have metrics. Each has up to five series.
 const MAX_WORKLOADS: usize = 5000;
@@ -49,6 +49,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Time for which the next run that has not started is due. Missing if there is none.",
     ),
     Description::gauge(
+        "scheduler/proxies_missing",
+        "scheduler_proxies_missing",
+        "Agents that should have a proxy, and have no available one.",
+    ),
+    Description::gauge(
+        "scheduler/services_with_port_faults",
+        "scheduler_services_with_port_faults",
+        "Services with a published port that can't be opened, or whose proxy is full or doesn't answer.",
+    ),
+    Description::gauge(
         "scheduler/workloads_without_metrics",
         "scheduler_workloads_without_metrics",
         "Services and jobs beyond the limit of those that have metrics.",
@@ -68,6 +78,23 @@ pub(super) fn collect(state: &State, now: Timestamp) -> Vec<(String, f64)> {
     }
     let left_out = workloads.count() as f64;
     metrics.push(("scheduler/workloads_without_metrics".to_owned(), left_out));
+    let proxy = state.workloads.values().find(|it| it.is_proxy());
+    let proxies = proxy
+        .and_then(|it| Availability::of(it, now))
+        .unwrap_or_default();
+    let missing = proxies.wanted.saturating_sub(proxies.available);
+    metrics.push(("scheduler/proxies_missing".to_owned(), missing as f64));
+    let obstacles = state.services().filter_map(|it| it.obstacle.as_ref());
+    let faults = obstacles.filter(|it| {
+        matches!(
+            it,
+            Obstacle::PortTaken { .. } | Obstacle::ProxySilent(_) | Obstacle::ProxyFull(_)
+        )
+    });
+    metrics.push((
+        "scheduler/services_with_port_faults".to_owned(),
+        faults.count() as f64,
+    ));
     metrics
 }
 
