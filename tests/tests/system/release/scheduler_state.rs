@@ -1,4 +1,5 @@
-//! The state that the scheduler of e09da0ff has stored, opened while its tasks run. `e09da0ff/README.md` describes it.
+//! The state that the scheduler of a release has stored, opened while its tasks run. The release's `README.md`
+//! describes it.
 //!
 //! The stored bytes are used as they are. A real agent returns with the ID that they name, and the test repeats the
 //! former scheduler's reservations and launches on it before it starts today's scheduler.
@@ -6,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Read as _;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -22,7 +23,7 @@ use tests::zookeeper::ZooKeeperServer;
 use tests::{http, leftovers};
 use zookeeper::NodeKind;
 
-use super::{fixture, fixture_json, unpack};
+use super::{fixture, fixture_json, fixture_text, unpack};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -44,7 +45,7 @@ struct Upgrade {
 }
 
 fn name_of(folder: &str, file: &str) -> String {
-    format!("../e09da0ff/{folder}/{file}")
+    format!("../{folder}/{file}")
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -132,9 +133,12 @@ impl Upgrade {
     /// Runs the tasks of the fixture in the folder `form`, and then starts a scheduler with these flags for its store.
     fn start(form: &str, first_port: u16, store: &[String]) -> Self {
         let cluster = start_cluster(form, first_port);
-        let former_tasks = repeat_calls(&cluster, &fixture_json(&name_of(form, "calls.json")));
+        let programs = program("mesos").with_file_name("").display().to_string();
+        let calls = fixture_text(&name_of(form, "calls.json")).replace("/programs", &programs);
+        let count = calls.matches(r#""CREATE""#).count();
+        let former_tasks = repeat_calls(&cluster, &serde_json::from_str(&calls).unwrap());
         until(|| match volumes(&cluster) {
-            all if all.len() == 3 => Ok(()),
+            all if all.len() == count => Ok(()),
             all => Err(format!("not all volumes are created: {all:?}")),
         });
         for volume in volumes(&cluster) {
@@ -177,7 +181,7 @@ impl Upgrade {
         let output = Command::new(program("mesos"))
             .args(arguments.split(' '))
             .env("MESOS_MASTER", self.cluster.address.to_string())
-            .current_dir(fixture(&name_of("definitions", "")))
+            .current_dir(fixture(&name_of("e09da0ff/definitions", "")))
             .output()
             .unwrap();
         assert!(output.status.success(), "{arguments}: {output:?}");
@@ -316,9 +320,9 @@ impl Upgrade {
 fn the_file_opens_under_running_tasks() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("scheduler.redb");
-    unpack(&name_of("file", "scheduler.redb.gz"), &file);
+    unpack(&name_of("e09da0ff/file", "scheduler.redb.gz"), &file);
     let store = format!("--work_dir={}", folder.path().display());
-    Upgrade::start("file", 30_900, &[store]).check();
+    Upgrade::start("e09da0ff/file", 30_900, &[store]).check();
 }
 
 #[test]
@@ -327,7 +331,7 @@ fn the_nodes_in_zookeeper_open_under_running_tasks() {
         return;
     };
     let url = server.url("/mesos/scheduler").parse().unwrap();
-    let packed = File::open(fixture(&name_of("zookeeper", "nodes.tar.gz"))).unwrap();
+    let packed = File::open(fixture(&name_of("e09da0ff/zookeeper", "nodes.tar.gz"))).unwrap();
     let mut archive = tar::Archive::new(GzDecoder::new(packed));
     let nodes = archive.entries().unwrap().map(|entry| {
         let (mut entry, mut data) = (entry.unwrap(), Vec::new());
@@ -356,5 +360,43 @@ fn the_nodes_in_zookeeper_open_under_running_tasks() {
         "--zk_session_timeout=30secs".to_owned(),
         format!("--secrets_key={}", key.display()),
     ];
-    Upgrade::start("zookeeper", 30_950, &store).check();
+    Upgrade::start("e09da0ff/zookeeper", 30_950, &store).check();
+}
+
+#[test]
+fn a_waiting_canary_and_published_ports_open_under_running_tasks() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("scheduler.redb");
+    unpack(&name_of("f2f396b8", "scheduler.redb.gz"), &file);
+    let store = format!("--work_dir={}", folder.path().display());
+    let upgrade = Upgrade::start("f2f396b8", 30_800, &[store]);
+    let wait_for_page = |port: u16, page: &str| {
+        let address = SocketAddr::from(([127, 0, 0, 1], port));
+        until(|| {
+            TcpStream::connect(address).map_err(|it| it.to_string())?;
+            let found = http::get(address, "/").text();
+            (found.trim() == page).then_some(()).ok_or(found)
+        });
+    };
+    for (port, page) in [
+        (30_880, "web-one"),
+        (30_880, "web-two"),
+        (30_881, "front-one"),
+    ] {
+        wait_for_page(port, page);
+    }
+    upgrade.assert_untouched(0);
+    // That release has ended the deployment of `good` as failed, and that of `shop/db` not at all.
+    for name in ["good", "shop/db"] {
+        let history = http::get(upgrade.address, &format!("/v1/history/{name}")).json();
+        assert!(
+            items(&history).all(|it| it["outcome"] == "succeeded"),
+            "{history:#}"
+        );
+    }
+    upgrade.mesos("promote --timeout=60 shop");
+    wait_for_page(30_881, "front-two");
+    upgrade.mesos("rollback --timeout=60 shop");
+    wait_for_page(30_881, "front-one");
+    assert_eq!(upgrade.served("shop/db", "/"), ["db-one\n"]);
 }
