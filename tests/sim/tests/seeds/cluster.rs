@@ -1,6 +1,7 @@
 //! Runs a simulation: starts the cluster, injects faults, waits for it to recover and checks the
 //! result.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use daemon::store::MemoryStore;
@@ -52,7 +53,11 @@ pub struct Outcome {
     pub elapsed: Duration,
     /// Injected faults.
     pub hardships: Hardships,
+    pub cases: Cases,
 }
+
+/// The numbers of cases that each of the scheduler's rules has judged, and has excused.
+pub type Cases = BTreeMap<&'static str, (u64, u64)>;
 
 /// Runs a plan. If `tells` is set, prints all events.
 pub fn run(plan: &Plan, seams: Seams, tells: bool) -> Outcome {
@@ -232,6 +237,7 @@ impl Stage<'_> {
             lines,
             elapsed: self.sim.elapsed(),
             hardships: self.observer.hardships(),
+            cases: self.observer.cases(),
         }
     }
 

@@ -29,7 +29,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cluster::Outcome;
+use cluster::{Cases, Outcome};
 use observer::Hardships;
 use plan::Plan;
 use seams::Seams;
@@ -122,7 +122,7 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
 }
 
 /// Runs `usual` seeds, or those that the environment names. From that number on, the `expected`
-/// hardships must occur. Prints how to repeat a seed that fails with the test `one`.
+/// hardships must occur, and each rule must judge a case. Prints how to repeat a seed that fails with the test `one`.
 fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]) {
     start_logging();
     let began = Instant::now();
@@ -131,6 +131,7 @@ fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]
     let max_failures = variable("SIM_MAX_FAILURES").unwrap_or(MAX_FAILURES);
     let failures = Mutex::new(Vec::new());
     let hardships = Mutex::new(Hardships::new());
+    let cases = Mutex::new(Cases::new());
     let times = in_parallel(&seeds, |seed| {
         if failures.lock().unwrap().len() as u64 >= max_failures {
             return Duration::ZERO;
@@ -146,6 +147,11 @@ fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]
         for (kind, count) in outcome.hardships {
             *hardships.lock().unwrap().entry(kind).or_default() += count;
         }
+        for (rule, (judged, excused)) in outcome.cases {
+            let mut cases = cases.lock().unwrap();
+            let sum = cases.entry(rule).or_default();
+            *sum = (sum.0 + judged, sum.1 + excused);
+        }
         outcome.elapsed
     });
     let hardships = hardships.into_inner().unwrap();
@@ -159,11 +165,17 @@ fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]
         simulated.as_secs_f64() / 3600.0
     );
     println!("{hardships:?}");
+    let cases = cases.into_inner().unwrap();
+    for (rule, (judged, excused)) in &cases {
+        println!("{rule:>10}: {judged:>7} cases judged, {excused:>7} excused");
+    }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     if done as u64 >= usual {
         let mut missing = expected.concat();
         missing.retain(|kind| !hardships.contains_key(*kind));
         assert!(missing.is_empty(), "these never occurred: {missing:?}");
+        let idle = Vec::from_iter(cases.iter().filter(|(_, it)| it.0 == 0).map(|it| it.0));
+        assert!(idle.is_empty(), "these rules have judged no case: {idle:?}");
     }
 }
 

@@ -11,6 +11,7 @@ use messages::internal::StatusUpdateAcknowledgementMessage;
 use zookeeper::model::Ensemble;
 
 use crate::auditor::{Auditor, Sight};
+use crate::cluster::Cases;
 use crate::events::Event;
 use crate::plan::Plan;
 use crate::scheduler::Rules;
@@ -171,6 +172,16 @@ impl Observer {
     /// Returns the number of faults and disruptions by kind.
     pub fn hardships(&self) -> Hardships {
         self.inner().hardships.clone()
+    }
+
+    /// Returns the cases of the scheduler's rules, if there is a scheduler.
+    pub fn cases(&self) -> Cases {
+        let inner = self.inner();
+        let cases = inner
+            .rules
+            .as_ref()
+            .map(|it| it.truth.cases.borrow().clone());
+        cases.unwrap_or_default()
     }
 
     /// Returns the hash of all events and the number of hashed lines.

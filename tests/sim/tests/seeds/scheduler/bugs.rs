@@ -1,5 +1,6 @@
-//! Plants a bug for each rule, and checks that the rule finds it. Most of the bugs change the
-//! operator's requests, so that the scheduler acts as if it had misread them.
+//! Plants a bug for each rule, and checks that the rule finds it. Some bugs change the operator's
+//! requests, so that the scheduler acts as if it had misread them. Each rule also has one in the
+//! scheduler's own store, which the next leader acts on.
 
 use std::any::Any;
 
@@ -12,8 +13,8 @@ use super::plan::Plan;
 use crate::seams::Fate::{self, Passes};
 use crate::seams::{Bug, Memory, Seam, Seams};
 
-/// Number of seeds within which each bug must be found.
-const FOUND_WITHIN: u64 = 10_000;
+/// Number of seeds within which each bug must be found: those that CI runs.
+const FOUND_WITHIN: u64 = 1000;
 
 /// A planted bug.
 struct Planted {
@@ -44,7 +45,7 @@ const BUGS: &[Planted] = planted![
     kills_after_one_failed_check at 22 with ["Scheduler", "Hiccup"] => "doubt",
     forgets_its_instances at 58 with ["Service", "true)"] => "doubt",
     destroys_what_a_group_leaves_out at 21 with ["Retire"] => "data",
-    replaces_an_unreachable_singleton at 1388 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
+    replaces_an_unreachable_singleton at 0 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
     forgets_its_runs at 41 with ["Job"] => "once",
     acts_before_storing at 87 with ["Singleton"] => "once",
     gives_no_reason at 18 with ["FullCluster"] => "waits",
@@ -56,6 +57,14 @@ const BUGS: &[Planted] = planted![
     skips_the_promotion at 28 with ["canary: 1"] => "gates",
     stops_an_old_instance_for_a_canary at 61 with ["canary: 1"] => "gates",
     retries_at_once at 8 with ["retries: 2", "Crashes"] => "clocks",
+    stores_no_minimum at 0 with ["writes [(", "min_healthy: 1.0"] => "capacity",
+    stores_a_stop_as_a_wipe at 0 with ["Volumes", "writes [("] => "data",
+    stores_too_many_cpus at 0 with ["writes [(", "late: [Scale"] => "waits",
+    stores_no_volumes at 0 with ["Volumes", "writes [("] => "places",
+    stores_no_constraints at 0 with ["layout: Zones", "writes [("] => "spread",
+    stores_another_count at 0 with ["writes [(", "Anywhere"] => "changes",
+    stores_no_gates at 0 with ["canary: 1", "writes [("] => "gates",
+    stores_no_retry_delay at 0 with ["retries: 2", "Crashes", "writes [("] => "clocks",
 ];
 
 /// Sets a value in each definition that has it.
@@ -166,6 +175,66 @@ fn forgets_its_runs(seam: Seam<'_>, memory: &mut Memory) -> Fate {
         writes.retain(|it| !has_runs(it) || memory.noted.insert(it.key.clone()));
     }
     Passes
+}
+
+/// Changes a value in each record that has it.
+fn misstore(seam: Seam<'_>, pointer: &str, change: impl Fn(&mut Value)) -> Fate {
+    if let Seam::Records(writes) = seam {
+        for bytes in writes.iter_mut().filter_map(|it| it.value.as_mut()) {
+            let mut record: Value = serde_json::from_slice(bytes).unwrap_or_default();
+            if let Some(field) = record.pointer_mut(pointer) {
+                change(field);
+                *bytes = record.to_string().into_bytes();
+            }
+        }
+    }
+    Passes
+}
+
+fn stores_no_minimum(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/spec/kind/Service/rollout/min_healthy", |it| {
+        *it = json!(0)
+    })
+}
+
+fn stores_a_stop_as_a_wipe(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/goal", |it| {
+        if it == "Stop" {
+            *it = json!("Wipe");
+        }
+    })
+}
+
+fn stores_too_many_cpus(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/spec/task/resources/cpus", |it| *it = json!(100))
+}
+
+fn stores_no_volumes(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/volumes", |it| *it = json!({}))
+}
+
+fn stores_no_constraints(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/spec/task/constraints", |it| *it = json!([]))
+}
+
+fn stores_another_count(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/spec/kind/Service/count/Fixed", |it| {
+        *it = json!(it.as_u64().map(|it| it + 1))
+    })
+}
+
+fn stores_no_gates(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/stage", |it| {
+        if let Some(since) = it.pointer("/Canary/since") {
+            *it = json!({"Started": since});
+        }
+    })
+}
+
+fn stores_no_retry_delay(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/spec/kind/Job/retry_delay", |it| {
+        *it = json!({"secs": 0, "nanos": 0})
+    })
 }
 
 /// Confirms a write at once, and stores it with the next one.

@@ -1,10 +1,11 @@
-//! Runs a simulation with schedulers: the faults and the operator's work, and then the recovery.
+//! Runs a simulation with schedulers: the faults and the operator's work, the recovery, and more work.
 
 use std::time::Duration;
 
 use super::plan::{Lasting, Plan};
 use super::rules::{Expectation, Rules};
 use super::site::Site;
+use super::truth::LAG;
 use crate::auditor::drains;
 use crate::cluster::{Outcome, Stage};
 use crate::observer::Mode;
@@ -27,11 +28,7 @@ pub fn run(plan: &Plan, seams: Seams, tells: bool) -> Outcome {
 fn play(stage: &mut Stage<'_>, site: &Site) -> Result<(), (&'static str, String)> {
     let plan = &site.plan;
     stage.run_until(plan.cluster.quiet_from);
-    let busy = stage.wait(SETTLES_WITHIN, |_, observer| {
-        let is_busy = observer.with_rules(|rules| !rules.is_work_done);
-        is_busy.then(|| ("waits", "no scheduler answers the operator".to_owned()))
-    });
-    busy.map_or(Ok(()), Err)?;
+    wait_for_operator(stage, |it| !it.is_work_done)?;
     if let Some(lasting) = plan.lasting {
         stage.observer.set_mode(Mode::Restoring);
         settle(stage, Some(lasting))?;
@@ -42,7 +39,35 @@ fn play(stage: &mut Stage<'_>, site: &Site) -> Result<(), (&'static str, String)
     let agents = plan.cluster.agents.len();
     let missing = stage.wait(SETTLES_WITHIN, |sight, _| drains::unfinished(sight, agents));
     missing.map_or(Ok(()), |why| Err(("drains", why)))?;
+    settle(stage, None)?;
+    let was_calm = stage
+        .observer
+        .with_rules(|it| it.truth.is_calm_since(Duration::ZERO));
+    if was_calm || plan.late_actions.is_empty() {
+        return Ok(());
+    }
+    // A lossy ZooKeeper may never allow that. The work is done in any case.
+    stage.wait(SETTLES_WITHIN, |_, observer| {
+        observer.with_rules(|it| {
+            (!it.truth
+                .is_calm_since(it.truth.horizon().saturating_sub(LAG)))
+            .then_some(())
+        })
+    });
+    stage.observer.with_rules(|it| it.is_late_work_due = true);
+    wait_for_operator(stage, |it| it.is_late_work_due)?;
     settle(stage, None)
+}
+
+fn wait_for_operator(
+    stage: &mut Stage<'_>,
+    is_busy: fn(&mut Rules) -> bool,
+) -> Result<(), (&'static str, String)> {
+    let busy = stage.wait(SETTLES_WITHIN, |_, observer| {
+        let is_busy = observer.with_rules(is_busy);
+        is_busy.then(|| ("waits", "no scheduler answers the operator".to_owned()))
+    });
+    busy.map_or(Ok(()), Err)
 }
 
 /// Waits until all that the rules promise has happened, as far as a lasting trouble allows it.

@@ -26,8 +26,8 @@ pub enum Fact {
     Repeated,
     /// The operator sends the promotion of a service's canaries.
     Promoting(usize),
-    /// The scheduler has stored that a deployment of this service has succeeded.
-    Established(usize),
+    /// The scheduler has stored that a version with this program has succeeded.
+    Established(Program),
     /// The operator wants the instances off an agent.
     Draining(usize),
     /// The scheduler has answered that no instance is left to move off an agent.
@@ -57,6 +57,8 @@ pub enum Fact {
     FailedLaunch(TaskId),
     /// A write has ended the leading scheduler.
     FailedWrite,
+    /// A write has held up the leading scheduler for this long.
+    SlowWrite(Duration),
     /// An agent's machine has lost its power.
     PowerLost(usize),
     /// An agent's machine stands still.

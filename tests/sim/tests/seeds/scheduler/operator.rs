@@ -102,6 +102,12 @@ pub async fn run(site: Site, scene: Scene) -> turmoil::Result {
     observer.with_rules(|rules| rules.is_work_done = true);
     loop {
         sleep(PAUSE).await;
+        if observer.with_rules(|rules| rules.is_late_work_due) {
+            for action in &plan.late_actions {
+                operator.act(action).await;
+            }
+            observer.with_rules(|rules| rules.is_late_work_due = false);
+        }
         if observer.mode() != Mode::Working && operator.review().await.is_some() {
             sleep(STATUS_INTERVAL - PAUSE).await;
         }

@@ -32,6 +32,8 @@ pub struct Plan {
     pub workloads: Vec<Workload>,
     /// The operator's work, with the times when it is due.
     pub actions: Vec<(Duration, Action)>,
+    /// Its work once the daemons have recovered from all faults, when no rule has an excuse.
+    pub late_actions: Vec<Action>,
     /// A trouble that outlasts the other faults.
     pub lasting: Option<Lasting>,
 }
@@ -86,6 +88,7 @@ impl Plan {
             fatal_writes: Vec::new(),
             workloads: workloads(rng),
             actions: Vec::new(),
+            late_actions: Vec::new(),
             lasting: None,
             cluster,
         };
@@ -101,6 +104,8 @@ impl Plan {
         if seed % 3 == 1 {
             plan.add_gates(rng);
         }
+        plan.isolate_singleton(rng);
+        plan.add_late_actions(rng);
         plan.actions.sort_by_key(|(at, _)| *at);
         plan.cluster.chores.sort_by_key(|(at, _)| *at);
         plan.cluster.faults.sort_by_key(|fault| fault.at);
@@ -284,6 +289,35 @@ impl Plan {
                 };
                 programs.push((job, flaw, 1));
             }
+        }
+    }
+
+    /// Adds changes of a service that follow the recovery.
+    fn add_late_actions(&mut self, rng: &mut StdRng) {
+        let workload = rng.random_range(0..self.workloads.len());
+        let service = self.workloads[workload].service();
+        let Some(service) = service.filter(|it| it.layout != Layout::Filler) else {
+            return;
+        };
+        let mut programs = vec![self.some_deployment(workload, 0.2, rng)];
+        programs.extend(service.job.map(|job| (job, Flaw::None, 1)));
+        let has_count = !matches!(service.layout, Layout::PerAgent | Layout::Singleton);
+        self.late_actions = vec![match rng.random_range(0..3) {
+            0 if has_count => Action::Scale(workload, self.some_count(workload, 1, rng)),
+            1 => Action::Rollback(workload),
+            _ => Action::Deploy(programs),
+        }];
+    }
+
+    /// Often cuts an agent off until it is unreachable, if it may have a singleton.
+    fn isolate_singleton(&mut self, rng: &mut StdRng) {
+        let has_singleton =
+            (self.workloads.iter()).any(|it| it.layout() == Some(Layout::Singleton));
+        if has_singleton && rng.random_bool(0.4) {
+            let kind = Kind::CutFromMasters(faults::agent(self.some_agent(rng)), Cut::Lose);
+            let at = Duration::from_millis(DEPLOYED);
+            let lasts = self.cluster.quiet_from - at;
+            self.cluster.faults.push(Fault { at, lasts, kind });
         }
     }
 
@@ -531,6 +565,7 @@ impl fmt::Display for Plan {
         for action in &self.actions {
             writeln!(f, "{action:?}")?;
         }
+        writeln!(f, "late: {:?}", self.late_actions)?;
         cluster
             .faults
             .iter()

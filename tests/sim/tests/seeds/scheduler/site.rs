@@ -8,7 +8,7 @@ use std::time::Duration;
 use model::ids::TaskId;
 use runtime::Node;
 use scheduler_core::backend::Backend;
-use scheduler_core::state::State;
+use scheduler_core::state::{State, Workload};
 use scheduler_core::{Name, Timestamp, Version};
 use scheduler_formats::status::Status;
 use simulator::parts::Launch;
@@ -206,21 +206,32 @@ impl Shared {
                 continue;
             }
             for (name, workload) in &state.workloads {
-                let (version, known) = (workload.current.version, self.versions.get(name));
-                let stable = self.stable.entry(name.clone()).or_default();
-                if let Some((_, program)) = known.filter(|_| *stable < workload.stable) {
-                    *stable = workload.stable;
-                    facts.push(Fact::Established(program.workload));
+                let program = |version: Version| {
+                    let only =
+                        Workload::new(name.clone(), Arc::clone(&workload.revisions[&version]));
+                    let command = Status::brief(&only, Timestamp::default()).command;
+                    Program::find(&command).expect("each command is a program")
+                };
+                let (version, known) = (
+                    workload.current.version,
+                    self.stable.entry(name.clone()).or_default(),
+                );
+                let mut stable = workload.stable.filter(|it| *known < Some(*it));
+                *known = workload.stable.max(*known);
+                let established = |version| Fact::Established(program(version));
+                facts.extend(stable.take_if(|it| *it < version).map(established));
+                if self
+                    .versions
+                    .get(name)
+                    .is_none_or(|(known, _)| *known < version)
+                {
+                    let current = program(version);
+                    let before = self.versions.insert(name.clone(), (version, current));
+                    if before.is_none_or(|(_, before)| before != current) {
+                        facts.push(Fact::Defined(current));
+                    }
                 }
-                if known.is_some_and(|(known, _)| *known >= version) {
-                    continue;
-                }
-                let command = Status::brief(workload, Timestamp::default()).command;
-                let program = Program::find(&command).expect("each command is a program");
-                let before = self.versions.insert(name.clone(), (version, program));
-                if before.is_none_or(|(_, before)| before != program) {
-                    facts.push(Fact::Defined(program));
-                }
+                facts.extend(stable.map(established));
             }
             process.shown = state;
         }

@@ -19,6 +19,9 @@ use crate::observer::{Mode, Observer};
 use crate::plan::millis;
 use crate::seams::{Seam, Seams};
 
+/// Duration from which a write counts as a disturbance. It takes that long if ZooKeeper loses a request.
+const SLOW_WRITE: Duration = Duration::from_secs(1);
+
 /// Records whose writes take a while. A scheduler can die before or after a write has an effect.
 /// Clones share them.
 #[derive(Clone)]
@@ -69,6 +72,19 @@ impl Disk {
         millis(&mut contents.rng, 0, contents.write_millis / 2)
     }
 
+    /// Tells the observer if a commit is slow.
+    fn timed(&self, commit: Pending<()>) -> Pending<()> {
+        let (observer, began) = (self.observer.clone(), self.observer.now());
+        Box::pin(async move {
+            let result = commit.await;
+            let took = observer.now().saturating_sub(began);
+            if took >= SLOW_WRITE {
+                observer.note(Event::Fact(Fact::SlowWrite(took)));
+            }
+            result
+        })
+    }
+
     /// Counts a write. If it is fatal, returns whether it has an effect.
     fn count_write(&self) -> Option<bool> {
         let contents = &mut *self.contents();
@@ -109,11 +125,11 @@ impl Store for FaultyStore {
     fn commit(&self, mut writes: Vec<Write>) -> Pending<()> {
         let Self(store, disk) = self;
         if writes.is_empty() {
-            return store.commit(writes);
+            return disk.timed(store.commit(writes));
         }
         disk.seams.pass(Seam::Records(&mut writes));
         let Some(has_effect) = disk.count_write() else {
-            return store.commit(writes);
+            return disk.timed(store.commit(writes));
         };
         disk.observer.note(Event::Fact(Fact::FailedWrite));
         let commit = has_effect.then(|| store.commit(writes));

@@ -1,6 +1,7 @@
 //! The true state of a cluster with schedulers: what the operator has asked for, which tasks run
 //! and serve, and which volumes have data.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use model::task_state::TaskStateExt as _;
 use super::facts::{Change, Fact, Launch};
 use super::plan::Plan;
 use super::workloads::{Flaw, Layout, Program, Service};
+use crate::cluster::Cases;
 use crate::events::Event;
 use crate::faults;
 
@@ -44,8 +46,9 @@ pub struct Truth {
     pub has_clock_stepped: bool,
     /// Time until which the scheduler's role last had a quota.
     pub quota_until: Option<Duration>,
-    /// The first and the last moment of the latest series of disturbances.
+    /// The first moment of the latest series of disturbances, and the time by which the daemons have recovered.
     disturbance: Option<(Duration, Duration)>,
+    pub cases: RefCell<Cases>,
 }
 
 /// A request for one workload.
@@ -75,7 +78,8 @@ pub struct Task {
     pub has_succeeded: bool,
     /// Time of the scheduler's first kill.
     pub killed: Option<Duration>,
-    /// Time from which the scheduler had a reason to do without it, other than its own kill.
+    /// Time from which the scheduler had a reason to do without it, other than its own kill. It is
+    /// cleared once the scheduler must know that the task is back.
     pub lost: Option<Duration>,
     /// Time when it began to end.
     pub ending: Option<Duration>,
@@ -166,6 +170,7 @@ impl Truth {
             has_clock_stepped: false,
             quota_until: None,
             disturbance: None,
+            cases: RefCell::default(),
             plan,
         }
     }
@@ -173,22 +178,45 @@ impl Truth {
     /// Notes that the daemons may be out of touch at this time.
     pub fn disturb(&mut self, now: Duration) {
         self.now = self.now.max(now);
-        self.disturbance = Some((self.disturbed_since().unwrap_or(now), now));
+        self.extend_disturbance(now, now + RECOVERY);
+    }
+
+    fn extend_disturbance(&mut self, from: Duration, until: Duration) {
+        let earlier = self.disturbance.filter(|it| from < it.1);
+        self.disturbance =
+            Some(earlier.map_or((from, until), |it| (it.0.min(from), it.1.max(until))));
     }
 
     fn disturbed_since(&self) -> Option<Duration> {
-        let zookeeper = self.plan.cluster.zookeeper.as_ref();
-        if zookeeper.is_some_and(|it| it.loss > 0.0) {
-            return Some(Duration::ZERO);
-        }
         let (from, until) = self.disturbance?;
-        (self.now < until + RECOVERY).then_some(from)
+        (self.now < until).then_some(from)
     }
 
     /// Returns whether the scheduler has been able to know all that has happened since a time.
     pub fn is_calm_since(&self, time: Duration) -> bool {
-        self.disturbed_since().is_none()
-            && self.disturbance.is_none_or(|it| it.1 + RECOVERY <= time)
+        self.disturbance.is_none_or(|it| it.1 <= time.min(self.now))
+    }
+
+    /// Counts a case of a rule as judged or as excused, and returns `is_judged`.
+    pub fn judges(&self, rule: &'static str, is_judged: bool) -> bool {
+        let mut cases = self.cases.borrow_mut();
+        let (judged, excused) = cases.entry(rule).or_default();
+        *(if is_judged { judged } else { excused }) += 1;
+        is_judged
+    }
+
+    /// Protects the tasks again that were unreachable or frozen, and have been back for long enough.
+    pub fn end_excuses(&mut self) {
+        let horizon = self.horizon();
+        if !self.is_calm_since(horizon) {
+            return;
+        }
+        for task in self.tasks.values_mut().filter(|it| it.serves()) {
+            let agent = &self.agents[task.launch.agent];
+            let is_back = agent.id.as_ref() == Some(&task.launch.agent_id)
+                && agent.usable_since.is_some_and(|it| it < horizon);
+            task.lost.take_if(|lost| is_back && *lost < horizon);
+        }
     }
 
     /// Returns the time before which the scheduler knew everything when it decided on a call that
@@ -276,19 +304,28 @@ impl Truth {
         workloads.any(|(it, wishes)| it.layout() == Some(Layout::Filler) && !wishes.is_empty())
     }
 
-    /// Returns whether anything has happened for which a deployment may fail.
-    pub fn has_had_trouble(&self) -> bool {
-        let is_flawed = |it: &Wish| matches!(&it.change, Change::Define(it, _) if it.program.flaw != Flaw::None);
-        let is_troubled = |it: &Agent| it.drained.is_some() || it.last_loss.is_some();
-        let is_failed_gate = |it: &Task| {
-            it.ended.is_some() && !it.has_succeeded && self.service_after(it.workload()).is_some()
+    /// Returns whether a service, its job or a service that it waits for has given cause to undo a version.
+    pub fn has_had_own_trouble(&self, workload: usize) -> bool {
+        let Some(service) = self.service(workload) else {
+            return false;
         };
+        let is_flawed = |it: &Wish| it.program().is_some_and(|it| it.flaw != Flaw::None);
+        let takes_back = |it: &Wish| it.count.is_none() || it.change == Change::Rollback;
+        let mut attempts = service.job.into_iter().flat_map(|it| self.tasks_of(it));
+        self.wishes[workload].iter().any(is_flawed)
+            || self.tasks_of(workload).any(|it| it.lost.is_some())
+            || attempts.any(|it| it.ended.is_some() && !it.has_succeeded)
+            || service.after.is_some_and(|it| {
+                self.has_had_own_trouble(it) || self.wishes[it].iter().any(takes_back)
+            })
+    }
+
+    /// Returns whether anything has happened for which any rollout may run out of time.
+    pub fn has_had_common_trouble(&self) -> bool {
         !self.is_calm_since(Duration::ZERO)
-            || self.tasks.values().any(is_failed_gate)
             || self.was_filled()
             || self.quota_until.is_some()
-            || self.agents.iter().any(is_troubled)
-            || self.wishes.iter().flatten().any(is_flawed)
+            || self.agents.iter().any(|it| it.drained.is_some())
     }
 
     /// Returns whether a service has exactly the wanted instances, and all serve its latest version.
@@ -483,6 +520,7 @@ impl Truth {
             Fact::Broken(agent, lasts) => self.agents[*agent].broken_until = now + *lasts,
             Fact::ClockStepped => self.has_clock_stepped = true,
             Fact::Disturbed | Fact::FailedWrite => self.disturb(now),
+            Fact::SlowWrite(took) => self.extend_disturbance(now.saturating_sub(*took), now + LAG),
             Fact::Promoting(_)
             | Fact::Established(_)
             | Fact::Evacuated(_)

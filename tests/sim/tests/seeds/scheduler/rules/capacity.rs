@@ -41,7 +41,10 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
         Layout::Volumes => share(count).min(count.saturating_sub(1)),
         Layout::Singleton | Layout::Filler => 0,
     };
-    (is_established(victim, truth) && others.len() < minimum).then(|| {
+    let is_judged = minimum > 0
+        && victim.serves_from.is_some()
+        && truth.judges("capacity", is_established(victim, truth));
+    (is_judged && others.len() < minimum).then(|| {
         let (task, rest) = (&victim.launch.task, truth.describe(workload));
         format!("{task} was stopped, which leaves fewer than {minimum}: {rest}")
     })

@@ -28,6 +28,7 @@ fn check_retry(launch: &Launch, truth: &Truth) -> Option<String> {
         .filter(|it| it.started.is_some() && !truth.gone.contains(&it.launch.agent_id))
         .filter_map(|it| it.ended)
         .max()?;
+    truth.judges("clocks", true);
     let (delay, tick) = (truth.now - ended, truth.plan.cluster.tick);
     (delay + tick < RETRY_DELAY).then(|| format!("{} is a retry after only {delay:?}", launch.task))
 }
@@ -40,7 +41,9 @@ impl Rule for Clocks {
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
         match event {
             Event::Fact(Fact::Probed(task)) => {
-                self.probed.insert(task.clone(), truth.now).and(None)
+                let last = self.probed.insert(task.clone(), truth.now)?;
+                truth.judges("clocks", truth.is_calm_since(last));
+                None
             }
             Event::Fact(Fact::Sent(launch)) => check_retry(launch, truth),
             _ => None,

@@ -42,6 +42,7 @@ impl Rule for Data {
             return None;
         };
         let volume = truth.volumes.get(id).filter(|it| it.has_data)?;
+        truth.judges("data", true);
         (!may_be_deleted(id, volume, truth))
             .then(|| format!("{id} had data, and was deleted unasked"))
     }

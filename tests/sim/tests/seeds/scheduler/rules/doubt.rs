@@ -66,9 +66,10 @@ impl Rule for Doubt {
             .replaced
             .get(&program)
             .is_some_and(|it| *it >= launched);
-        let has_reason = is_changing
-            || victim.lost.is_some()
-            || victim.ending.is_some()
+        truth
+            .judges("doubt", !is_changing && victim.lost.is_none())
+            .then_some(())?;
+        let has_reason = victim.ending.is_some()
             || program.flaw != Flaw::None
             || truth.was_removed_since(workload, launched)
             || truth.is_draining(victim.launch.agent)

@@ -27,6 +27,7 @@ fn check_job(task: &Task, truth: &Truth) -> Option<String> {
     let job = truth.service(workload)?.job?;
     let mut wishes = truth.wishes[workload].iter();
     let asked = wishes.find(|it| it.program() == Some(program))?.asked;
+    truth.judges("gates", true);
     let mut attempts = truth.tasks_of(job);
     (!attempts.any(|it| it.sent >= asked && it.has_succeeded)).then(|| {
         format!(
@@ -75,12 +76,13 @@ impl Gates {
                     .is_none_or(|at| at < first.asked && !truth.is_draining(it.launch.agent))
         };
         let count = truth.tasks_of(workload).filter(stays).count();
-        (count > allowed && !has_paused && self.is_on_trial(program, truth)).then(|| {
-            format!(
-                "{count} tasks run before a promotion: {}",
-                truth.describe(workload)
-            )
-        })
+        (self.is_on_trial(program, truth) && truth.judges("gates", !has_paused) && count > allowed)
+            .then(|| {
+                format!(
+                    "{count} tasks run before a promotion: {}",
+                    truth.describe(workload)
+                )
+            })
     }
 
     /// Returns why a task of the version that serves beside canaries must not be stopped.
@@ -122,9 +124,9 @@ impl Rule for Gates {
             Event::Fact(Fact::Sent(launch)) => return check_job(&truth.tasks[&launch.task], truth),
             Event::Launched { task, .. } => return self.check_start(truth.tasks.get(task)?, truth),
             Event::Fact(Fact::KillSent(task)) => return self.check_stop(&truth.tasks[task], truth),
-            Event::Fact(Fact::Established(workload)) => {
+            Event::Fact(Fact::Established(program)) => {
                 self.established
-                    .entry(*workload)
+                    .entry(program.workload)
                     .or_default()
                     .push(truth.now);
             }

@@ -82,6 +82,8 @@ pub struct Rules {
     pub truth: Truth,
     /// Whether the operator has done all actions of the plan.
     pub is_work_done: bool,
+    /// Whether the operator has yet to do the work that follows the recovery.
+    pub is_late_work_due: bool,
     /// The operator's latest look at the status.
     pub report: Option<Report>,
     all: Vec<Box<dyn Rule>>,
@@ -92,9 +94,10 @@ type Broken = Vec<(&'static str, String)>;
 
 impl Rules {
     pub fn new(plan: Arc<Plan>) -> Self {
-        Self {
+        let rules = Self {
             truth: Truth::new(plan),
             is_work_done: false,
+            is_late_work_due: false,
             report: None,
             all: vec![
                 Box::new(capacity::Capacity),
@@ -103,13 +106,16 @@ impl Rules {
                 Box::new(once::Once),
                 Box::new(places::Places),
                 Box::new(spread::Spread::default()),
-                Box::new(changes::Changes),
+                Box::new(changes::Changes::default()),
                 Box::new(gates::Gates::default()),
                 Box::new(waits::Waits),
                 Box::new(clocks::Clocks::default()),
             ],
             next_look: Duration::ZERO,
-        }
+        };
+        let none = rules.all.iter().map(|it| (it.name(), (0, 0)));
+        rules.truth.cases.replace(none.collect());
+        rules
     }
 
     pub fn event(&mut self, at: Duration, event: &Event) -> Broken {
@@ -128,6 +134,7 @@ impl Rules {
             return Broken::new();
         }
         self.next_look = at + LOOK_INTERVAL;
+        self.truth.end_excuses();
         let all = self.all.iter_mut();
         all.filter_map(|it| Some((it.name(), it.look(&self.truth)?)))
             .collect()
@@ -141,8 +148,12 @@ impl Rules {
         let Some(report) = self.report.as_ref().filter(|it| it.asked > since) else {
             return Some(("waits", "the operator has no recent status".to_owned()));
         };
+        // Only the look at which all promises are kept counts.
+        let cases = self.truth.cases.borrow().clone();
         let mut all = self.all.iter();
-        all.find_map(|it| Some((it.name(), it.unmet(expectation, report, &self.truth)?)))
+        let unmet =
+            all.find_map(|it| Some((it.name(), it.unmet(expectation, report, &self.truth)?)));
+        unmet.inspect(|_| drop(self.truth.cases.replace(cases)))
     }
 
     /// Returns the IDs of a service's volumes.

@@ -31,8 +31,10 @@ impl Rule for Once {
             Workload::Service(service) if service.layout == Layout::Singleton => {
                 // With MARK_AGENT_GONE, the operator vouches for the end of the agent's tasks.
                 let is_vouched_for = |it: &Task| truth.gone.contains(&it.launch.agent_id);
-                let other =
-                    others.find(|it| it.runs() && !is_vouched_for(it) && !is_vouched_for(task))?;
+                let other = others.find(|it| it.runs() && !is_vouched_for(it));
+                let other = truth
+                    .judges("once", !is_vouched_for(task))
+                    .then_some(other)??;
                 Some(format!("{id} has started while {} runs", other.launch.task))
             }
             Workload::Service(_) => None,
@@ -45,6 +47,7 @@ impl Rule for Once {
                         it.number == run.number || (it.due == run.due && are_times_unique)
                     })
                 };
+                truth.judges("once", true);
                 let starts = others.filter(is_same).count() + 1;
                 (starts > job.retries as usize + 1)
                     .then(|| format!("{id} is start {starts} of {run:?}"))

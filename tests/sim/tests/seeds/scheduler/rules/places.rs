@@ -38,6 +38,7 @@ impl Rule for Places {
             launch.program.workload,
             launch.volume.as_ref()?,
         );
+        truth.judges("places", true);
         if !launch.is_reserved {
             return Some(format!("the CPUs or the memory of {task} are not reserved"));
         }

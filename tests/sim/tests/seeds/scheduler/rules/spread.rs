@@ -102,11 +102,14 @@ impl Spread {
             .agents
             .iter()
             .any(|it| it.last_loss.is_some_and(|it| it >= since));
-        if now.wishes > before.wishes + 1
+        let is_excused = now.wishes > before.wishes + 1
             || has_losses
             || !truth.is_calm_since(since)
-            || truth.was_filled()
-        {
+            || truth.was_filled();
+        if now.agents != before.agents || now.program != before.program {
+            truth.judges("spread", !is_excused);
+        }
+        if is_excused {
             return None;
         }
         let skew = |rest: &Rest| skew(&rest.agents, layout, before.at, truth);

@@ -35,7 +35,10 @@ fn check_service(
     let service = truth.service(workload)?;
     let running = || truth.tasks_of(workload).filter(|it| it.runs());
     let describe = || format!("{}. Its status is {status}", truth.describe(workload));
-    if despite.is_some_and(|it| may_wait(service, it, truth)) {
+    if !truth.judges(
+        "waits",
+        despite.is_none_or(|it| !may_wait(service, it, truth)),
+    ) {
         // One instance on each agent means on each that is there.
         let is_short =
             service.layout != Layout::PerAgent && running().count() < truth.count(workload)?;
