@@ -1,5 +1,6 @@
 //! Checks of a machine before anything is changed. Each error says what to do.
 
+use std::ffi::OsString;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::path::Path;
@@ -171,7 +172,10 @@ pub(crate) fn nothing_foreign(machine: &Machine) -> Result<()> {
         .into());
     }
     let entries = fs::read_dir(WORK_DIR).into_iter().flatten().flatten();
-    let has_state = entries.filter(|it| it.file_name() != "lost+found").count() > 0;
+    // Hidden files are locks and leftovers, which `mv /var/lib/mesos/* …` leaves behind.
+    let is_state =
+        |name: OsString| name != "lost+found" && !name.as_encoded_bytes().starts_with(b".");
+    let has_state = entries.map(|it| it.file_name()).any(is_state);
     if has_state && !config::state_marker(machine).is_written() {
         return Err(format!(
             "{WORK_DIR} has the state of another cluster, perhaps with volumes. Stop its daemons and tasks, and move \

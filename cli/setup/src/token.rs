@@ -124,7 +124,9 @@ impl FromStr for Token {
     type Err = TokenError;
 
     fn from_str(text: &str) -> Result<Self, TokenError> {
-        let text = text.trim_matches(|it: char| it.is_whitespace() || it == '\u{feff}');
+        // People also paste the whole command, or quotes.
+        let mut words = text.split(|it: char| it.is_whitespace() || "\u{feff}\"'".contains(it));
+        let text = words.find(|it| it.contains('-')).unwrap_or_default();
         let (prefix, rest) = text.split_once('-').unwrap_or((text, ""));
         match prefix.strip_prefix("mesos").map(str::parse::<u32>) {
             Some(Ok(1)) => decode(rest).ok_or(TokenError::Damaged),
@@ -177,6 +179,7 @@ mod tests {
     #[test]
     fn a_token_is_read_as_it_is_pasted() {
         assert_eq!(format!("\u{feff} {}\r\n", token()).parse(), Ok(token()));
+        assert_eq!(format!("mesos join '{}'", token()).parse(), Ok(token()));
     }
 
     #[test]

@@ -32,6 +32,14 @@ const PACKAGED_JARS: [&str; 3] = [
     "/usr/share/java/slf4j-simple.jar",
 ];
 
+/// The settings of the logger in releases since 3.8. Without any, it logs each packet.
+const LOGBACK: &str = r#"<configuration>
+  <appender name="out" class="ch.qos.logback.core.ConsoleAppender">
+    <encoder><pattern>%level %logger{0}: %msg%n</pattern></encoder>
+  </appender>
+  <root level="INFO"><appender-ref ref="out"/></root>
+</configuration>"#;
+
 const HOW_TO_INSTALL: &str = "
   Debian 12, Ubuntu 24.04 and later:  apt install zookeeper
   others:  install Java, unpack a binary release from https://zookeeper.apache.org/releases.html
@@ -78,8 +86,11 @@ pub(crate) fn find(home: Option<&Path>) -> Result<String> {
         ])
         .output();
     let output = output.map_err(|error| missing(&format!("`java` can't be run: {error}")))?;
-    let version = String::from_utf8_lossy(&output.stdout).trim().to_owned();
-    match can_encrypt(&version) {
+    // A release's logger writes there, too.
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let version = printed.lines().find(|it| can_encrypt(it).is_some());
+    let version = version.unwrap_or_default();
+    match can_encrypt(version) {
         Some(true) => Ok(class_path),
         Some(false) => Err(missing(&format!(
             "its version {version} can't encrypt; that needs 3.5.5"
@@ -89,7 +100,7 @@ pub(crate) fn find(home: Option<&Path>) -> Result<String> {
             let error = String::from_utf8_lossy(&output.stderr);
             Err(missing(&format!(
                 "it doesn't start: {}",
-                error.lines().next().unwrap_or_default()
+                (error.lines().chain(printed.lines()).next()).unwrap_or_default()
             ))
             .into())
         }
@@ -112,9 +123,12 @@ pub(crate) fn configuration(machine: &Machine) -> Vec<File> {
     let Some(class_path) = &machine.zookeeper else {
         return Vec::new();
     };
-    let environment =
-        format!("CLASSPATH='{class_path}'\nJAVA_OPTS='-Xmx1g -XX:+ExitOnOutOfMemoryError'");
+    let environment = format!(
+        "CLASSPATH='{class_path}'\n\
+         JAVA_OPTS='-Xmx1g -XX:+ExitOnOutOfMemoryError -Dlogback.configurationFile={FOLDER}/logback.xml'"
+    );
     vec![
+        File::public(format!("{FOLDER}/logback.xml"), LOGBACK),
         File::public(format!("{FOLDER}/environment"), environment),
         File::public(
             format!("{FOLDER}/zoo.cfg"),

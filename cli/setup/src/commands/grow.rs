@@ -35,6 +35,9 @@ pub(super) async fn grow(
     }
     machine.servers = servers.to_vec();
     options.find_zookeeper(&mut machine)?;
+    if !options.dry_run {
+        state::end_former_zookeeper().await;
+    }
     checks::ports(&machine, &[Service::ZooKeeper])?;
     if options.dry_run {
         return Ok((machine, cluster));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use client::http_client::{Authorization, Client, Endpoint};
-use client::settings::masters;
+use client::settings::{Settings, masters};
 use http::Method;
 use runtime::Node;
 use tokio::time::{Instant, sleep};
@@ -44,6 +44,10 @@ impl Options {
     pub(super) fn equip(&self, machine: &mut Machine) -> Result<()> {
         if self.no_agent && !machine.is_server() {
             return Err("--no-agent is for servers. This machine would run nothing.".into());
+        }
+        if machine.is_server() {
+            // It will get the administrator's login.
+            Settings::load().map_err(|it| format!("{it}. Repair or remove that file."))?;
         }
         machine.runs_agent = !self.no_agent;
         if machine.runs_agent {

@@ -142,7 +142,13 @@ pub(super) fn remember(
         secret: secret.expose().to_owned(),
         user: user.to_owned(),
     };
-    settings.clusters.insert(name.clone(), cluster);
+    let former = settings.clusters.insert(name.clone(), cluster);
+    if let Some(former) = former.filter(|it| it.authority != authority) {
+        let servers = list(&former.servers);
+        say(&format!(
+            "This replaces your login for another cluster that was called {name}, at {servers}."
+        ));
+    }
     settings.current = Some(name.clone());
     settings.save()?;
     Ok(name)

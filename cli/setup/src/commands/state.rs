@@ -63,7 +63,24 @@ pub(super) async fn restore(machine: &Machine, sources: Sources) -> Result<()> {
     result
 }
 
+/// Ends the ZooKeeper that an interrupted restore has left.
+pub(super) async fn end_former_zookeeper() {
+    // It fails when there is no such process, or no such user.
+    while run(Command::new("pkill").args([
+        "-KILL",
+        "--euid",
+        zookeeper::USER,
+        "--full",
+        "alone.cfg",
+    ]))
+    .is_ok()
+    {
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
 async fn start_zookeeper(machine: &Machine) -> Result<Child> {
+    end_former_zookeeper().await;
     let mut java = tokio::process::Command::from(zookeeper::alone(machine)?);
     let mut server = java.kill_on_drop(true).spawn()?;
     let started = timeout(START_TIMEOUT, async {

@@ -34,7 +34,12 @@ impl Desk {
             );
         }
         if principal != ADMIN && !(principal == READER && matches!(request, Request::List)) {
-            return refuse(403, format!("Only the login '{ADMIN}' may do that."));
+            return refuse(
+                403,
+                format!(
+                    "Only the login '{ADMIN}' may do that. On a server, `mesos init` gives it back to root."
+                ),
+            );
         }
         if !matches!(request, Request::List) {
             info!(principal, ?request, "audit: a request");

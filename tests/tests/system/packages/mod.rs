@@ -112,19 +112,20 @@ fn packages() {
 
 /// Boots clean machines, which have the `.deb` in `/root`. Returns `None` if the test is skipped.
 fn machines(count: u8) -> Option<Machines> {
-    if !is_prepared() {
-        return None;
-    }
-    static PACKAGE: LazyLock<String> = LazyLock::new(|| {
+    is_prepared().then(|| Machines::start(count, uncompressed_deb()))?
+}
+
+/// Returns the `.deb` without compression, which each machine would have to undo.
+fn uncompressed_deb() -> &'static Path {
+    static PACKAGE: LazyLock<PathBuf> = LazyLock::new(|| {
         packages();
-        // Without compression, which each machine would have to undo.
         let script = r#"rm -rf target/uncompressed && mkdir target/uncompressed
             dpkg-deb --raw-extract target/packages/*.deb "$folder/files"
             dpkg-deb -Znone --build "$folder/files" target/uncompressed >&2
             echo -n target/uncompressed/*.deb"#;
-        run(script, tempfile::tempdir().unwrap().path())
+        repository().join(run(script, tempfile::tempdir().unwrap().path()))
     });
-    Machines::start(count, &repository().join(&*PACKAGE))
+    &PACKAGE
 }
 
 /// Creates the files of a clean system.
@@ -143,7 +144,7 @@ fn the_guide_works_on_a_clean_machine() {
     if !is_prepared() {
         return;
     }
-    packages();
+    uncompressed_deb();
     let folder = tempfile::tempdir().unwrap();
     let guide = fs::read_to_string(repository().join("docs/operate/installing.md")).unwrap();
     let (_, guide) = guide
@@ -158,9 +159,9 @@ fn the_guide_works_on_a_clean_machine() {
     fs::write(folder.path().join("script"), script).unwrap();
     let console = run(
         r#"mkdir -p "$folder"/{results,files/target/{packages,newer}}
-        cp target/packages/*.deb "$folder/files/target/packages/"
-        # The upgrade is made here and not compressed, because the machine's processor is emulated.
-        dpkg-deb --raw-extract target/packages/*.deb "$folder/newer"
+        cp target/uncompressed/*.deb "$folder/files/target/packages/"
+        # The upgrade is made here, because the machine's processor is emulated.
+        dpkg-deb --raw-extract target/uncompressed/*.deb "$folder/newer"
         sed -i 's/^Version: .*/&+1/' "$folder/newer/DEBIAN/control"
         dpkg-deb -Znone --build "$folder/newer" "$folder/files/target/newer"
         tests/tests/system/packages/boot target/debian target/linux "$folder"/{script,files,results}"#,

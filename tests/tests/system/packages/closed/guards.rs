@@ -128,7 +128,7 @@ pub(super) fn check(machines: &Machines) {
         "find /etc/mesos /var/lib/mesos/zookeeper -type f -readable 2> /dev/null || true";
     for file in server.try_as("nobody", readable).printed.lines() {
         let name = file.rsplit('/').next().unwrap();
-        let public = "acls.json authority.pem certificate.pem environment masters revoked truststore.pem zk zoo.cfg";
+        let public = "acls.json authority.pem certificate.pem environment logback.xml masters revoked truststore.pem zk zoo.cfg";
         assert!(
             public.split(' ').any(|it| it == name),
             "tasks can read {file}"

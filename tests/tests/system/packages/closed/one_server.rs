@@ -226,7 +226,8 @@ fn one_server_grows_to_three_which_are_restored_from_their_backup() {
     let tasks = server.run(TASKS);
     let is_whole = |machines: &Machines| {
         await_service(&machines[2], 4);
-        assert_eq!(machines[2].run(TASKS), tasks);
+        // A new master lists the tasks once their agent has returned.
+        assert_eq!(machines[2].wait_until(TASKS), tasks);
         machines[2].run("mesos quota | grep shop");
     };
 
