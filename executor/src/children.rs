@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use rustix::io::Errno;
 use rustix::process::{WaitIdOptions, WaitOptions, WaitStatus, set_child_subreaper, wait, waitid};
@@ -14,6 +15,9 @@ use crate::exit::Exit;
 
 /// Bit of a wait status that indicates a core dump.
 const CORE_DUMPED: i32 = 0x80;
+
+/// Time to report the end of a task before the executor follows it.
+const LAST_UPDATE_TIME: Duration = Duration::from_secs(1);
 
 /// The children of this process.
 ///
@@ -44,7 +48,20 @@ impl Children {
                 reaping.reaped.send_replace(());
             }
         });
+        if rustix::process::getpid().is_init() {
+            let request = unix::signal(SignalKind::terminate())?;
+            tokio::spawn(children.clone().exit_after(request));
+        }
         Ok(children)
+    }
+
+    /// Lets process 1 of a namespace end with its children when the machine shuts down. The kernel would ignore
+    /// SIGTERM for it, and kill the children if it ended before them.
+    async fn exit_after(self, mut request: unix::Signal) {
+        request.recv().await;
+        self.wait_until(|| !Self::exist()).await;
+        tokio::time::sleep(LAST_UPDATE_TIME).await;
+        std::process::exit(1);
     }
 
     fn waiting(&self) -> MutexGuard<'_, BTreeMap<u32, oneshot::Sender<Exit>>> {
