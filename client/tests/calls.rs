@@ -166,6 +166,33 @@ fn calls_carry_the_stream_id_and_are_sent_one_by_one() {
 }
 
 #[test]
+fn calls_of_a_series_are_sent_at_once_and_the_next_call_waits_for_them() {
+    runtime::run(async {
+        let mut test = Test::start().await;
+        let (_stream, mut first) = test.subscribe().await;
+        test.client.call(|client, _| {
+            let calls = [
+                ("one", Some("kills")),
+                ("two", Some("kills")),
+                ("last", None),
+            ];
+            for (tag, (body, series)) in (1..).zip(calls) {
+                let session = client.session.as_ref().unwrap();
+                session.call_in_series(tag, body.into(), series).unwrap();
+            }
+        });
+        let mut second = test.listener.accept().await.unwrap().0;
+        receive(&mut first, "one").await;
+        receive(&mut second, "two").await;
+        answer(&mut second, "400 Bad Request").await;
+        answer(&mut first, "202 Accepted").await;
+        assert_eq!(test.said().await, answered(1, 202));
+        assert_eq!(test.said().await, answered(2, 400));
+        receive(&mut first, "last").await;
+    });
+}
+
+#[test]
 fn a_server_may_close_the_idle_connection() {
     runtime::run(async {
         let mut test = Test::start().await;

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use messages::v1::scheduler::call::Type;
 use messages::v1::scheduler::{Call, Event};
 use runtime::{Actor, Context, Handle};
 use runtime_core::libprocess::Peer;
@@ -90,13 +91,23 @@ impl MasterSession {
         match self {
             Self::Http(session, content_type) => {
                 let body = content_type.encode(&call)?;
-                Ok(session.call(tag, body)?)
+                Ok(session.call_in_series(tag, body, series(&call))?)
             }
             Self::Libprocess(session) => {
                 session.call(tag, call);
                 Ok(())
             }
         }
+    }
+}
+
+/// Returns the series of a call whose order among its like doesn't matter.
+fn series(call: &Call) -> Option<&'static str> {
+    match call.r#type() {
+        Type::Accept | Type::Decline => Some("offers"),
+        Type::Acknowledge => Some("acknowledgements"),
+        Type::Kill => Some("kills"),
+        _ => None,
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use http::{HeaderValue, StatusCode};
 use http_body_util::BodyExt;
 use messages::table::Described;
@@ -22,6 +23,10 @@ pub const MAX_RECORD_BYTES: usize = 256 << 20;
 
 /// Maximum size of all waiting calls in bytes.
 pub const MAX_CALLS_BYTES: usize = 64 << 20;
+
+/// Maximum number of calls that wait for their responses at once. Each needs a connection, since servers may drop
+/// pipelined requests.
+const MAX_PARALLEL_CALLS: usize = 8;
 
 /// A report of a session.
 #[derive(Debug)]
@@ -56,9 +61,10 @@ pub struct TooManyCalls {
 struct Call {
     tag: u64,
     body: Bytes,
+    series: Option<&'static str>,
 }
 
-/// The actor's handle of a session. Dropping it closes both connections.
+/// The actor's handle of a session. Dropping it closes its connections.
 #[derive(Debug)]
 pub struct Session {
     calls: mpsc::UnboundedSender<Call>,
@@ -121,6 +127,21 @@ impl Session {
     ///
     /// If too many calls wait.
     pub fn call(&self, tag: u64, body: Bytes) -> Result<(), TooManyCalls> {
+        self.call_in_series(tag, body, None)
+    }
+
+    /// Like [`call`](Self::call), but consecutive calls of one `series` are sent at once, and may arrive in any
+    /// order. Their responses keep the order.
+    ///
+    /// # Errors
+    ///
+    /// If too many calls wait.
+    pub fn call_in_series(
+        &self,
+        tag: u64,
+        body: Bytes,
+        series: Option<&'static str>,
+    ) -> Result<(), TooManyCalls> {
         let size = body.len();
         let waiting = self.waiting.fetch_add(size, Ordering::AcqRel);
         if waiting + size > MAX_CALLS_BYTES {
@@ -128,7 +149,7 @@ impl Session {
             return Err(TooManyCalls { waiting });
         }
         // If the session has just ended, the actor will be told soon.
-        let _ = self.calls.send(Call { tag, body });
+        let _ = self.calls.send(Call { tag, body, series });
         Ok(())
     }
 }
@@ -224,19 +245,33 @@ impl<T> Exchange<T> {
     where
         T: Fn(SessionEvent<E>),
     {
-        let mut connection = Connection::new(&self.node, &self.config);
-        connection.open().await?;
-        while let Some(Call { tag, body }) = outgoing.recv().await {
-            let size = body.len();
-            let answer = async {
-                let response = connection.post(body, &self.stream_id).await?;
-                Ok((response.status().as_u16(), text(response).await?))
-            };
-            let (status, text) = self.in_time(answer).await?;
-            self.waiting.fetch_sub(size, Ordering::AcqRel);
-            (self.tell)(SessionEvent::Answered(Answer { tag, status, text }));
+        let mut connections =
+            [(); MAX_PARALLEL_CALLS].map(|()| Connection::new(&self.node, &self.config));
+        let [first, ..] = &mut connections;
+        first.open().await?;
+        let mut calls = Vec::new();
+        loop {
+            if calls.is_empty() && outgoing.recv_many(&mut calls, MAX_PARALLEL_CALLS).await == 0 {
+                return Err(SessionEnd::Dismissed);
+            }
+            let mut runs = calls.chunk_by(|a, b| a.series.is_some() && a.series == b.series);
+            let count = runs.next().map_or(0, <[Call]>::len);
+            let together = calls.drain(..count).zip(&mut connections);
+            for answer in join_all(together.map(|(call, on)| self.post(call, on))).await {
+                (self.tell)(SessionEvent::Answered(answer?));
+            }
         }
-        Err(SessionEnd::Dismissed)
+    }
+
+    async fn post(&self, call: Call, on: &mut Connection<'_>) -> Result<Answer, SessionEnd> {
+        let (tag, size) = (call.tag, call.body.len());
+        let answer = async {
+            let response = on.post(call.body, &self.stream_id).await?;
+            Ok((response.status().as_u16(), text(response).await?))
+        };
+        let (status, text) = self.in_time(answer).await?;
+        self.waiting.fetch_sub(size, Ordering::AcqRel);
+        Ok(Answer { tag, status, text })
     }
 
     /// Waits for a response until the timeout.
