@@ -54,6 +54,9 @@ impl<C: Contents> RedbLog<C> {
     ) -> Result<Self, E> {
         let path = work_dir.join(C::SUBJECT.file);
         let failed = |error| Self::unusable(&path, error);
+        if path.metadata().is_ok_and(|it| it.len() == 0) {
+            tracing::warn!(path = %path.display(), "the file is empty, so it begins anew; restore a backup if it had data");
+        }
         let mut database = Self::create(&path).map_err(failed)?;
         let (mut entries, is_former) = Self::entries(&database).map_err(|it| failed(it.into()))?;
         match review(&entries)?.or_else(|| entries.pop().filter(|_| is_former)) {

@@ -277,7 +277,7 @@ async fn a_master_with_a_copy_refuses_other_registries() {
 fn log_with_copy(server: &FakeZooKeeper) -> ZooKeeperLog<Notes> {
     let copy = MemoryStore::default();
     LocalCopy::new(copy.clone(), "")
-        .save(&Notes::new("apache", 0))
+        .save(&Notes::new("apache", 0), None)
         .unwrap();
     log_with(server, copy)
 }

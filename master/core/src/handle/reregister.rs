@@ -104,6 +104,12 @@ impl Master {
                 recovered.map(|info| **info == report.arrival.full_info())
             }
         };
+        if unchanged.is_none() && !self.agents.view().unreachable().contains_key(&id) {
+            tracing::warn!(
+                agent = %id,
+                "an agent returns that the registry doesn't know; if an older registry was put back, check quota, weights and drains"
+            );
+        }
         let operation = match unchanged {
             Some(true) => {
                 self.readmitted(turn, from, &id, report);
@@ -207,22 +213,30 @@ impl Master {
     }
 
     /// Forgets the tasks of an agent that was unreachable. Returns those that it did not report, by
-    /// framework: their launches were lost.
+    /// framework: their launches were lost, or the agent has forgotten them.
     fn forget_unreachable_tasks(
         &mut self,
         id: &AgentId,
     ) -> BTreeMap<FrameworkId, VecDeque<reconcile::Task>> {
         let mut lost: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
         for (framework, task) in self.agents.remove_unreachable(id) {
-            let record = self.frameworks.get_mut(&framework);
-            if record.is_some_and(|it| it.remove_unreachable(&task).is_some()) {
-                lost.entry(framework)
-                    .or_default()
-                    .push_back(reconcile::Task {
-                        task_id: task.to_proto(),
-                        agent_id: Some(id.to_proto()),
-                    });
+            let Some(record) = self.frameworks.get_mut(&framework) else {
+                continue;
+            };
+            let Some(removed) = record.remove_unreachable(&task) else {
+                continue;
+            };
+            // Its framework may have heard that end, and must not get another one.
+            if removed.has_reported_end() {
+                record.add_completed(removed);
+                self.frameworks.recount(&framework);
             }
+            lost.entry(framework)
+                .or_default()
+                .push_back(reconcile::Task {
+                    task_id: task.to_proto(),
+                    agent_id: Some(id.to_proto()),
+                });
         }
         lost
     }

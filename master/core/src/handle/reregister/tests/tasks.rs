@@ -367,3 +367,17 @@ fn an_acknowledged_task_without_checkpointing_is_not_added_again() {
     assert_eq!(statuses(&effects), [] as [&v1::TaskStatus; 0]);
     assert!(is_in_history_alone(&world, &framework, &agent));
 }
+
+#[test]
+fn a_task_that_ended_before_its_agent_was_lost_keeps_its_state_if_the_agent_forgets_it() {
+    let mut world = World::new();
+    let agent = world.agent(1, RESOURCES);
+    let info = with_capability(framework_info(), Capability::PartitionAware);
+    let (framework, _) = world.framework_with(info);
+    let task = world.task(&framework, &agent, "t");
+    world.update(1, &agent, &framework, &task, TaskState::TaskFailed, 1);
+    world.lose(1, &agent);
+    let effects = send(&mut world, 1, report(1, &agent, RESOURCES));
+    let states = Vec::from_iter(statuses(&effects).iter().map(|it| it.state()));
+    assert_eq!(states, [TaskState::TaskFailed]);
+}
