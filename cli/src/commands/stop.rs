@@ -78,7 +78,9 @@ impl Kill {
         let last = ended.and_then(|task| task.statuses.last());
         let text = last.map_or_else(|| "It has ended.".to_owned(), task_reason::describe);
         print_text(&format!("{text}\n"))?;
-        if let Some(name) = TaskName::of(&task).filter(|it| !it.is_job) {
+        if let Some(name) = TaskName::of(&task)
+            .filter(|it| !it.is_job && it.workload != scheduler_core::proxy::NAME)
+        {
             let service = quote(&name.workload);
             note(&format!(
                 "Its scheduler replaces it. `mesos scale {service} 0` stops the service."

@@ -76,6 +76,11 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("POST", ["adopt", path @ ..]) => {
             let invalid = |error| Error::new(400, format!("Invalid body, {error}"));
             let adoption = serde_json::from_value(call.body()?).map_err(invalid)?;
+            if find(state, path)?.spec().job().is_some() {
+                let message =
+                    "A job's run can't be adopted. Let it finish, or end it with `mesos kill`";
+                return Err(Error::new(422, message));
+            }
             Ok(Reply::empty_after(Request::Adopt(
                 service(state, path)?,
                 adoption,
@@ -203,13 +208,21 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
         let message = format!("'{group}' is a group: name a member to choose its version");
         return Err(Error::new(422, message));
     }
-    // Scaling keeps the configuration, and is no change to undo.
     let latest = members(call.state, &group)
-        .map(|it| it.current.config)
+        .map(|it| it.last_change().0)
         .max();
-    let (mut changes, mut lines) = (Vec::new(), Vec::new());
-    for member in members(call.state, &group).filter(|it| Some(it.current.config) == latest) {
+    let touched = members(call.state, &group).filter(|it| Some(it.last_change().0) == latest);
+    let (touched, mut changes, mut lines) = (Vec::from_iter(touched), Vec::new(), Vec::new());
+    for member in &touched {
         let (name, previous) = (&member.name, member.previous_version());
+        // The others would return to definitions that belong with that version.
+        if touched.len() > 1 && !member.can_undo_last_change() {
+            let message = format!(
+                "The last change of '{group}' has replaced a version of '{name}' that was cancelled or taken back. \
+                 Roll its members back one by one"
+            );
+            return Err(Error::new(409, message));
+        }
         changes.extend(previous.map(|it| Change::Revert(name.clone(), Some(it))));
         lines.push(match previous {
             Some(version) => format!("{name}: returns to {version}"),
@@ -259,7 +272,10 @@ fn change_group(
 /// Restarts the services that use a secret, in one deployment. The receipt has their names.
 fn restart_users(call: &Call<'_>, secret: &Name) -> Handled {
     let services = call.state.services();
-    let users = services.filter(|it| it.spec().task.secrets().any(|used| used == secret));
+    let users = services.filter(|it| {
+        let both = [it.spec(), it.serving_spec()].into_iter();
+        both.flat_map(|it| it.task.secrets()).any(|it| it == secret)
+    });
     let users = Vec::from_iter(users.map(|it| it.name.clone()));
     if users.is_empty() {
         return ok(&Receipt::default());

@@ -3,6 +3,8 @@
 //! The proxy is an ordinary service with one instance on each agent. The scheduler defines it while any port is
 //! published.
 
+mod reports;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -12,12 +14,14 @@ use imbl::{OrdMap, OrdSet};
 use model::TaskId;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use reports::{Knowledge, Reports};
+
 use crate::Name;
 use crate::spec::{
-    Checker, Command, Count, EnvValue, HealthCheck, HostPort, Kind, Port, PortRef, Probe,
+    Backoff, Checker, Command, Count, EnvValue, HealthCheck, HostPort, Kind, Port, PortRef, Probe,
     Resources, Rollout, Service, Spec, Task,
 };
-use crate::state::{SecretValue, Workload};
+use crate::state::{SecretValue, State, Workload};
 
 /// The name of the program, of its service, and of the secret with its key.
 pub const NAME: &str = "mesos-proxy";
@@ -79,6 +83,9 @@ pub struct Report {
     /// The ports that take no further connection.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub full: BTreeSet<u16>,
+    /// The lists that it has confirmed. The scheduler adds them.
+    #[serde(skip)]
+    pub lists: OrdMap<u16, Arc<[String]>>,
 }
 
 impl Default for ProxyConfig {
@@ -151,7 +158,10 @@ pub(crate) fn name() -> Name {
     Name::fixed(NAME)
 }
 
-pub(crate) fn spec(config: &ProxyConfig) -> Spec {
+pub(crate) fn spec(config: &ProxyConfig, state: &State) -> Spec {
+    // A proxy with another key must not be adopted, since it would refuse the lists.
+    let key = state.secrets.get(&name());
+    let label = key.map(|it| ("key-since".to_owned(), it.changed.to_string()));
     let task = Task {
         command: Command::Program {
             program: "mesos".to_owned(),
@@ -163,6 +173,7 @@ pub(crate) fn spec(config: &ProxyConfig) -> Spec {
             ..Resources::default()
         },
         env: [(KEY_VARIABLE.to_owned(), EnvValue::Secret(name()))].into(),
+        labels: label.into_iter().collect(),
         ports: vec![Port {
             name: Some("control".to_owned()),
             ..Port::default()
@@ -187,6 +198,12 @@ pub(crate) fn spec(config: &ProxyConfig) -> Spec {
     let service = Service {
         count: Count::PerAgent,
         health_checks: vec![check],
+        // All proxies share the delay, and an agent's ports are closed during it.
+        backoff: Backoff {
+            initial: Duration::from_millis(100),
+            factor: 2.0,
+            max: Duration::from_secs(10),
+        },
         rollout: Rollout {
             handover: Duration::ZERO,
             auto_revert: false,

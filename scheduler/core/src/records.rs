@@ -441,6 +441,7 @@ fn load_workload(
         wanted: 0,
         waiting: None,
         obstacle: None,
+        port_fault: None,
     };
     if record.stage.is_none() {
         migrate_workload(&mut workload, records)?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use messages::v1::{DiscoveryInfo, Resource};
+use messages::v1::{DiscoveryInfo, Label, Resource};
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -81,7 +81,7 @@ pub enum Request {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Adoption {
-    /// Each task becomes an instance of the service's version, and keeps running.
+    /// Each task becomes an instance of the version that it runs, and keeps running.
     Tasks(Vec<AdoptedTask>),
     /// The volumes become those of one instance.
     Volumes(Vec<VolumeId>),
@@ -96,12 +96,50 @@ pub struct AdoptedTask {
     pub ports: Vec<u32>,
     /// Its persistent volumes, by their paths.
     pub volumes: BTreeMap<String, VolumeId>,
+    /// The [fingerprint](crate::spec::Task::fingerprint) of its definition. Tasks of earlier releases have none.
+    #[serde(default)]
+    pub fingerprint: Option<String>,
+    /// The numbers that it was given for the services that it uses.
+    #[serde(default)]
+    pub used_ports: Vec<UsedPort>,
+}
+
+/// The number at which a task reaches a port of a service that it uses.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsedPort {
+    /// The service.
+    pub service: Name,
+    /// The key of its port.
+    pub key: String,
+    /// The published number.
+    pub number: u16,
+}
+
+impl UsedPort {
+    /// Returns its label in the task's `DiscoveryInfo`, such as `uses:shop/db:main=5432`.
+    pub(crate) fn label(&self) -> Label {
+        Label {
+            key: format!("uses:{}:{}", self.service, self.key),
+            value: Some(self.number.to_string()),
+        }
+    }
+
+    fn of(label: &Label) -> Option<Self> {
+        let (service, key) = label.key.strip_prefix("uses:")?.split_once(':')?;
+        Some(Self {
+            service: service.parse().ok()?,
+            key: key.to_owned(),
+            number: label.value().parse().ok()?,
+        })
+    }
 }
 
 impl AdoptedTask {
     /// Describes a task with these fields.
     pub fn new(id: TaskId, discovery: Option<&DiscoveryInfo>, resources: &[Resource]) -> Self {
         let ports = discovery.and_then(|it| it.ports.as_ref());
+        let labels = discovery.into_iter().flat_map(|it| &it.labels);
+        let version = discovery.and_then(|it| it.version.clone());
         let volume = |resource: &Resource| {
             let disk = resource.disk.as_ref()?;
             let id = disk.persistence.as_ref()?.id.as_str().into();
@@ -111,6 +149,11 @@ impl AdoptedTask {
             id,
             ports: Vec::from_iter(ports.iter().flat_map(|it| &it.ports).map(|it| it.number)),
             volumes: resources.iter().filter_map(volume).collect(),
+            used_ports: labels
+                .flat_map(|it| &it.labels)
+                .filter_map(UsedPort::of)
+                .collect(),
+            fingerprint: version.filter(|it| crate::spec::is_fingerprint(it)),
         }
     }
 }

@@ -3,6 +3,7 @@
 mod addresses;
 mod evacuation;
 mod history;
+mod port_faults;
 mod reasons;
 mod volumes;
 
@@ -13,7 +14,7 @@ use model::TaskId;
 use scheduler_core::spec::{Command, Count, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
     Availability, ContainerTask, Deployment, FinishedRun, Instance, Obstacle, Outcome, Phase,
-    RunResult, Shortage, Stage, State, Waiting, Workload,
+    PortFault, RunResult, Shortage, Stage, State, Waiting, Workload,
 };
 use scheduler_core::{DeploymentId, Timestamp, shell_word};
 use serde::{Deserialize, Serialize};
@@ -205,6 +206,8 @@ impl Status {
             Some(obstacle) => Some(obstacle_summary(obstacle)),
             None => waiting.and_then(|it| waiting_summary(workload, it, now)),
         });
+        let fault = workload.port_fault.as_ref();
+        summary.extend(fault.map(port_faults::summary));
         let advice = obstacle.and_then(|it| advice(workload, it));
         let never_fits = waiting.and_then(|it| it.never_fits.clone());
         Self {
@@ -213,22 +216,18 @@ impl Status {
             summary: summary.join(", "),
             is_troubled: is_failing
                 || never_fits.is_some()
+                || fault.is_some()
                 || advice.is_some() && !awaits_promotion(workload),
             availability: Availability::of(workload, now),
             is_per_agent: spec.service().is_some_and(|it| it.count == Count::PerAgent),
-            port_fault: match obstacle {
-                Some(Obstacle::PortTaken { port, reason }) => {
-                    Some(format!("port {port}: {reason}"))
-                }
-                Some(it @ (Obstacle::ProxySilent(_) | Obstacle::ProxyFull(_))) => {
-                    Some(obstacle_summary(it))
-                }
-                _ => None,
-            },
+            port_fault: fault.map(|fault| match fault {
+                PortFault::Taken { port, reason } => format!("port {port}: {reason}"),
+                _ => port_faults::summary(fault),
+            }),
             demand: reasons::demand(workload, now),
             waits_for: reasons::awaited(workload),
             never_fits,
-            advice,
+            advice: advice.or_else(|| fault.map(port_faults::advice)),
             deployment: workload.deployment.clone(),
             has_volumes: spec.task.has_persistent_volumes()
                 || workload.volume_holders().next().is_some(),
@@ -384,11 +383,6 @@ fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::AgentDeactivated(host) => format!("its volumes are on {host}, which is drained"),
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
-        Obstacle::PortTaken { port, reason } => format!("port {port} is not published: {reason}"),
-        Obstacle::ProxySilent(host) => {
-            format!("the proxy on {host} doesn't answer, and may be out of date")
-        }
-        Obstacle::ProxyFull(host) => format!("the proxy on {host} is full"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
         Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
         Obstacle::UnknownVolume(_) => {
@@ -406,24 +400,6 @@ fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
         Obstacle::Promotion => {
             return Some(format!(
                 "`mesos promote {name}` rolls the new version out. `mesos rollback {name}` stops it."
-            ));
-        }
-        Obstacle::PortTaken { port, .. } => {
-            return Some(match port {
-                ..1024 => format!(
-                    "Port {port} must be free, and needs a scheduler with --user=root. Or choose a number from 1024."
-                ),
-                _ => format!("Free port {port}, or choose another number."),
-            });
-        }
-        Obstacle::ProxySilent(host) => {
-            return Some(format!(
-                "The scheduler must reach the proxy on {host}. `mesos addresses mesos-proxy --all` lists its port."
-            ));
-        }
-        Obstacle::ProxyFull(host) => {
-            return Some(format!(
-                "Have the clients of {host} close connections, or use other agents."
             ));
         }
         Obstacle::UnknownTask(task) if spec.job().is_some() => {

@@ -6,15 +6,16 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::{AsyncWriteExt as _, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use scheduler_core::proxy::Report;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::forward::Ports;
 use super::wire::{
-    self, GREETING, Introduction, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line,
+    self, GREETING, Introduction, Lists, MAX_GREETING_BYTES, MAX_LINE_BYTES, Signer, read_line,
 };
 use super::{ACCEPT_RETRY, log};
 
@@ -27,19 +28,48 @@ const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time without a line after which the scheduler's connection is closed.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
-type Connection = BufReader<TcpStream>;
+/// The ports of a proxy, as its control port sees them.
+pub trait Table {
+    /// Returns the addresses behind each port.
+    fn lists(&self) -> Lists;
+    /// Replaces them.
+    fn replace(&self, lists: Lists);
+    /// Returns the state of the ports.
+    fn report(&self) -> Report;
+    /// Returns the text for Prometheus.
+    fn metrics(&self) -> String;
+}
 
-struct Control {
+/// The conversations on a control port. The simulator has them on its own sockets.
+pub struct Control<T> {
     key: Box<[u8]>,
-    ports: Rc<Ports>,
+    ports: Rc<T>,
     /// The number of the scheduler's latest connection. An earlier one may be that of a former leader.
     latest: Cell<u64>,
 }
 
+impl Table for Ports {
+    fn lists(&self) -> Lists {
+        self.lists()
+    }
+
+    fn replace(&self, lists: Lists) {
+        self.replace(lists);
+        self.counters().lists.increment();
+    }
+
+    fn report(&self) -> Report {
+        self.report()
+    }
+
+    fn metrics(&self) -> String {
+        self.metrics()
+    }
+}
+
 /// Serves the control port. Dropping the future ends all its connections.
 pub(super) async fn serve(listener: TcpListener, key: Box<[u8]>, ports: Rc<Ports>) {
-    let latest = Cell::new(0);
-    let control = Rc::new(Control { key, ports, latest });
+    let control = Rc::new(Control::new(key, ports));
     let (strangers, mut connections) = (Arc::new(Semaphore::new(MAX_STRANGERS)), JoinSet::new());
     loop {
         while connections.try_join_next().is_some() {}
@@ -69,9 +99,22 @@ pub(super) async fn serve(listener: TcpListener, key: Box<[u8]>, ports: Rc<Ports
     }
 }
 
-impl Control {
+impl<T: Table> Control<T> {
+    /// Creates the control of a proxy that has this key.
+    pub fn new(key: Box<[u8]>, ports: Rc<T>) -> Self {
+        let latest = Cell::new(0);
+        Self { key, ports, latest }
+    }
+
     /// Answers an HTTP request, or lets the scheduler prove that it has the key.
-    async fn greet(&self, connection: &mut Connection) -> io::Result<Option<Signer>> {
+    ///
+    /// # Errors
+    ///
+    /// If the connection fails, or the proof is wrong.
+    pub async fn greet(
+        &self,
+        connection: &mut BufReader<impl AsyncRead + AsyncWrite + Unpin>,
+    ) -> io::Result<Option<Signer>> {
         let first = read_line(connection, MAX_GREETING_BYTES).await?;
         if first != GREETING {
             return self.respond(&first, connection).await.map(|()| None);
@@ -85,7 +128,16 @@ impl Control {
         Ok(Some(signer))
     }
 
-    async fn follow(&self, connection: &mut Connection, mut signer: Signer) -> io::Result<()> {
+    /// Takes the lists of a scheduler until another one connects.
+    ///
+    /// # Errors
+    ///
+    /// If the connection fails or falls silent.
+    pub async fn follow(
+        &self,
+        connection: &mut BufReader<impl AsyncRead + AsyncWrite + Unpin>,
+        mut signer: Signer,
+    ) -> io::Result<()> {
         let number = self.latest.get() + 1;
         self.latest.set(number);
         let lists = self.ports.lists();
@@ -102,13 +154,16 @@ impl Control {
             let body = signer.verify(&line).ok_or_else(wrong_signature)?;
             if !body.is_empty() {
                 self.ports.replace(serde_json::from_str(body)?);
-                self.ports.counters().lists.increment();
             }
             answer = serde_json::to_string(&self.ports.report())? + "\n";
         }
     }
 
-    async fn respond(&self, request: &str, connection: &mut Connection) -> io::Result<()> {
+    async fn respond(
+        &self,
+        request: &str,
+        connection: &mut BufReader<impl AsyncRead + AsyncWrite + Unpin>,
+    ) -> io::Result<()> {
         while !(read_line(connection, MAX_GREETING_BYTES).await?.trim()).is_empty() {}
         let (status, body) = match request.split([' ', '?']).nth(1) {
             Some("/health") => ("200 OK", String::new()),

@@ -184,6 +184,7 @@ impl Ports {
                 .collect(),
             ports: failures.collect(),
             bridge: self.bridge.get(),
+            ..Report::default()
         }
     }
 

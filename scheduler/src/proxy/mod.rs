@@ -22,7 +22,9 @@ use std::time::Duration;
 use scheduler_core::proxy::{IP_VARIABLE, KEY_VARIABLE, NAME};
 use tokio::net::TcpListener;
 
+pub use control::{Control, Table};
 use forward::Ports;
+pub use wire::{Lists, Signer};
 
 /// Time for which connections may go on after a request to end.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(2);

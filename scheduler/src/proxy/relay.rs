@@ -37,7 +37,7 @@ const LAST_BYTES_TIMEOUT: Duration = Duration::from_secs(10);
 /// Polling interval while those bytes are not acknowledged.
 const LAST_BYTES_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What is known of the client's or the instance's connection.
+/// The state of the client's or the instance's connection.
 #[derive(Default)]
 struct Side {
     has_ended_stream: Cell<bool>,

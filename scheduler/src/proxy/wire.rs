@@ -31,7 +31,7 @@ pub(crate) const MAX_LINE_BYTES: u64 = 16 << 20;
 pub(crate) const MAX_GREETING_BYTES: u64 = 4096;
 
 /// The addresses behind each published port.
-pub(crate) type Lists = BTreeMap<u16, Vec<String>>;
+pub type Lists = BTreeMap<u16, Vec<String>>;
 
 /// A proxy's first answer on a connection.
 #[derive(Serialize, Deserialize)]
@@ -42,7 +42,7 @@ pub(crate) struct Introduction {
 }
 
 /// Signs or verifies the lines of one connection, in their order.
-pub(crate) struct Signer {
+pub struct Signer {
     key: hmac::Key,
     challenge: String,
     version: u64,

@@ -125,8 +125,8 @@ impl Leader {
         let list = async move { tokio::join!(cluster.agents(), cluster.quotas()) };
         context.run(list, |leader, (agents, quotas), context| {
             // A master that refuses this call still enforces its quota.
-            if agents.is_ok() {
-                leader.feed(Input::Quotas(quotas.unwrap_or_default()), context);
+            if let Ok(quotas) = quotas {
+                leader.feed(Input::Quotas(quotas), context);
             }
             if let (Err(error), true) = (&agents, leader.has_listed_agents) {
                 // Further lines advise users of the commands.

@@ -49,7 +49,7 @@ struct Link {
     address: String,
     key: Vec<u8>,
     lists: watch::Receiver<(Routing, Arc<str>)>,
-    /// What the leader was last told, once it was.
+    /// The latest report to the leader, once there was one.
     report: Option<Option<Report>>,
 }
 
@@ -115,15 +115,22 @@ impl Link {
     async fn stream(&mut self) -> io::Result<()> {
         let (mut connection, mut signer, mut inherited) =
             timeout(ANSWER_TIMEOUT, self.connect()).await??;
-        let mut has_changed = true;
+        let (mut has_changed, mut sent) = (true, Routing::default());
         loop {
             let line = match has_changed {
-                true => signer.sign(&self.next_lists(&mut inherited)),
+                true => {
+                    let json;
+                    (sent, json) = self.next_lists(&mut inherited);
+                    signer.sign(&json)
+                }
                 false => signer.sign(""),
             };
             let answer = ask(&mut connection, &line, MAX_LINE_BYTES);
             let answer = timeout(ANSWER_TIMEOUT, answer).await??;
-            self.pass_on(Some(serde_json::from_str(&answer)?));
+            self.pass_on(Some(Report {
+                lists: sent.lists.clone(),
+                ..serde_json::from_str(&answer)?
+            }));
             has_changed = match timeout(REPORT_INTERVAL, self.lists.changed()).await {
                 Ok(changed) => changed.map(|()| true).map_err(io::Error::other)?,
                 Err(_) => false,
@@ -131,15 +138,13 @@ impl Link {
         }
     }
 
-    /// Returns the latest lists as JSON, with the `inherited` addresses that are still kept.
-    fn next_lists(&mut self, inherited: &mut Lists) -> Arc<str> {
-        let (routing, json) = &*self.lists.borrow_and_update();
-        match inherited.is_empty() || routing.kept.is_none() {
-            true => Arc::clone(json),
-            false => serde_json::json!(routing.lists_with(inherited))
-                .to_string()
-                .into(),
+    /// Returns the latest lists, also as JSON with the `inherited` addresses that are still kept.
+    fn next_lists(&mut self, inherited: &mut Lists) -> (Routing, Arc<str>) {
+        let (routing, mut json) = self.lists.borrow_and_update().clone();
+        if !inherited.is_empty() && routing.kept.is_some() {
+            json = (serde_json::json!(routing.lists_with(inherited)).to_string()).into();
         }
+        (routing, json)
     }
 
     /// Connects to the proxy, and returns the lists that it has.

@@ -2,7 +2,7 @@
 
 use runtime::metrics::Description;
 use scheduler_core::Timestamp;
-use scheduler_core::state::{Availability, Obstacle, RunResult, State, Workload};
+use scheduler_core::state::{Availability, RunResult, State, Workload};
 
 /// Maximum number of services and jobs that have metrics. Each has up to five series.
 const MAX_WORKLOADS: usize = 5000;
@@ -84,13 +84,7 @@ pub(super) fn collect(state: &State, now: Timestamp) -> Vec<(String, f64)> {
         .unwrap_or_default();
     let missing = proxies.wanted.saturating_sub(proxies.available);
     metrics.push(("scheduler/proxies_missing".to_owned(), missing as f64));
-    let obstacles = state.services().filter_map(|it| it.obstacle.as_ref());
-    let faults = obstacles.filter(|it| {
-        matches!(
-            it,
-            Obstacle::PortTaken { .. } | Obstacle::ProxySilent(_) | Obstacle::ProxyFull(_)
-        )
-    });
+    let faults = state.services().filter(|it| it.port_fault.is_some());
     metrics.push((
         "scheduler/services_with_port_faults".to_owned(),
         faults.count() as f64,

@@ -146,12 +146,7 @@ fn services(facts: &Facts) -> Vec<Finding> {
     };
     let why = "`mesos why NAME` explains it.";
     report(Level::Fail, "No instance is available", &down, why);
-    report(
-        Level::Fail,
-        "A published port can't be opened",
-        &closed,
-        why,
-    );
+    report(Level::Fail, "A published port may not work", &closed, why);
     report(Level::Warn, "Short of instances", &short, why);
     let advice =
         "They fail together. Once another agent has room, `mesos restart NAME` spreads them.";
@@ -476,6 +471,16 @@ fn frameworks(facts: &Facts) -> Vec<Finding> {
             "Start its scheduler before its failover timeout ends, or end it and its tasks with `mesos teardown {}`.",
             quote(facts.disconnected.first().map_or("", String::as_str))
         ),
+    );
+    let hides_all = |it: &Daemon| {
+        let count = metrics(it)?.frameworks_connected?;
+        (facts.frameworks == 0 && count > 0.0).then(|| format!("{count} connected"))
+    };
+    check.report(
+        Level::Warn,
+        "Hidden from you, so no service is checked",
+        &daemons_with(facts, hides_all),
+        "Let the master's rule `view_frameworks` show them to your principal.",
     );
     check.or_ok(format!(
         "{} connected, and none holds offers",

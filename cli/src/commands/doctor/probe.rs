@@ -62,6 +62,8 @@ pub(super) struct Metrics {
     pub(super) sandbox_max_age: Option<f64>,
     #[serde(rename = "scheduler/state_unusable")]
     pub(super) state_unusable: Option<f64>,
+    #[serde(rename = "master/frameworks_connected")]
+    pub(super) frameworks_connected: Option<f64>,
     #[serde(rename = "master/zookeeper_connected")]
     pub(super) zookeeper_connected: Option<f64>,
     #[serde(rename = "master/masters_quorum_mismatch")]

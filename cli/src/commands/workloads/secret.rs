@@ -93,7 +93,7 @@ async fn restart_users(
     secret: &Name,
     watch: &Watch,
 ) -> Result<(), Box<dyn Error>> {
-    let path = format!("restart-users/{secret}");
+    let path = format!("restart-users/{secret}?force=true");
     let receipt = scheduler.call::<Receipt>(Method::POST, &path, Bytes::new());
     let receipt = (receipt.await).map_err(|error| format!("Nothing was restarted: {error}"))?;
     if receipt.changes.is_empty() {

@@ -13,6 +13,7 @@ use super::arguments::{split, with_text, with_words};
 use super::container::container_info;
 use super::files;
 use crate::Name;
+use crate::request::UsedPort;
 use crate::spec::{Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task};
 use crate::state::{Instance, Revision, Run, Secret};
 
@@ -26,6 +27,8 @@ pub(crate) struct TaskParts<'a> {
     pub(crate) instance: &'a Instance,
     /// The variables of the services that it uses.
     pub(crate) variables: Variables,
+    /// The numbers in those variables.
+    pub(crate) used_ports: Vec<UsedPort>,
     /// The run, if the task belongs to a job.
     pub(crate) run: Option<&'a Run>,
     pub(crate) secrets: &'a OrdMap<Name, Secret>,
@@ -302,6 +305,11 @@ impl TaskParts<'_> {
         DiscoveryInfo {
             visibility: discovery_info::Visibility::Framework.into(),
             name: Some(self.name.task_name()),
+            // A restored scheduler needs these two to adopt the task.
+            version: Some(self.task().fingerprint()),
+            labels: (!self.used_ports.is_empty()).then(|| v1::Labels {
+                labels: self.used_ports.iter().map(UsedPort::label).collect(),
+            }),
             ports: Some(v1::Ports { ports }),
             ..DiscoveryInfo::default()
         }

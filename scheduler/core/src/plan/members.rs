@@ -1,9 +1,9 @@
 //! The instances of a service, by what is known of their ability to serve.
 
-use super::{Plan, Situation};
+use super::Plan;
 use crate::Timestamp;
 use crate::spec::HealthCheck;
-use crate::state::{Health, Instance, Phase, Revision, Workload};
+use crate::state::{Health, Instance, Phase, Workload};
 
 /// An instance that is meant to run.
 #[derive(Clone, Copy)]
@@ -31,25 +31,23 @@ impl<'a> Member<'a> {
     /// Judges an instance. `plan` is made again when its standing changes by itself.
     pub(super) fn new(
         instance: &'a Instance,
-        target: &Revision,
-        must_move: bool,
-        situation: &Situation<'_>,
+        workload: &Workload,
+        is_current: bool,
+        now: Timestamp,
         plan: &mut Plan,
     ) -> Self {
-        let is_proven =
-            proven_at(instance, target).is_some_and(|time| plan.has_come(time, situation.now));
+        let proven = workload.proven_at(instance);
+        let is_proven = proven.is_some_and(|time| plan.has_come(time, now));
         let standing = match instance.phase {
+            _ if workload.is_available(instance, now) => Standing::Available,
             Phase::Unreachable => Standing::Unreachable,
-            Phase::Running if is_proven => match instance.is_healthy() {
-                Some(false) => Standing::Failing,
-                _ => Standing::Available,
-            },
+            Phase::Running if is_proven => Standing::Failing,
             _ => Standing::Unproven,
         };
         Self {
             instance,
             standing,
-            is_current: instance.config == target.config && !must_move,
+            is_current,
         }
     }
 
@@ -64,20 +62,4 @@ impl<'a> Member<'a> {
         (self.instance.phase == Phase::Running)
             .then(|| format!("the health check has failed: {cause}"))
     }
-}
-
-/// Returns the time at which an instance first was or will be available, if that is known.
-pub(crate) fn proven_at(instance: &Instance, target: &Revision) -> Option<Timestamp> {
-    let started = instance.started?;
-    if instance.ready.contains(&false) {
-        return None;
-    }
-    if !instance.health.is_empty() {
-        let mut successes = instance.health.iter().map(|it| it.first_success);
-        return successes.try_fold(started, |latest, time| Some(latest.max(time?)));
-    }
-    // An old instance has nothing to prove: it must not be stopped for being young.
-    let must_prove = instance.ready.is_empty() && instance.config == target.config;
-    let service = target.spec.service().filter(|_| must_prove);
-    Some(service.map_or(started, |it| started + it.rollout.min_uptime))
 }

@@ -1,7 +1,8 @@
-//! The decisions about one workload, as pure functions of the workload and the time.
+//! The decisions about one workload, as a pure function of the workload and its situation.
 //!
-//! [`plan`] returns what to launch, what to stop and how far a deployment is, all from the same view
-//! of the instances. It has no memory: after a failover, the same state gives the same plan.
+//! A plan says what to launch, what to stop, where requests go and how far a deployment is, all from the same view
+//! of the instances. It is final: the scheduler only carries it out. It has no memory: after a failover, the same
+//! state gives the same plan.
 
 mod backoff;
 mod canary;
@@ -11,70 +12,100 @@ pub mod runs;
 mod service;
 mod stop_order;
 mod triggers;
+mod unknown;
 
 pub(crate) use backoff::STABLE_UPTIME;
 pub use backoff::delay_after_end;
-pub(crate) use members::proven_at;
-pub(crate) use routes::routes;
+pub(crate) use routes::Ports;
+pub(crate) use unknown::Unknown;
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use model::AgentId;
 
 use crate::spec::{Count, Kind, Service};
-use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
-use crate::{InstanceId, Timestamp};
+use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Workload};
+use crate::{InstanceId, Name, Timestamp, proxy};
+use routes::Routes;
 
 /// The facts outside of a workload that its plan depends on.
 #[derive(Clone, Copy)]
-pub struct Situation<'a> {
-    /// The version that should run: the current one, or an earlier one while a deployment has not
-    /// reached the workload. `None` if nothing should run.
-    pub target: Option<&'a Revision>,
-    /// Time when a deployment began to roll the target out, while it does.
-    pub rollout_started: Option<Timestamp>,
+pub(crate) struct Situation<'a> {
+    /// The reason why a service's rollout, or a job's next run, can't begin.
+    pub(crate) wait: Option<&'a Wait>,
     /// The number of agents for a service with one instance on each. `None` until they are known.
-    pub agents: Option<u32>,
+    pub(crate) agents: Option<u32>,
     /// Returns whether the agent with this ID should be emptied.
-    pub is_draining: &'a dyn Fn(&AgentId) -> bool,
+    pub(crate) is_draining: &'a dyn Fn(&AgentId) -> bool,
     /// Whether the master has reported all tasks of the workload since the scheduler's last outage.
-    pub is_confirmed: bool,
+    pub(crate) is_confirmed: bool,
     /// Returns whether the master has reported this instance since then, and no unknown task may have replaced it.
-    pub is_reported: &'a dyn Fn(&Instance) -> bool,
-    /// The end of that outage. `None` while there is no master.
-    pub resumed: Option<Timestamp>,
-    /// The time.
-    pub now: Timestamp,
+    pub(crate) is_reported: &'a dyn Fn(&Instance) -> bool,
+    /// Returns whether another instance could take the place of this outdated one.
+    pub(crate) successor: &'a dyn Fn(&Instance) -> Successor,
+    /// Returns why this instance can't be launched on its volumes.
+    pub(crate) volume_obstacle: &'a dyn Fn(&Instance) -> Option<Obstacle>,
+    pub(crate) unknown: Unknown<'a>,
+    pub(crate) ports: Ports<'a>,
+    /// The end of the scheduler's last outage. `None` while there is no master.
+    pub(crate) resumed: Option<Timestamp>,
+    pub(crate) now: Timestamp,
+}
+
+/// The reason why something has not begun.
+pub(crate) enum Wait {
+    /// This service has to be rolled out first, or this job has to succeed.
+    For(Name),
+    /// A job has not succeeded. The text says why.
+    Failed(String),
+}
+
+/// The prospects of an instance's replacement.
+pub(crate) enum Successor {
+    Fits,
+    /// The master has not told yet.
+    Uncertain,
+    /// It can't fit, for this reason.
+    Misfit(String),
 }
 
 /// All that has to change about a workload.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Plan {
+#[derive(Debug, Default)]
+pub(crate) struct Plan {
     /// The number of instances that should run.
-    pub wanted: u32,
+    pub(crate) wanted: u32,
     /// The tasks to launch, once the workload's delay has passed.
-    pub launch: Vec<Launch>,
-    /// Whether those tasks are canaries, which don't have the target's version.
-    pub launches_canaries: bool,
+    pub(crate) launch: Vec<Launch>,
+    /// Their version. `None` if nothing should run.
+    pub(crate) revision: Option<Arc<Revision>>,
     /// The instances to stop.
-    pub stop: Vec<InstanceId>,
+    pub(crate) stop: Vec<InstanceId>,
     /// The instances to stop for their health checks, with the reasons.
-    pub fail: Vec<(InstanceId, String)>,
+    pub(crate) fail: Vec<(InstanceId, String)>,
     /// The instances on unreachable agents to give up.
-    pub give_up: Vec<InstanceId>,
+    pub(crate) give_up: Vec<InstanceId>,
     /// The workload's new [`Workload::spares`], if they change.
-    pub spares: Option<Vec<InstanceId>>,
+    pub(crate) spares: Option<Vec<InstanceId>>,
+    /// The addresses behind each of its published ports.
+    pub(crate) routes: BTreeMap<u16, Arc<[String]>>,
     /// The reason why something that is needed can't be done yet.
-    pub obstacle: Option<Obstacle>,
+    pub(crate) obstacle: Option<Obstacle>,
+    /// The reason why old instances stay, if their successors can't fit.
+    pub(crate) misfit: Option<String>,
+    pub(crate) port_fault: Option<PortFault>,
     /// The workload's progress toward its target.
-    pub progress: Progress,
+    pub(crate) progress: Progress,
     /// The next time at which the plan may change by itself.
-    pub wake: Option<Timestamp>,
+    pub(crate) wake: Option<Timestamp>,
+    /// Whether it waits for news of agents, quota, proxies or unknown tasks, and must then be made again.
+    pub(crate) awaits_news: bool,
 }
 
 /// A task to launch.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Launch {
+pub(crate) enum Launch {
     /// A new instance of a service.
     New,
     /// The next task of the instance with this ID, on its persistent volumes.
@@ -85,7 +116,7 @@ pub enum Launch {
 
 /// The state of a rollout.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Progress {
+pub(crate) enum Progress {
     /// Instances are missing, outdated, or not available yet.
     #[default]
     Ongoing,
@@ -96,18 +127,69 @@ pub enum Progress {
 }
 
 /// Decides what has to change about a workload.
-pub fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
-    match situation.target.map(|target| (target, &target.spec.kind)) {
-        Some((old, Kind::Service(service))) if workload.canary().is_some() => {
-            canary::plan(workload, old, service, situation)
+pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
+    let mut routes = Routes::new(workload, situation.ports, situation.now);
+    let own = plan_instances(workload, situation, &mut routes);
+    let (launch, unknown) = situation.unknown.admit(workload, own.launch);
+    let at_volumes = on_volumes(workload, &launch).find_map(situation.volume_obstacle);
+    // Whoever waits for the deployment will connect next.
+    let is_unserved =
+        own.progress == Progress::Done && workload.stage != Stage::Done && !routes.are_served();
+    let at_proxies = is_unserved.then(|| Obstacle::Dependency(proxy::name()));
+    let in_cluster = unknown.or(at_volumes).or(at_proxies).or(own.obstacle);
+    let (dependency, progress) = match situation.wait {
+        Some(Wait::Failed(reason)) => (None, Progress::Failed(reason.clone())),
+        Some(Wait::For(other)) if workload.spec().service().is_some() => {
+            (Some(Obstacle::Dependency(other.clone())), own.progress)
         }
-        Some((target, Kind::Service(service))) => match workload.gates.kept_count {
-            Some(count) => service::plan(workload, target, &with_count(service, count), situation),
-            None => service::plan(workload, target, service, situation),
-        },
-        Some((_, Kind::Job(job))) => runs::plan(workload, job, situation),
-        None => stop_all(workload),
+        _ if is_unserved => (None, Progress::Ongoing),
+        _ => (None, own.progress),
+    };
+    Plan {
+        awaits_news: own.awaits_news
+            || !launch.is_empty()
+            || routes.contested.is_some()
+            || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion),
+        launch,
+        obstacle: dependency.or(in_cluster),
+        port_fault: routes.fault(situation.ports.used),
+        routes: routes.into_lists(),
+        progress,
+        wake: (own.wake.into_iter().chain(situation.unknown.reports_due)).min(),
+        ..own
     }
+}
+
+/// Plans the instances as if the state knew all tasks.
+fn plan_instances(workload: &Workload, situation: &Situation<'_>, routes: &mut Routes<'_>) -> Plan {
+    let Some(target) = workload.target() else {
+        return stop_all(workload);
+    };
+    let started = workload.rollout_started();
+    match (&target.spec.kind, workload.gates.kept_count) {
+        (Kind::Job(job), _) => runs::plan(workload, job, situation),
+        (Kind::Service(service), _) if workload.canary().is_some() => {
+            canary::plan(workload, target, service, situation, routes)
+        }
+        (Kind::Service(service), Some(count)) => {
+            let service = with_count(service, count);
+            service::plan(workload, target, &service, started, situation, routes)
+        }
+        (Kind::Service(service), None) => {
+            service::plan(workload, target, service, started, situation, routes)
+        }
+    }
+}
+
+/// Iterates over the instances that wait to be launched on their volumes.
+pub(crate) fn on_volumes<'a>(
+    workload: &'a Workload,
+    launches: &'a [Launch],
+) -> impl Iterator<Item = &'a Instance> {
+    launches.iter().filter_map(|launch| match launch {
+        Launch::Again(id) => workload.instances.get(id).map(Arc::as_ref),
+        _ => None,
+    })
 }
 
 fn with_count(service: &Service, count: u32) -> Service {

@@ -1,44 +1,146 @@
 //! The published ports of a service, and the instances behind them.
 
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::proven_at;
-use crate::Timestamp;
-use crate::proxy::ProxyConfig;
+use crate::proxy::{Knowledge, ProxyConfig, Reports};
 use crate::spec::Spec;
-use crate::state::{Goal, Instance, Phase, Workload};
+use crate::state::{Goal, Instance, Phase, PortFault, Workload};
+use crate::{Name, Timestamp};
 
-/// Returns the addresses behind each number that a service publishes.
-pub(crate) fn routes(
-    service: &Workload,
-    config: &ProxyConfig,
-    now: Timestamp,
-) -> BTreeMap<u16, Vec<String>> {
-    let former = service
-        .former_ports
-        .iter()
-        .map(|(number, it)| (*number, it.key.clone()));
-    let used = service
-        .used_ports
-        .iter()
-        .map(|(key, number)| (*number, key.clone()));
-    let mut keys = BTreeMap::from_iter(former.chain(used));
-    keys.extend(service.publishing_specs().flat_map(|it| config.numbers(it)));
-    if keys.is_empty() {
+/// The facts about published ports that a plan depends on.
+#[derive(Clone, Copy)]
+pub(crate) struct Ports<'a> {
+    pub(crate) config: &'a ProxyConfig,
+    pub(crate) proxies: &'a Reports,
+    /// The service behind each published port.
+    pub(crate) owners: &'a BTreeMap<u16, Name>,
+    /// The ports of the services that the workload uses.
+    pub(crate) used: &'a [u16],
+}
+
+/// The routes of a service while its plan is made.
+pub(super) struct Routes<'a> {
+    service: &'a Workload,
+    all: BTreeMap<u16, Route<'a>>,
+    proxies: &'a Reports,
+    /// A number that it wants, and that another service has.
+    pub(super) contested: Option<PortFault>,
+}
+
+/// The instances behind one port.
+struct Route<'a> {
+    key: String,
+    addresses: Arc<[String]>,
+    /// The addresses of those that the plan does not stop.
+    staying: BTreeSet<String>,
+    known: OnceCell<Vec<Knowledge<'a>>>,
+}
+
+impl<'a> Routes<'a> {
+    pub(super) fn new(service: &'a Workload, ports: Ports<'a>, now: Timestamp) -> Self {
+        let mut routes = Self {
+            service,
+            all: BTreeMap::new(),
+            proxies: ports.proxies,
+            contested: None,
+        };
+        let receivers = OnceCell::new();
+        for (port, key) in numbers(service, ports.config) {
+            if let Some(owner) = ports.owners.get(&port).filter(|it| **it != service.name) {
+                let reason = format!("{owner} publishes it");
+                routes.contested = Some(PortFault::Taken { port, reason });
+                continue;
+            }
+            let receivers = receivers.get_or_init(|| choose_receivers(service, now));
+            let all = receivers.iter();
+            let addresses = Arc::from_iter(all.filter_map(|it| address(service, it, port, &key)));
+            let route = Route {
+                key,
+                staying: addresses.iter().cloned().collect(),
+                addresses,
+                known: OnceCell::new(),
+            };
+            routes.all.insert(port, route);
+        }
+        routes
+    }
+
+    /// Takes an instance out for its stop. Returns `false` instead if a proxy would lose its last address, and may
+    /// learn another one by waiting.
+    pub(super) fn release(&mut self, instance: &Instance) -> bool {
+        let own =
+            |port: &u16, route: &Route<'_>| address(self.service, instance, *port, &route.key);
+        for (port, route) in &self.all {
+            let Some(own) = &own(port, route) else {
+                continue;
+            };
+            let is_other = |it: &String| it != own && route.staying.contains(it);
+            let has_others = route.staying.iter().any(is_other);
+            let needs_it = |proxy: &Knowledge<'_>| {
+                proxy.addresses.is_none_or(|known| {
+                    (has_others || proxy.is_silent)
+                        && !known.iter().any(is_other)
+                        && known.contains(own)
+                })
+            };
+            let known = route.known.get_or_init(|| self.proxies.knowledge(*port));
+            if known.iter().any(needs_it) {
+                return false;
+            }
+        }
+        for (port, route) in &mut self.all {
+            if let Some(own) = own(port, route) {
+                route.staying.remove(&own);
+            }
+        }
+        true
+    }
+
+    /// Returns the last time at which a silent proxy may have held up a stop.
+    pub(super) fn recovered(&self) -> Option<Timestamp> {
+        (!self.all.is_empty()).then_some(self.proxies.recovered)
+    }
+
+    /// Returns whether each port leads to an instance on all agents whose proxies answer.
+    pub(super) fn are_served(&self) -> bool {
+        self.all.iter().all(|(port, Route { staying, .. })| {
+            self.proxies.is_served(*port, |known| {
+                staying.is_empty() || known.iter().any(|it| staying.contains(it))
+            })
+        })
+    }
+
+    /// Returns the first reason why requests to the service, or its own requests to the `used` ports, may fail.
+    pub(super) fn fault(&self, used: &[u16]) -> Option<PortFault> {
+        let own = || self.all.keys().find_map(|port| self.proxies.fault(*port));
+        let of_used = |port: &u16| {
+            let mut running = self.service.tasks().filter(|it| it.phase == Phase::Running);
+            running.find_map(|it| self.proxies.fault_on(&it.agent, *port))
+        };
+        (self.contested.clone().or_else(own)).or_else(|| used.iter().find_map(of_used))
+    }
+
+    pub(super) fn into_lists(self) -> BTreeMap<u16, Arc<[String]>> {
+        let list = |(port, route): (_, Route<'_>)| (port, route.addresses);
+        self.all.into_iter().map(list).collect()
+    }
+}
+
+/// Returns the numbers that a service publishes, each with its port's key.
+fn numbers(service: &Workload, config: &ProxyConfig) -> BTreeMap<u16, String> {
+    if service.is_proxy() || service.spec().job().is_some() {
         return BTreeMap::new();
     }
-    let instances = receivers(service, now);
-    let list = |(number, key): (u16, String)| {
-        let addresses = instances
-            .iter()
-            .filter_map(|it| address(service, it, number, &key));
-        (number, addresses.collect())
-    };
-    keys.into_iter().map(list).collect()
+    let former = (service.former_ports.iter()).map(|(number, it)| (*number, it.key.clone()));
+    let used = (service.used_ports.iter()).map(|(key, number)| (*number, key.clone()));
+    let own = service.publishing_specs().flat_map(|it| config.numbers(it));
+    former.chain(used).chain(own).collect()
 }
 
 /// Returns the available instances. Without any, returns those that may run, and prefers those that have worked.
-fn receivers(service: &Workload, now: Timestamp) -> Vec<&Instance> {
+fn choose_receivers(service: &Workload, now: Timestamp) -> Vec<&Instance> {
     let may_run = |it: &&Instance| {
         it.goal == Goal::Run
             && it.started.is_some()
@@ -47,7 +149,7 @@ fn receivers(service: &Workload, now: Timestamp) -> Vec<&Instance> {
     let rank = |it: &Instance| {
         (
             service.is_available(it, now),
-            proven_at(it, &service.current).is_some(),
+            service.proven_at(it).is_some(),
         )
     };
     let best = service.tasks().filter(may_run).map(rank).max();

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Launch, Plan, Progress, Situation};
+use super::{Launch, Plan, Progress, Situation, Wait};
 use crate::Timestamp;
 use crate::spec::Job;
-use crate::state::{FinishedRun, Goal, Instance, Run, RunResult, Runs, Workload};
+use crate::state::{FinishedRun, Goal, Instance, Obstacle, Run, RunResult, Runs, Workload};
 
 /// Maximum number of runs of a job that are due or in progress.
 pub const MAX_ACTIVE_RUNS: usize = 100;
@@ -21,6 +21,7 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
     let (runs, now) = (&workload.runs, situation.now);
     let mut plan = Plan {
         wanted: u32::try_from(runs.active.len()).unwrap_or(u32::MAX),
+        revision: workload.target().cloned(),
         progress: Progress::Done,
         ..Plan::default()
     };
@@ -40,7 +41,10 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
     };
     for run in runs.active.iter().take(allowed) {
         if !attempted.contains(&run.number) && plan.has_come(run.not_before, now) {
-            plan.launch.push(Launch::Run(run.number));
+            match situation.wait {
+                Some(Wait::For(used)) => plan.obstacle = Some(Obstacle::Dependency(used.clone())),
+                _ => plan.launch.push(Launch::Run(run.number)),
+            }
         }
     }
     if let Some(next) = runs.next {

@@ -7,33 +7,46 @@
 //! | --- | --- |
 //! | surplus | the user has asked for fewer |
 //! | unhealthy | it has reached its check's limit. One at a time if most instances fail |
-//! | outdated | enough others stay available |
+//! | outdated | enough others stay available, and its successor can fit |
+//!
+//! A surplus or outdated member also stays while it is the last one that some proxy knows.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::members::{Member, Standing, proven_at};
-use super::{Launch, Plan, Progress, Situation, stop_order};
-use crate::Timestamp;
+use super::members::{Member, Standing};
+use super::routes::Routes;
+use super::{Launch, Plan, Progress, Situation, Successor, stop_order};
 use crate::spec::{Count, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
+use crate::{Timestamp, proxy};
 
 /// Time for which the replacement of an unhealthy instance may wait for room before the next
 /// unhealthy one is stopped.
 const REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// `rollout_started` is the time when a deployment began to roll the target out, while it does.
 pub(super) fn plan(
     workload: &Workload,
-    target: &Revision,
+    target: &Arc<Revision>,
     service: &Service,
+    rollout_started: Option<Timestamp>,
     situation: &Situation<'_>,
+    routes: &mut Routes<'_>,
 ) -> Plan {
     let wanted = match service.count {
         Count::Fixed(count) => Some(count),
         Count::PerAgent => situation.agents,
     };
+    let plan = Plan {
+        wanted: wanted.unwrap_or(0),
+        revision: Some(Arc::clone(target)),
+        awaits_news: service.count == Count::PerAgent,
+        ..Plan::default()
+    };
     let Some(wanted) = wanted else {
-        return Plan::default();
+        return plan;
     };
     let mut planner = Planner {
         workload,
@@ -43,10 +56,9 @@ pub(super) fn plan(
         wanted: wanted as usize,
         members: Vec::new(),
         ending: Vec::new(),
-        plan: Plan {
-            wanted,
-            ..Plan::default()
-        },
+        routes,
+        awaits_proxy: false,
+        plan,
     };
     let min_available = match target.spec.task.has_persistent_volumes() {
         true => planner.fill_in_place(),
@@ -55,7 +67,7 @@ pub(super) fn plan(
     planner.stop_unhealthy();
     if situation.is_confirmed {
         planner.stop_outdated(min_available);
-        planner.plan.progress = planner.progress();
+        planner.plan.progress = planner.progress(rollout_started);
     }
     if let Some(obstacle) = planner.obstacle() {
         planner.plan.obstacle = Some(obstacle);
@@ -63,7 +75,7 @@ pub(super) fn plan(
     planner.plan
 }
 
-struct Planner<'a> {
+struct Planner<'a, 'r> {
     workload: &'a Workload,
     target: &'a Revision,
     service: &'a Service,
@@ -72,10 +84,13 @@ struct Planner<'a> {
     members: Vec<Member<'a>>,
     /// The instances whose tasks are meant to end.
     ending: Vec<&'a Instance>,
+    routes: &'a mut Routes<'r>,
+    /// Whether an instance stays for the sake of a proxy.
+    awaits_proxy: bool,
     plan: Plan,
 }
 
-impl<'a> Planner<'a> {
+impl<'a> Planner<'a, '_> {
     /// Finds the members, surplus and launches of a service without persistent volumes, whose new
     /// instances can start beside the old. Returns how many must stay available.
     fn fill_side_by_side(&mut self) -> usize {
@@ -103,7 +118,7 @@ impl<'a> Planner<'a> {
         let missing = self.wanted.saturating_sub(current.len());
         self.plan.launch = vec![Launch::New; missing.min(room)];
         for member in self.take_surplus(&mut current) {
-            self.end(member.instance);
+            self.retire(member.instance);
         }
         self.members.extend(current);
         min_available
@@ -115,8 +130,10 @@ impl<'a> Planner<'a> {
         let placed = self.choose_placed();
         let ids = BTreeSet::from_iter(placed.iter().map(|it| &it.instance.id));
         for instance in self.workload.tasks() {
-            if !ids.contains(&instance.id) || is_ending(instance) {
+            if is_ending(instance) {
                 self.end(instance);
+            } else if !ids.contains(&instance.id) {
+                self.retire(instance);
             }
         }
         for member in &placed {
@@ -155,8 +172,9 @@ impl<'a> Planner<'a> {
     }
 
     fn member(&mut self, instance: &'a Instance, must_move: bool) -> Member<'a> {
-        let (target, situation) = (self.target, self.situation);
-        Member::new(instance, target, must_move, situation, &mut self.plan)
+        let is_current = instance.config == self.target.config && !must_move;
+        let (workload, now) = (self.workload, self.situation.now);
+        Member::new(instance, workload, is_current, now, &mut self.plan)
     }
 
     /// Returns whether an instance has been unreachable for so long that another takes its place.
@@ -178,6 +196,32 @@ impl<'a> Planner<'a> {
         if instance.phase != Phase::Unreachable || self.workload.needs_proof_of_end(instance) {
             self.ending.push(instance);
         }
+    }
+
+    /// Ends an instance that may serve, unless a proxy still needs it. Returns whether it ends.
+    fn retire(&mut self, instance: &'a Instance) -> bool {
+        let may_end = self.wanted == 0
+            || instance.phase == Phase::Unreachable
+            || self.routes.release(instance);
+        match may_end {
+            true => self.end(instance),
+            false => (self.awaits_proxy, self.plan.awaits_news) = (true, true),
+        }
+        may_end
+    }
+
+    /// Returns whether an outdated instance can be replaced once it has ended.
+    fn has_successor(&mut self, instance: &Instance) -> bool {
+        if self.wanted == 0 || instance.phase == Phase::Unreachable {
+            return true;
+        }
+        match (self.situation.successor)(instance) {
+            Successor::Fits => return true,
+            Successor::Uncertain => {}
+            Successor::Misfit(reason) => _ = self.plan.misfit.get_or_insert(reason),
+        }
+        self.plan.awaits_news = true;
+        false
     }
 
     /// Removes and returns the members beyond the wanted number. The choice waits until their state
@@ -258,14 +302,15 @@ impl<'a> Planner<'a> {
         outdated.sort_by_key(|it| (it.standing, !served.contains(&it.instance.agent.id)));
 
         for member in outdated {
-            match member.standing {
-                Standing::Unproven => {}
-                Standing::Available if available > min_available => available -= 1,
-                Standing::Available => break,
-                _ if available + doubtful > min_available => doubtful -= 1,
-                _ => continue,
+            let is_needed = match member.standing {
+                Standing::Unproven => false,
+                Standing::Available => available <= min_available,
+                _ => available + doubtful <= min_available,
+            };
+            if !is_needed && self.has_successor(member.instance) && self.retire(member.instance) {
+                available -= usize::from(member.standing == Standing::Available);
+                doubtful -= usize::from(is_doubtful(&&member));
             }
-            self.end(member.instance);
         }
     }
 
@@ -289,7 +334,7 @@ impl<'a> Planner<'a> {
         (least, most.max(least + 1))
     }
 
-    fn progress(&mut self) -> Progress {
+    fn progress(&mut self, started: Option<Timestamp>) -> Progress {
         let is_good = |it: &Member<'_>| it.is_current && it.standing == Standing::Available;
         // As in Marathon, scaling waits only for the instances that it adds.
         let stable = self.workload.stable;
@@ -297,12 +342,13 @@ impl<'a> Planner<'a> {
         let is_scaling = stable.is_some_and(|it| it.config == self.target.config);
         let is_kept = |it: &Member<'_>| it.is_current && it.instance.version != self.target.version;
         if self.members.len() == self.wanted
+            && !self.awaits_proxy
             && (self.members.iter()).all(|it| is_good(it) || (is_scaling && is_kept(it)))
             && self.ending.iter().all(|it| it.phase == Phase::Unreachable)
         {
             return Progress::Done;
         }
-        let Some(started) = self.situation.rollout_started else {
+        let Some(started) = started else {
             return Progress::Ongoing;
         };
         let (rollout, failures) = (self.service.rollout, self.workload.rollout_failures);
@@ -312,9 +358,10 @@ impl<'a> Planner<'a> {
             return Progress::Failed(format!("{failures} new instances have failed: {message}"));
         }
         let good = self.members.iter().filter(|it| is_good(it));
-        let proven = good.filter_map(|it| proven_at(it.instance, self.target));
-        let advanced = proven.fold(started, Timestamp::max);
-        match rollout.progress_timeout {
+        let proven = good.filter_map(|it| self.workload.proven_at(it.instance));
+        // A wait for a proxy is no failure of this version.
+        let advanced = (proven.chain(self.routes.recovered())).fold(started, Timestamp::max);
+        match rollout.progress_timeout.filter(|_| !self.awaits_proxy) {
             Some(timeout) if self.plan.has_timed_out(advanced, timeout, self.situation) => {
                 let seconds = timeout.as_secs();
                 Progress::Failed(format!(
@@ -341,7 +388,10 @@ impl<'a> Planner<'a> {
         {
             return Some(Obstacle::Ending(ending.agent.host.clone()));
         }
-        (!self.situation.is_confirmed).then_some(Obstacle::Unconfirmed)
+        match self.situation.is_confirmed {
+            true => (self.awaits_proxy).then(|| Obstacle::Dependency(proxy::name())),
+            false => Some(Obstacle::Unconfirmed),
+        }
     }
 }
 

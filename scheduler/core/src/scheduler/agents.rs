@@ -10,12 +10,13 @@ use messages::v1::quota::QuotaConfig;
 use model::abilities;
 use model::resources::Resource;
 use model::{AgentId, Resources, Role};
+use runtime_core::Pid;
 
 use super::drains::DrainCause;
 use super::{Effect, Scheduler, Timer, Turn};
 use crate::placement::{Constraints, shortage, volume_of};
-use crate::spec::{Count, Task};
-use crate::state::{Agent, Goal, Phase, Revision, Workload};
+use crate::spec::Task;
+use crate::state::{Agent, Goal, Phase, Workload};
 use crate::{Name, Timestamp};
 
 /// Interval at which the master is asked for its agents while that list is needed. Each agent adds
@@ -48,8 +49,6 @@ pub(super) struct Agents {
     pub(super) next_list: Timestamp,
     /// The services with one instance on each agent.
     pub(super) per_agent: BTreeSet<Name>,
-    /// The services whose old instances stay until an agent is known to fit their successors.
-    pub(super) held: BTreeSet<Name>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -101,6 +100,7 @@ impl KnownAgent {
         Some(Self {
             agent: Arc::new(Agent {
                 port: info.port.and_then(|port| u16::try_from(port).ok()),
+                ip: (listed.pid().parse::<Pid>().ok()).map(|it| it.address.ip().to_string()),
                 ..Agent::new(id, &info.hostname, &info.attributes, domain)
             }),
             presence,
@@ -182,8 +182,7 @@ impl Scheduler {
 
     pub(super) fn list_agents_if_needed(&mut self, turn: &mut Turn<'_, '_>) {
         let is_useful = !self.drains.is_empty() || !self.volumes.undescribed.is_empty();
-        let is_needed = !self.demands.is_empty()
-            || !self.agents.held.is_empty()
+        let is_needed = !self.awaiting_news.is_empty()
             || self.state.restored.is_some()
             || self.watches_agents()
             || (is_useful && self.agents.is_listed != Some(false));
@@ -201,10 +200,7 @@ impl Scheduler {
 
     pub(super) fn quotas_listed(&mut self, mut quotas: Vec<QuotaConfig>) {
         quotas.retain(|quota| self.roles.iter().any(|role| limits_role(quota, role)));
-        if quotas != self.agents.quotas {
-            self.agents.quotas = quotas;
-            self.unplanned.extend(self.demands.keys().cloned());
-        }
+        self.agents.quotas = quotas;
     }
 
     pub(super) fn agents_listed(
@@ -252,14 +248,10 @@ impl Scheduler {
             agents.known = all;
             agents.listed = agents.requested;
         }
-        self.unplanned.extend(agents.held.iter().cloned());
-        if has_changed {
-            let affected = agents.per_agent.iter().chain(self.demands.keys());
-            self.unplanned.extend(affected.cloned());
-            // Offers may have been declined in favour of an agent that is now full or away.
-            if self.demands.values().any(|it| it.deferred_since.is_some()) {
-                self.offers.revive();
-            }
+        self.has_news = true;
+        // Offers may have been declined in favour of an agent that is now full or away.
+        if has_changed && self.demands.values().any(|it| it.deferred_since.is_some()) {
+            self.offers.revive();
         }
         if std::mem::take(&mut self.agents.lacks_ports) {
             self.fill_in_ports();
@@ -285,7 +277,7 @@ impl Scheduler {
     /// Records that the master has lost an agent. Without the list, nothing else would tell.
     pub(super) fn agent_lost(&mut self, id: &AgentId) {
         if self.agents.is_listed == Some(false) && self.agents.known.remove(id).is_some() {
-            self.unplanned.extend(self.agents.per_agent.iter().cloned());
+            self.has_news = true;
         }
     }
 
@@ -300,7 +292,7 @@ impl Scheduler {
                 registered: None,
             };
             self.agents.known.insert(agent.id.clone(), known);
-            self.unplanned.extend(self.agents.per_agent.iter().cloned());
+            self.has_news = true;
             return;
         }
         let missing = agent.attributes.get(abilities::ATTRIBUTE);
@@ -308,23 +300,14 @@ impl Scheduler {
             && let Some(known) = self.agents.known.get_mut(&agent.id)
         {
             known.set_missing_abilities(missing);
-            let affected = self.agents.per_agent.iter().chain(self.demands.keys());
-            self.unplanned.extend(affected.cloned());
+            self.has_news = true;
         }
     }
 
     /// Returns the number of agents that should have an instance of a per-agent service. An agent
     /// counts until the master says that it is unreachable.
-    pub(super) fn count_agents(&mut self, workload: &Workload, target: &Revision) -> Option<u32> {
-        let is_per_agent = target
-            .spec
-            .service()
-            .is_some_and(|it| it.count == Count::PerAgent);
-        if !is_per_agent || workload.is_removed {
-            self.agents.per_agent.remove(&workload.name);
-            return None;
-        }
-        self.agents.per_agent.insert(workload.name.clone());
+    pub(super) fn count_agents(&self, workload: &Workload) -> Option<u32> {
+        let target = workload.target().filter(|_| workload.is_per_agent())?;
         self.agents.is_listed?;
         let mut constraints = Constraints::of(&target.spec.task);
         let (mut chosen, mut unlisted) = (BTreeSet::new(), BTreeMap::new());

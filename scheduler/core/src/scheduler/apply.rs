@@ -30,6 +30,12 @@ impl Scheduler {
                 None => self.remove_group(&name),
             }
         }
+        for (name, mut revision) in edits.renewed {
+            revision.author.clone_from(&turn.author);
+            if let Some(workload) = self.edit(&name) {
+                renew_serving(workload, revision);
+            }
+        }
         let names = Vec::from_iter(edits.workloads.keys().cloned());
         for (name, next) in edits.workloads {
             match next {
@@ -178,4 +184,22 @@ fn cancel_unfinished(workload: &mut Workload) {
         let outcome = workload.outcomes.entry(workload.current.version);
         outcome.or_insert(Outcome::Cancelled);
     }
+}
+
+/// Puts a copy with a new configuration in the place of the version that serves while the current one waits.
+fn renew_serving(workload: &mut Workload, renewed: Revision) {
+    let (Stage::Canary { before, .. }
+    | Stage::Waiting {
+        before: Some(before),
+        ..
+    }) = &mut workload.stage
+    else {
+        return;
+    };
+    let version = renewed.version;
+    let outcome = workload.outcomes.get(before).cloned();
+    workload.outcomes.extend(outcome.map(|it| (version, it)));
+    workload.stable = (workload.stable).map(|it| if it == *before { version } else { it });
+    workload.revisions.insert(version, Arc::new(renewed));
+    *before = version;
 }

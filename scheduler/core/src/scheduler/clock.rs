@@ -95,6 +95,7 @@ impl Scheduler {
             .chain(deferrals.filter_map(|it| it.deferred_since.as_mut()))
             .chain(&mut self.clock.resumed)
             .chain(&mut self.clock.reports_due)
+            .chain([&mut self.publishing.reports.recovered])
             .chain(self.agents.times_mut())
             .chain(self.drains.times_mut());
         times.for_each(|time| *time = shift.of(*time));

@@ -5,7 +5,7 @@ use std::ops::Bound;
 
 use super::Scheduler;
 use super::deploy::Edits;
-use super::gates::Wait;
+use crate::plan::Wait;
 use crate::state::{Outcome, Stage, Workload};
 use crate::{Name, Timestamp, Version};
 
@@ -71,6 +71,17 @@ impl Scheduler {
         }
         self.end_wait(name, now);
         None
+    }
+
+    /// Returns a service that a job uses, and that is deployed for the first time.
+    pub(super) fn await_used_service(&mut self, job: &Workload) -> Option<Wait> {
+        let is_new = |it: &Workload| {
+            it.stable.is_none() && it.deployment.is_some() && it.stage != Stage::Done
+        };
+        let mut used = job.spec().uses().filter(|_| job.spec().job().is_some());
+        let service = used.find(|it| self.state.workload(it).is_some_and(is_new))?;
+        self.waits.add(service, &job.name);
+        Some(Wait::For(service.clone()))
     }
 
     /// Returns a service in `group`, other than `own`, that has changed at or after `since` and is not

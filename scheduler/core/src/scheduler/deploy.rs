@@ -9,7 +9,7 @@ use crate::name::MAX_NAME_BYTES;
 use crate::request::{Accepted, Answer, Change, Expect, Refusal};
 use crate::spec::{Count, DiskKind, Kind, Problem, Spec, Task};
 use crate::state::{Gates, Revision, Stage, Workload};
-use crate::{Name, Timestamp, Version, proxy, shell_word};
+use crate::{Name, Timestamp, Version, proxy};
 
 /// Maximum number of services and jobs together, and of groups.
 const MAX_WORKLOADS: usize = 20_000;
@@ -20,6 +20,8 @@ pub(super) struct Edits {
     pub(super) version: Version,
     /// The next version of each workload that changes, or `None` if it is removed.
     pub(super) workloads: BTreeMap<Name, Option<Revision>>,
+    /// The restarted form of each version that serves while the current one waits.
+    pub(super) renewed: BTreeMap<Name, Revision>,
     /// The gates of the services that get a new definition or an earlier one. The others keep theirs.
     pub(super) gates: BTreeMap<Name, Gates>,
     /// The workloads that the request names, even without a difference.
@@ -102,7 +104,9 @@ impl Scheduler {
     }
 
     pub(super) fn check(&self, changes: Vec<Change>, now: Timestamp) -> Result<Edits, Refusal> {
-        let version = now.max(self.state.version + Duration::from_millis(1));
+        // A restart may need two versions.
+        let restarts = changes.iter().any(|it| matches!(it, Change::Restart(_)));
+        let version = now.max(self.state.version + Duration::from_millis(1 + u64::from(restarts)));
         let mut edits = Edits {
             version,
             needs_deployment: changes.is_empty(),
@@ -134,7 +138,7 @@ impl Scheduler {
                     (name, Some(next))
                 }
                 Change::Restart(name) => {
-                    let next = self.check_restart(&name, version)?;
+                    let next = self.check_restart(&name, &mut edits)?;
                     (name, Some(next))
                 }
                 Change::Rollback(name, to) => {
@@ -332,29 +336,25 @@ impl Scheduler {
         Ok(())
     }
 
-    /// Refuses a restart that would replace none of the instances that serve.
-    fn check_restart(&self, name: &Name, version: Version) -> Result<Revision, Refusal> {
-        let workload = self.service(name)?;
-        let is_held = workload
-            .target()
-            .is_some_and(|it| it.config != workload.current.config);
-        if is_held && !workload.gates.is_empty() {
-            let word = shell_word(name.as_str());
-            let way = match workload.canary() {
-                Some(_) => format!("`mesos promote {word}`"),
-                None => "the end of that wait".to_owned(),
+    fn check_restart(&self, name: &Name, edits: &mut Edits) -> Result<Revision, Refusal> {
+        let (workload, version) = (self.service(name)?, edits.version);
+        // An earlier version that serves gets a new configuration, too.
+        let serving = workload.target();
+        if let Some(serving) = serving.filter(|it| it.config != workload.current.config) {
+            let version = version - Duration::from_millis(1);
+            let renewed = Revision {
+                version,
+                config: version,
+                ..Revision::clone(serving)
             };
-            return Err(Refusal::Conflict(format!(
-                "'{name}' has a new version that waits, so the instances that serve can't be restarted. \
-                 Try again after {way}, or after `mesos rollback {word}`"
-            )));
+            edits.renewed.insert(name.clone(), renewed);
         }
         Ok(Revision {
             version,
             config: version,
             spec: match workload.is_proxy() {
                 // An earlier release may have defined it.
-                true => proxy::spec(&self.config.proxy),
+                true => proxy::spec(&self.config.proxy, &self.state),
                 false => workload.spec().clone(),
             },
             author: None,

@@ -125,6 +125,7 @@ impl Scheduler {
             return;
         };
         for action in deployment.actions() {
+            self.wake_dependents_of(&action.name);
             if let Some(workload) = self.edit(&action.name) {
                 workload.deployment = None;
                 // Otherwise, this is published when the workload is dropped.

@@ -118,8 +118,8 @@ impl Scheduler {
 
     fn plan_users_of(&mut self, agent: &AgentId) {
         let users = self.state.workloads.values().filter(|it| uses(it, agent));
-        let names = users.map(|it| &it.name).chain(&self.agents.per_agent);
-        self.unplanned.extend(names.cloned());
+        self.unplanned.extend(users.map(|it| it.name.clone()));
+        self.has_news = true;
     }
 }
 

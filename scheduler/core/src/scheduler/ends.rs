@@ -19,6 +19,12 @@ use crate::{Name, Timestamp};
 /// text tells it from a repeated `TASK_GONE` of a task that has run.
 const UNKNOWN_TO_AGENT: &str = "unknown to the agent";
 
+/// The system's words for a full disk. Agents, also those of Apache Mesos, have no reason code for it.
+const FULL_DISK: &str = "No space left on device";
+
+/// Time after which a run is launched again that has met a full disk.
+const FULL_DISK_DELAY: Duration = Duration::from_secs(5);
+
 /// The facts about a task's end.
 pub(super) struct Ending {
     pub(super) state: TaskState,
@@ -33,6 +39,8 @@ pub(super) enum Reach {
     Master,
     /// Its agent says that it has not arrived there, or not at the executor.
     Agent,
+    /// Its container could not be created, because the agent's disk is full.
+    Disk,
     /// It was refused, or its container could not be created.
     Container,
     /// The task may have run.
@@ -52,6 +60,8 @@ enum End {
     Lost,
     /// Its launch was lost. That is no attempt.
     NotLaunched,
+    /// Its agent's disk was full. That is no attempt, and no fault of its version.
+    NoSpace,
 }
 
 impl Ending {
@@ -67,7 +77,10 @@ impl Ending {
     pub(super) fn of(status: &TaskStatus) -> Self {
         let reason = status.reason.map(|_| status.reason());
         let is_repeated = reason == Some(Reason::Reconciliation);
+        let is_unborn = reason == Some(Reason::ContainerLaunchFailed)
+            || status.state() == TaskState::TaskDropped;
         let reach = match status.state() {
+            _ if is_unborn && status.message().contains(FULL_DISK) => Reach::Disk,
             TaskState::TaskDropped if status.source() == Source::Master && !is_repeated => {
                 Reach::Master
             }
@@ -104,6 +117,7 @@ impl Scheduler {
         let (end, message) = match (&instance.goal, state) {
             (Goal::Stop | Goal::Wipe, _) => (End::Asked, ending.message),
             (Goal::Fail(reason), _) => (End::Failed, reason.clone()),
+            (Goal::Run, _) if reach == Reach::Disk => (End::NoSpace, ending.message),
             (Goal::Run, TaskState::TaskFinished) => (End::Finished, ending.message),
             (Goal::Run, TaskState::TaskFailed | TaskState::TaskError) => {
                 (End::Failed, ending.message)
@@ -116,7 +130,8 @@ impl Scheduler {
             self.unconfirmed.remove(id);
         }
         // A new volume that no task has seen need not bind its instance to this agent.
-        let is_empty = !instance.has_data && matches!(reach, Reach::Master | Reach::Container);
+        let is_empty =
+            !instance.has_data && matches!(reach, Reach::Master | Reach::Disk | Reach::Container);
         let idle = Instance {
             phase: Phase::Idle,
             goal: if is_empty {
@@ -157,7 +172,7 @@ impl Scheduler {
         }
         let mut finished = None;
         match &workload.spec().kind {
-            Kind::Service(_) if !matches!(end, End::Finished | End::Failed) => {}
+            Kind::Service(_) if !matches!(end, End::Finished | End::Failed | End::NoSpace) => {}
             Kind::Service(_) => {
                 let mut wanted = workload.target().into_iter().chain(workload.canary());
                 let target = wanted.find(|it| it.config == instance.config);
@@ -166,7 +181,8 @@ impl Scheduler {
                     edited.delay = delay_after_end(edited.delay, service.backoff, uptime, turn.now);
                 }
                 // Scaling keeps older instances, which say nothing about the change.
-                if instance.version == workload.current.version && !is_agents_fault {
+                let is_own_fault = !is_agents_fault && end != End::NoSpace;
+                if instance.version == workload.current.version && is_own_fault {
                     edited.rollout_failures = edited.rollout_failures.saturating_add(1);
                 }
             }
@@ -298,6 +314,11 @@ fn attempt_ended(
         End::Finished => runs.finish(number, Some(attempt), RunResult::Succeeded, now),
         End::Asked => runs.finish(number, Some(attempt), RunResult::Killed, now),
         End::NotLaunched => None,
+        End::NoSpace => {
+            let run = runs.active.iter_mut().find(|it| it.number == number)?;
+            run.not_before = now + FULL_DISK_DELAY;
+            None
+        }
         End::Lost | End::Failed => runs.fail(job, attempt, reason.to_owned(), now),
     }
 }

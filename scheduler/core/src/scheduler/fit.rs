@@ -2,7 +2,6 @@
 //! an instance would.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::Scalar;
@@ -11,7 +10,7 @@ use super::Scheduler;
 use super::agents::{Presence, limits_role};
 use crate::Name;
 use crate::placement::{Constraints, amounts, shortage};
-use crate::plan::Plan;
+use crate::plan::Successor;
 use crate::spec::{Operator, Resources, Task};
 use crate::state::{Instance, Phase, Revision, Shortage, Stage, Workload};
 
@@ -84,63 +83,50 @@ impl Scheduler {
             amounts.iter().find_map(|(resource, amount)| {
                 let (limit, role) = (quota.limits.get(*resource)?.value, &quota.role);
                 (Scalar::round(*amount) > Scalar::round(limit)).then(|| {
-                    format!("it needs {resource}:{amount}, and the quota of the role '{role}' allows {limit}")
+                    format!("it needs {resource}:{amount}, and the quota of role '{role}' limits {resource} to {limit}")
                 })
             })
         })
     }
 
-    /// Keeps the old instances that a plan would stop for a version that can't replace them, or
-    /// before the master has told whether it can. Returns the reason if it can't.
-    pub(super) fn hold_back_stops(
-        &mut self,
-        workload: &Workload,
-        target: Option<&Revision>,
-        plan: &mut Plan,
-    ) -> Option<String> {
-        self.agents.held.remove(&workload.name);
-        let target = target.filter(|_| plan.wanted > 0)?;
-        let anywhere = LazyCell::new(|| self.why_never_fits(&workload.name, target, 1));
-        let fits_somewhere =
-            LazyCell::new(|| self.is_known_to_fit(&workload.name, &target.spec.task));
-        let is_informed = match (self.agents.is_listed, workload.stage) {
-            (Some(true), Stage::Started(since)) => self.agents.listed + LIST_AGE >= since,
-            (is_listed, _) => is_listed.is_some(),
-        };
-        let (planned, mut first_reason) = (plan.stop.len(), None);
-        let spares = BTreeSet::from_iter(plan.spares.as_ref().unwrap_or(&workload.spares));
-        plan.stop.retain(|id| {
-            let old = workload.instances.get(id);
-            if let Some(old) = old.filter(|it| self.has_nowhere_to_go(workload, it, target)) {
-                first_reason
-                    .get_or_insert(format!("no other agent than {} has room", old.agent.host));
-                return false;
+    /// Returns a function that tells whether another instance could take the place of an outdated one.
+    pub(super) fn successors(&self, workload: &Workload) -> impl Fn(&Instance) -> Successor {
+        let (name, target) = (
+            &workload.name,
+            workload.target().unwrap_or(&workload.current),
+        );
+        let task = &target.spec.task;
+        let anywhere = LazyCell::new(move || self.why_never_fits(name, target, 1));
+        let fits_somewhere = LazyCell::new(move || self.is_known_to_fit(name, task));
+        move |old| {
+            if self.has_nowhere_to_go(workload, old, target) {
+                let host = &old.agent.host;
+                return Successor::Misfit(format!("no other agent than {host} has room"));
             }
-            let Some(old) = old.filter(|it| it.config != target.config && !spares.contains(&it.id))
-            else {
-                return true;
-            };
+            if old.config == target.config {
+                return Successor::Fits;
+            }
             let reason = match old.volumes.is_empty() {
                 true => anywhere.clone(),
-                false => (self.why_beyond_quota(&workload.name, &target.spec.task))
-                    .or_else(|| self.why_not_at_volumes(workload, old, &target.spec.task)),
+                false => (self.why_beyond_quota(name, task))
+                    .or_else(|| self.why_not_at_volumes(workload, old, task)),
             };
-            // After a failover, the master does not know an agent's resources until it returns.
-            let is_known = match old.volumes.is_empty() {
-                _ if self.agents.is_listed != Some(true) => true,
-                true => *fits_somewhere,
-                false => {
+            let is_known = match (self.agents.is_listed, workload.stage) {
+                (None, _) => false,
+                (Some(false), _) => true,
+                (_, Stage::Started(since)) if self.agents.listed + LIST_AGE < since => false,
+                _ if old.volumes.is_empty() => *fits_somewhere,
+                // After a failover, the master does not know an agent's resources until it returns.
+                _ => {
                     (self.agents.known.get(&old.agent.id)).is_some_and(|it| it.resources.is_some())
                 }
             };
-            let may_stop = reason.is_none() && is_informed && is_known;
-            first_reason = first_reason.take().or(reason);
-            may_stop
-        });
-        if plan.stop.len() < planned {
-            self.agents.held.insert(workload.name.clone());
+            match reason {
+                Some(reason) => Successor::Misfit(reason),
+                None if is_known => Successor::Fits,
+                None => Successor::Uncertain,
+            }
         }
-        first_reason
     }
 
     /// Returns whether a singleton would stop for a drain before any other agent can take it.

@@ -1,19 +1,12 @@
 //! The gates of a rollout: jobs that run before it, and canaries that wait for their promotion.
 
 use super::{Scheduler, Turn};
+use crate::plan::Wait;
 use crate::plan::runs::MAX_ACTIVE_RUNS;
 use crate::request::{Accepted, Answer, Refusal};
 use crate::spec::Count;
 use crate::state::{Gates, Goal, Revision, RunResult, Stage, Workload};
 use crate::{Name, Timestamp, shell_word};
-
-/// The reason why a service's rollout has not begun.
-pub(super) enum Wait {
-    /// This service has to be rolled out first, or this job has to succeed.
-    For(Name),
-    /// A job has not succeeded. The text says why.
-    Failed(String),
-}
 
 impl Scheduler {
     /// Returns the gates of a service's next definition.

@@ -73,6 +73,7 @@ impl Scheduler {
             revision,
             instance: &instance,
             variables: self.proxy_variables(name, &revision.spec, &instance.agent),
+            used_ports: self.used_ports(revision.spec.uses()).collect(),
             run: run.as_ref(),
             secrets: &self.state.secrets,
         };

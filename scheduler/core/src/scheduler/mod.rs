@@ -4,6 +4,7 @@
 //! it plans each marked workload once (`reconcile.rs`). The caller then stores
 //! [`Scheduler::take_writes`], and only afterwards carries out the batch's effects.
 
+mod adoption;
 mod agents;
 mod apply;
 mod clock;
@@ -161,6 +162,10 @@ pub struct Scheduler {
     unwritten: BTreeSet<Name>,
     /// The workloads to plan again.
     unplanned: BTreeSet<Name>,
+    /// The workloads whose plans wait for news of agents, quota, proxies or unknown tasks.
+    awaiting_news: BTreeSet<Name>,
+    /// Whether there is such news since they were planned.
+    has_news: bool,
     waits: dependencies::Waits,
     /// The launches that wait only for offers.
     demands: BTreeMap<Name, Demand>,
@@ -247,6 +252,8 @@ impl Scheduler {
             state: state.clone(),
             unwritten: BTreeSet::new(),
             unplanned: state.workloads.keys().cloned().collect(),
+            awaiting_news: BTreeSet::new(),
+            has_news: false,
             waits: dependencies::Waits::default(),
             demands: BTreeMap::new(),
             tasks: BTreeMap::new(),
@@ -279,6 +286,7 @@ impl Scheduler {
         }
         scheduler.migrate_outcomes();
         scheduler.doubt_tasks();
+        scheduler.list_proxies(now);
         scheduler
     }
 
@@ -315,7 +323,7 @@ impl Scheduler {
             Input::Quotas(quotas) => self.quotas_listed(quotas),
             Input::Probed(check, result) => self.probed(check, result, turn),
             Input::NotReached(check, reason) => self.not_reached(check, reason, turn.now),
-            Input::ProxyReported(task, report) => self.proxy_reported(&task, report),
+            Input::ProxyReported(task, report) => self.proxy_reported(&task, report, turn.now),
             Input::Tick => self.tick(turn),
         }
     }
@@ -432,6 +440,14 @@ impl Scheduler {
         let ids = instance.task_ids();
         self.tasks.extend(ids.map(|id| (id.clone(), entry.clone())));
     }
+}
+
+/// Adds a name to a set, or removes it.
+fn set_member(set: &mut BTreeSet<Name>, name: &Name, is_member: bool) {
+    match is_member {
+        true => set.insert(name.clone()),
+        false => set.remove(name),
+    };
 }
 
 impl TaskRef {

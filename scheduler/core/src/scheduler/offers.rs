@@ -64,6 +64,15 @@ impl Market {
 }
 
 impl Demand {
+    pub(super) fn new(revision: Arc<Revision>, launches: Vec<Launch>) -> Self {
+        Self {
+            revision,
+            launches,
+            deferred_since: None,
+            is_rationed: false,
+        }
+    }
+
     /// Returns whether its launches may still wait for a better agent.
     fn is_patient(&mut self, now: Timestamp) -> bool {
         (self.deferred_since).take_if(|since| now.since(*since) >= SPREAD_RETRY);

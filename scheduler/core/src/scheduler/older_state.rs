@@ -5,14 +5,14 @@
 
 use std::sync::Arc;
 
+use messages::v1::TaskStatus;
 use messages::v1::task_status::Reason;
-use messages::v1::{TaskState, TaskStatus};
 use model::TaskId;
 
-use super::restored::instance_of;
+use super::updates::has_ended;
 use super::{Scheduler, Turn};
 use crate::event::Event;
-use crate::state::{Instance, Restored};
+use crate::state::{Instance, Restored, instance_of};
 use crate::{InstanceId, Name, Timestamp};
 
 /// The UUID version for custom layouts, and its position in the text. Earlier releases have used version 4.
@@ -29,7 +29,7 @@ pub(super) struct Gap {
     after: Timestamp,
     /// This leader's first launch.
     before: Option<Timestamp>,
-    /// Whether the master has been asked for all tasks because it had forgotten one.
+    /// Whether the master has been asked for all tasks because one had ended unheard.
     is_searched: bool,
 }
 
@@ -44,11 +44,10 @@ impl Gap {
 }
 
 impl Scheduler {
-    /// Records that a task is launched, and returns the time that stands for it. That never goes back.
+    /// Records that a task is launched, and returns the time that stands for it. Each is later than the one before,
+    /// whatever the clock says.
     pub(super) fn stamp_launch(&mut self, time: Timestamp) -> Timestamp {
-        let stamp = time
-            .max(self.state.launched)
-            .max(Timestamp(self.gap.after.0 + 1));
+        let stamp = time.max(Timestamp(self.state.launched.0 + 1));
         self.state.launched = stamp;
         self.gap.before.get_or_insert(stamp);
         stamp
@@ -118,18 +117,18 @@ impl Scheduler {
         }
     }
 
-    /// Looks for the successor of a task whose end somebody else has acknowledged, before another one is launched.
+    /// Looks for the successor of a task whose end a lost state may have heard, before another one is launched.
     pub(super) fn suspect_older_state(
         &mut self,
         instance: &Instance,
         status: &TaskStatus,
         turn: &mut Turn<'_, '_>,
     ) {
-        let is_forgotten = matches!(status.state(), TaskState::TaskGone | TaskState::TaskUnknown)
+        let is_unheard = has_ended(status)
             && status.reason() == Reason::Reconciliation
             && instance.started.is_some()
             && self.unconfirmed.contains(&instance.task_id);
-        if is_forgotten && !std::mem::replace(&mut self.gap.is_searched, true) {
+        if is_unheard && !std::mem::replace(&mut self.gap.is_searched, true) {
             turn.effects.push(super::Effect::Reconcile(Vec::new()));
             self.await_reports(turn.now);
         }

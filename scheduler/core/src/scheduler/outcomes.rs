@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::deploy::Edits;
 use super::deployments::undo;
-use super::gates::Wait;
 use super::{Scheduler, Turn};
+use crate::plan::Wait;
 use crate::request::Change;
 use crate::state::{Action, Deployment, Outcome, Stage, Workload};
 use crate::{Name, Version};

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Scheduler, Turn};
+use crate::Name;
 use crate::placement::{Variables, variable_name};
-use crate::plan::{Plan, Progress, routes};
-use crate::proxy::{self, Kept, Routing};
+use crate::proxy::{self, Kept, Reports, Routing};
+use crate::request::UsedPort;
 use crate::spec::{SERVICE_PORTS, Spec, variable_prefix};
-use crate::state::{Agent, FormerPort, Obstacle, Stage, Workload, authority};
-use crate::{Name, Timestamp};
+use crate::state::{Agent, FormerPort, Workload, authority};
 
 /// The indexes of published ports.
 #[derive(Debug, Clone, Default)]
@@ -28,15 +28,13 @@ pub(super) struct Publishing {
     /// The workloads that use each service.
     users: BTreeMap<Name, BTreeSet<Name>>,
     /// The service behind each published port.
-    owners: BTreeMap<u16, Name>,
+    pub(super) owners: BTreeMap<u16, Name>,
     /// The published ports of each service.
     ports: BTreeMap<Name, Vec<u16>>,
-    /// The services that want a number which another one has.
-    rivals: BTreeSet<Name>,
     routing: Routing,
     /// Whether `routing` has changed since the latest [`Effect::Route`](super::Effect::Route).
     has_changed: bool,
-    reports: proxies::Reports,
+    pub(super) reports: Reports,
 }
 
 impl Publishing {
@@ -80,45 +78,33 @@ impl Scheduler {
         }
     }
 
-    /// Updates a workload's published ports, and holds back the parts of its plan that wait for others. Returns the
-    /// reason if something is wrong or waits.
-    pub(super) fn publish_ports(
-        &mut self,
-        workload: &Workload,
-        plan: &mut Plan,
-        turn: &mut Turn<'_, '_>,
-    ) -> Option<Obstacle> {
-        if workload.is_proxy() {
-            self.list_proxies(workload);
-            return None;
+    /// Updates the index of what a workload uses, and the numbers for its own users.
+    pub(super) fn prepare_ports(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
+        if let Some(workload) = self.state.workloads.get(name).cloned() {
+            self.index_uses(&workload);
+            self.number_used_ports(&workload, turn);
         }
-        self.index_uses(workload);
-        if workload.spec().job().is_some() {
-            return self.hold_back_runs(workload, plan);
-        }
-        self.number_used_ports(workload, turn);
-        let lost = self.route(&workload.name, turn.now);
-        let ports = self.publishing.ports.get(&workload.name);
-        let (ports, reports) = (ports.into_iter().flatten(), &self.publishing.reports);
-        // Whoever waits for the deployment will connect next.
-        if plan.progress == Progress::Done
-            && workload.stage != Stage::Done
-            && !ports.clone().all(|port| reports.is_known(*port))
-        {
-            plan.progress = Progress::Ongoing;
-            return Some(Obstacle::Dependency(proxy::name()));
-        }
-        lost.or_else(|| ports.clone().find_map(|port| reports.failure(*port)))
-            .or_else(|| ports.clone().find_map(|port| reports.fault(*port)))
     }
 
-    /// Keeps a job from running while a service that it uses is deployed for the first time.
-    fn hold_back_runs(&self, job: &Workload, plan: &mut Plan) -> Option<Obstacle> {
-        let is_new = |it: &&Name| self.state.workload(it).is_some_and(is_first_deployment);
-        let mut used = job.spec().uses().filter(|_| !plan.launch.is_empty());
-        let service = used.find(is_new)?.clone();
-        plan.launch.clear();
-        Some(Obstacle::Dependency(service))
+    /// Returns the numbers of the services that a workload uses in any version.
+    pub(super) fn ports_used_by(&self, name: &Name) -> Vec<u16> {
+        let used = self.publishing.used.get(name).into_iter().flatten();
+        self.used_ports(used).map(|it| it.number).collect()
+    }
+
+    /// Iterates over the numbers that new users of these services get.
+    pub(super) fn used_ports<'a>(
+        &'a self,
+        services: impl Iterator<Item = &'a Name>,
+    ) -> impl Iterator<Item = UsedPort> {
+        let services = services.filter_map(|it| self.state.workload(it));
+        services.flat_map(|service| {
+            service.used_ports.iter().map(|(key, number)| UsedPort {
+                service: service.name.clone(),
+                key: key.clone(),
+                number: *number,
+            })
+        })
     }
 
     /// Gives each TCP port of a used service a number: the one that it publishes, or else one that it keeps for as
@@ -161,16 +147,6 @@ impl Scheduler {
                 port.users.retain(|it| self.tasks.contains_key(it));
                 !port.users.is_empty() && !numbers.values().any(|it| it == number)
             });
-            let is_held = |it: &&Name| {
-                let obstacle = self.state.workload(it).and_then(|it| it.obstacle.as_ref());
-                matches!(obstacle, Some(Obstacle::Dependency(other)) if other == name)
-            };
-            if !is_first_deployment(service) {
-                let jobs = users.iter().filter(is_held).filter(|it| {
-                    (self.state.workload(it)).is_some_and(|it| it.spec().job().is_some())
-                });
-                self.unplanned.extend(jobs.cloned());
-            }
         }
         if numbers != service.used_ports {
             self.offers.revive();
@@ -195,32 +171,24 @@ impl Scheduler {
         self.service_ports.contains_key(&number) || self.publishing.owners.contains_key(&number)
     }
 
-    /// Lists the instances behind a service's ports. Returns a port that another service has.
-    fn route(&mut self, service: &Name, now: Timestamp) -> Option<Obstacle> {
-        let service = self.state.workloads.get(service)?;
-        let wanted = routes(service, &self.config.proxy, now);
-        let (name, index) = (&service.name, &mut self.publishing);
+    /// Sets the addresses behind a service's ports.
+    pub(super) fn set_routes(&mut self, name: &Name, routes: BTreeMap<u16, Arc<[String]>>) {
+        let index = &mut self.publishing;
         let before = index.ports.remove(name).unwrap_or_default();
-        for number in before.iter().filter(|it| !wanted.contains_key(it)) {
-            index.owners.remove(number);
-            index.routing.lists.remove(number);
-            index.has_changed = true;
-            self.unplanned.append(&mut index.rivals);
+        for port in before.iter().filter(|it| !routes.contains_key(it)) {
+            index.owners.remove(port);
+            index.routing.lists.remove(port);
+            // Another service may wait for the number.
+            (index.has_changed, self.has_news) = (true, true);
         }
-        let mut lost = None;
-        for (port, list) in wanted {
-            let owner = index.owners.entry(port).or_insert_with(|| name.clone());
-            if owner != name {
-                let reason = format!("{owner} publishes it");
-                lost = Some(Obstacle::PortTaken { port, reason });
-                index.rivals.insert(name.clone());
-                continue;
-            }
+        for (port, list) in routes {
+            index.owners.insert(port, name.clone());
             index.ports.entry(name.clone()).or_default().push(port);
-            let list = Arc::from(list);
-            index.has_changed |= index.routing.lists.insert(port, Arc::clone(&list)) != Some(list);
+            if index.routing.lists.get(&port) != Some(&list) {
+                index.routing.lists.insert(port, list);
+                index.has_changed = true;
+            }
         }
-        lost
     }
 
     /// Returns whether the proxy on an agent listens on all ports of the services that a definition uses.
@@ -262,8 +230,4 @@ impl Scheduler {
         }
         variables
     }
-}
-
-fn is_first_deployment(service: &Workload) -> bool {
-    service.stable.is_none() && service.deployment.is_some() && service.stage != Stage::Done
 }

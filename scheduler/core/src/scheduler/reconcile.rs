@@ -6,13 +6,10 @@ use std::time::Duration;
 
 use messages::v1::TaskState;
 
-use super::gates::Wait;
-use super::{Demand, Effect, Scheduler, TaskRef, Timer, Turn};
+use super::{Demand, Effect, Scheduler, TaskRef, Timer, Turn, set_member};
 use crate::event::Event;
-use crate::plan::{Plan, Progress, Situation, plan};
-use crate::state::{
-    ContainerTask, Goal, Instance, Obstacle, Phase, Revision, Stage, Waiting, Workload,
-};
+use crate::plan::{Plan, Ports, Progress, Situation, Wait, plan};
+use crate::state::{ContainerTask, Goal, Instance, Phase, Waiting, Workload};
 use crate::{InstanceId, Name, Timestamp};
 
 /// Interval at which a kill is repeated, or the master is asked about a task whose state is in doubt.
@@ -25,7 +22,10 @@ impl Scheduler {
     /// Plans until nothing changes. A plan's own changes, and the end of a deployment, cause further
     /// rounds.
     pub(super) fn plan_all(&mut self, turn: &mut Turn<'_, '_>) {
-        while !self.unplanned.is_empty() {
+        while self.has_news || !self.unplanned.is_empty() {
+            if std::mem::take(&mut self.has_news) {
+                self.unplanned.extend(self.awaiting_news.iter().cloned());
+            }
             let mut deployments = BTreeSet::new();
             while let Some(name) = self.unplanned.pop_first() {
                 self.plan_one(&name, turn);
@@ -42,85 +42,69 @@ impl Scheduler {
         self.advance_runs(name, turn);
         self.discard_wiped(name, turn.now);
         let wait = self.start_unless_waiting(name, turn.now);
+        self.prepare_ports(name, turn);
         let Some(workload) = self.state.workloads.get(name).cloned() else {
             return;
         };
-        let target = workload.target().cloned();
-        let agents = target
-            .as_deref()
-            .and_then(|it| self.count_agents(&workload, it));
-        let is_confirmed = |it: &Instance| !it.task_ids().any(|id| self.unconfirmed.contains(id));
-        let knows_all = !self.may_have_unknown_tasks(name, turn.now);
+        let wait = wait.or_else(|| self.await_used_service(&workload));
+        let plan = self.make_plan(&workload, wait.as_ref(), turn.now);
+        self.carry_out(&workload, plan, turn);
+        self.drop_if_terminated(name, turn);
+    }
+
+    /// Gathers all that a workload's plan depends on, and makes it.
+    fn make_plan(&self, workload: &Workload, wait: Option<&Wait>, now: Timestamp) -> Plan {
+        let unknown = self.unknown_for(&workload.name, now);
+        let knows_all = !unknown.concerns(workload);
+        let is_reported =
+            |it: &Instance| knows_all && !it.task_ids().any(|id| self.unconfirmed.contains(id));
         let situation = Situation {
-            target: target.as_deref(),
-            rollout_started: match workload.stage {
-                Stage::Started(time) | Stage::Canary { since: time, .. }
-                    if workload.deployment.is_some() =>
-                {
-                    Some(time)
-                }
-                _ => None,
-            },
-            is_confirmed: (self.unconfirmed.is_empty() || workload.tasks().all(is_confirmed))
-                && knows_all,
-            is_reported: &|it| knows_all && is_confirmed(it),
-            agents,
+            wait,
+            agents: self.count_agents(workload),
             is_draining: &|agent| self.drains.contains(agent),
+            is_confirmed: knows_all && workload.tasks().all(is_reported),
+            is_reported: &is_reported,
+            successor: &self.successors(workload),
+            volume_obstacle: &|instance| self.volume_obstacle(instance),
+            unknown,
+            ports: Ports {
+                config: &self.config.proxy,
+                proxies: &self.publishing.reports,
+                owners: &self.publishing.owners,
+                used: &self.ports_used_by(&workload.name),
+            },
             resumed: self.clock.resumed,
-            now: turn.now,
+            now,
         };
-        let mut plan = plan(&workload, &situation);
-        let unknown = self.hold_back_launches(&workload, &mut plan, turn.now);
-        let held = self.hold_back_stops(&workload, target.as_deref(), &mut plan);
-        self.end_tasks(&workload, &plan, turn);
-        let at_ports = self.publish_ports(&workload, &mut plan, turn);
-        let mut dependency = None;
-        match wait {
-            Some(Wait::For(other)) => dependency = Some(other),
-            Some(Wait::Failed(reason)) => plan.progress = Progress::Failed(reason),
-            None => {}
-        }
-        if let Some(spares) = plan.spares.take()
+        plan(workload, &situation)
+    }
+
+    fn carry_out(&mut self, workload: &Workload, plan: Plan, turn: &mut Turn<'_, '_>) {
+        let name = &workload.name;
+        self.end_tasks(workload, &plan, turn);
+        self.show(workload, &plan, turn.now);
+        self.set_routes(name, plan.routes);
+        if let Some(spares) = plan.spares
             && let Some(workload) = self.edit_quietly(name)
         {
             workload.spares = spares;
         }
-        match std::mem::take(&mut plan.progress) {
+        match plan.progress {
             Progress::Done => self.rolled_out(name),
             Progress::Ongoing => {}
-            Progress::Failed(reason) => self.fail_version(&workload, reason, turn),
+            Progress::Failed(reason) => self.fail_version(workload, reason, turn),
         }
-        let follow_up = self.follow_up(name, turn);
-        let delay = workload
-            .delay
-            .map(|it| it.until)
-            .filter(|until| *until > turn.now);
-        self.set_wake(
-            name,
-            [plan.wake, follow_up, delay].into_iter().flatten().min(),
-        );
-        let at_volumes = self.watch_volumes(&workload, &plan);
-        plan.obstacle = (dependency.map(Obstacle::Dependency))
-            .or(unknown)
-            .or(at_volumes)
-            .or(plan.obstacle)
-            .or(at_ports);
-        let launched = match plan.launches_canaries {
-            true => workload.canary().cloned(),
-            false => target,
-        };
-        self.set_waiting(&workload, launched.as_deref(), &plan, held, turn.now);
-        let demand = launched.filter(|_| delay.is_none() && !plan.launch.is_empty());
-        self.set_demand(
-            name,
-            demand.map(|revision| Demand {
-                revision,
-                launches: plan.launch,
-                deferred_since: None,
-                is_rationed: false,
-            }),
-        );
-        self.drop_if_terminated(name, turn);
+        let delay = (workload.delay.map(|it| it.until)).filter(|until| *until > turn.now);
+        let wakes = [plan.wake, self.follow_up(name, turn), delay];
+        self.set_wake(name, wakes.into_iter().flatten().min());
+        let demand = (plan.revision).filter(|_| delay.is_none() && !plan.launch.is_empty());
+        self.set_demand(name, demand.map(|it| Demand::new(it, plan.launch)));
+        set_member(&mut self.awaiting_news, name, plan.awaits_news);
+        set_member(&mut self.agents.per_agent, name, workload.is_per_agent());
+        self.watch_volumes(workload);
+        if workload.is_proxy() {
+            self.list_proxies(turn.now);
+        }
     }
 
     /// Stops and gives up the tasks that a plan names.
@@ -276,37 +260,29 @@ impl Scheduler {
         }
     }
 
-    /// Updates what users see of the launches that wait. `held` is why old instances are kept.
-    fn set_waiting(
-        &mut self,
-        workload: &Workload,
-        target: Option<&Revision>,
-        plan: &Plan,
-        held: Option<String>,
-        now: Timestamp,
-    ) {
-        let is_waiting = !plan.launch.is_empty() || held.is_some();
-        let waiting = target.filter(|_| is_waiting).map(|target| {
-            let before = workload.waiting.clone();
-            let before = before.unwrap_or_else(|| Waiting {
+    /// Updates what users see of a plan.
+    fn show(&mut self, workload: &Workload, plan: &Plan, now: Timestamp) {
+        let is_waiting = !plan.launch.is_empty() || plan.misfit.is_some();
+        let revision = plan.revision.as_ref().filter(|_| is_waiting);
+        let waiting = revision.map(|revision| {
+            let before = workload.waiting.clone().unwrap_or_else(|| Waiting {
                 since: now,
                 ..Waiting::default()
             });
             Waiting {
                 count: u32::try_from(plan.launch.len().max(1)).unwrap_or(u32::MAX),
-                never_fits: held
-                    .or_else(|| self.why_never_fits(&workload.name, target, plan.wanted)),
+                never_fits: (plan.misfit.clone())
+                    .or_else(|| self.why_never_fits(&workload.name, revision, plan.wanted)),
                 role: self.role_of(&workload.name).to_string(),
                 ..before
             }
         });
-        if (plan.wanted, &waiting, &plan.obstacle)
-            != (workload.wanted, &workload.waiting, &workload.obstacle)
-            && let Some(workload) = self.edit_quietly(&workload.name)
-        {
-            workload.wanted = plan.wanted;
-            workload.waiting = waiting;
+        let is_same = (plan.wanted, &waiting) == (workload.wanted, &workload.waiting)
+            && (&plan.obstacle, &plan.port_fault) == (&workload.obstacle, &workload.port_fault);
+        if !is_same && let Some(workload) = self.edit_quietly(&workload.name) {
+            (workload.wanted, workload.waiting) = (plan.wanted, waiting);
             workload.obstacle.clone_from(&plan.obstacle);
+            workload.port_fault.clone_from(&plan.port_fault);
         }
     }
 
@@ -318,11 +294,11 @@ impl Scheduler {
         if !workload.is_removed || workload.deployment.is_some() {
             return;
         }
-        self.agents.per_agent.remove(name);
         self.release_service_ports(name, workload.spec());
         if workload.instances.is_empty() {
             self.state.workloads.remove(name);
             self.unwritten.insert(name.clone());
+            self.awaiting_news.remove(name);
             self.set_wake(name, None);
             turn.publish(Event::Terminated(name.clone()));
         }

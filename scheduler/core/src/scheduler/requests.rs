@@ -234,7 +234,8 @@ impl Scheduler {
         // A deployment may still launch an earlier version, or return to it.
         let uses = |workload: &&Arc<Workload>| {
             let all = workload.revisions.values().filter(|it| {
-                workload.deployment.is_some() || it.version == workload.current.version
+                let is_wanted = **it == workload.current || Some(*it) == workload.target();
+                workload.deployment.is_some() || is_wanted
             });
             !workload.is_removed
                 && all

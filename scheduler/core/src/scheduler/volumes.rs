@@ -13,9 +13,9 @@ use model::resources::Resource;
 
 use super::agents::Presence;
 use super::ends::Ending;
-use super::{Effect, Scheduler, TaskRef, Turn};
+use super::{Effect, Scheduler, TaskRef, Turn, set_member};
 use crate::placement::{Room, disk_of, volume_of};
-use crate::plan::{Launch, Plan};
+use crate::plan::on_volumes;
 use crate::request::Refusal;
 use crate::spec::{Resources, Service};
 use crate::state::{Agent, DiscardedVolume, Goal, Instance, Obstacle, Phase, Workload};
@@ -80,13 +80,10 @@ impl<'a> Sightings<'a> {
 }
 
 impl Scheduler {
-    /// Notes which volumes of a workload need attention. Returns why one can't be used.
-    pub(super) fn watch_volumes(&mut self, workload: &Workload, plan: &Plan) -> Option<Obstacle> {
+    /// Notes which volumes of a workload need attention.
+    pub(super) fn watch_volumes(&mut self, workload: &Workload) {
         let update = |set: &mut BTreeSet<Name>, test: &dyn Fn(&Instance) -> bool| {
-            match workload.volume_holders().any(test) {
-                true => set.insert(workload.name.clone()),
-                false => set.remove(&workload.name),
-            };
+            set_member(set, &workload.name, workload.volume_holders().any(test));
         };
         let volumes = &mut self.volumes;
         update(&mut volumes.unused, &is_unused);
@@ -95,11 +92,10 @@ impl Scheduler {
             it.disks.is_empty() && !it.is_abandoned
         });
         update(&mut volumes.oversized, &|it| excess(workload, it).is_some());
-        waiting_instances(workload, &plan.launch).find_map(|it| self.volume_obstacle(it))
     }
 
     /// Returns why an instance without a task can't be launched on its volumes.
-    fn volume_obstacle(&self, instance: &Instance) -> Option<Obstacle> {
+    pub(super) fn volume_obstacle(&self, instance: &Instance) -> Option<Obstacle> {
         let host = instance.agent.host.clone();
         let known = self.agents.known.get(&instance.agent.id);
         match self.agents.active(&instance.agent.id) {
@@ -252,7 +248,7 @@ impl Scheduler {
     fn ask_about_missing_agents(&self, turn: &mut Turn<'_, '_>) {
         let waiting = self.demands.iter().filter_map(|(name, demand)| {
             let workload = self.state.workloads.get(name)?;
-            Some(waiting_instances(workload, &demand.launches))
+            Some(on_volumes(workload, &demand.launches))
         });
         let agents = BTreeSet::from_iter(waiting.flatten().map(|it| &it.agent.id));
         let is_missing = |id: &&AgentId| {
@@ -366,7 +362,7 @@ impl Scheduler {
             self.agents.is_listed == Some(false) || self.volume_obstacle(it).is_some()
         };
         let unreachable = workload.tasks().filter(|it| it.phase == Phase::Unreachable);
-        let stuck = waiting_instances(&workload, &launches).filter(is_stuck);
+        let stuck = on_volumes(&workload, &launches).filter(is_stuck);
         let all = Vec::from_iter(stuck.chain(unreachable));
         if all.is_empty() {
             let message = format!("'{name}' has no instance whose agent is away");
@@ -437,17 +433,6 @@ fn is_unused(instance: &Instance) -> bool {
 /// Returns whether an instance's only launch has ended unheard, so that its volumes may not exist.
 fn was_never_used(instance: &Instance) -> bool {
     instance.phase == Phase::Idle && !instance.has_data && !instance.is_abandoned
-}
-
-/// Iterates over the instances that wait to be launched on their volumes.
-fn waiting_instances<'a>(
-    workload: &'a Workload,
-    launches: &'a [Launch],
-) -> impl Iterator<Item = &'a Instance> {
-    launches.iter().filter_map(|launch| match launch {
-        Launch::Again(id) => workload.instances.get(id).map(Arc::as_ref),
-        _ => None,
-    })
 }
 
 /// Returns the reserved resources that an instance does not use. During a deployment, a revert may

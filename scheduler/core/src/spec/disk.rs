@@ -1,5 +1,7 @@
 //! The disks on which persistent volumes are created.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Constraint, Task, Volume};
@@ -38,5 +40,10 @@ impl Task {
     /// Returns the disk for one of its persistent volumes.
     pub fn disk_of(&self, volume: &Volume) -> &DiskChoice {
         self.disks.get(&volume.path).unwrap_or(&ROOT_DISK)
+    }
+
+    /// Returns the paths of its persistent volumes.
+    pub(crate) fn volume_paths(&self) -> BTreeSet<&String> {
+        self.persistent_volumes().map(|(it, _)| &it.path).collect()
     }
 }

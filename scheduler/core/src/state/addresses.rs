@@ -6,9 +6,7 @@ use model::TaskId;
 use serde::{Deserialize, Serialize};
 
 use super::{Agent, Goal, Instance, Workload};
-use crate::Timestamp;
 use crate::placement::inner_port;
-use crate::plan::proven_at;
 use crate::spec::Spec;
 
 /// A number that new users of a service no longer get. It stays open for the tasks that have it.
@@ -18,6 +16,24 @@ pub struct FormerPort {
     pub key: String,
     /// The tasks that may have been given the number, and have not ended.
     pub users: BTreeSet<TaskId>,
+}
+
+/// The reason why requests to a published port may fail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PortFault {
+    /// It can't be opened.
+    Taken {
+        /// Its number.
+        port: u16,
+        /// The host and the cause, or the service that has the port.
+        reason: String,
+    },
+    /// No proxy runs on this host.
+    ProxyMissing(String),
+    /// The proxy on this host doesn't answer the scheduler, so its addresses may be out of date.
+    ProxySilent(String),
+    /// The proxy on this host has as many connections as it may have.
+    ProxyFull(String),
 }
 
 impl Agent {
@@ -48,17 +64,6 @@ impl Workload {
         let versions = BTreeSet::from_iter(outdated.map(|it| it.version).chain(wanted));
         let open = versions.into_iter().filter(|_| !self.is_removed);
         open.filter_map(|it| Some(&self.revisions.get(&it)?.spec))
-    }
-
-    /// Returns whether an instance should get connections: it runs, passes its checks, and is not leaving.
-    pub fn is_available(&self, instance: &Instance, now: Timestamp) -> bool {
-        let revision = match instance.config == self.current.config {
-            true => &self.current,
-            false => self.target().unwrap_or(&self.current),
-        };
-        instance.is_up()
-            && instance.goal == Goal::Run
-            && proven_at(instance, revision).is_some_and(|time| time <= now)
     }
 
     /// Returns the `host:port` of an instance's port: on the agent if it is mapped, else in the container.

@@ -192,12 +192,6 @@ impl Instance {
         !self.volumes.is_empty() && self.goal != Goal::Wipe
     }
 
-    /// Returns whether it runs, and passes all its health and readiness checks.
-    pub fn is_up(&self) -> bool {
-        let is_healthy = self.health.is_empty() || self.is_healthy() == Some(true);
-        self.phase == Phase::Running && is_healthy && self.ready.iter().all(|ready| *ready)
-    }
-
     /// Returns whether its task is launched, and does not run yet.
     pub fn is_starting(&self) -> bool {
         matches!(self.phase, Phase::Staging | Phase::Starting)

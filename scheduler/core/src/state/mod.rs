@@ -17,12 +17,13 @@ use imbl::{OrdMap, Vector};
 use model::{AgentId, FrameworkId};
 use serde::{Deserialize, Serialize};
 
-pub use addresses::FormerPort;
 pub(crate) use addresses::authority;
+pub use addresses::{FormerPort, PortFault};
 pub use availability::Availability;
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use gates::Gates;
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
+pub(crate) use restored::instance_of;
 pub use restored::{Restored, UnknownVolume};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use workload::{

@@ -7,7 +7,10 @@ use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use super::State;
-use crate::{Name, Timestamp, VolumeId};
+use crate::{InstanceId, Name, Timestamp, VolumeId};
+
+/// Length of a UUID as text.
+const UUID_BYTES: usize = 36;
 
 /// The tasks and volumes that were created after the export from which a state was restored. The
 /// scheduler leaves them alone, and starts nothing in their place.
@@ -87,4 +90,12 @@ impl State {
         let used = instances.flat_map(|it| it.volumes.values());
         used.chain(self.discarded_volumes.keys()).collect()
     }
+}
+
+/// Returns the instance of a service's task, and the number of the task in it.
+pub(crate) fn instance_of(task: &TaskId) -> Option<(InstanceId, u32)> {
+    const SEPARATOR: &str = ".instance-";
+    let text = task.as_str();
+    let id = text.get(..text.find(SEPARATOR)? + SEPARATOR.len() + UUID_BYTES)?;
+    Some((id.into(), text.rsplit_once('.')?.1.parse().ok()?))
 }

@@ -14,9 +14,8 @@ impl Workload {
             return Some(serving.version);
         }
         let all = || self.revisions.values().map(|it| &**it);
-        let has_failed =
-            |it: &&Revision| matches!(self.outcomes.get(&it.version), Some(Outcome::Failed { .. }));
-        let failed = BTreeSet::from_iter(all().filter(has_failed).map(|it| it.config));
+        let failed =
+            BTreeSet::from_iter(all().filter(|it| self.has_failed(it)).map(|it| it.config));
         let has_worked = |it: &Revision| match (self.outcomes.get(&it.version), it.spec.service()) {
             (_, None) | (Some(Outcome::Succeeded), _) => Some(true),
             (Some(Outcome::Failed { .. }), _) => None,
@@ -30,6 +29,41 @@ impl Workload {
         let others = all().filter(|it| self.differs_from(&it.spec));
         let ranks = others.filter_map(|it| Some((has_worked(it)?, it.version)));
         ranks.max().map(|(_, version)| version)
+    }
+
+    /// Returns the version that has brought its present definition, and the one before that. Scaling, restarts
+    /// and versions that have failed are no changes.
+    pub fn last_change(&self) -> (Version, Option<&Revision>) {
+        let mut since = self.current.version;
+        for revision in self
+            .revisions
+            .values()
+            .rev()
+            .filter(|it| !self.has_failed(it))
+        {
+            if self.differs_from(&revision.spec) {
+                return (since, Some(revision));
+            }
+            since = revision.version;
+        }
+        (since, None)
+    }
+
+    /// Returns whether a rollback would lead to the definition before its last change, if there is one.
+    pub fn can_undo_last_change(&self) -> bool {
+        let previous = self
+            .previous_version()
+            .and_then(|it| self.revisions.get(&it));
+        self.last_change().1.is_none_or(|before| {
+            previous.is_some_and(|it| it.spec.has_same_instances(&before.spec))
+        })
+    }
+
+    fn has_failed(&self, revision: &Revision) -> bool {
+        matches!(
+            self.outcomes.get(&revision.version),
+            Some(Outcome::Failed { .. })
+        )
     }
 
     /// Returns whether a rollback to a definition would change more than the scale.

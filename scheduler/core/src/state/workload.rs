@@ -9,7 +9,7 @@ use model::abilities::Ability;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{DeploymentId, FormerPort, Gates, Instance, Outcome, Phase, Runs};
+use super::{DeploymentId, FormerPort, Gates, Instance, Outcome, Phase, PortFault, Runs};
 use crate::spec::{Count, Service, Spec};
 use crate::{InstanceId, Name, Timestamp, Version, VolumeId};
 
@@ -59,6 +59,8 @@ pub struct Workload {
     pub waiting: Option<Waiting>,
     /// The reason why it makes no progress, other than a lack of offers.
     pub obstacle: Option<Obstacle>,
+    /// The reason why requests to it, or its own to the services that it uses, may fail.
+    pub port_fault: Option<PortFault>,
 }
 
 /// The progress of a workload's current version.
@@ -105,17 +107,6 @@ pub enum Obstacle {
     Ending(String),
     /// Most instances fail their health checks, so they are replaced one at a time.
     MostFailing,
-    /// A published port can't be opened.
-    PortTaken {
-        /// Its number.
-        port: u16,
-        /// The host and the cause, or the service that has the port.
-        reason: String,
-    },
-    /// The proxy on this host doesn't answer the scheduler, so its addresses may be out of date.
-    ProxySilent(String),
-    /// The proxy on this host has as many connections as it may have.
-    ProxyFull(String),
     /// This task was launched after the export from which the state was restored.
     UnknownTask(TaskId),
     /// This volume was created after that export, and may have the service's data.
@@ -271,6 +262,7 @@ impl Workload {
             wanted: 0,
             waiting: None,
             obstacle: None,
+            port_fault: None,
         }
     }
 
@@ -294,12 +286,34 @@ impl Workload {
         matches!(self.stage, Stage::Canary { .. }).then_some(&self.current)
     }
 
+    /// Returns the time when a deployment began to roll its target or its canaries out, while it does.
+    pub(crate) fn rollout_started(&self) -> Option<Timestamp> {
+        match self.stage {
+            Stage::Started(since) | Stage::Canary { since, .. } => Some(since),
+            _ => None,
+        }
+        .filter(|_| self.deployment.is_some())
+    }
+
+    /// Gives its rollout the full time again, after a wait that was no fault of its version.
+    pub(crate) fn restart_rollout_clock(&mut self, now: Timestamp) {
+        if let Stage::Started(since) | Stage::Canary { since, .. } = &mut self.stage {
+            *since = now;
+        }
+    }
+
     /// Returns the number of instances in its definition, or else the number that should run now.
     pub fn count(&self) -> u32 {
         match self.spec().service().map(|service| service.count) {
             Some(Count::Fixed(count)) => count,
             _ => self.wanted,
         }
+    }
+
+    /// Returns whether the version that should run has an instance on each agent.
+    pub(crate) fn is_per_agent(&self) -> bool {
+        let service = self.target().and_then(|it| it.spec.service());
+        service.is_some_and(|it| it.count == Count::PerAgent)
     }
 
     /// Returns the definition that an instance was launched with.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use messages::v1::TaskState;
+use messages::v1::task_status::Reason;
 use scheduler_core::request::{Change, Refusal, Request};
 use scheduler_core::spec::{Cron, Job, Repeat, Schedule, Trigger};
 use scheduler_core::state::RunResult;
@@ -153,4 +155,37 @@ fn jobs_with_similar_names_have_distinct_task_ids() {
     for it in ["a/b", "a_b"] {
         assert_eq!(results(&cluster, it), [RunResult::Succeeded]);
     }
+}
+
+#[test]
+fn a_launch_that_fails_on_a_full_disk_is_no_attempt() {
+    let cluster = &mut Cluster::new(1);
+    let once = Job {
+        retries: 0,
+        ..Job::default()
+    };
+    cluster.change(vec![put("job", job("slow", once))]).unwrap();
+    cluster.is_silent = true;
+    let (job, env) = (name("job"), [].into());
+    let trigger = Request::Trigger {
+        name: job,
+        arguments: None,
+        env,
+    };
+    cluster.request(trigger).unwrap();
+    for (cause, launches) in [
+        ("No space left on device (os error 28)", 2),
+        ("no image", 2),
+    ] {
+        cluster.pass(1);
+        let task = cluster.launched.last().unwrap().task_id.value.clone();
+        cluster.send(&task, TaskState::TaskFailed, |it| {
+            it.set_reason(Reason::ContainerLaunchFailed);
+            it.message = Some(format!("Failed to launch container: {cause}"));
+        });
+        cluster.pass(7);
+        assert_eq!(cluster.launched.len(), launches);
+    }
+    let history = &cluster.workload("job").runs.history;
+    assert_eq!((history.len(), history[0].attempts), (1, 1));
 }

@@ -146,14 +146,36 @@ fn a_rollback_skips_a_version_that_failed_before_all_remembered_deployments() {
 }
 
 #[test]
-fn a_restart_names_the_way_out_while_an_older_version_serves() {
+fn a_restart_replaces_the_instances_that_serve_and_the_canary_goes_on_waiting() {
     let cluster = &mut Cluster::new(2);
     deploy_all(cluster, vec![put("shop/web", with_canary("v1"))]);
     deploy_all(cluster, vec![put("shop/web", with_canary("v2"))]);
-    let restart = || vec![Change::Restart(name("shop/web"))];
-    let refusal = cluster.change(restart()).unwrap_err().to_string();
-    assert!(refusal.contains("`mesos promote shop/web`"), "{refusal}");
+    let before = cluster.running.clone();
+    deploy_all(cluster, vec![Change::Restart(name("shop/web"))]);
+    assert_eq!((cluster.count("v1"), cluster.count("v2")), (3, 1));
+    assert!(before.keys().all(|it| !cluster.running.contains_key(it)));
+    let restarted = cluster.running.clone();
+    let serving = cluster.workload("shop/web").previous_version();
+    deploy_all(cluster, vec![Change::Revert(name("shop/web"), serving)]);
+    assert_eq!((cluster.count("v1"), cluster.running.len()), (3, 3));
+    assert!(cluster.running.keys().all(|it| restarted.contains_key(it)));
+
+    deploy_all(cluster, vec![put("shop/web", with_canary("v3"))]);
     cluster.request(Request::Promote(name("shop"))).unwrap();
-    deploy_all(cluster, restart());
-    assert_eq!((cluster.count("v2"), cluster.running.len()), (3, 3));
+    cluster.pass(60);
+    assert_eq!((cluster.count("v3"), cluster.running.len()), (3, 3));
+}
+
+#[test]
+fn the_last_change_is_no_restart_and_can_not_be_undone_to_a_rejected_version() {
+    let cluster = &mut Cluster::new(2);
+    deploy_all(cluster, vec![put("web", with_canary("v1"))]);
+    let (first, _) = cluster.workload("web").last_change();
+    deploy_all(cluster, vec![Change::Restart(name("web"))]);
+    assert_eq!(cluster.workload("web").last_change(), (first, None));
+    deploy_all(cluster, vec![put("web", with_canary("v2"))]);
+    assert!(cluster.workload("web").can_undo_last_change());
+    let serving = cluster.workload("web").previous_version();
+    deploy_all(cluster, vec![Change::Revert(name("web"), serving)]);
+    assert!(!cluster.workload("web").can_undo_last_change());
 }

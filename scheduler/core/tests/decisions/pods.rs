@@ -15,7 +15,7 @@ use crate::placement::variable;
 use crate::rollouts::with_and_without_failovers;
 
 /// Returns a pod with the containers `c0`, `c1` … for these commands.
-fn pod(commands: &[&str]) -> Spec {
+pub(crate) fn pod(commands: &[&str]) -> Spec {
     let container = |(index, command): (usize, &&str)| PodContainer {
         name: format!("c{index}"),
         task: Task {

@@ -4,8 +4,8 @@ use messages::v1::TaskState;
 use scheduler_core::Input;
 use scheduler_core::proxy::Report;
 use scheduler_core::request::{Change, Request};
-use scheduler_core::spec::{Job, Kind, Port, Spec};
-use scheduler_core::state::{Obstacle, Outcome};
+use scheduler_core::spec::{Constraint, Job, Kind, Operator, Port, Spec};
+use scheduler_core::state::{Obstacle, Outcome, PortFault};
 
 use crate::cluster::{Cluster, command, job, name, put, service};
 use crate::gates::{force, task_of};
@@ -32,6 +32,7 @@ pub(crate) fn serve(cluster: &mut Cluster, seconds: u64, taken: Option<&str>) {
             let ports = routing.lists.keys().map(|port| (*port, failure.clone()));
             let report = Some(Report {
                 ports: ports.collect(),
+                lists: routing.lists.clone(),
                 ..Report::default()
             });
             cluster.feed(Input::ProxyReported(task.clone(), report));
@@ -144,12 +145,12 @@ fn a_port_that_is_taken_on_an_agent_is_shown_and_keeps_its_users_away() {
         .unwrap();
     serve(&mut cluster, 60, Some(&taken));
     let reason = format!("on {taken}, it is taken");
-    let obstacle = Obstacle::PortTaken { port: 5432, reason };
-    assert_eq!(cluster.workload("db").obstacle, Some(obstacle));
+    let fault = PortFault::Taken { port: 5432, reason };
+    assert_eq!(cluster.workload("db").port_fault, Some(fault));
     let hosts = cluster.workload("web").tasks().map(|it| &it.agent.host);
     assert_eq!(hosts.filter(|it| **it != taken).count(), 2);
     serve(&mut cluster, 2, None);
-    assert_eq!(cluster.workload("db").obstacle, None);
+    assert_eq!(cluster.workload("db").port_fault, None);
 }
 
 #[test]
@@ -280,26 +281,96 @@ fn a_number_that_is_no_longer_published_closes_after_its_last_user() {
 }
 
 #[test]
-fn a_silent_or_full_proxy_shows_in_the_status_of_the_services() {
+fn a_faulty_proxy_shows_in_the_status_of_a_service_and_of_its_users() {
     let cluster = &mut Cluster::new(1);
-    cluster.start(put("web", server("web", Some(8000), &[])));
-    serve(cluster, 20, None);
-    let proxy = cluster.routing.proxies.keys().next().unwrap().clone();
+    let (db, web) = (server("db", Some(5432), &[]), server("web", None, &["db"]));
+    force(cluster, vec![put("db", db), put("web", web)]);
+    serve(cluster, 40, None);
+    let faults = |it: &Cluster| ["db", "web"].map(|name| it.workload(name).port_fault.clone());
+    let (proxy, host) = (proxy_on(cluster, "a0"), || "a0".to_owned());
     let full = Report {
-        ports: [(8000, None)].into(),
-        full: [8000].into(),
-        bridge: None,
+        ports: [(5432, None)].into(),
+        full: [5432].into(),
+        ..Report::default()
     };
-    for (report, obstacle) in [
-        (None, Obstacle::ProxySilent("a0".to_owned())),
-        (Some(full), Obstacle::ProxyFull("a0".to_owned())),
+    for (report, fault) in [
+        (None, PortFault::ProxySilent(host())),
+        (Some(full), PortFault::ProxyFull(host())),
     ] {
         cluster.feed(Input::ProxyReported(proxy.clone(), report));
         cluster.step();
-        assert_eq!(cluster.workload("web").obstacle, Some(obstacle));
+        assert_eq!(faults(cluster), [Some(fault.clone()), Some(fault)]);
         serve(cluster, 1, None);
-        assert_eq!(cluster.workload("web").obstacle, None);
+        assert_eq!(faults(cluster), [None, None]);
     }
+    cluster.broken.insert(host());
+    cluster.end(proxy.as_str(), TaskState::TaskFailed);
+    cluster.pass(10);
+    let missing = Some(PortFault::ProxyMissing(host()));
+    assert_eq!(faults(cluster), [missing.clone(), missing]);
+}
+
+fn proxy_on(cluster: &Cluster, agent: &str) -> model::TaskId {
+    let mut all = cluster.routing.proxies.keys();
+    let proxy = all.find(|it| cluster.running[it.as_str()].agent_id.value == agent);
+    proxy.unwrap().clone()
+}
+
+#[test]
+fn a_rollout_keeps_the_last_instance_that_a_silent_proxy_knows_and_does_not_fail_for_it() {
+    for (fails_over, kept) in [(false, 1), (true, 2)] {
+        let cluster = &mut Cluster::new(2);
+        cluster.start(put("web", server("old", Some(8000), &[])));
+        serve(cluster, 20, None);
+        if fails_over {
+            cluster.restart_after(std::time::Duration::ZERO);
+            cluster.step();
+        }
+        let silent = proxy_on(cluster, "a1");
+        cluster.feed(Input::ProxyReported(silent.clone(), None));
+        let mut next = server("new", Some(8000), &[]);
+        if let Kind::Service(service) = &mut next.kind {
+            service.rollout.progress_timeout = Some(std::time::Duration::from_secs(30));
+        }
+        let id = cluster.start(put("web", next));
+        for _ in 0..100 {
+            cluster.routing.proxies.remove(&silent);
+            serve(cluster, 1, None);
+        }
+        assert_eq!((cluster.count("old"), cluster.count("new")), (kept, 2));
+        let awaited = Obstacle::Dependency(name("mesos-proxy"));
+        assert_eq!(cluster.workload("web").obstacle, Some(awaited));
+        cluster.routing.proxies.insert(silent, String::new());
+        serve(cluster, 20, None);
+        assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+        assert_eq!((cluster.count("old"), cluster.count("new")), (0, 2));
+    }
+}
+
+#[test]
+fn a_rollout_does_not_wait_for_a_proxy_that_is_gone_and_that_the_master_has_not_reported() {
+    let cluster = &mut Cluster::new(2);
+    let pinned = |command| {
+        let mut spec = server(command, Some(8000), &[]);
+        spec.task.constraints.push(Constraint {
+            field: "hostname".to_owned(),
+            operator: Operator::Is("a0".to_owned()),
+        });
+        put("web", spec)
+    };
+    cluster.start(pinned("old"));
+    serve(cluster, 20, None);
+    let gone = proxy_on(cluster, "a1");
+    cluster.away.insert("a1".to_owned());
+    cluster.sick.insert(gone.to_string());
+    cluster.restart_after(std::time::Duration::ZERO);
+    cluster.feed(Input::ProxyReported(gone.clone(), None));
+    cluster.start(pinned("new"));
+    for _ in 0..30 {
+        cluster.routing.proxies.remove(&gone);
+        serve(cluster, 1, None);
+    }
+    assert_eq!((cluster.count("old"), cluster.count("new")), (0, 2));
 }
 
 #[test]

@@ -263,3 +263,93 @@ fn the_proxies_keep_the_addresses_of_unknown_tasks_until_these_have_ended() {
         assert_eq!(Vec::from_iter(inherited.keys().copied()), ports);
     }
 }
+
+#[test]
+fn a_task_is_adopted_only_by_the_definition_that_it_runs() {
+    let with_canary = |command| service(command, 2, |it| it.rollout.canary = 1);
+    let cluster = &mut Cluster::new(3);
+    cluster.deploy(put("web", with_canary("v1")));
+    let export = cluster.records.clone();
+    cluster.start(put("web", with_canary("v2")));
+    cluster.request(Request::Promote(name("web"))).unwrap();
+    cluster.pass(60);
+    restore(cluster, export);
+    let running = cluster.running.clone();
+    let refusal = adopt_tasks(cluster, "web").unwrap_err().to_string();
+    assert!(refusal.contains("another command"), "{refusal}");
+    let deployment = cluster.start(put("web", with_canary("v2")));
+    cluster.pass(700);
+    let refusal = adopt_tasks(cluster, "web").unwrap_err().to_string();
+    assert!(refusal.contains("mesos promote"), "{refusal}");
+    cluster.request(Request::Promote(name("web"))).unwrap();
+    cluster.pass(700);
+    adopt_tasks(cluster, "web").unwrap();
+    assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
+    assert_eq!(cluster.running, running);
+}
+
+#[test]
+fn the_tasks_of_a_pod_are_adopted_together() {
+    let cluster = &mut Cluster::new(2);
+    let pod = || crate::pods::pod(&["one", "two"]);
+    cluster.deploy(put("pod", pod()));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Restart(name("pod")));
+    let instances = cluster.workload("pod").instances.clone();
+    restore(cluster, export);
+    let running = cluster.running.clone();
+    adopt_tasks(cluster, "pod").unwrap();
+    cluster.pass(60);
+    assert_eq!((unknown(cluster), &cluster.running), ((0, 0), &running));
+    for (id, before) in &instances {
+        let adopted = &cluster.workload("pod").instances[id];
+        assert!(adopted.task_ids().eq(before.task_ids()) && adopted.ports == before.ports);
+    }
+}
+
+#[test]
+fn an_adopted_task_keeps_the_number_of_the_service_that_it_uses() {
+    let cluster = &mut Cluster::new(2);
+    cluster.start(put("db", server("db", Some(5432), &[])));
+    serve(cluster, 20, None);
+    cluster.start(put("cache", server("cache", None, &[])));
+    serve(cluster, 20, None);
+    let export = cluster.records.clone();
+    let web = || put("web", server("web", None, &["cache"]));
+    cluster.start(web());
+    serve(cluster, 30, None);
+    let given = *cluster
+        .workload("cache")
+        .used_ports
+        .values()
+        .next()
+        .unwrap();
+    restore(cluster, export);
+    cluster.start(web());
+    serve(cluster, 10, None);
+    adopt_tasks(cluster, "web").unwrap();
+    serve(cluster, 30, None);
+    assert_eq!(cluster.routing.lists[&given].len(), 2);
+    cluster.start(Change::Restart(name("web")));
+    serve(cluster, 30, None);
+    assert!(!cluster.routing.lists.contains_key(&given));
+}
+
+#[test]
+fn a_service_goes_on_with_the_volume_of_its_adopted_task() {
+    let cluster = &mut Cluster::new(2);
+    cluster.deploy(put("db", database("v1", 2)));
+    let export = cluster.records.clone();
+    cluster.deploy(put("db", database("v2", 1)));
+    let running = cluster.running.clone();
+    cluster.records = export;
+    for write in records::restore(&records::load(&cluster.records).unwrap()) {
+        write.apply_to(&mut cluster.records);
+    }
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(30);
+    let deployment = cluster.start(put("db", database("v2", 1)));
+    adopt_tasks(cluster, "db").unwrap();
+    assert_eq!(cluster.finish(&deployment, |_| {}), Outcome::Succeeded);
+    assert_eq!(cluster.running, running);
+}

@@ -516,7 +516,7 @@ fn a_version_beyond_its_quota_stops_nothing_until_the_quota_is_raised() {
         assert!(
             reason
                 .unwrap()
-                .contains("quota of the role 'apps' allows 256")
+                .contains("quota of role 'apps' limits mem to 256")
         );
         cluster.feed(quota(512.0));
         assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);

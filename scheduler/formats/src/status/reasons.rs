@@ -87,6 +87,8 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
     let mut reasons = Vec::from_iter(workload.obstacle.iter().map(|it| obstacle(workload, it)));
     let dependencies = later.iter().map(|it| Obstacle::Dependency(Name::clone(it)));
     reasons.extend(dependencies.map(|it| obstacle(workload, &it)));
+    let fault = workload.port_fault.iter().map(super::port_faults::summary);
+    reasons.extend(fault.map(|it| format!("Requests may fail: {it}.")));
     if let Some(delay) = workload.delay.filter(|it| it.until > now) {
         reasons.push(format!(
             "Its instances keep ending, so its `backoff` delays the next one for {}.",
@@ -114,7 +116,9 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
 fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {
     match obstacle {
         Obstacle::Dependency(name) if name.as_str() == proxy::NAME => {
-            format!("It waits until {name} has opened its published ports.")
+            format!(
+                "It waits until {name} leads its published ports to the new instances on all agents."
+            )
         }
         Obstacle::Dependency(name) if workload.gates.jobs.contains_key(name) => {
             format!("Its rollout waits until a run of the job {name} has succeeded.")
@@ -202,7 +206,9 @@ fn instance(
         Phase::Running if instance.health.iter().any(|it| it.alive.is_none()) => {
             "has not passed its health check yet".to_owned()
         }
-        Phase::Running if !instance.is_up() => "has not passed its readiness check yet".to_owned(),
+        Phase::Running if instance.ready.contains(&false) => {
+            "has not passed its readiness check yet".to_owned()
+        }
         Phase::Running
             if is_rolling_out
                 && instance.ready.is_empty()

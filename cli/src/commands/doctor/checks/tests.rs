@@ -178,7 +178,7 @@ fn a_closed_port_is_a_fault_and_proxies_on_one_host_are_none() {
     assert_eq!(found.len(), 2, "{found:?}");
     assert_eq!(
         found[0],
-        "A published port can't be opened: shop/web (port 80: on node1, in use) \
+        "A published port may not work: shop/web (port 80: on node1, in use) \
          `mesos why shop/web` explains it."
     );
     assert!(found[1].starts_with("All instances on one host: shop/web (2/2) They"));

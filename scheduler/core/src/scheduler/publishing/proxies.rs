@@ -1,86 +1,17 @@
 //! Runs a proxy on each agent while any port is published, and keeps their reports.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::time::Duration;
 
 use imbl::OrdMap;
 use model::TaskId;
 
+use crate::Timestamp;
 use crate::placement::Room;
 use crate::proxy::{self, Report};
 use crate::scheduler::deploy::Edits;
 use crate::scheduler::{Effect, Scheduler, Turn};
-use crate::spec::Network;
-use crate::state::{Agent, Obstacle, Phase, Revision, Secret, Workload};
-
-/// The proxies that run, by the addresses of their machines. Of several agents on one machine, only one proxy can
-/// listen on a port, and it serves the tasks of all.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Reports(BTreeMap<String, Machine>);
-
-#[derive(Debug, Clone, Default)]
-struct Machine {
-    host: String,
-    /// The latest report of each proxy. `None` while it doesn't answer.
-    proxies: BTreeMap<TaskId, Option<Report>>,
-    /// Those that should have answered by now.
-    silent: BTreeSet<TaskId>,
-}
-
-impl Machine {
-    fn answers(&self, port: u16) -> impl Iterator<Item = Option<&Option<String>>> {
-        self.proxies
-            .values()
-            .map(move |it| it.as_ref()?.ports.get(&port))
-    }
-}
-
-impl Reports {
-    /// Returns the address at which a task in `network` reaches the proxy on its agent, if it can.
-    pub(super) fn host(&self, agent: &Agent, network: &Network) -> Option<String> {
-        let is_loopback = (agent.address().parse()).is_ok_and(|it: IpAddr| it.is_loopback());
-        if !is_loopback || *network == Network::Host {
-            return Some(agent.address().to_owned());
-        }
-        let mut reports = self.0.get(agent.address())?.proxies.values().flatten();
-        Some(reports.find_map(|it| it.bridge)?.to_string())
-    }
-
-    pub(super) fn is_listening(&self, agent: &Agent, port: u16) -> bool {
-        let machine = self.0.get(agent.address());
-        machine.is_some_and(|it| it.answers(port).any(|it| it == Some(&None)))
-    }
-
-    /// Returns whether a proxy has tried to listen on a port, and so have all others that answer.
-    pub(super) fn is_known(&self, port: u16) -> bool {
-        let all = self.0.values().flat_map(|it| it.proxies.values());
-        let mut reports = all.flatten().peekable();
-        reports.peek().is_some() && reports.all(|it| it.ports.contains_key(&port))
-    }
-
-    /// Returns the first machine on which all proxies have failed to listen on a port.
-    pub(super) fn failure(&self, port: u16) -> Option<Obstacle> {
-        self.0.values().find_map(|machine| {
-            let reasons = machine.answers(port).map(|it| it?.as_ref());
-            let reason = *reasons.collect::<Option<Vec<_>>>()?.first()?;
-            let reason = format!("on {}, {reason}", machine.host);
-            Some(Obstacle::PortTaken { port, reason })
-        })
-    }
-
-    /// Returns the first machine on which requests to a port may fail for the state of its proxy.
-    pub(super) fn fault(&self, port: u16) -> Option<Obstacle> {
-        self.0.values().find_map(|machine| {
-            if !machine.silent.is_empty() {
-                return Some(Obstacle::ProxySilent(machine.host.clone()));
-            }
-            let mut reports = machine.proxies.values().flatten();
-            let is_full = reports.any(|it| it.full.contains(&port));
-            is_full.then(|| Obstacle::ProxyFull(machine.host.clone()))
-        })
-    }
-}
+use crate::state::{Goal, Instance, Phase, Revision, Secret, Workload};
 
 impl Scheduler {
     /// Defines the proxy for the first published port, removes it after the last, and tells it of changes.
@@ -156,7 +87,7 @@ impl Scheduler {
         let next = is_needed.then(|| Revision {
             version,
             config: version,
-            spec: proxy::spec(&self.config.proxy),
+            spec: proxy::spec(&self.config.proxy, &self.state),
             author: None,
         });
         let edits = Edits {
@@ -168,55 +99,60 @@ impl Scheduler {
     }
 
     /// Updates the list of the proxies that run.
-    pub(super) fn list_proxies(&mut self, workload: &Workload) {
-        let (index, mut proxies) = (&mut self.publishing, OrdMap::new());
-        let mut before = std::mem::take(&mut index.reports.0);
-        for instance in workload.tasks().filter(|it| it.phase == Phase::Running) {
-            let (task, agent) = (&instance.task_id, &instance.agent);
-            proxies.extend((workload.address_of(instance, 0)).map(|it| (task.clone(), it)));
-            let known = before.entry(agent.address().to_owned()).or_default();
-            let machine = index.reports.0.entry(agent.address().to_owned());
-            let machine = machine.or_default();
-            machine.host.clone_from(&agent.host);
-            machine
-                .proxies
-                .insert(task.clone(), known.proxies.remove(task).flatten());
-            machine.silent.extend(known.silent.take(task));
-        }
-        if proxies != index.routing.proxies {
-            index.routing.proxies = proxies;
+    pub(in crate::scheduler) fn list_proxies(&mut self, now: Timestamp) {
+        let workload = self.state.workloads.get(&proxy::name());
+        let Some(workload) = workload.filter(|it| it.is_proxy()).cloned() else {
+            return;
+        };
+        let running = || workload.tasks().filter(|it| it.phase == Phase::Running);
+        let address = |it: &Instance| Some((it.task_id.clone(), workload.address_of(it, 0)?));
+        let proxies = OrdMap::from_iter(running().filter_map(address));
+        let served = BTreeSet::from_iter(running().map(|it| &it.agent.host));
+        // A first start is no fault.
+        let is_short = workload.waiting.is_some() || workload.delay.is_some();
+        let agents = self.agents.all_active().map(|it| &it.agent);
+        let missing = agents
+            .filter(|it| is_short && !self.drains.contains(&it.id))
+            .find_map(|it| (!served.contains(&it.host)).then(|| it.host.clone()));
+        let is_starting = (workload.tasks()).any(|it| it.is_starting() && it.goal == Goal::Run);
+
+        let (index, unconfirmed) = (&mut self.publishing, &self.unconfirmed);
+        let reports = &mut index.reports;
+        self.has_news |= reports.set_running(running(), |it| unconfirmed.contains(it), now);
+        self.has_news |= std::mem::replace(&mut reports.is_starting, is_starting) != is_starting;
+        if (&proxies, &missing) != (&index.routing.proxies, &reports.missing) {
+            (index.routing.proxies, reports.missing) = (proxies, missing);
             index.has_changed = true;
-            self.unplanned.extend(index.ports.keys().cloned());
+            let all = Vec::from_iter(index.owners.keys().copied());
+            self.review_ports(&all);
         }
     }
 
-    pub(in crate::scheduler) fn proxy_reported(&mut self, task: &TaskId, report: Option<Report>) {
+    pub(in crate::scheduler) fn proxy_reported(
+        &mut self,
+        task: &TaskId,
+        report: Option<Report>,
+        now: Timestamp,
+    ) {
         let Some((_, instance)) = self.find_task(task) else {
             return;
         };
         let index = &mut self.publishing;
-        let machine = index.reports.0.get_mut(instance.agent.address());
-        let Some(machine) = machine.filter(|it| it.proxies.contains_key(task)) else {
-            return;
-        };
-        let has_turned = match report {
-            Some(_) => machine.silent.remove(task),
-            None => machine.silent.insert(task.clone()),
-        };
-        let before = machine
-            .proxies
-            .insert(task.clone(), report.clone())
-            .flatten();
-        let changed = index.owners.iter().filter(|(port, _)| {
-            let [old, new] = [&before, &report].map(|it| {
-                it.as_ref()
-                    .map(|it| (it.ports.get(port), it.full.contains(port)))
-            });
-            has_turned || old != new
-        });
-        self.unplanned.extend(changed.map(|(_, it)| it.clone()));
-        if self.demands.keys().any(|it| index.used.contains_key(it)) {
+        let all = index.owners.keys().copied();
+        let changed = index.reports.record(&instance, report, all, now);
+        if !changed.is_empty() && self.demands.keys().any(|it| index.used.contains_key(it)) {
             self.offers.revive();
+        }
+        self.review_ports(&changed);
+        self.has_news = true;
+    }
+
+    /// Has the services behind these ports planned, and their users.
+    fn review_ports(&mut self, ports: &[u16]) {
+        let index = &self.publishing;
+        for owner in ports.iter().filter_map(|it| index.owners.get(it)) {
+            let users = index.users.get(owner).into_iter().flatten();
+            self.unplanned.extend(users.chain([owner]).cloned());
         }
     }
 }

@@ -1,0 +1,77 @@
+//! The launches that must wait because the cluster may have tasks and volumes that the state doesn't know.
+
+use std::collections::BTreeSet;
+
+use super::Launch;
+use crate::Timestamp;
+use crate::spec::Service;
+use crate::state::{Obstacle, Restored, Workload, instance_of};
+
+/// The facts about such tasks and volumes.
+#[derive(Clone, Copy)]
+pub(crate) struct Unknown<'a> {
+    /// Those that were found, unless the workload has abandoned them.
+    pub(crate) restored: Option<&'a Restored>,
+    /// Whether a restored scheduler has not heard the master's reports yet.
+    pub(crate) is_early: bool,
+    /// The time by which the master will have reported all tasks, while that lies ahead.
+    pub(crate) reports_due: Option<Timestamp>,
+    /// Whether the master has answered a request for its agents, which have the volumes.
+    pub(crate) has_agents: bool,
+}
+
+impl Unknown<'_> {
+    /// Returns whether a workload has, or may have, unknown tasks.
+    pub(crate) fn concerns(&self, workload: &Workload) -> bool {
+        let has_tasks = |it: &Restored| it.tasks_of(&workload.name).next().is_some();
+        self.is_early || self.restored.is_some_and(has_tasks)
+    }
+
+    /// Returns the launches that may go ahead, and the reason why something waits.
+    pub(super) fn admit(
+        &self,
+        workload: &Workload,
+        mut launches: Vec<Launch>,
+    ) -> (Vec<Launch>, Option<Obstacle>) {
+        if self.is_early || self.reports_due.is_some() {
+            let obstacle = (!launches.is_empty()).then_some(Obstacle::Unconfirmed);
+            return (Vec::new(), obstacle);
+        }
+        let Some(restored) = self.restored else {
+            return (launches, None);
+        };
+        let tasks = Vec::from_iter(restored.tasks_of(&workload.name).map(|(id, _)| id));
+        let mut others =
+            BTreeSet::from_iter(tasks.iter().filter_map(|id| Some(instance_of(id)?.0)));
+        launches.retain(|launch| match launch {
+            Launch::Again(id) => !others.remove(id),
+            Launch::Run(_) => tasks.is_empty(),
+            Launch::New => true,
+        });
+        launches.truncate(launches.len().saturating_sub(others.len()));
+        let has_new = launches.contains(&Launch::New);
+        let against_new = has_new.then(|| self.against_new(restored, workload));
+        let against_new = against_new.flatten();
+        launches.retain(|it| *it != Launch::New || against_new.is_none());
+        let task = tasks.first().map(|&id| Obstacle::UnknownTask(id.clone()));
+        (launches, task.or(against_new))
+    }
+
+    /// Returns why a new instance might double a singleton, or start on an empty volume beside its data.
+    fn against_new(&self, restored: &Restored, workload: &Workload) -> Option<Obstacle> {
+        let spec = workload.spec();
+        let paths = spec.task.volume_paths();
+        if paths.is_empty() && !spec.service().is_some_and(Service::is_singleton) {
+            return None;
+        }
+        let mut volumes = restored.volumes.iter();
+        if let Some((id, _)) = volumes.find(|(_, it)| paths.contains(&it.path)) {
+            return Some(Obstacle::UnknownVolume(id.clone()));
+        }
+        if restored.absent.is_none() || (!paths.is_empty() && !self.has_agents) {
+            return Some(Obstacle::Unconfirmed);
+        }
+        let absent = restored.absent_hosts().next();
+        absent.cloned().map(Obstacle::AgentAway)
+    }
+}

@@ -1,0 +1,35 @@
+//! The words for a published port that may not work.
+
+use scheduler_core::state::PortFault;
+
+pub(super) fn summary(fault: &PortFault) -> String {
+    match fault {
+        PortFault::Taken { port, reason } => format!("port {port} is not published: {reason}"),
+        PortFault::ProxyMissing(host) => format!("the scheduler has no proxy on {host}"),
+        PortFault::ProxySilent(host) => {
+            format!("the proxy on {host} doesn't answer, and may be out of date")
+        }
+        PortFault::ProxyFull(host) => format!("the proxy on {host} is full"),
+    }
+}
+
+pub(super) fn advice(fault: &PortFault) -> String {
+    match fault {
+        PortFault::Taken {
+            port: port @ ..1024,
+            ..
+        } => format!(
+            "Port {port} must be free, and needs a scheduler with --user=root. Or choose a number from 1024."
+        ),
+        PortFault::Taken { port, .. } => format!("Free port {port}, or choose another number."),
+        PortFault::ProxyMissing(host) => {
+            format!("`mesos why mesos-proxy` says why there is none on {host}.")
+        }
+        PortFault::ProxySilent(host) => format!(
+            "The scheduler must reach the proxy on {host}. `mesos addresses mesos-proxy --all` lists its port."
+        ),
+        PortFault::ProxyFull(host) => {
+            format!("Have the clients of {host} close connections, or use other agents.")
+        }
+    }
+}
