@@ -45,26 +45,29 @@ const BUGS: &[Planted] = planted![
     kills_after_one_failed_check at 22 with ["Scheduler", "Hiccup"] => "doubt",
     forgets_its_instances at 58 with ["Service", "true)"] => "doubt",
     destroys_what_a_group_leaves_out at 21 with ["Retire"] => "data",
-    replaces_an_unreachable_singleton at 0 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
-    forgets_its_runs at 41 with ["Job"] => "once",
+    replaces_an_unreachable_singleton at 12 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
+    forgets_its_runs at 16 with ["Job"] => "once",
     acts_before_storing at 87 with ["Singleton"] => "once",
     gives_no_reason at 18 with ["FullCluster"] => "waits",
     reserves_only_the_disk at 10 with ["Volumes"] => "places",
     ignores_zones at 39 with ["Short, layout: Zones"] => "spread",
-    ignores_after at 5 with ["after: Some"] => "changes",
+    ignores_after at 5 with ["after: Some"] => "versions",
     ignores_a_pause at 48 with ["Periodic", "PauseJob"] => "changes",
     skips_the_job at 4 with ["after: None, job: Some"] => "gates",
     skips_the_promotion at 28 with ["canary: 1"] => "gates",
-    stops_an_old_instance_for_a_canary at 61 with ["canary: 1"] => "gates",
+    stops_an_old_instance_for_a_canary at 73 with ["canary: 1"] => "gates",
     retries_at_once at 8 with ["retries: 2", "Crashes"] => "clocks",
-    stores_no_minimum at 0 with ["writes [(", "min_healthy: 1.0"] => "capacity",
-    stores_a_stop_as_a_wipe at 0 with ["Volumes", "writes [("] => "data",
-    stores_too_many_cpus at 0 with ["writes [(", "late: [Scale"] => "waits",
-    stores_no_volumes at 0 with ["Volumes", "writes [("] => "places",
-    stores_no_constraints at 0 with ["layout: Zones", "writes [("] => "spread",
-    stores_another_count at 0 with ["writes [(", "Anywhere"] => "changes",
-    stores_no_gates at 0 with ["canary: 1", "writes [("] => "gates",
-    stores_no_retry_delay at 0 with ["retries: 2", "Crashes", "writes [("] => "clocks",
+    stores_no_minimum at 89 with ["writes [(", "min_healthy: 1.0"] => "capacity",
+    stores_a_stop_as_a_wipe at 57 with ["Volumes", "writes [("] => "data",
+    stores_too_many_cpus at 242 with ["writes [(", "late: [Scale"] => "waits",
+    stores_no_volumes at 28 with ["Volumes", "writes [("] => "places",
+    stores_one_place at 0 with ["layout: Anywhere", "late: [Scale", "writes [("] => "spread",
+    stores_another_count at 70 with ["writes [(", "Anywhere"] => "changes",
+    stores_no_gates at 529 with ["canary: 1", "writes [("] => "gates",
+    stores_no_retry_delay at 526 with ["retries: 2", "Crashes", "writes [("] => "clocks",
+    stores_no_published_port at 255 with ["publish: Fixed", "writes [("] => "requests",
+    stores_no_wait at 264 with ["after: Some", "writes [("] => "versions",
+    stores_a_later_launch at 4 with ["PutBack"] => "restores",
 ];
 
 /// Sets a value in each definition that has it.
@@ -213,8 +216,11 @@ fn stores_no_volumes(seam: Seam<'_>, _: &mut Memory) -> Fate {
     misstore(seam, "/volumes", |it| *it = json!({}))
 }
 
-fn stores_no_constraints(seam: Seam<'_>, _: &mut Memory) -> Fate {
-    misstore(seam, "/spec/task/constraints", |it| *it = json!([]))
+fn stores_one_place(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    let together = json!([{"field": "hostname", "operator": {"Is": "agent-0"}}]);
+    misstore(seam, "/spec/task/constraints", |it| {
+        it.clone_from(&together)
+    })
 }
 
 fn stores_another_count(seam: Seam<'_>, _: &mut Memory) -> Fate {
@@ -234,6 +240,25 @@ fn stores_no_gates(seam: Seam<'_>, _: &mut Memory) -> Fate {
 fn stores_no_retry_delay(seam: Seam<'_>, _: &mut Memory) -> Fate {
     misstore(seam, "/spec/kind/Job/retry_delay", |it| {
         *it = json!({"secs": 0, "nanos": 0})
+    })
+}
+
+fn stores_no_published_port(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/spec/task/ports/0/publish", |it| *it = Value::Null)
+}
+
+fn stores_no_wait(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/stage", |it| {
+        if let Some(since) = it.pointer("/Waiting/since") {
+            *it = json!({"Started": since});
+        }
+    })
+}
+
+/// Makes each state look newer than all tasks.
+fn stores_a_later_launch(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    misstore(seam, "/launched", |it| {
+        *it = json!(it.as_u64().map(|it| it + 86_400_000))
     })
 }
 

@@ -43,7 +43,7 @@ fn play(stage: &mut Stage<'_>, site: &Site) -> Result<(), (&'static str, String)
     let was_calm = stage
         .observer
         .with_rules(|it| it.truth.is_calm_since(Duration::ZERO));
-    if was_calm || plan.late_actions.is_empty() {
+    if (was_calm && !plan.has_restore()) || plan.late_actions.is_empty() {
         return Ok(());
     }
     // A lossy ZooKeeper may never allow that. The work is done in any case.

@@ -19,9 +19,9 @@ use runtime::{Actor, Context, Declaration, Node, Placement};
 use simulator::parts::Launch;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::{AbortHandle, spawn_local};
-use turmoil::net::TcpListener;
 
 use super::facts::{self, Fact};
+use super::proxy;
 use super::site::Site;
 use super::workloads::{Checks, Flaw, Program, Workload};
 use crate::events::Event;
@@ -52,6 +52,7 @@ pub fn start(agent: usize, launch: Launch, node: &Node, site: Site, observer: Ob
         state: TaskState::TaskStaging,
         updates: 0,
         subject: None,
+        is_proxy: false,
         server: None,
         is_healthy: None,
         failures: 0,
@@ -74,6 +75,8 @@ struct Executor {
     state: TaskState,
     updates: u32,
     subject: Option<Subject>,
+    /// Whether it runs a proxy that has not ended.
+    is_proxy: bool,
     server: Option<AbortHandle>,
     /// The result of the agent's last check that counts.
     is_healthy: Option<bool>,
@@ -101,13 +104,7 @@ impl Subject {
 
     /// Answers the scheduler's checks.
     async fn serve(self, port: u16) {
-        // A task of an agent with a former ID may still have the port.
-        let listener = loop {
-            match TcpListener::bind(("0.0.0.0", port)).await {
-                Ok(listener) => break listener,
-                Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
-            }
-        };
+        let listener = proxy::listen(port).await;
         while let Ok((mut socket, _)) = listener.accept().await {
             let subject = self.clone();
             spawn_local(async move {
@@ -133,6 +130,10 @@ impl Drop for Executor {
 impl Executor {
     fn stop_serving(&mut self) {
         self.server.take().iter().for_each(AbortHandle::abort);
+        if std::mem::take(&mut self.is_proxy) {
+            let ended = Fact::ProxyEnded((&self.tasks[0]).into());
+            self.observer.note(Event::Fact(ended));
+        }
         if let Some(subject) = self.subject.take() {
             self.site.discharge(&subject.task);
         }
@@ -199,9 +200,17 @@ impl Executor {
             self.observer.note(Event::Fact(failed));
             return self.say(TaskState::TaskFailed, context);
         }
-        let program = facts::program(task).expect("each command is a program");
         self.say(TaskState::TaskRunning, context);
-        if program.flaw == Flaw::Crashes {
+        let Some(program) = facts::program(task) else {
+            let started = Fact::ProxyStarted((&task.task_id).into(), self.agent);
+            self.observer.note(Event::Fact(started));
+            let server = spawn_local(proxy::run(task.clone(), self.observer.clone()));
+            (self.server, self.is_proxy) = (Some(server.abort_handle()), true);
+            let kill = self.site.clone().await_kill((&task.task_id).into());
+            context.run(kill, |executor, (), context| executor.terminate(context));
+            return;
+        };
+        if matches!(program.flaw, Flaw::Crashes | Flaw::TooLarge) {
             Self::say_after(CRASHES_AFTER, TaskState::TaskFailed, context);
         }
         match &self.site.plan.workloads[program.workload] {
@@ -240,7 +249,7 @@ impl Executor {
                 }
             });
         }
-        if let Some(port) = facts::variable(task, "PORT0").and_then(|it| it.parse().ok()) {
+        if let Some(port) = facts::port(task) {
             self.server = Some(spawn_local(subject.clone().serve(port)).abort_handle());
         }
         self.subject = Some(subject);

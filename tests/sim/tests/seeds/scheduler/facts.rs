@@ -1,5 +1,6 @@
 //! The events that only a cluster with schedulers has, and how they are read from messages.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use messages::v1::{Resource, TaskInfo};
@@ -8,6 +9,9 @@ use model::ids::{AgentId, TaskId};
 
 use super::workloads::{PERIOD, Program, Settings};
 use crate::faults;
+
+/// The number of an agent, and a port there.
+pub type Address = (usize, u16);
 
 #[derive(Debug, Clone)]
 #[allow(dead_code)] // Some fields are only for the trace.
@@ -67,6 +71,15 @@ pub enum Fact {
     Broken(usize, Duration),
     /// The wall clock of a scheduler has stepped.
     ClockStepped,
+    /// A proxy has started on an agent.
+    ProxyStarted(TaskId, usize),
+    ProxyEnded(TaskId),
+    /// A proxy has taken new lists.
+    Routed(TaskId, BTreeMap<u16, Vec<Address>>),
+    /// The operator has copied the scheduler's state.
+    Exported,
+    /// The operator has stopped the schedulers, and has put that copy in the place of their state.
+    Restored,
     /// A daemon may not know what happens.
     Disturbed,
 }
@@ -94,6 +107,9 @@ pub struct Launch {
     pub program: Program,
     pub agent: usize,
     pub agent_id: AgentId,
+    pub port: Option<u16>,
+    /// The number at which it reaches the service that it uses.
+    pub used_port: Option<u16>,
     pub volume: Option<String>,
     /// Whether its CPUs and memory are reserved.
     pub is_reserved: bool,
@@ -140,6 +156,11 @@ pub fn variable<'a>(task: &'a TaskInfo, name: &str) -> Option<&'a str> {
     Some(variables.iter().find(|it| it.name == name)?.value())
 }
 
+pub fn port(task: &TaskInfo) -> Option<u16> {
+    variable(task, "PORT0")?.parse().ok()
+}
+
+/// Returns the program of a task. A proxy has none.
 pub fn program(task: &TaskInfo) -> Option<Program> {
     Program::find(task.command.as_ref()?.value())
 }
@@ -169,6 +190,8 @@ impl Launch {
             program: program(task)?,
             agent: faults::agent_number(variable(task, "HOST")?)?,
             agent_id: (&task.agent_id).into(),
+            port: port(task),
+            used_port: variable(task, "MAIN_PORT").and_then(|it| it.parse().ok()),
             volume: task.resources.iter().find_map(volume_id),
             is_reserved: needs.all(|it| !it.is_unreserved()),
             run: run(),

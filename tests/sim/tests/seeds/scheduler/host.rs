@@ -8,6 +8,7 @@ use simulator::parts::{load, place};
 
 use super::site::Site;
 use super::store::Disk;
+use super::workloads;
 use crate::events::Event;
 use crate::faults;
 use crate::hosts::{Scene, limits};
@@ -19,6 +20,8 @@ pub async fn run(number: usize, disk: Disk, site: Site, scene: Scene) -> turmoil
     scene.observer.note(Event::Started(host.clone()));
     let mut args = place(&host, PORT);
     args.extend(["--master=master-0:5050", "--user=sim"].map(str::to_owned));
+    let team = site.plan.team.map(workloads::group);
+    args.extend(team.map(|group| format!("--group_roles={group}=team")));
     let flags = load(&server::PROGRAM, &args);
     let options = Options::read(&flags, |_| None)?.with_detector(scene.detector(&host));
     let world = scene.world(&host);
@@ -33,6 +36,7 @@ pub async fn run(number: usize, disk: Disk, site: Site, scene: Scene) -> turmoil
             copier: None,
         },
     };
+    let mut restores = disk.restores();
     ports.store = Arc::new(disk.with_faults(ports.store));
     let surroundings = Surroundings {
         world,
@@ -41,7 +45,11 @@ pub async fn run(number: usize, disk: Disk, site: Site, scene: Scene) -> turmoil
     };
     let mut running = server::start(options, ports, surroundings).await?;
     let _presence = site.add_scheduler(number, running.backend());
-    let why = running.ended.recv().await.unwrap_or_default();
+    let why = tokio::select! {
+        biased;
+        why = running.ended.recv() => why.unwrap_or_default(),
+        _ = restores.changed() => "the operator restores its state".to_owned(),
+    };
     scene.observer.note(Event::Ended(host, why));
     running.resign().await;
     Ok(())

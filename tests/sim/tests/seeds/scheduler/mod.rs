@@ -10,6 +10,7 @@ mod facts;
 mod host;
 mod operator;
 mod plan;
+mod proxy;
 mod rules;
 mod site;
 mod store;
@@ -57,7 +58,11 @@ const FAULTS: [&str; 25] = [
     "Unreachable",
 ];
 /// Requests of the operator that must succeed in a full run, and their results.
-const WORK: [&str; 20] = [
+const WORK: [&str; 24] = [
+    "Adopt",
+    "Export",
+    "PutBack",
+    "Restore",
     "CREATE",
     "DESTROY",
     "DRAIN_AGENT",

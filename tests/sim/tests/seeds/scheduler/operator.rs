@@ -1,6 +1,8 @@
 //! The operator of the schedulers. It uses their HTTP API, and waits for each answer before it sends
 //! the next request.
 
+mod restores;
+
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,6 +22,7 @@ use super::host::PORT;
 use super::plan::Action;
 use super::rules::Report;
 use super::site::Site;
+use super::store::Disk;
 use super::workloads::{self, Flaw, Form, Layout, Program, Settings};
 use crate::events::Event;
 use crate::faults;
@@ -60,6 +63,7 @@ enum Reply {
 
 struct Operator {
     site: Site,
+    disk: Disk,
     scene: Scene,
     node: Node,
     rng: StdRng,
@@ -80,7 +84,7 @@ fn awaits_promotion(status: &Value) -> bool {
 }
 
 /// Does the plan's work. Then it undoes what keeps services from running, and watches their status.
-pub async fn run(site: Site, scene: Scene) -> turmoil::Result {
+pub async fn run(site: Site, disk: Disk, scene: Scene) -> turmoil::Result {
     let plan = site.plan.clone();
     spawn_local(chores::run(plan.cluster.clone(), scene.clone()));
     let mut operator = Operator {
@@ -90,6 +94,7 @@ pub async fn run(site: Site, scene: Scene) -> turmoil::Result {
         generations: 0,
         volume_megabytes: VOLUME_MEGABYTES,
         site,
+        disk,
         scene,
     };
     // By then all agents have registered, unless a fault keeps them from it.
@@ -117,6 +122,14 @@ pub async fn run(site: Site, scene: Scene) -> turmoil::Result {
 impl Operator {
     fn note(&self, fact: Fact) {
         self.scene.observer.note(Event::Fact(fact));
+    }
+
+    fn note_success(&self, action: &'static str) {
+        self.note(Fact::Answered {
+            action,
+            is_accepted: true,
+            run: None,
+        });
     }
 
     async fn act(&mut self, action: &Action) -> Option<()> {
@@ -228,6 +241,11 @@ impl Operator {
             }
             Action::DestroyLeft(_) => {}
             Action::Drain(agent, lasts) => self.drain(agent, lasts).await?,
+            Action::AwaitRest(workload, longer) => self.await_rest(workload, longer).await,
+            Action::Export => self.export(),
+            Action::Restore => self.restore("Restore", true).await,
+            Action::PutBack => self.restore("PutBack", false).await,
+            Action::Recover(workload, after) => self.recover(workload, after).await,
         }
         Some(())
     }
@@ -276,6 +294,8 @@ impl Operator {
                 }
             }
             Err((409, _)) => {}
+            // The service that it uses was removed, or its first deployment was undone.
+            Err((422, body)) if body["details"][0]["path"] == "/(0)/uses" => {}
             Err((status, body)) => {
                 let text = format!("{action} of {all:?} was refused with {status}: {body}");
                 self.scene.observer.complain("operator", text);
@@ -470,16 +490,12 @@ impl Operator {
             && observer.with_rules(|it| it.truth.is_stranded(workload))
         {
             self.call("POST", format!("/v1/abandon/{name}")).await?;
-            self.note(Fact::Answered {
-                action: "Abandon",
-                is_accepted: true,
-                run: None,
-            });
+            self.note_success("Abandon");
         }
         let wanted = self.wanted[workload]?;
         if service.layout == Layout::Filler {
             if observer.mode() == Mode::Settling {
-                self.act(&Action::Remove(workload)).await;
+                Box::pin(self.act(&Action::Remove(workload))).await;
             }
             return None;
         }

@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use zookeeper::model::Settings;
 
-use super::workloads::{Checks, Flaw, Form, Job, Layout, Service, Trigger, Workload};
+use super::workloads::{Checks, Flaw, Form, Job, Layout, Publish, Service, Trigger, Workload};
 use crate::faults::{self, Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
 use crate::plan::{AgentPlan, Chore, Members, choose, millis};
 
@@ -36,6 +36,8 @@ pub struct Plan {
     pub late_actions: Vec<Action>,
     /// A trouble that outlasts the other faults.
     pub lasting: Option<Lasting>,
+    /// The workload whose group has a role of its own, with a quota.
+    pub team: Option<usize>,
 }
 
 /// Something that the operator does. Workloads and agents are identified by their numbers.
@@ -66,6 +68,16 @@ pub enum Action {
     Fill(usize, u32),
     /// Moves the instances off an agent, drains it, and reactivates it after a while.
     Drain(usize, Duration),
+    /// Repairs and promotes until a service has all its instances, and for this long afterwards.
+    AwaitRest(usize, Duration),
+    /// Copies the scheduler's state.
+    Export,
+    /// Stops the schedulers, and restores the copy as `mesos state restore` does.
+    Restore,
+    /// Does the same with the copy as it is, like a backup of the disk or of ZooKeeper.
+    PutBack,
+    /// After a while, deploys a service as it was before the restore, and adopts all unknown tasks.
+    Recover(usize, Duration),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,6 +102,7 @@ impl Plan {
             actions: Vec::new(),
             late_actions: Vec::new(),
             lasting: None,
+            team: None,
             cluster,
         };
         plan.add_actions(rng);
@@ -106,6 +119,15 @@ impl Plan {
         }
         plan.isolate_singleton(rng);
         plan.add_late_actions(rng);
+        if rng.random_bool(0.4) {
+            plan.add_ports(rng);
+        }
+        if plan.lasting.is_none() && rng.random_bool(0.2) {
+            plan.add_team(rng);
+        }
+        if rng.random_bool(0.25) {
+            plan.add_restore(rng);
+        }
         plan.actions.sort_by_key(|(at, _)| *at);
         plan.cluster.chores.sort_by_key(|(at, _)| *at);
         plan.cluster.faults.sort_by_key(|fault| fault.at);
@@ -309,6 +331,77 @@ impl Plan {
         }];
     }
 
+    /// Lets services in the short form publish their ports, and use those that they wait for. Often cuts the scheduler
+    /// off from one proxy during a change.
+    fn add_ports(&mut self, rng: &mut StdRng) {
+        let has_port = |it: &Workload| it.service().is_some_and(|it| it.form == Form::Short);
+        let have_ports = Vec::from_iter(self.workloads.iter().map(has_port));
+        for workload in &mut self.workloads {
+            if let Workload::Service(service) = workload
+                && (service.form == Form::Short && service.layout != Layout::Filler)
+            {
+                service.publish = choose(rng, &[Publish::None, Publish::Fixed, Publish::Changing]);
+                service.uses = service.after.is_some_and(|it| have_ports[it]);
+            }
+        }
+        let (at, _) = choose(rng, &self.actions);
+        if have_ports.contains(&true) && at > Duration::ZERO && rng.random_bool(0.4) {
+            let kind = Kind::Lose(faults::framework(0), faults::agent(self.some_agent(rng)));
+            self.add_fault(at.min(self.cluster.quiet_from), 40_000, kind, rng);
+        }
+    }
+
+    /// Gives the first workload a quota, and a service a version that exceeds it.
+    fn add_team(&mut self, rng: &mut StdRng) {
+        self.team = Some(0);
+        let quota = Chore::Quota("team", "", "cpus:2.5");
+        self.cluster.chores.push((Duration::ZERO, quota));
+        let service = self.workloads[0].service();
+        if service.is_some_and(|it| it.form != Form::Pod && it.job.is_none()) {
+            let at = millis(rng, DEPLOYED, self.end_millis());
+            let deploy = Action::Deploy(vec![(0, Flaw::TooLarge, 1)]);
+            self.actions.push((at, deploy));
+        }
+    }
+
+    /// Lets the late work end with changes of a service that a restore then loses.
+    fn add_restore(&mut self, rng: &mut StdRng) {
+        let workload = rng.random_range(0..self.workloads.len());
+        let service = self.workloads[workload].service();
+        let Some(service) = service.filter(|it| it.layout != Layout::Filler) else {
+            return;
+        };
+        let mut programs = vec![self.some_deployment(workload, 0.0, rng)];
+        programs.extend(service.job.map(|job| (job, Flaw::None, 1)));
+        let deploy = Action::Deploy(programs);
+        let scale = Action::Scale(workload, self.some_count(workload, 1, rng));
+        let has_count = !matches!(service.layout, Layout::PerAgent | Layout::Singleton);
+        let (before, lost) = match rng.random_range(0..5) {
+            0 => (Action::Remove(workload), vec![deploy]),
+            1 if has_count => (deploy, vec![scale]),
+            2 if has_count => (Action::DeployAgain(workload), vec![deploy, scale]),
+            _ => (Action::DeployAgain(workload), vec![deploy]),
+        };
+        let rest = |seconds| Action::AwaitRest(workload, Duration::from_secs(seconds));
+        // A restored state repeats the runs of a schedule under the same task IDs, which the auditor can't tell apart.
+        let is_periodic = |it: &usize| {
+            (self.workloads[*it].job()).is_some_and(|it| it.trigger == Trigger::Periodic)
+        };
+        let periodic = (0..self.workloads.len()).filter(is_periodic);
+        let removals = Vec::from_iter(periodic.map(Action::Remove));
+        self.late_actions = [removals, vec![before, rest(0), Action::Export], lost].concat();
+        self.late_actions.extend([
+            rest(10),
+            choose(rng, &[Action::Restore, Action::PutBack]),
+            Action::Recover(workload, millis(rng, 0, 50_000)),
+        ]);
+    }
+
+    /// Returns whether the late work has a restore.
+    pub fn has_restore(&self) -> bool {
+        matches!(self.late_actions.last(), Some(Action::Recover(..)))
+    }
+
     /// Often cuts an agent off until it is unreachable, if it may have a singleton.
     fn isolate_singleton(&mut self, rng: &mut StdRng) {
         let has_singleton =
@@ -473,6 +566,8 @@ fn service(form: Form, layout: Layout, checks: Checks) -> Service {
         after: None,
         job: None,
         canary: 0,
+        publish: Publish::None,
+        uses: false,
     }
 }
 
@@ -556,8 +651,8 @@ impl fmt::Display for Plan {
         )?;
         writeln!(
             f,
-            "quiet from {:?}, lasting {:?}",
-            cluster.quiet_from, self.lasting
+            "quiet from {:?}, lasting {:?}, team {:?}",
+            cluster.quiet_from, self.lasting, self.team
         )?;
         for (number, workload) in self.workloads.iter().enumerate() {
             writeln!(f, "w{number}: {workload:?}")?;

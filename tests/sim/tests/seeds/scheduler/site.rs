@@ -1,7 +1,7 @@
 //! State that the hosts of a cluster with schedulers share: the running schedulers, and the ailments of
 //! machines and tasks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use scheduler_core::state::{State, Workload};
 use scheduler_core::{Name, Timestamp, Version};
 use scheduler_formats::status::Status;
 use simulator::parts::Launch;
+use tokio::sync::watch;
 use turmoil::Sim;
 
 use super::facts::Fact;
@@ -29,6 +30,8 @@ use crate::observer::Observer;
 pub struct Site {
     pub plan: Arc<Plan>,
     shared: Arc<Mutex<Shared>>,
+    /// The proxies that the operator has killed.
+    killed: watch::Sender<BTreeSet<TaskId>>,
 }
 
 #[derive(Default)]
@@ -83,6 +86,7 @@ impl Site {
         Self {
             plan: Arc::new(plan),
             shared: Arc::default(),
+            killed: watch::Sender::default(),
         }
     }
 
@@ -103,7 +107,7 @@ impl Site {
         }
         let (site, scene) = (self.clone(), scene.clone());
         sim.host(operator::HOST, move || {
-            operator::run(site.clone(), scene.clone())
+            operator::run(site.clone(), disk.clone(), scene.clone())
         });
         hosts
     }
@@ -189,6 +193,19 @@ impl Site {
         matches!(health, Health::Well | Health::Recovering)
     }
 
+    /// Ends a proxy without the scheduler, as `mesos kill` does.
+    pub fn kill(&self, task: TaskId) {
+        self.killed.send_modify(|it| _ = it.insert(task));
+    }
+
+    pub async fn await_kill(self, task: TaskId) {
+        let _ = self
+            .killed
+            .subscribe()
+            .wait_for(|it| it.contains(&task))
+            .await;
+    }
+
     /// Forgets a task that has ended.
     pub fn discharge(&self, task: &TaskId) {
         self.shared().patients.remove(task);
@@ -205,7 +222,7 @@ impl Shared {
             if Arc::ptr_eq(&state, &process.shown) {
                 continue;
             }
-            for (name, workload) in &state.workloads {
+            for (name, workload) in state.workloads.iter().filter(|it| !it.1.is_proxy()) {
                 let program = |version: Version| {
                     let only =
                         Workload::new(name.clone(), Arc::clone(&workload.revisions[&version]));

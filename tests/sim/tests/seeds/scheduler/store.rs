@@ -8,7 +8,8 @@ use messages::v1::MasterInfo;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use scheduler::server::store::{Pending, Store, StoreError};
-use scheduler_core::records::{Records, Write};
+use scheduler_core::records::{self, Records, Write};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::facts::Fact;
@@ -27,12 +28,19 @@ const SLOW_WRITE: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct Disk {
     contents: Arc<Mutex<Contents>>,
+    /// Changes when the schedulers must stop for a restore.
+    restores: watch::Sender<()>,
     observer: Observer,
     seams: Seams,
 }
 
 struct Contents {
     records: Records,
+    /// The records of the leader's store, whichever that is.
+    latest: Records,
+    export: Records,
+    /// The records that the next leader finds in place of its own.
+    older: Option<Records>,
     rng: StdRng,
     write_millis: u64,
     /// Number of writes so far, to any store.
@@ -47,6 +55,9 @@ impl Disk {
     pub fn new(plan: &Plan, scene: &Scene) -> Self {
         let contents = Contents {
             records: Records::new(),
+            latest: Records::new(),
+            export: Records::new(),
+            older: None,
             rng: StdRng::seed_from_u64(plan.cluster.seed),
             write_millis: plan.write_millis,
             writes: 0,
@@ -54,6 +65,7 @@ impl Disk {
         };
         Self {
             contents: Arc::new(Mutex::new(contents)),
+            restores: watch::Sender::default(),
             observer: scene.observer.clone(),
             seams: scene.seams.clone(),
         }
@@ -61,6 +73,32 @@ impl Disk {
 
     pub fn with_faults(self, store: Arc<dyn Store>) -> FaultyStore {
         FaultyStore(store, self)
+    }
+
+    pub fn export(&self) {
+        let contents = &mut *self.contents();
+        contents.export = contents.latest.clone();
+    }
+
+    /// Stops the schedulers, and puts the export in the place of their state. `is_marked` as a restored one, or not.
+    pub fn restore(&self, is_marked: bool) {
+        let mut older = self.contents().export.clone();
+        if is_marked {
+            let state = records::load(&older).expect("a scheduler has written them");
+            for write in records::restore(&state) {
+                write.apply_to(&mut older);
+            }
+        }
+        self.contents().older = Some(older);
+        self.restores.send_replace(());
+    }
+
+    pub fn is_restoring(&self) -> bool {
+        self.contents().older.is_some()
+    }
+
+    pub fn restores(&self) -> watch::Receiver<()> {
+        self.restores.subscribe()
     }
 
     fn contents(&self) -> MutexGuard<'_, Contents> {
@@ -119,7 +157,23 @@ impl Store for Disk {
 
 impl Store for FaultyStore {
     fn take_over(&self, leader: &MasterInfo) -> Pending<Records> {
-        self.0.take_over(leader)
+        let (store, disk) = (Arc::clone(&self.0), self.1.clone());
+        let found = store.take_over(leader);
+        Box::pin(async move {
+            let mut records = found.await?;
+            let older = disk.contents().older.clone();
+            if let Some(older) = older {
+                let write = |key: &String| Write {
+                    key: key.clone(),
+                    value: older.get(key).cloned(),
+                };
+                let all = records.keys().chain(older.keys());
+                store.commit(all.map(write).collect()).await?;
+                (records, disk.contents().older) = (older, None);
+            }
+            disk.contents().latest = records.clone();
+            Ok(records)
+        })
     }
 
     fn commit(&self, mut writes: Vec<Write>) -> Pending<()> {
@@ -129,6 +183,9 @@ impl Store for FaultyStore {
         }
         disk.seams.pass(Seam::Records(&mut writes));
         let Some(has_effect) = disk.count_write() else {
+            for write in writes.clone() {
+                write.apply_to(&mut disk.contents().latest);
+            }
             return disk.timed(store.commit(writes));
         };
         disk.observer.note(Event::Fact(Fact::FailedWrite));

@@ -11,7 +11,7 @@ use messages::v1::TaskState;
 use model::ids::{AgentId, TaskId};
 use model::task_state::TaskStateExt as _;
 
-use super::facts::{Change, Fact, Launch};
+use super::facts::{Address, Change, Fact, Launch};
 use super::plan::Plan;
 use super::workloads::{Flaw, Layout, Program, Service};
 use crate::cluster::Cases;
@@ -37,6 +37,11 @@ pub struct Truth {
     pub tasks: BTreeMap<TaskId, Task>,
     /// The first task of each sidecar's pod.
     pub pods: BTreeMap<TaskId, TaskId>,
+    /// The proxies that run.
+    pub proxies: BTreeMap<TaskId, Proxy>,
+    /// Times of the operator's export, and of its restore.
+    pub exported: Option<Duration>,
+    pub restored: Option<Duration>,
     /// The volumes on which a task was launched, by their IDs.
     pub volumes: BTreeMap<String, Volume>,
     pub agents: Vec<Agent>,
@@ -87,6 +92,15 @@ pub struct Task {
 }
 
 #[derive(Debug)]
+pub struct Proxy {
+    pub agent: usize,
+    pub started: Duration,
+    /// The last time at which the master gave its agent up.
+    pub lost: Option<Duration>,
+    pub lists: BTreeMap<u16, Vec<Address>>,
+}
+
+#[derive(Debug)]
 pub struct Volume {
     pub workload: usize,
     pub agent: usize,
@@ -132,12 +146,14 @@ impl Task {
         self.started.is_some() && self.ended.is_none()
     }
 
+    /// Returns whether it answers clients.
+    pub const fn answers(&self) -> bool {
+        self.serves_from.is_some() && !self.is_sick && self.ending.is_none()
+    }
+
     /// Returns whether it answers clients, and nothing is about to end it.
     pub const fn serves(&self) -> bool {
-        self.serves_from.is_some()
-            && !self.is_sick
-            && self.ending.is_none()
-            && self.killed.is_none()
+        self.answers() && self.killed.is_none()
     }
 
     /// Notes that something other than the scheduler takes it out of service.
@@ -163,6 +179,9 @@ impl Truth {
             replaced: BTreeMap::new(),
             tasks: BTreeMap::new(),
             pods: BTreeMap::new(),
+            proxies: BTreeMap::new(),
+            exported: None,
+            restored: None,
             volumes: BTreeMap::new(),
             agents: vec![Agent::default(); plan.cluster.agents.len()],
             agent_ids: BTreeMap::new(),
@@ -217,6 +236,10 @@ impl Truth {
                 && agent.usable_since.is_some_and(|it| it < horizon);
             task.lost.take_if(|lost| is_back && *lost < horizon);
         }
+        for proxy in self.proxies.values_mut() {
+            let is_back = (self.agents[proxy.agent].usable_since).is_some_and(|it| it < horizon);
+            proxy.lost.take_if(|lost| is_back && *lost < horizon);
+        }
     }
 
     /// Returns the time before which the scheduler knew everything when it decided on a call that
@@ -229,6 +252,13 @@ impl Truth {
 
     pub fn service(&self, workload: usize) -> Option<&Service> {
         self.plan.workloads[workload].service()
+    }
+
+    /// Returns whether the scheduler must know that a task has been available.
+    pub fn is_established(&self, task: &Task) -> bool {
+        task.lost.is_none()
+            && task.ending.is_none()
+            && task.serves_from.is_some_and(|it| it < self.horizon())
     }
 
     /// Returns the service whose rollouts wait for a job.
@@ -498,11 +528,32 @@ impl Truth {
                     self.agents[task.launch.agent].last_loss = Some(now);
                 }
             }
+            Fact::ProxyStarted(task, agent) => {
+                let proxy = Proxy {
+                    agent: *agent,
+                    started: now,
+                    lost: None,
+                    lists: BTreeMap::new(),
+                };
+                self.proxies.insert(task.clone(), proxy);
+            }
+            Fact::ProxyEnded(task) => drop(self.proxies.remove(task)),
+            Fact::Routed(task, lists) => {
+                let proxy = self.proxies.get_mut(task).into_iter();
+                proxy.for_each(|it| it.lists.clone_from(lists));
+            }
+            Fact::Exported => self.exported = Some(now),
+            Fact::Restored => {
+                self.restored = Some(now);
+                self.disturb(now);
+            }
             Fact::Unreachable(agent) => {
+                self.lose_proxies(agent);
                 self.change(|_, it| it.launch.agent_id == *agent, |it| it.lose(now))
             }
             Fact::MarkedGone(id) => {
                 self.gone.insert(id.clone());
+                self.lose_proxies(id);
                 self.change(|_, it| it.launch.agent_id == *id, |it| it.lose(now));
                 let agent = self.agent_ids.get(id).copied();
                 for volume in self.volumes.values_mut() {
@@ -526,6 +577,13 @@ impl Truth {
             | Fact::Evacuated(_)
             | Fact::Probed(_)
             | Fact::FailedCheck(_) => {}
+        }
+    }
+
+    fn lose_proxies(&mut self, agent: &AgentId) {
+        let number = self.agent_ids.get(agent).copied();
+        for proxy in (self.proxies.values_mut()).filter(|it| Some(it.agent) == number) {
+            proxy.lost = Some(self.now);
         }
     }
 

@@ -38,6 +38,18 @@ pub struct Service {
     pub job: Option<usize>,
     /// Number of instances that a new version has until its promotion. 0 if it needs none.
     pub canary: usize,
+    pub publish: Publish,
+    /// Whether it names the service in `after` by `uses`, and so needs its port.
+    pub uses: bool,
+}
+
+/// The number on which a service publishes its port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Publish {
+    None,
+    Fixed,
+    /// One of two numbers, by its version.
+    Changing,
 }
 
 /// The form of a definition.
@@ -104,6 +116,8 @@ pub enum Flaw {
     Crashes,
     /// The task runs, and fails all checks.
     Hangs,
+    /// The task needs more than its team's quota. Without one, it crashes.
+    TooLarge,
 }
 
 /// The parts of a definition that the operator changes.
@@ -132,6 +146,7 @@ impl Program {
             flaw: match words.next()? {
                 "Crashes" => Flaw::Crashes,
                 "Hangs" => Flaw::Hangs,
+                "TooLarge" => Flaw::TooLarge,
                 _ => Flaw::None,
             },
         })
@@ -192,8 +207,19 @@ impl Service {
         )
     }
 
-    fn cpus(&self) -> f64 {
+    /// Returns the number that a version publishes.
+    pub fn published(&self, program: Program) -> Option<u16> {
+        let first = 8000 + 2 * u16::try_from(program.workload).ok()?;
+        match self.publish {
+            Publish::None => None,
+            Publish::Fixed => Some(first),
+            Publish::Changing => Some(first + u16::from(program.generation.is_multiple_of(2))),
+        }
+    }
+
+    fn cpus(&self, settings: &Settings) -> f64 {
         match self.layout {
+            _ if settings.program.flaw == Flaw::TooLarge => 3.0,
             Layout::Volumes | Layout::Filler => 0.5,
             _ => 0.05,
         }
@@ -204,7 +230,7 @@ impl Service {
             "service": name(settings.program.workload),
             "command": settings.program.to_string(),
             "instances": settings.count,
-            "cpus": self.cpus(),
+            "cpus": self.cpus(settings),
             "rollout": {
                 "min_healthy": self.min_healthy, "max_over": self.max_over,
                 "min_uptime": 2, "handover": 1, "timeout": 40,
@@ -221,7 +247,13 @@ impl Service {
         if self.checks == Checks::AgentAndReadiness {
             it["ready"] = json!({"path": "/", "interval": interval, "timeout": 2});
         }
-        match (self.after, self.job) {
+        if let Some(number) = self.published(settings.program) {
+            it["ports"] = json!([{"publish": number}]);
+        }
+        if let Some(used) = self.after.filter(|_| self.uses) {
+            it["uses"] = json!([name(used)]);
+        }
+        match (self.after.filter(|_| !self.uses), self.job) {
             (Some(other), Some(job)) => it["after"] = json!([name(other), name(job)]),
             (Some(other), None) | (None, Some(other)) => it["after"] = json!(name(other)),
             (None, None) => {}
@@ -251,7 +283,7 @@ impl Service {
             "id": format!("/{}", name(settings.program.workload)),
             "cmd": settings.program.to_string(),
             "instances": settings.count,
-            "cpus": self.cpus(), "mem": 32,
+            "cpus": self.cpus(settings), "mem": 32,
             "portDefinitions": [{"port": 0}],
             "upgradeStrategy": self.upgrade_strategy(),
             "maxLaunchDelaySeconds": 5,

@@ -18,13 +18,6 @@ fn counts(task: &Task, truth: &Truth) -> bool {
     task.serves() || (task.serves_from.is_some() && is_just_lost)
 }
 
-/// Returns whether the scheduler must know that a task was available.
-fn is_established(task: &Task, truth: &Truth) -> bool {
-    task.lost.is_none()
-        && task.ending.is_none()
-        && task.serves_from.is_some_and(|it| it < truth.horizon())
-}
-
 fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
     let workload = victim.workload();
     let (service, count) = (truth.service(workload)?, truth.least_count(workload)?);
@@ -43,7 +36,7 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
     };
     let is_judged = minimum > 0
         && victim.serves_from.is_some()
-        && truth.judges("capacity", is_established(victim, truth));
+        && truth.judges("capacity", truth.is_established(victim));
     (is_judged && others.len() < minimum).then(|| {
         let (task, rest) = (&victim.launch.task, truth.describe(workload));
         format!("{task} was stopped, which leaves fewer than {minimum}: {rest}")

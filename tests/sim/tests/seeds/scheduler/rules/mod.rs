@@ -8,7 +8,10 @@ mod doubt;
 mod gates;
 mod once;
 mod places;
+mod requests;
+mod restores;
 mod spread;
+mod versions;
 mod waits;
 
 use std::any::Any;
@@ -100,16 +103,19 @@ impl Rules {
             is_late_work_due: false,
             report: None,
             all: vec![
+                Box::new(restores::Restores::default()),
                 Box::new(capacity::Capacity),
                 Box::new(doubt::Doubt),
                 Box::new(data::Data),
                 Box::new(once::Once),
                 Box::new(places::Places),
                 Box::new(spread::Spread::default()),
-                Box::new(changes::Changes::default()),
+                Box::new(changes::Changes),
+                Box::new(versions::Versions::default()),
                 Box::new(gates::Gates::default()),
                 Box::new(waits::Waits),
                 Box::new(clocks::Clocks::default()),
+                Box::new(requests::Requests::default()),
             ],
             next_look: Duration::ZERO,
         };
@@ -220,9 +226,7 @@ fn launches(tasks: &[TaskInfo]) -> Vec<Event> {
     let ids = tasks
         .iter()
         .map(|it| ((&it.task_id).into(), (&it.agent_id).into()));
-    let launch = Launch::of(tasks).expect("the scheduler launches only programs");
-    vec![
-        Event::Accepted(0, OfferId::from(""), ids.collect()),
-        Event::Fact(Fact::Sent(launch)),
-    ]
+    let accepted = Event::Accepted(0, OfferId::from(""), ids.collect());
+    let sent = Launch::of(tasks).map(|it| Event::Fact(Fact::Sent(it)));
+    [accepted].into_iter().chain(sent).collect()
 }

@@ -42,10 +42,15 @@ impl Rule for Once {
                 let run = task.launch.run?;
                 // After a step of the clock, a time of the schedule can come again.
                 let are_times_unique = !truth.has_clock_stepped && !truth.was_triggered(workload);
+                // A run that the restored state doesn't know is due again.
+                let is_forgotten = |it: &Task| {
+                    (truth.restored).is_some_and(|at| (it.sent..=task.sent).contains(&at))
+                };
                 let is_same = |it: &&Task| {
-                    it.launch.run.is_some_and(|it| {
-                        it.number == run.number || (it.due == run.due && are_times_unique)
-                    })
+                    !is_forgotten(it)
+                        && it.launch.run.is_some_and(|it| {
+                            it.number == run.number || (it.due == run.due && are_times_unique)
+                        })
                 };
                 truth.judges("once", true);
                 let starts = others.filter(is_same).count() + 1;

@@ -1,0 +1,116 @@
+//! The operator's backups, and the steps that the manual gives for the time after a restore.
+
+use std::time::Duration;
+
+use client::cluster::Cluster;
+use messages::v1::Task;
+use model::ids::TaskId;
+use scheduler_core::proxy;
+use scheduler_core::request::{AdoptedTask, Adoption};
+use scheduler_core::state::Restored;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::{Operator, PAUSE, Reply, request};
+use crate::faults;
+use crate::scheduler::facts::Fact;
+use crate::scheduler::workloads::{self, Settings};
+
+/// Number of times that the operator looks whether a service is at rest, or has unknown tasks.
+const ATTEMPTS: u32 = 40;
+
+/// Time in which the master reports all tasks to a new leader.
+const REPORT_TIME: Duration = Duration::from_secs(6);
+
+impl Operator {
+    pub(super) async fn await_rest(&mut self, workload: usize, longer: Duration) {
+        let observer = self.scene.observer.clone();
+        for _ in 0..ATTEMPTS {
+            sleep(PAUSE).await;
+            let is_at_rest = self.review().await.is_some()
+                && observer.with_rules(|rules| {
+                    let status = rules.report.as_ref().map(|it| &it.statuses[workload]);
+                    rules.truth.is_complete(workload)
+                        && (status.into_iter().flatten()).all(|it| it["deployment"].is_null())
+                });
+            if is_at_rest {
+                break;
+            }
+        }
+        sleep(longer).await;
+    }
+
+    pub(super) fn export(&self) {
+        self.disk.export();
+        self.note(Fact::Exported);
+        self.note_success("Export");
+    }
+
+    pub(super) async fn restore(&self, action: &'static str, is_marked: bool) {
+        self.note(Fact::Restored);
+        self.disk.restore(is_marked);
+        while self.disk.is_restoring() || self.site.leader().is_none() {
+            sleep(PAUSE).await;
+        }
+        self.note_success(action);
+    }
+
+    pub(super) async fn recover(&mut self, workload: usize, after: Duration) {
+        sleep(after).await;
+        let (plan, observer) = (self.site.plan.clone(), self.scene.observer.clone());
+        let job = plan.workloads[workload].service().and_then(|it| it.job);
+        let latest = |workload: usize| {
+            Some(Settings {
+                program: observer.with_rules(|it| it.truth.defined[workload])?,
+                ..self.wanted[workload]?
+            })
+        };
+        let all = Vec::from_iter([workload].into_iter().chain(job).filter_map(latest));
+        self.define("DeployAgain", &all).await;
+        sleep(REPORT_TIME).await;
+        for _ in 0..ATTEMPTS {
+            if self.adopt_all().await == Some(0) {
+                break;
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Tries to adopt the unknown tasks of all services. Returns how many there were.
+    async fn adopt_all(&mut self) -> Option<usize> {
+        let unknown = self.call("GET", "/v1/unknown".to_owned()).await?;
+        let unknown: Restored = serde_json::from_value(unknown).ok()?;
+        let leader = self.scene.visible.leader()?.number;
+        let master = format!("{}:5050", faults::master(leader));
+        let tasks = Cluster::on(self.node.clone(), &master, None).tasks().await;
+        let tasks = tasks.ok()?.tasks;
+        let services = (0..self.wanted.len()).map(|it| (Some(it), workloads::name(it)));
+        for (workload, name) in services.chain([(None, proxy::NAME.to_owned())]) {
+            let ids = Vec::from_iter(unknown.tasks_of(&name.parse().ok()?).map(|it| it.0));
+            let is_own = |it: &&Task| ids.contains(&&TaskId::from(&it.task_id));
+            let own = Vec::from_iter(tasks.iter().filter(is_own));
+            if own.is_empty() {
+                continue;
+            }
+            let describe = |it: &&Task| {
+                AdoptedTask::new((&it.task_id).into(), it.discovery.as_ref(), &it.resources)
+            };
+            let mut adopt = request("POST", format!("/v1/adopt/{name}"));
+            adopt.body = json!(Adoption::Tasks(own.iter().map(describe).collect()));
+            let Reply::Answered(status, body) = self.send(adopt).await else {
+                continue;
+            };
+            match (status, workload, body.to_string()) {
+                (200..=299, ..) => self.note_success("Adopt"),
+                (_, Some(workload), text) if text.contains("`mesos promote ") => {
+                    self.promote(workload).await;
+                }
+                (_, None, text) if text.contains("`mesos kill`") => {
+                    ids.into_iter().for_each(|it| self.site.kill(it.clone()));
+                }
+                _ => {}
+            }
+        }
+        Some(unknown.tasks.len())
+    }
+}

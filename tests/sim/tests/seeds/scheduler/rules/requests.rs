@@ -1,0 +1,145 @@
+//! A request gets through if an instance can answer it. A client on each agent asks its proxy for each number that a
+//! serving instance publishes, and each task for the service that it `uses`. No stop of the scheduler takes the last address that a proxy knows, and a port without a
+//! proxy shows in the status.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use model::ids::TaskId;
+
+use super::{Expectation, Report, Rule};
+use crate::events::Event;
+use crate::scheduler::facts::Fact;
+use crate::scheduler::truth::{Proxy, Task, Truth};
+use crate::scheduler::workloads::Layout;
+
+#[derive(Default)]
+pub struct Requests {
+    /// The first request that has failed beside each task. The scheduler may have been about to kill that task.
+    failed: BTreeMap<TaskId, (Duration, String)>,
+}
+
+fn published(task: &Task, truth: &Truth) -> Option<u16> {
+    (truth.service(task.workload())?).published(task.launch.program)
+}
+
+/// Returns the numbers that clients ask for a task's service, each with their proxy: the published one on all agents, and
+/// the one that each of its users was given.
+fn requests_for<'a>(task: &Task, truth: &'a Truth) -> Vec<(u16, &'a Proxy)> {
+    let mut all = Vec::new();
+    let uses = |it: &&Task| {
+        let used = truth.service(it.workload()).and_then(|it| it.after);
+        used == Some(task.workload()) && it.serves() && it.lost.is_none()
+    };
+    for proxy in truth.proxies.values() {
+        let users = truth
+            .tasks
+            .values()
+            .filter(|it| it.launch.agent == proxy.agent);
+        let used = users.filter(uses).filter_map(|it| it.launch.used_port);
+        all.extend(
+            published(task, truth)
+                .into_iter()
+                .chain(used)
+                .map(|it| (it, proxy)),
+        );
+    }
+    all
+}
+
+fn leads_to(proxy: &Proxy, number: u16, task: &Task) -> bool {
+    let address = task.launch.port.map(|port| (task.launch.agent, port));
+    let mut list = proxy.lists.get(&number).into_iter().flatten();
+    list.any(|it| Some(*it) == address)
+}
+
+/// Returns whether a task answers, or has stopped too recently for the scheduler to know.
+fn may_answer(task: &Task, truth: &Truth) -> bool {
+    task.answers() || task.lost.is_some_and(|it| it >= truth.horizon())
+}
+
+/// Returns whether the scheduler must count on a task. It never gives up one that needs proof of its end.
+fn is_due(task: &Task, truth: &Truth) -> bool {
+    let layout = truth.plan.workloads[task.workload()].layout();
+    let is_kept = matches!(layout, Some(Layout::Singleton | Layout::Volumes))
+        && truth.agents[task.launch.agent].id.as_ref() == Some(&task.launch.agent_id)
+        && !truth.gone.contains(&task.launch.agent_id);
+    task.serves() && (task.lost.is_none() || is_kept)
+}
+
+fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
+    let (workload, number) = (victim.workload(), published(victim, truth)?);
+    // Other services have no instance for a while in any case.
+    (truth.service(workload)?.can_move() && truth.least_count(workload)? > 0).then_some(())?;
+    let others = || (truth.tasks_of(workload)).filter(|it| it.launch.task != victim.launch.task);
+    let mut proxies = truth.proxies.values();
+    let proxy = proxies.find(|proxy| {
+        leads_to(proxy, number, victim)
+            && truth.judges(
+                "requests",
+                truth.is_established(victim) && proxy.lost.is_none(),
+            )
+            && !others().any(|it| may_answer(it, truth) && leads_to(proxy, number, it))
+    })?;
+    let task = &victim.launch.task;
+    Some(format!(
+        "{task} was stopped, and was the last one of {proxy:?}"
+    ))
+}
+
+impl Rule for Requests {
+    fn name(&self) -> &'static str {
+        "requests"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Fact(Fact::KillSent(task)) => check_stop(&truth.tasks[task], truth),
+            _ => None,
+        }
+    }
+
+    fn look(&mut self, truth: &Truth) -> Option<String> {
+        let horizon = truth.horizon();
+        for task in truth.tasks.values().filter(|it| is_due(it, truth)) {
+            for (number, proxy) in requests_for(task, truth) {
+                let is_known = task.serves_from < Some(horizon)
+                    && proxy.started < horizon
+                    && proxy.lost.is_none();
+                let mut all = truth.tasks_of(task.workload());
+                if truth.judges("requests", is_known)
+                    && !all.any(|it| may_answer(it, truth) && leads_to(proxy, number, it))
+                {
+                    let (now, id) = (truth.now, &task.launch.task);
+                    let text =
+                        || format!("at {now:?}, {id} served, but not port {number} of {proxy:?}");
+                    self.failed
+                        .entry(id.clone())
+                        .or_insert_with(|| (now, text()));
+                }
+            }
+        }
+        self.failed.retain(|id, _| is_due(&truth.tasks[id], truth));
+        let certain = self.failed.values().find(|(at, _)| *at < horizon);
+        certain.map(|(_, text)| text.clone())
+    }
+
+    fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
+        let serving = truth.tasks.values().filter(|it| it.serves());
+        let mut serving = serving.filter_map(|it| Some((it, published(it, truth)?)));
+        serving.find_map(|(task, number)| {
+            let status = report.statuses[task.workload()].as_ref()?;
+            let is_served = |agent: &usize| {
+                let mut own = truth.proxies.values().filter(|it| it.agent == *agent);
+                let mut all = truth.tasks_of(task.workload());
+                own.next_back()
+                    .is_some_and(|proxy| all.any(|it| it.answers() && leads_to(proxy, number, it)))
+            };
+            let mut usable =
+                (0..truth.agents.len()).filter(|it| truth.agents[*it].usable_since.is_some());
+            let agent = usable.find(|it| !is_served(it))?;
+            (expectation.despite.is_none() || status["port_fault"].is_null())
+                .then(|| format!("port {number} is dead on agent {agent}. The status is {status}"))
+        })
+    }
+}
