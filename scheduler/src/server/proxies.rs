@@ -36,10 +36,17 @@ local_message!(Reported = "scheduler.Reported");
 /// The connections to all proxies.
 #[derive(Default)]
 pub(super) struct Proxies {
-    /// The latest lists, also as JSON. A slow proxy skips versions.
+    /// The latest lists, also as JSON.
+    latest: (Routing, Arc<str>),
+    /// The connection to the proxy with each task.
+    links: BTreeMap<TaskId, LinkHandle>,
+}
+
+struct LinkHandle {
+    /// A slow proxy skips versions. A shared channel would wake the links in a random order, which no simulation could repeat.
     lists: watch::Sender<(Routing, Arc<str>)>,
-    /// Dropping a sender ends the connection to the proxy with this task.
-    links: BTreeMap<TaskId, oneshot::Sender<()>>,
+    /// Dropping it ends the connection.
+    _open: oneshot::Sender<()>,
 }
 
 struct Link {
@@ -58,12 +65,12 @@ impl Proxies {
     pub(super) fn route(&mut self, routing: &Routing, context: &mut Context<'_, Leader>) {
         let lists = BTreeMap::from_iter(routing.lists.iter().map(|(port, it)| (port, &**it)));
         let lists = Arc::<str>::from(serde_json::json!(lists).to_string());
-        self.lists.send_if_modified(|latest| {
-            let is_new = latest.1 != lists || latest.0.kept != routing.kept;
-            *latest = (routing.clone(), lists);
-            is_new
-        });
+        let is_new = self.latest.1 != lists || self.latest.0.kept != routing.kept;
+        self.latest = (routing.clone(), lists);
         self.links.retain(|it, _| routing.proxies.contains_key(it));
+        for link in self.links.values().filter(|_| is_new) {
+            link.lists.send_replace(self.latest.clone());
+        }
         let Some(key) = routing.key_bytes() else {
             return;
         };
@@ -71,17 +78,18 @@ impl Proxies {
             if self.links.contains_key(task) {
                 continue;
             }
+            let (lists, receiver) = watch::channel(self.latest.clone());
             let link = Link {
                 node: context.node().clone(),
                 leader: context.me().clone(),
                 task: task.clone(),
                 address: address.clone(),
                 key: key.to_vec(),
-                lists: self.lists.subscribe(),
+                lists: receiver,
                 report: None,
             };
-            let (handle, dropped) = oneshot::channel();
-            self.links.insert(task.clone(), handle);
+            let (_open, dropped) = oneshot::channel();
+            self.links.insert(task.clone(), LinkHandle { lists, _open });
             let run = async move {
                 tokio::select! {
                     biased;
