@@ -17,6 +17,8 @@ use crate::{Result, checks, zookeeper};
 
 /// Maximum time for ZooKeeper to open its port.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// Maximum time for a killed one to end.
+const END_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Exports or work directories to take the data from.
@@ -63,20 +65,16 @@ pub(super) async fn restore(machine: &Machine, sources: Sources) -> Result<()> {
     result
 }
 
-/// Ends the ZooKeeper that an interrupted restore has left.
+/// Ends the ZooKeeper that an interrupted restore has left. If it stays, the check of its ports reports that.
 pub(super) async fn end_former_zookeeper() {
-    // It fails when there is no such process, or no such user.
-    while run(Command::new("pkill").args([
-        "-KILL",
-        "--euid",
-        zookeeper::USER,
-        "--full",
-        "alone.cfg",
-    ]))
-    .is_ok()
-    {
-        sleep(POLL_INTERVAL).await;
-    }
+    let arguments = ["-KILL", "--euid", zookeeper::USER, "--full", "alone.cfg"];
+    let ended = async {
+        // It fails when there is no such process, or no such user.
+        while run(Command::new("pkill").args(arguments)).is_ok() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    let _ = timeout(END_TIMEOUT, ended).await;
 }
 
 async fn start_zookeeper(machine: &Machine) -> Result<Child> {
