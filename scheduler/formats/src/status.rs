@@ -5,6 +5,7 @@ mod evacuation;
 mod history;
 mod port_faults;
 mod reasons;
+mod summaries;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -14,9 +15,9 @@ use model::TaskId;
 use scheduler_core::spec::{Command, Count, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
     Availability, ContainerTask, Deployment, FinishedRun, Instance, Obstacle, Outcome, Phase,
-    PortFault, RunResult, Shortage, Stage, State, Waiting, Workload,
+    PortFault, RunResult, Stage, State, Workload,
 };
-use scheduler_core::{DeploymentId, Timestamp, shell_word};
+use scheduler_core::{DeploymentId, Timestamp};
 use serde::{Deserialize, Serialize};
 use task_names::shown_in;
 
@@ -27,12 +28,7 @@ pub use reasons::Demand;
 pub use volumes::VolumeStatus;
 
 use crate::chronos::schedule_of;
-
-/// Time for which a missing instance waits for room before its service needs attention.
-const STUCK_DELAY: Duration = Duration::from_secs(60);
-
-/// Time for which a launch waits for its first offer before a summary says so.
-const OFFER_DELAY: Duration = Duration::from_secs(5);
+use summaries::{advice, job_summary, obstacle_summary, service_summary, waiting_summary};
 
 /// The state of a service or job.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -284,200 +280,6 @@ fn command(task: &Task) -> String {
         Command::Arguments(words) => Some(words.join(" ")),
     };
     Vec::from_iter(task.image().into_iter().chain(text.as_deref())).join(": ")
-}
-
-/// Returns the parts of a service's summary, and whether it is failing.
-fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<String>, bool) {
-    if workload.is_removed {
-        let summary = match (workload.tasks().count(), VolumeStatus::of(workload).count()) {
-            (0, 1) => "removed, keeps 1 volume".to_owned(),
-            (0, volumes @ 2..) => format!("removed, keeps {volumes} volumes"),
-            (tasks, _) => format!("stopping, {tasks} left"),
-        };
-        return (vec![summary], false);
-    }
-    let is_up = |it: &&Instance| workload.is_available(it, now);
-    let is_canary = |it: &&Instance| workload.canary().is_some_and(|of| of.config == it.config);
-    let serving = workload.canary().and(workload.target());
-    let is_current = |it: &&Instance| it.config == serving.unwrap_or(&workload.current).config;
-    let (up, wanted) = (
-        workload.tasks().filter(is_up).filter(is_current).count(),
-        workload.count(),
-    );
-    let old = workload
-        .tasks()
-        .filter(|it| !is_current(it) && !is_canary(it))
-        .count();
-    let (counts, is_short) = (workload.counts(), up < wanted as usize);
-    let mut parts = vec![format!("{up}/{wanted}")];
-    if let Some(canary) = workload.canary().and_then(|it| it.spec.service()) {
-        let up = workload.tasks().filter(is_up).filter(is_canary).count();
-        parts.push(format!("canary {up}/{}", canary.rollout.canary.min(wanted)));
-    }
-    if old > 0 {
-        parts.push(format!("{old} of an older version"));
-    }
-    if counts.unhealthy > 0 {
-        parts.push(format!("{} unhealthy", counts.unhealthy));
-    }
-    let delay =
-        (workload.delay).filter(|_| is_short || serving.is_some() && !awaits_promotion(workload));
-    let is_away = matches!(workload.obstacle, Some(Obstacle::AgentAway(_)));
-    let word = match delay {
-        _ if is_short && is_away => "unreachable",
-        Some(_) => "failing",
-        None if workload.deployment.is_some() => "deploying",
-        None if is_short => "starting",
-        None if wanted == 0 => "stopped",
-        None if counts.healthy > 0 => "healthy",
-        None => "running",
-    };
-    parts.push(word.to_owned());
-    let next = delay.filter(|it| it.until > now);
-    parts.extend(next.map(|it| format!("next try in {}", rough(it.until.since(now)))));
-    let waited = workload.waiting.as_ref().map(|it| now.since(it.since));
-    let is_stuck = is_short && waited.is_some_and(|time| time >= STUCK_DELAY);
-    (parts, delay.is_some() || counts.unhealthy > 0 || is_stuck)
-}
-
-/// Returns the parts of a job's summary, and whether its last run has failed.
-fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Vec<String>, bool) {
-    let (runs, mut parts) = (&workload.runs, Vec::new());
-    if let Some(away) = workload.tasks().find(|it| it.phase == Phase::Unreachable) {
-        parts.push(format!("waiting for the agent on {}", away.agent.host));
-    } else if !workload.instances.is_empty() {
-        parts.push("running".to_owned());
-    } else if let Some(run) = runs.active.first() {
-        parts.push(match run.not_before > now {
-            true => format!("failing, next try in {}", rough(run.not_before.since(now))),
-            false => "due".to_owned(),
-        });
-    }
-    match runs.history.back() {
-        Some(last) => {
-            let result = result_word(&last.result);
-            parts.push(format!(
-                "last run {result} {} ago",
-                rough(now.since(last.ended))
-            ));
-        }
-        None if parts.is_empty() => parts.push("no run yet".to_owned()),
-        None => {}
-    }
-    match job.disabled {
-        true => parts.push("disabled".to_owned()),
-        false => parts.extend(
-            runs.next
-                .map(|it| format!("next run in {}", rough(it.since(now)))),
-        ),
-    }
-    (parts, runs.errors_since_success > 0)
-}
-
-fn obstacle_summary(obstacle: &Obstacle) -> String {
-    match obstacle {
-        Obstacle::Dependency(name) => format!("waiting for {name}"),
-        Obstacle::Promotion => "waiting for promotion".to_owned(),
-        Obstacle::Unconfirmed => "waiting for the master to report its tasks".to_owned(),
-        Obstacle::AgentAway(host) => format!("waiting for the agent on {host}"),
-        Obstacle::AgentDeactivated(host) => format!("its volumes are on {host}, which is drained"),
-        Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
-        Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
-        Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
-        Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
-        Obstacle::UnknownVolume(_) => {
-            "may have a volume that the restored state doesn't know".to_owned()
-        }
-    }
-}
-
-/// Returns the decision that ends a wait which may otherwise last for ever.
-fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String> {
-    let (name, spec) = (shell_word(workload.name.as_str()), workload.spec());
-    let task_name = |id: &TaskId| shown_in(workload.name.as_str(), id.as_str());
-    let has_volumes = spec.task.has_persistent_volumes();
-    match obstacle {
-        Obstacle::Promotion => {
-            return Some(format!(
-                "`mesos promote {name}` rolls the new version out. `mesos rollback {name}` stops it."
-            ));
-        }
-        Obstacle::UnknownTask(task) if spec.job().is_some() => {
-            // A later run of the restored state may have the same number, so only the ID is certain.
-            return Some(format!(
-                "It waits for the end of {}. `mesos kill {}` ends that task.",
-                task_name(task),
-                shell_word(task.as_str())
-            ));
-        }
-        Obstacle::UnknownTask(task) => {
-            return Some(format!(
-                "`mesos state adopt {name}` keeps them, and `mesos kill {}` ends one of them.",
-                task_name(task)
-            ));
-        }
-        Obstacle::UnknownVolume(id) => {
-            return Some(format!(
-                "`mesos state adopt {name} --volume={id}` uses it, and `mesos abandon {name}` starts on an empty one."
-            ));
-        }
-        _ => {}
-    }
-    let is_endless = has_volumes || spec.service()?.unreachable.is_none();
-    let condition = match obstacle {
-        Obstacle::AgentAway(host) if is_endless => {
-            format!("If the agent on {host} will not return and runs nothing")
-        }
-        Obstacle::AgentDeactivated(host) => {
-            return Some(format!("`mesos reactivate {host}` lets it start again."));
-        }
-        Obstacle::VolumeMissing(_) => "If the volume can't be restored".to_owned(),
-        _ => return None,
-    };
-    let effect = match (workload.is_removed, has_volumes) {
-        (true, _) => "stops waiting for it",
-        (false, true) => "starts another instance on an empty volume",
-        (false, false) => "starts another instance",
-    };
-    Some(format!("{condition}, `mesos abandon {name}` {effect}."))
-}
-
-fn waiting_summary(workload: &Workload, waiting: &Waiting, now: Timestamp) -> Option<String> {
-    if let Some(reason) = &waiting.never_fits {
-        return Some(format!("can't fit: {reason}"));
-    }
-    let Some((shortage, _)) = waiting.declined.iter().max_by_key(|(_, count)| **count) else {
-        let since = (workload.delay).map_or(waiting.since, |it| it.until.max(waiting.since));
-        let count = waiting.count;
-        return (now.since(since) >= OFFER_DELAY).then(|| {
-            format!(
-                "{count} waiting for offers: the cluster is full, or the role's quota is used up"
-            )
-        });
-    };
-    Some(format!(
-        "{} waiting for {}",
-        waiting.count,
-        wanted(*shortage)
-    ))
-}
-
-/// Names what ends a shortage.
-fn wanted(shortage: Shortage) -> String {
-    let text = match shortage {
-        Shortage::Constraint => "an agent that satisfies the constraints",
-        Shortage::Ability(ability) => &format!("an agent with {}", ability.description()),
-        Shortage::Cpus => "CPUs",
-        Shortage::Mem => "memory",
-        Shortage::Disk => "disk space",
-        Shortage::Gpus => "GPUs",
-        Shortage::Ports => "ports",
-        Shortage::Volume => "the agent with the volumes",
-        Shortage::Proxy => "a proxy that serves what it uses",
-        Shortage::Maintenance => "an agent without maintenance",
-        Shortage::CallSize => "the next offer",
-    };
-    text.to_owned()
 }
 
 /// Describes a workload's last failure.

@@ -8,7 +8,8 @@ use scheduler_core::{Name, Timestamp, proxy};
 use serde::{Deserialize, Serialize};
 use task_names::shown_in;
 
-use super::{obstacle_summary, rough, wanted};
+use super::rough;
+use super::summaries::{obstacle_summary, wanted};
 
 /// Maximum number of instances whose wait is described.
 const MAX_INSTANCES: usize = 5;
