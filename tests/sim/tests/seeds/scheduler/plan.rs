@@ -1,5 +1,7 @@
 //! Draws a simulation from its seed: the cluster, the workloads, the operator's work and the faults.
 
+mod late_work;
+
 use std::fmt;
 use std::time::Duration;
 
@@ -314,23 +316,6 @@ impl Plan {
         }
     }
 
-    /// Adds changes of a service that follow the recovery.
-    fn add_late_actions(&mut self, rng: &mut StdRng) {
-        let workload = rng.random_range(0..self.workloads.len());
-        let service = self.workloads[workload].service();
-        let Some(service) = service.filter(|it| it.layout != Layout::Filler) else {
-            return;
-        };
-        let mut programs = vec![self.some_deployment(workload, 0.2, rng)];
-        programs.extend(service.job.map(|job| (job, Flaw::None, 1)));
-        let has_count = !matches!(service.layout, Layout::PerAgent | Layout::Singleton);
-        self.late_actions = vec![match rng.random_range(0..3) {
-            0 if has_count => Action::Scale(workload, self.some_count(workload, 1, rng)),
-            1 => Action::Rollback(workload),
-            _ => Action::Deploy(programs),
-        }];
-    }
-
     /// Lets services in the short form publish their ports, and use those that they wait for. Often cuts the scheduler
     /// off from one proxy during a change.
     fn add_ports(&mut self, rng: &mut StdRng) {
@@ -362,44 +347,6 @@ impl Plan {
             let deploy = Action::Deploy(vec![(0, Flaw::TooLarge, 1)]);
             self.actions.push((at, deploy));
         }
-    }
-
-    /// Lets the late work end with changes of a service that a restore then loses.
-    fn add_restore(&mut self, rng: &mut StdRng) {
-        let workload = rng.random_range(0..self.workloads.len());
-        let service = self.workloads[workload].service();
-        let Some(service) = service.filter(|it| it.layout != Layout::Filler) else {
-            return;
-        };
-        let mut programs = vec![self.some_deployment(workload, 0.0, rng)];
-        programs.extend(service.job.map(|job| (job, Flaw::None, 1)));
-        let deploy = Action::Deploy(programs);
-        let scale = Action::Scale(workload, self.some_count(workload, 1, rng));
-        let has_count = !matches!(service.layout, Layout::PerAgent | Layout::Singleton);
-        let (before, lost) = match rng.random_range(0..5) {
-            0 => (Action::Remove(workload), vec![deploy]),
-            1 if has_count => (deploy, vec![scale]),
-            2 if has_count => (Action::DeployAgain(workload), vec![deploy, scale]),
-            _ => (Action::DeployAgain(workload), vec![deploy]),
-        };
-        let rest = |seconds| Action::AwaitRest(workload, Duration::from_secs(seconds));
-        // A restored state repeats the runs of a schedule under the same task IDs, which the auditor can't tell apart.
-        let is_periodic = |it: &usize| {
-            (self.workloads[*it].job()).is_some_and(|it| it.trigger == Trigger::Periodic)
-        };
-        let periodic = (0..self.workloads.len()).filter(is_periodic);
-        let removals = Vec::from_iter(periodic.map(Action::Remove));
-        self.late_actions = [removals, vec![before, rest(0), Action::Export], lost].concat();
-        self.late_actions.extend([
-            rest(10),
-            choose(rng, &[Action::Restore, Action::PutBack]),
-            Action::Recover(workload, millis(rng, 0, 50_000)),
-        ]);
-    }
-
-    /// Returns whether the late work has a restore.
-    pub fn has_restore(&self) -> bool {
-        matches!(self.late_actions.last(), Some(Action::Recover(..)))
     }
 
     /// Often cuts an agent off until it is unreachable, if it may have a singleton.
