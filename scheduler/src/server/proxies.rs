@@ -43,7 +43,8 @@ pub(super) struct Proxies {
 }
 
 struct LinkHandle {
-    /// A slow proxy skips versions. A shared channel would wake the links in a random order, which no simulation could repeat.
+    /// The latest lists, so a slow proxy skips versions. Each link has its own channel: a shared one wakes its
+    /// receivers in a random order, which no simulation could repeat.
     lists: watch::Sender<(Routing, Arc<str>)>,
     /// Dropping it ends the connection.
     _open: oneshot::Sender<()>,

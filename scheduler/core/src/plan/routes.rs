@@ -67,8 +67,8 @@ impl<'a> Routes<'a> {
         routes
     }
 
-    /// Takes an instance out for its stop. Returns `false` instead if a proxy would lose its last address, and may
-    /// learn another one by waiting.
+    /// Records that the plan stops an instance. Returns `false`, and records nothing, if it is the last address that
+    /// some proxy knows, and that proxy may still learn another one.
     pub(super) fn release(&mut self, instance: &Instance) -> bool {
         let own =
             |port: &u16, route: &Route<'_>| address(self.service, instance, *port, &route.key);

@@ -22,7 +22,8 @@ const VERSION_INDEX: usize = 14;
 /// The position of the time in a UUID's text.
 const STAMP_INDEX: usize = 24;
 
-/// The times in which neither this leader nor its predecessors can have launched a task.
+/// The time between the state's latest launch and this leader's first one. Only a lost state can have launched a task
+/// in it.
 #[derive(Debug, Clone)]
 pub(super) struct Gap {
     /// The latest launch that the state had at the takeover.
@@ -117,7 +118,8 @@ impl Scheduler {
         }
     }
 
-    /// Looks for the successor of a task whose end a lost state may have heard, before another one is launched.
+    /// Asks for all tasks before the next launch, if a known task has ended without this state hearing of it. A lost
+    /// state may have heard, and replaced the task already.
     pub(super) fn suspect_older_state(
         &mut self,
         instance: &Instance,

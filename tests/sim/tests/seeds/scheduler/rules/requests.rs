@@ -1,6 +1,6 @@
-//! A request gets through if an instance can answer it. A client on each agent asks its proxy for each number that a
-//! serving instance publishes, and each task for the service that it `uses`. No stop of the scheduler takes the last address that a proxy knows, and a port without a
-//! proxy shows in the status.
+//! A request gets through if an instance can answer it. The rule reads the proxies' lists in place of a client: each
+//! must lead to an instance for every published number, and for those that the tasks on its agent were given by `uses`.
+//! The scheduler never stops the last instance that a proxy knows, and a port without a proxy shows in the status.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
