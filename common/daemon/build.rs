@@ -7,8 +7,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     // Cargo takes a missing file for a changed one, and would compile every daemon at each build.
-    if Path::new("../.git/HEAD").exists() {
-        println!("cargo:rerun-if-changed=../.git/HEAD");
+    if Path::new("../../.git/HEAD").exists() {
+        println!("cargo:rerun-if-changed=../../.git/HEAD");
     }
     println!("cargo:rerun-if-env-changed=SOURCE_DATE_EPOCH");
     let seconds = std::env::var("SOURCE_DATE_EPOCH")

@@ -1,4 +1,4 @@
-//! Writes the seeds of all targets to `fuzz/corpus`, which the fuzzer reads.
+//! Writes the seeds of all targets to `tests/fuzz/corpus`, which the fuzzer reads.
 
 use std::path::Path;
 use std::{fs, io};
