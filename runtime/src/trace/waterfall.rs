@@ -135,7 +135,7 @@ impl Waterfall {
         shown.retain(|&at| is_critical.get(at) == Some(&false));
         shown.retain(|&at| all.get(at).is_some_and(|it| it.start <= end));
         shown.splice(0..0, path.iter().rev().copied());
-        shown.sort_by_key(|&at| all.get(at).map(|it| it.start));
+        sort_by_start(&mut shown, &all);
         let start_us = (shown.iter().filter_map(|&at| all.get(at)))
             .map(|it| it.queued)
             .min()?;
@@ -251,6 +251,17 @@ fn related(all: &[Timed<'_>], to: Option<usize>) -> Vec<usize> {
         next += 1;
     }
     found
+}
+
+/// Sorts events by their start, but none before a cause that it follows in the list. An event gets its time when it is
+/// recorded, so a thread that was interrupted makes a cause look later than its effects.
+fn sort_by_start(shown: &mut [usize], all: &[Timed<'_>]) {
+    let mut starts = HashMap::<usize, i64>::new();
+    for (at, timed) in shown.iter().filter_map(|&at| Some((at, all.get(at)?))) {
+        let cause = timed.parent.and_then(|parent| starts.get(&parent));
+        starts.insert(at, cause.map_or(timed.start, |&it| it.max(timed.start)));
+    }
+    shown.sort_by_key(|at| starts.get(at));
 }
 
 /// Returns the name in a pid.

@@ -84,6 +84,18 @@ fn a_node_that_reads_late_is_named() {
 }
 
 #[test]
+fn a_cause_that_was_recorded_late_stays_before_its_effect() {
+    let events = [
+        event("Sent", Some("Ask"), 1, 1030),
+        event("Ask", None, 1, 1500),
+        event("Done", Some("Sent"), 1, 2000),
+    ];
+    let rows = Waterfall::new(&events, None, node(1)).unwrap().rows;
+    let names = Vec::from_iter(rows.iter().map(|it| &*it.name));
+    assert_eq!(names, ["Ask", "Sent", "Done"]);
+}
+
+#[test]
 fn a_wrong_clock_is_corrected() {
     let (right, wrong) = (round_trip(0), round_trip(7_000_000));
     assert_eq!(wrong.clocks_ahead_us[&node(2)], 7_000_000);
