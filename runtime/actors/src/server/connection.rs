@@ -2,6 +2,7 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::io::ErrorKind::{BrokenPipe, ConnectionReset};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -251,7 +252,7 @@ impl<'n, S: Transport> Connection<'n, S> {
         self.respond().await.map(|()| None)
     }
 
-    /// Writes the responses.
+    /// Writes the responses. It is no error if the peer has gone: its last messages may still be unread.
     async fn respond(&mut self) -> io::Result<()> {
         if !self.responses.is_empty() {
             let Self {
@@ -261,7 +262,11 @@ impl<'n, S: Transport> Connection<'n, S> {
                 socket.write_all(responses).await?;
                 socket.flush().await
             };
-            timeout(self.node.limits().write_time, write).await??;
+            if let Err(error) = timeout(self.node.limits().write_time, write).await?
+                && !matches!(error.kind(), BrokenPipe | ConnectionReset)
+            {
+                return Err(error);
+            }
             self.responses.clear();
             self.responded = Some(Instant::now());
         }

@@ -344,3 +344,28 @@ fn after_an_exit_the_next_link_is_a_new_one() {
         }
     });
 }
+
+#[test]
+fn the_last_messages_of_a_peer_that_reads_no_responses_arrive() {
+    runtime::run(async {
+        use tokio::io::AsyncWriteExt as _;
+        let node = node().await;
+        let mut teller = Linker::on(&node, "teller");
+        let message = "POST /teller/test.Note HTTP/1.1\r\nLibprocess-From: a@127.0.0.1:1\r\n\
+                       Content-Type: application/json\r\nContent-Length: 5\r\n\r\n\"bye\"";
+        // More than the node reads at once, and less than a socket's buffer.
+        let count = 150;
+        let mut socket = tokio::net::TcpStream::connect(node.address())
+            .await
+            .unwrap();
+        socket.set_zero_linger().unwrap();
+        socket
+            .write_all(message.repeat(count).as_bytes())
+            .await
+            .unwrap();
+        drop(socket);
+        for _ in 0..count {
+            assert_eq!(teller.next().await, Told::Heard("bye".to_owned()));
+        }
+    });
+}
