@@ -2,8 +2,9 @@
 cluster at the first argument, a zk:// URL. Reads the leader's address with kazoo, too, in the way
 of mesos-go.
 
-Prints `leader ADDRESS`, or `leader none`, at first. Then it runs a command for each line of its input, and prints
-`finished NAME`.
+Prints `leader ADDRESS`, or `leader none`, at first. The further arguments name commands. It runs one
+with each leader, prints `finished NAME`, and makes no further call: pymesos gives up if a master that is
+about to end refuses one.
 """
 import json
 import sys
@@ -11,7 +12,7 @@ import sys
 import pymesos
 from kazoo.client import KazooClient
 
-url = sys.argv[1]
+url, *names = sys.argv[1:]
 
 
 def leader():
@@ -29,14 +30,12 @@ def leader():
 
 
 class Scheduler(pymesos.Scheduler):
-    waiting = []
-
     def resourceOffers(self, driver, offers):
-        for offer in offers:
-            tasks = [task(self.waiting.pop(), offer)] if self.waiting else []
-            driver.launchTasks(offer["id"], tasks, {"refuse_seconds": 0.1})
+        driver.suppressOffers()
+        driver.launchTasks(offers[0]["id"], [task(names.pop(0), offers[0])])
 
     def statusUpdate(self, driver, status):
+        driver.acknowledgeStatusUpdate(status)
         if status["state"] == "TASK_FINISHED":
             print("finished", status["task_id"]["value"], flush=True)
 
@@ -55,13 +54,8 @@ def task(name, offer):
 
 
 print("leader", leader(), flush=True)
-scheduler = Scheduler()
 framework = {"name": "pymesos", "user": "root"}
 driver = pymesos.MesosSchedulerDriver(
-    scheduler, framework, url, principal="pymesos", secret="secret"
+    Scheduler(), framework, url, implicit_acknowledgements=False, principal="pymesos", secret="secret"
 )
-driver.start()
-for line in sys.stdin:
-    scheduler.waiting.append(line.strip())
-driver.stop()
-driver.join()
+driver.run()

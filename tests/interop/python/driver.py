@@ -12,6 +12,7 @@ The end of stdin kills the process, as a crash would.
 import importlib
 import json
 import os
+import socket
 import sys
 import threading
 
@@ -96,6 +97,13 @@ def send(driver, executor, agent, data):
                                 id_of(mesos_pb2.SlaveID, agent), str(data))
 
 
+def stop(driver, failover=False):
+    # pymesos closes its socket with unread responses, so the kernel discards a message that it still holds back.
+    for connection in getattr(driver, "conn_pool", {}).values():
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    driver.stop(failover)
+
+
 CALLS = {
     "launch": launch,
     "decline": decline,
@@ -104,7 +112,7 @@ CALLS = {
     "send": send,
     "suppress": lambda driver: driver.suppressOffers(),
     "revive": lambda driver: driver.reviveOffers(),
-    "stop": lambda driver, failover=False: driver.stop(failover),
+    "stop": stop,
 }
 
 module, master, info = sys.argv[1:4]

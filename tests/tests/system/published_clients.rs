@@ -1,6 +1,5 @@
 //! Tests unmodified third-party framework libraries, installed from their registry.
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -125,7 +124,8 @@ fn pymesos_follows_the_leader_in_zookeeper() {
     };
     let url = server.url("/mesos");
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("python/zookeeper_client.py");
-    let start = || Process::start_with_input(Command::new(&python).arg(&script).arg(&url));
+    let start =
+        |names: &[&str]| Process::start(Command::new(&python).arg(&script).arg(&url).args(names));
     let mut masters = Masters::new(&url);
     let credentials = masters.folder().join("credentials");
     write_credentials(&credentials, "pymesos", "secret");
@@ -136,18 +136,15 @@ fn pymesos_follows_the_leader_in_zookeeper() {
     masters.start(1);
     let _agent = masters.add_agent();
 
-    let (client, mut input) = start();
+    let client = start(&["first", "second"]);
     let address = client.wait_for_line("leader ").replace("leader ", "");
     masters.processes[0].wait_for_line(&format!("listening at http://{address}"));
-    writeln!(input, "first").unwrap();
     client.wait_for_line("finished first");
 
     masters.processes.remove(0).terminate();
-    let (late_client, mut late_input) = start();
+    let late_client = start(&["late"]);
     late_client.wait_for_line("leader none");
     masters.start(1);
-    writeln!(input, "second").unwrap();
     client.wait_for_line("finished second");
-    writeln!(late_input, "late").unwrap();
     late_client.wait_for_line("finished late");
 }

@@ -294,7 +294,7 @@ fn read_sources(folder: &Path, code: &mut String) {
 #[test]
 fn each_metric_in_the_source_has_a_description() {
     let mut code = String::new();
-    for folder in ["agent", "daemon", "master", "runtime", "scheduler"] {
+    for folder in ["agent", "common/daemon", "master", "runtime", "scheduler"] {
         read_sources(&repository().join(folder), &mut code);
     }
     let code: &'static str = code.leak();
