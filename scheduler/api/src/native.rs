@@ -215,7 +215,7 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
     let (touched, mut changes, mut lines) = (Vec::from_iter(touched), Vec::new(), Vec::new());
     for member in &touched {
         let (name, previous) = (&member.name, member.previous_version());
-        // The others would return to definitions that belong with that version.
+        // This member would skip a version, so the group would get a mix of versions that never ran together.
         if touched.len() > 1 && !member.can_undo_last_change() {
             let message = format!(
                 "The last change of '{group}' has replaced a version of '{name}' that was cancelled or taken back. \

@@ -44,6 +44,8 @@ pub enum Event {
     UnknownTask(TaskId),
     /// This task is newer than the stored state, which now counts as a restored one.
     OlderState(TaskId),
+    /// A task whose agent is unreachable will be killed if it returns, for this reason.
+    KilledUnreachable(TaskId, String),
     /// A task is killed because no instance has it.
     KilledStray(TaskId),
 }

@@ -212,6 +212,9 @@ fn log(event: &Event) {
         Event::OlderState(task) => {
             warn!(%task, "the stored state is older than this task, so it counts as restored from a backup")
         }
+        Event::KilledUnreachable(task, reason) => {
+            info!(%task, reason, "an unreachable task will be killed if it returns")
+        }
         Event::KilledStray(task) => {
             warn!(%task, "killing a task that no instance has: it was given up, or reported as ended")
         }

@@ -113,7 +113,7 @@ async fn wait(
         for service in deployment.services {
             let name = service.name;
             if let Some(reason) = service.never_fits {
-                let advice = "It waits for a suitable agent, until you deploy a fix or remove it.";
+                let advice = "It waits until that changes, or until you deploy a fix or remove it.";
                 return Err(format!("{name} can't fit: {reason}\n{advice}").into());
             }
             // The countdown alone is no news.

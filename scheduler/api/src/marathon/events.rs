@@ -217,6 +217,7 @@ fn translate(event: &Event, state: &State) -> Option<(&'static str, Value)> {
         | Event::RunEnded(..)
         | Event::UnknownTask(_)
         | Event::OlderState(_)
+        | Event::KilledUnreachable(..)
         | Event::KilledStray(_) => return None,
     })
 }

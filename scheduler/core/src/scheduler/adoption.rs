@@ -178,17 +178,13 @@ impl Adopter<'_> {
         }
     }
 
-    fn serving(&self) -> &Revision {
-        self.workload.target().unwrap_or(&self.workload.current)
-    }
-
     /// Returns the version that a task runs. Those of earlier releases don't tell.
     fn revision_of(&self, task: &AdoptedTask) -> Option<&Revision> {
         let Some(fingerprint) = &task.fingerprint else {
-            return Some(self.serving());
+            return Some(self.workload.serving());
         };
         let others = self.workload.revisions.values().rev().map(Arc::as_ref);
-        let mut all = [self.serving()].into_iter().chain(others);
+        let mut all = [self.workload.serving().as_ref()].into_iter().chain(others);
         all.find(|it| it.spec.task.fingerprint() == *fingerprint)
     }
 
@@ -303,7 +299,7 @@ impl Adopter<'_> {
             volumes.insert(volume.path.clone(), id.clone());
             agents.insert(&volume.agent);
         }
-        let paths = self.serving().spec.task.volume_paths();
+        let paths = self.workload.serving().spec.task.volume_paths();
         let fits = ids.len() == paths.len() && volumes.keys().eq(paths.iter().copied());
         match agents.pop_first() {
             Some(agent) if fits && agents.is_empty() => Ok(Instance {
@@ -311,7 +307,7 @@ impl Adopter<'_> {
                 launches: 1,
                 phase: Phase::Idle,
                 volumes,
-                ..self.instance(id, self.serving(), agent)?
+                ..self.instance(id, self.workload.serving(), agent)?
             }),
             _ => Err(format!(
                 "an instance has one volume for each of the paths {paths:?}, all on one agent"

@@ -122,11 +122,14 @@ impl Scheduler {
         if let Some(workload) = self.edit_quietly(name) {
             workload.stage = next;
             if next == Stage::Done {
-                workload.stable = Some(workload.current.version).filter(|_| !workload.is_removed);
+                let version = Some(workload.current.version).filter(|_| !workload.is_removed);
+                if version.is_none() || !workload.only_stops_a_failure(&workload.current) {
+                    workload.stable = version;
+                }
                 // A version that has missed its deadline, and was not reverted, may still arrive.
                 workload
                     .outcomes
-                    .extend(workload.stable.map(|it| (it, Outcome::Succeeded)));
+                    .extend(version.map(|it| (it, Outcome::Succeeded)));
             }
         }
         self.wake_dependents_of(name);

@@ -29,7 +29,7 @@ impl Scheduler {
             return None;
         }
         let (task, role) = (&target.spec.task, self.role_of(name));
-        if let Some(reason) = self.why_beyond_quota(name, task) {
+        if let Some(reason) = self.why_beyond_quota(name, task, 1) {
             return Some(reason);
         }
         let is_unique = task
@@ -64,8 +64,8 @@ impl Scheduler {
         })
     }
 
-    /// Returns the limit of a quota that one task alone would exceed.
-    fn why_beyond_quota(&self, name: &Name, task: &Task) -> Option<String> {
+    /// Returns the limit of a quota that `count` of these tasks alone would exceed.
+    fn why_beyond_quota(&self, name: &Name, task: &Task, count: u32) -> Option<String> {
         let (needs, role) = (task.total_resources(), self.role_of(name));
         let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
         let amounts = [
@@ -82,19 +82,28 @@ impl Scheduler {
         quotas.find_map(|quota| {
             amounts.iter().find_map(|(resource, amount)| {
                 let (limit, role) = (quota.limits.get(*resource)?.value, &quota.role);
-                (Scalar::round(*amount) > Scalar::round(limit)).then(|| {
-                    format!("it needs {resource}:{amount}, and the quota of role '{role}' limits {resource} to {limit}")
+                let times = if count > 1 { format!("{count} times ") } else { String::new() };
+                (Scalar::round(amount * f64::from(count)) > Scalar::round(limit)).then(|| {
+                    format!("it needs {times}{resource}:{amount}, and the quota of role '{role}' limits {resource} to {limit}")
                 })
             })
         })
     }
 
+    /// Returns the limit of a quota that has room for all instances if they are like `old`, but not if they are like `task`.
+    fn why_outgrows_quota(
+        &self,
+        workload: &Workload,
+        old: &Instance,
+        task: &Task,
+    ) -> Option<String> {
+        let excess = |task| self.why_beyond_quota(&workload.name, task, workload.count());
+        excess(task).filter(|_| excess(&workload.spec_of(old).task).is_none())
+    }
+
     /// Returns a function that tells whether another instance could take the place of an outdated one.
     pub(super) fn successors(&self, workload: &Workload) -> impl Fn(&Instance) -> Successor {
-        let (name, target) = (
-            &workload.name,
-            workload.target().unwrap_or(&workload.current),
-        );
+        let (name, target) = (&workload.name, workload.serving());
         let task = &target.spec.task;
         let anywhere = LazyCell::new(move || self.why_never_fits(name, target, 1));
         let fits_somewhere = LazyCell::new(move || self.is_known_to_fit(name, task));
@@ -108,9 +117,10 @@ impl Scheduler {
             }
             let reason = match old.volumes.is_empty() {
                 true => anywhere.clone(),
-                false => (self.why_beyond_quota(name, task))
+                false => (self.why_beyond_quota(name, task, 1))
                     .or_else(|| self.why_not_at_volumes(workload, old, task)),
             };
+            let reason = reason.or_else(|| self.why_outgrows_quota(workload, old, task));
             let is_known = match (self.agents.is_listed, workload.stage) {
                 (None, _) => false,
                 (Some(false), _) => true,

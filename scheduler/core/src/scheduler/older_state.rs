@@ -45,8 +45,7 @@ impl Gap {
 }
 
 impl Scheduler {
-    /// Records that a task is launched, and returns the time that stands for it. Each is later than the one before,
-    /// whatever the clock says.
+    /// Records a launch, and returns its timestamp. Each is later than the one before, whatever the clock says.
     pub(super) fn stamp_launch(&mut self, time: Timestamp) -> Timestamp {
         let stamp = time.max(Timestamp(self.state.launched.0 + 1));
         self.state.launched = stamp;
@@ -103,7 +102,8 @@ impl Scheduler {
     fn is_newer_than_state(&self, task: &TaskId) -> bool {
         let Gap { after, before, .. } = self.gap;
         let Some((id, launches)) = instance_of(task) else {
-            // A run is due before its launch. One of this leader's may have been due in the gap.
+            // A job's task ID has the due time, not the launch time. After this leader's first launch, such a task
+            // may be its own.
             let due = task
                 .as_str()
                 .strip_prefix("ct:")

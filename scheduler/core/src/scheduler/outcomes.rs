@@ -135,7 +135,11 @@ impl Scheduler {
         let (failed, others): (Vec<_>, Vec<_>) = deployment
             .actions()
             .partition(|it| failures.contains_key(&it.name));
-        let changes = Vec::from_iter(failed.iter().filter_map(|it| self.way_back(deployment, it)));
+        let changes = Vec::from_iter(
+            failed
+                .iter()
+                .filter_map(|it| self.revert_change(deployment, it)),
+        );
         let revert = (!changes.is_empty()).then(|| self.prepare_revert(deployment, changes, turn));
         let revert = revert.transpose().unwrap_or_else(|refusal| {
             reason = format!("{reason}. It can't be reverted: {refusal}");
@@ -169,9 +173,9 @@ impl Scheduler {
         }
     }
 
-    /// Returns the change that follows the end of a service's version. One that still waits is undone in any case.
+    /// Returns the change that reverts a failed version. One that has not started is reverted even without `auto_revert`.
     /// A service that never had a good version stays, so that its failure can be inspected.
-    fn way_back(&self, deployment: &Deployment, action: &Action) -> Option<Change> {
+    fn revert_change(&self, deployment: &Deployment, action: &Action) -> Option<Change> {
         let (name, workload) = (action.name.clone(), self.state.workload(&action.name)?);
         let may_revert =
             deployment.reverts.is_none() && workload.spec().service()?.rollout.auto_revert;

@@ -181,6 +181,8 @@ impl Scheduler {
                 state: TaskState::TaskKilling,
                 message,
             });
+        } else if phase == Phase::Unreachable && instance.goal == Goal::Run {
+            turn.publish(Event::KilledUnreachable(instance.task_id.clone(), message));
         }
     }
 
@@ -200,7 +202,7 @@ impl Scheduler {
 
     /// Sends kills, and asks about tasks whose state is in doubt. Returns the next time to do so.
     fn follow_up(&mut self, name: &Name, turn: &mut Turn<'_, '_>) -> Option<Timestamp> {
-        // With the stops of this plan, or a question would take the place of their first kill.
+        // Reads the workload again to see this plan's stops. Otherwise a status request would delay their first kill.
         let workload = &*self.state.workloads.get(name).cloned()?;
         let resumed = self.clock.resumed?;
         let (mut times, mut questions) = (Vec::new(), Vec::new());

@@ -51,7 +51,7 @@ pub(super) fn sort<'a>(all: &Dependencies<'a>) -> Result<Vec<BTreeSet<&'a Name>>
             entry.open += 1;
         }
     }
-    // Each service has one more wait, which ends at once.
+    // Each count starts one too high, and the first pass lowers it. So services without dependencies need no special case.
     let mut waits = BTreeMap::from_iter(all.iter().map(|(name, it)| (*name, it.len() + 1)));
     let mut released = Vec::from_iter(all.keys().copied());
     released.extend(awaited.values_mut().flat_map(Awaited::release));

@@ -46,20 +46,20 @@ impl Agent {
 impl Workload {
     /// Returns the definition that serves: the current one, unless that waits behind an earlier one.
     pub fn serving_spec(&self) -> &Spec {
-        &self.target().unwrap_or(&self.current).spec
+        &self.serving().spec
     }
 
     /// Iterates over the definitions whose published ports are open, the oldest first: the one that serves, and those
     /// of canaries and of other instances that are meant to run.
     pub fn publishing_specs(&self) -> impl Iterator<Item = &Spec> {
         let running = self.tasks().filter(|it| it.goal == Goal::Run);
-        let serving = self.target().unwrap_or(&self.current);
+        let serving = self.serving();
         let wanted = self
             .canary()
             .into_iter()
             .chain([serving])
             .map(|it| it.version);
-        // Scaling keeps the instances, and so does a change of `publish` alone.
+        // Instances with the serving configuration publish the same ports, whatever their version.
         let outdated = running.filter(|it| it.config != serving.config);
         let versions = BTreeSet::from_iter(outdated.map(|it| it.version).chain(wanted));
         let open = versions.into_iter().filter(|_| !self.is_removed);

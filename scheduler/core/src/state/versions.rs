@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use super::{Outcome, Revision, Workload};
 use crate::Version;
-use crate::spec::{Kind, Spec};
+use crate::spec::{Count, Kind, Spec};
 
 impl Workload {
-    /// Returns the latest version that differs in more than its scale, and has not failed. One that was cancelled
-    /// may never have worked, so it is the last choice, and none if that would skip its job or its promotion.
+    /// Returns the latest version that differs in more than its scale, and has not failed. A cancelled version is
+    /// chosen only if no other has succeeded, and never if it has a job or a canary.
     pub fn previous_version(&self) -> Option<Version> {
-        if let Some(serving) = self.target().filter(|_| !self.gates.is_empty()) {
+        if let Some(serving) = self.target().filter(|_| !self.gates.is_empty())
+            && !self.has_failed(serving)
+        {
             return Some(serving.version);
         }
         let all = || self.revisions.values().map(|it| &**it);
@@ -26,7 +28,8 @@ impl Workload {
             // An earlier release has forgotten the outcome. No version after the stable one has succeeded.
             (None, _) => (Some(it.version) <= self.stable).then_some(true),
         };
-        let others = all().filter(|it| self.differs_from(&it.spec));
+        let others =
+            all().filter(|it| self.differs_from(&it.spec) && !self.only_stops_a_failure(it));
         let ranks = others.filter_map(|it| Some((has_worked(it)?, it.version)));
         ranks.max().map(|(_, version)| version)
     }
@@ -57,6 +60,19 @@ impl Workload {
         self.last_change().1.is_none_or(|before| {
             previous.is_some_and(|it| it.spec.has_same_instances(&before.spec))
         })
+    }
+
+    /// Returns whether a version has scaled a failed configuration to 0. It succeeds, but is no good version.
+    pub(crate) fn only_stops_a_failure(&self, revision: &Revision) -> bool {
+        let mut same = self
+            .revisions
+            .values()
+            .filter(|it| it.config == revision.config);
+        revision
+            .spec
+            .service()
+            .is_some_and(|it| it.count == Count::Fixed(0))
+            && same.any(|it| self.has_failed(it))
     }
 
     fn has_failed(&self, revision: &Revision) -> bool {

@@ -10,8 +10,12 @@ use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use super::{DeploymentId, FormerPort, Gates, Instance, Outcome, Phase, PortFault, Runs};
+use crate::plan::STABLE_UPTIME;
 use crate::spec::{Count, Service, Spec};
 use crate::{InstanceId, Name, Timestamp, Version, VolumeId};
+
+/// Number of consecutive early ends that make a crash loop.
+const CRASH_LOOP_FAILURES: u32 = 3;
 
 /// A service or a job.
 #[derive(Debug, Clone, PartialEq)]
@@ -135,6 +139,13 @@ pub struct Delay {
     pub failures: u32,
     /// Earliest time of the next launch. May have passed.
     pub until: Timestamp,
+}
+
+impl Delay {
+    /// Returns whether instances keep ending early, and the latest one has not run long enough to disprove that.
+    pub fn is_crash_loop(self, now: Timestamp) -> bool {
+        self.failures >= CRASH_LOOP_FAILURES && now < self.until + STABLE_UPTIME
+    }
 }
 
 /// The end of a task that should have kept running, or have succeeded.
@@ -279,6 +290,11 @@ impl Workload {
             Stage::Canary { before, .. } => self.revisions.get(&before),
             _ => Some(&self.current).filter(|_| !self.is_removed),
         }
+    }
+
+    /// Returns its [target](Self::target), or else its current version.
+    pub(crate) fn serving(&self) -> &Arc<Revision> {
+        self.target().unwrap_or(&self.current)
     }
 
     /// Returns the version of its canaries, while it has any.

@@ -374,3 +374,20 @@ fn a_crash_loop_is_never_available() {
     }
     assert!(starts > 3);
 }
+
+#[test]
+fn a_slow_crash_loop_is_one_until_an_instance_has_lasted() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    let is_loop =
+        |it: &Cluster| (it.workload("web").delay).is_some_and(|delay| delay.is_crash_loop(it.now));
+    for _ in 0..3 {
+        assert!(!is_loop(&cluster));
+        let task = cluster.tasks_on("a0").remove(0);
+        cluster.end(&task, messages::v1::TaskState::TaskFailed);
+        cluster.pass(20);
+    }
+    assert!(is_loop(&cluster) && cluster.count("web") == 1);
+    cluster.pass(60);
+    assert!(!is_loop(&cluster));
+}

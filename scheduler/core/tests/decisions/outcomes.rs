@@ -145,6 +145,40 @@ fn a_rollback_skips_a_version_that_failed_before_all_remembered_deployments() {
     assert_eq!((web.previous_version(), cluster.count("v2")), (good, 2));
 }
 
+/// Deploys a good version of `web`, and then one that fails and stays. Returns the good one.
+fn fail_without_revert(cluster: &mut Cluster) -> Option<Version> {
+    deploy_all(cluster, vec![put("web", plain("v1"))]);
+    let good = cluster.workload("web").stable;
+    let broken = service("crash", 1, |it| it.rollout.auto_revert = false);
+    deploy_all(cluster, vec![put("web", broken)]);
+    assert!(matches!(
+        outcome(cluster, "web"),
+        Some(Outcome::Failed { .. })
+    ));
+    good
+}
+
+#[test]
+fn stopping_a_failed_version_does_not_make_it_a_good_one() {
+    with_and_without_failovers(1, |cluster| {
+        let good = fail_without_revert(cluster);
+        deploy_all(cluster, vec![Change::Scale(name("web"), 0)]);
+        assert_eq!(cluster.workload("web").stable, good);
+        deploy_all(cluster, vec![put("web", plain("v3"))]);
+        assert_eq!(cluster.workload("web").previous_version(), good);
+    });
+}
+
+#[test]
+fn the_rollback_of_a_canary_skips_a_failed_version_before_it() {
+    with_and_without_failovers(1, |cluster| {
+        let good = fail_without_revert(cluster);
+        deploy_all(cluster, vec![put("web", with_canary("v3"))]);
+        assert!(cluster.workload("web").canary().is_some());
+        assert_eq!(cluster.workload("web").previous_version(), good);
+    });
+}
+
 #[test]
 fn a_restart_replaces_the_instances_that_serve_and_the_canary_goes_on_waiting() {
     let cluster = &mut Cluster::new(2);

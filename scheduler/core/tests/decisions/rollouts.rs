@@ -503,11 +503,12 @@ fn a_version_beyond_its_quota_stops_nothing_until_the_quota_is_raised() {
     let eager = service("db", 1, |it| {
         (it.rollout.min_healthy, it.rollout.max_over) = (0.0, 0.0)
     });
-    for mut spec in [eager, crate::volumes::database("db", 1)] {
-        let mut cluster = Cluster::new(1);
+    let database = |count| crate::volumes::database("db", count);
+    for (mut spec, limit) in [(eager, 256.0), (database(1), 256.0), (database(3), 1024.0)] {
+        let mut cluster = Cluster::new(3);
         cluster.deploy(put("db", spec.clone()));
         let before = cluster.running.clone();
-        cluster.feed(quota(256.0));
+        cluster.feed(quota(limit));
         spec.task.resources.mem = 512.0;
         let id = cluster.start(put("db", spec));
         cluster.pass(60);
@@ -516,9 +517,9 @@ fn a_version_beyond_its_quota_stops_nothing_until_the_quota_is_raised() {
         assert!(
             reason
                 .unwrap()
-                .contains("quota of role 'apps' limits mem to 256")
+                .contains(&format!("quota of role 'apps' limits mem to {limit}"))
         );
-        cluster.feed(quota(512.0));
+        cluster.feed(quota(2.0 * limit));
         assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
     }
 }

@@ -50,8 +50,8 @@ pub(super) fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<Strin
     if counts.unhealthy > 0 {
         parts.push(format!("{} unhealthy", counts.unhealthy));
     }
-    let delay =
-        (workload.delay).filter(|_| is_short || serving.is_some() && !awaits_promotion(workload));
+    let is_missing = is_short || serving.is_some() && !awaits_promotion(workload);
+    let delay = (workload.delay).filter(|it| is_missing || it.is_crash_loop(now));
     let is_away = matches!(workload.obstacle, Some(Obstacle::AgentAway(_)));
     let word = match delay {
         _ if is_short && is_away => "unreachable",
