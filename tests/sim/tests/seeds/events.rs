@@ -48,8 +48,8 @@ pub enum Event {
     Offered(usize, OfferSeen),
     /// An offer was rescinded.
     Rescinded(usize, OfferId),
-    /// A framework launched tasks on an offer.
-    Accepted(usize, OfferId, Vec<(TaskId, AgentId)>),
+    /// A framework launched tasks on an offer, and refused the rest for this many seconds.
+    Accepted(usize, OfferId, Vec<(TaskId, AgentId)>, f64),
     /// A framework declined an offer for a number of seconds.
     Declined(usize, OfferSeen, f64),
     /// A framework removed its filters.

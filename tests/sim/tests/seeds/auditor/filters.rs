@@ -107,6 +107,14 @@ impl Invariant for Filters {
                 let time = Duration::from_secs_f64(*seconds);
                 self.declined.insert(offer.id.clone(), time);
             }
+            // What the tasks leave is not known here, but its filter counts against the limit.
+            Event::Accepted(_, offer, _, seconds) => {
+                if let Some((_, resources)) = self.open.get_mut(offer) {
+                    *resources = Resources::default();
+                    let time = Duration::from_secs_f64(*seconds);
+                    self.declined.insert(offer.clone(), time);
+                }
+            }
             // The call is on its way, so filters that are created before it arrives don't count.
             Event::Revived(number) => {
                 if let Some(id) = self.ids.get(number) {

@@ -36,7 +36,7 @@ impl Invariant for Lost {
 
     fn event(&mut self, _: Duration, event: &Event, _: &mut Findings) {
         match event {
-            Event::Accepted(framework, _, tasks) => {
+            Event::Accepted(framework, _, tasks, _) => {
                 for (task, _) in tasks {
                     let open = (*framework, TaskState::TaskStaging);
                     self.open.insert(task.clone(), open);

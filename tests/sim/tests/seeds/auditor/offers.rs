@@ -58,7 +58,7 @@ impl Invariant for Offers {
                     ));
                 }
             }
-            Event::Rescinded(_, offer) | Event::Accepted(_, offer, _) => {
+            Event::Rescinded(_, offer) | Event::Accepted(_, offer, ..) => {
                 self.held.remove(offer);
             }
             Event::Declined(_, offer, _) => {

@@ -29,7 +29,7 @@ impl Invariant for Tasks {
 
     fn event(&mut self, _: Duration, event: &Event, found: &mut Findings) {
         match event {
-            Event::Accepted(_, _, tasks) => {
+            Event::Accepted(_, _, tasks, _) => {
                 self.asked
                     .extend(tasks.iter().map(|(task, _)| task.clone()));
             }

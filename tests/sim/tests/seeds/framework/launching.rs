@@ -110,7 +110,7 @@ impl Framework {
             self.called(true);
             self.operated(&seen.agent, &operations);
             self.observer
-                .note(Event::Accepted(self.number, seen.id, entries));
+                .note(Event::Accepted(self.number, seen.id, entries, refuse));
         } else {
             // The call was not sent, so these tasks will never exist.
             let pages = &mut *self.ledger.pages();

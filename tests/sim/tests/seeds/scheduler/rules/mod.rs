@@ -226,7 +226,7 @@ fn launches(tasks: &[TaskInfo]) -> Vec<Event> {
     let ids = tasks
         .iter()
         .map(|it| ((&it.task_id).into(), (&it.agent_id).into()));
-    let accepted = Event::Accepted(0, OfferId::from(""), ids.collect());
+    let accepted = Event::Accepted(0, OfferId::from(""), ids.collect(), 0.0);
     let sent = Launch::of(tasks).map(|it| Event::Fact(Fact::Sent(it)));
     [accepted].into_iter().chain(sent).collect()
 }
