@@ -213,10 +213,11 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
         .max();
     let touched = members(call.state, &group).filter(|it| Some(it.last_change().0) == latest);
     let (touched, mut changes, mut lines) = (Vec::from_iter(touched), Vec::new(), Vec::new());
+    let has_neighbours = members(call.state, &group).nth(1).is_some();
     for member in &touched {
         let (name, previous) = (&member.name, member.previous_version());
         // This member would skip a version, so the group would get a mix of versions that never ran together.
-        if touched.len() > 1 && !member.can_undo_last_change() {
+        if has_neighbours && !member.can_undo_last_change() {
             let message = format!(
                 "The last change of '{group}' has replaced a version of '{name}' that was cancelled or taken back. \
                  Roll its members back one by one"

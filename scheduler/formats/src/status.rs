@@ -44,6 +44,8 @@ pub struct Status {
     pub is_troubled: bool,
     /// The numbers of a service's instances.
     pub availability: Option<Availability>,
+    /// The number of its instances that have ended early in a row, while that is a crash loop.
+    pub crashes: Option<u32>,
     /// Whether it is a service with an instance on each agent.
     pub is_per_agent: bool,
     /// A published port that can't be opened or may not work, with the cause.
@@ -215,6 +217,7 @@ impl Status {
                 || fault.is_some()
                 || advice.is_some() && !awaits_promotion(workload),
             availability: Availability::of(workload, now),
+            crashes: (workload.delay.filter(|it| it.is_crash_loop(now))).map(|it| it.failures),
             is_per_agent: spec.service().is_some_and(|it| it.count == Count::PerAgent),
             port_fault: fault.map(|fault| match fault {
                 PortFault::Taken { port, reason } => format!("port {port}: {reason}"),
@@ -266,6 +269,14 @@ impl Status {
 
 fn awaits_promotion(workload: &Workload) -> bool {
     workload.obstacle == Some(Obstacle::Promotion)
+}
+
+/// Returns whether a service was scaled beside its canaries, and lacks instances of the version that serves.
+fn is_scaling_up(workload: &Workload, now: Timestamp) -> bool {
+    let canary = &workload.current;
+    let serving = workload.tasks().filter(|it| it.config != canary.config);
+    let available = serving.filter(|it| workload.is_available(it, now));
+    canary.config != canary.version && available.count() < workload.count() as usize
 }
 
 /// Describes a task's image and command, or those of a pod's containers.
@@ -399,7 +410,7 @@ impl DeploymentStatus {
         let open = open.filter(|_| deployment.end.is_none());
         let services = open.filter_map(|it| state.workloads.get(&it.name));
         let is_at_rest = |it: &Workload| match &it.obstacle {
-            Some(Obstacle::Promotion) => true,
+            Some(Obstacle::Promotion) => !is_scaling_up(it, now),
             Some(Obstacle::Dependency(other)) => {
                 (state.workload(other)).is_some_and(|it| it.spec().service().is_some())
             }

@@ -111,7 +111,7 @@ fn schedulers(facts: &Facts) -> Vec<Finding> {
 
 fn services(facts: &Facts) -> Vec<Finding> {
     let (mut down, mut short, mut crowded, mut count) = (Vec::new(), Vec::new(), Vec::new(), 0);
-    let mut closed = Vec::new();
+    let (mut closed, mut crashing) = (Vec::new(), Vec::new());
     for status in &facts.survey.workloads {
         let Some(it) = status.availability else {
             continue;
@@ -125,7 +125,9 @@ fn services(facts: &Facts) -> Vec<Finding> {
         }
         closed.extend(status.port_fault.clone().map(|fault| (status, fault)));
         match it.available {
-            available if available >= it.wanted => {}
+            available if available >= it.wanted => {
+                crashing.extend(status.crashes.map(|it| (status, format!("{it} in a row"))));
+            }
             0 if status.deployment.is_none() => down.push(named),
             _ => short.push(named),
         }
@@ -147,6 +149,7 @@ fn services(facts: &Facts) -> Vec<Finding> {
     let why = "`mesos why NAME` explains it.";
     report(Level::Fail, "No instance is available", &down, why);
     report(Level::Fail, "A published port may not work", &closed, why);
+    report(Level::Fail, "Instances keep ending", &crashing, why);
     report(Level::Warn, "Short of instances", &short, why);
     let advice =
         "They fail together. Once another agent has room, `mesos restart NAME` spreads them.";

@@ -46,7 +46,7 @@ impl Watch {
             let name = unfinished_service(scheduler, &id).await;
             return Err(format!(
                 "The deployment has not ended within {seconds} s, and continues. `mesos why {name}` \
-                 explains it, and `mesos rollback {name}` undoes it."
+                 explains it, and `mesos rollback {name}` returns to an earlier version, if one has worked."
             )
             .into());
         };
@@ -84,7 +84,8 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Bo
     let Some(revert) = reverted_by else {
         let name = unfinished_service(scheduler, id).await;
         return Err(format!(
-            "It was not reverted: deploy a fix, or use `mesos rollback {name}` or `mesos remove {name}`."
+            "It was not reverted: deploy a fix, or use `mesos remove {name}`. If an earlier version has worked, \
+             `mesos rollback {name}` returns to it."
         )
         .into());
     };

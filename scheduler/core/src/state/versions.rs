@@ -1,6 +1,7 @@
 //! The choice of the version to which a rollback returns.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::{Outcome, Revision, Workload};
 use crate::Version;
@@ -42,7 +43,7 @@ impl Workload {
             .revisions
             .values()
             .rev()
-            .filter(|it| !self.has_failed(it))
+            .filter(|it| !self.has_failed(it) && !self.is_renewal(it))
         {
             if self.differs_from(&revision.spec) {
                 return (since, Some(revision));
@@ -60,6 +61,18 @@ impl Workload {
         self.last_change().1.is_none_or(|before| {
             previous.is_some_and(|it| it.spec.has_same_instances(&before.spec))
         })
+    }
+
+    /// Returns whether a restart has made this copy of the serving version while another one waited. The restart
+    /// repeats the waiting version a millisecond later.
+    pub fn is_renewal(&self, revision: &Revision) -> bool {
+        let before = self.revisions.range(..revision.version).next_back();
+        let after = self
+            .revisions
+            .get(&(revision.version + Duration::from_millis(1)));
+        before
+            .zip(after)
+            .is_some_and(|((_, before), after)| before.spec == after.spec)
     }
 
     /// Returns whether a version has scaled a failed configuration to 0. It succeeds, but is no good version.

@@ -208,6 +208,9 @@ fn the_last_change_is_no_restart_and_can_not_be_undone_to_a_rejected_version() {
     deploy_all(cluster, vec![Change::Restart(name("web"))]);
     assert_eq!(cluster.workload("web").last_change(), (first, None));
     deploy_all(cluster, vec![put("web", with_canary("v2"))]);
+    let (second, _) = cluster.workload("web").last_change();
+    deploy_all(cluster, vec![Change::Restart(name("web"))]);
+    assert_eq!(cluster.workload("web").last_change().0, second);
     assert!(cluster.workload("web").can_undo_last_change());
     let serving = cluster.workload("web").previous_version();
     deploy_all(cluster, vec![Change::Revert(name("web"), serving)]);

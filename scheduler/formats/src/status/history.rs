@@ -46,13 +46,9 @@ impl VersionStatus {
         let pairs = before.zip(workload.revisions.values());
         let pairs = pairs.map(|(before, it)| (before.map(|it| &**it), &**it));
         let mut versions = Vec::from_iter(pairs.map(describe));
-        // A restart beside a waiting version renews the one that serves, and a millisecond later the waiting one.
-        let revisions = Vec::from_iter(workload.revisions.values());
-        for (index, three) in revisions.windows(3).enumerate() {
-            if let ([waiting, serving, again], Some([renewed, waits])) =
-                (three, versions.get_mut(index + 1..index + 3))
-                && again.version.0 == serving.version.0 + 1
-                && again.spec == waiting.spec
+        for (index, revision) in workload.revisions.values().enumerate() {
+            if workload.is_renewal(revision)
+                && let Some([renewed, waits]) = versions.get_mut(index..index + 2)
             {
                 renewed.changes = vec!["restarted the earlier version that serves".to_owned()];
                 waits.changes = vec!["restarted".to_owned()];

@@ -77,3 +77,30 @@ fn a_folder_is_deployed_changed_and_removed_as_a_group() {
         "No service or job is called 'test'",
     );
 }
+
+#[test]
+fn commands_beside_a_waiting_canary_wait_for_their_effect_and_mix_no_versions() {
+    let site = Site::start(27_500);
+    let deploy = |version: u32| {
+        let file = format!(
+            "service: shop/web\nports: []\ncommand: sleep 60{version}\nrollout: {{canary: 1, min_uptime: 1}}\n\
+             ---\njob: shop/report\ncommand: echo {version}\n"
+        );
+        site.mesos(0, "deploy --timeout=60 -", &file)
+    };
+    deploy(1);
+    deploy(2);
+    site.mesos(0, "scale --timeout=60 shop/web 2", "");
+    assert_has(&site.mesos(0, "status shop/web", ""), "2/2, canary 1/1");
+
+    site.mesos(0, "restart --timeout=60 shop", "");
+    let undone = site.mesos(0, "rollback --timeout=60 shop", "");
+    assert_has(&undone, "shop/web: returns to");
+    assert_has(&undone, "shop/report: returns to");
+
+    deploy(3);
+    site.mesos(0, "promote --timeout=60 shop", "");
+    deploy(4);
+    site.mesos(0, "rollback --timeout=60 shop/web", "");
+    assert_has(&site.mesos(1, "rollback shop", ""), "one by one");
+}
