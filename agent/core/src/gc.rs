@@ -519,6 +519,53 @@ mod tests {
         assert_eq!(message.executor_infos[0].executor_id.value, "t");
     }
 
+    /// Lets three tasks for one executor wait for its old folder. The master expects that executor to run already.
+    fn world_with_doomed_launches() -> (World, Vec<PathBuf>) {
+        let mut world = world_with_finished_task();
+        world.take();
+        world.now += config().gc_delay;
+        world.timer(Timer::Gc);
+        let removed = removals(&mut world);
+        for task in ["u", "v", "w"] {
+            world.message(MasterToAgent::RunTask(internal::RunTaskMessage {
+                framework: testing::framework_info(),
+                task: testing::executor_task(task, "t"),
+                launch_executor: Some(false),
+                ..Default::default()
+            }));
+        }
+        assert_eq!(world.framework().pending.len(), 3);
+        (world, removed)
+    }
+
+    #[test]
+    fn each_waiting_launch_that_is_refused_is_reported() {
+        let (mut world, removed) = world_with_doomed_launches();
+        for path in removed {
+            let result = Ok(());
+            world.input(Input::PathRemoved { path, result });
+        }
+        assert_eq!(world.updates().len(), 3);
+    }
+
+    #[test]
+    fn launches_that_wait_only_behind_a_killed_one_go_on() {
+        let (mut world, _) = world_with_doomed_launches();
+        let id = FrameworkId::from(&testing::framework_info().id.unwrap());
+        for launch in world
+            .agent
+            .framework_mut(&id)
+            .unwrap()
+            .pending
+            .iter_mut()
+            .skip(1)
+        {
+            std::sync::Arc::make_mut(launch).waits_for.clear();
+        }
+        world.kill("u");
+        assert_eq!(world.updates().len(), 3);
+    }
+
     #[test]
     fn a_waiting_launch_can_be_killed() {
         let mut world = world_with_finished_task();

@@ -29,8 +29,8 @@ impl Agent {
             start_time: earlier.unwrap_or(turn.env.time),
         });
         for (id, framework) in self.state.frameworks.clone() {
-            // One kill ends a whole group that was not delivered.
-            let launches = framework.pending.iter();
+            // One kill ends a whole group that was not delivered. The last goes first, so that none moves up and starts.
+            let launches = framework.pending.iter().rev();
             for task in launches.filter_map(|launch| launch.work.tasks().first()) {
                 self.kill(turn, &id, &TaskId::from(&task.task_id), None);
             }

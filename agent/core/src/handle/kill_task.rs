@@ -162,7 +162,8 @@ impl Agent {
         }
         let executor = &launch.executor_info;
         self.launch_given_up(turn, framework_id, executor, launch.launch_executor);
-        self.remove_framework_if_idle(turn, framework_id);
+        // Others may have waited only for their turn behind it.
+        self.launch_ready(turn, framework_id, None);
     }
 
     /// Cancels work that was not delivered to its executor. If the executor has never received any

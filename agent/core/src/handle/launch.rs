@@ -40,7 +40,7 @@ enum Plan {
 }
 
 impl Agent {
-    /// Launches work whose folders are ready.
+    /// Launches work whose folders are ready. The caller removes the framework if it is idle after its last launch.
     pub(crate) fn launch(
         &mut self,
         turn: &mut Turn<'_, '_>,
@@ -55,7 +55,6 @@ impl Agent {
             tracing::warn!(framework = %framework_id, "Not launching tasks: their framework is shutting down");
             let executor = &launch.executor_info;
             self.launch_given_up(turn, framework_id, executor, launch.launch_executor);
-            self.remove_framework_if_idle(turn, framework_id);
             return;
         }
         let executor = framework.executors.get(&executor_id);
@@ -63,7 +62,6 @@ impl Agent {
             Plan::Refuse(refusal) => {
                 let (executor, work) = (&launch.executor_info, &launch.work);
                 self.refuse(turn, framework_id, executor, work, refusal);
-                self.remove_framework_if_idle(turn, framework_id);
             }
             Plan::Replace(refusal) => {
                 let (executor, work) = (&launch.executor_info, &launch.work);
@@ -339,35 +337,45 @@ impl Agent {
             .map(|framework| framework.id.clone())
             .collect();
         for framework_id in waiting {
-            for launch in self.take_ready(&framework_id, path) {
-                let (executor, work) = (&launch.executor_info, &launch.work);
-                // The creation of a volume may have failed meanwhile.
-                match self.check_reservations(work.tasks(), executor) {
-                    Ok(()) => self.launch(turn, &framework_id, &launch),
-                    Err(refusal) => {
-                        self.refuse(turn, &framework_id, executor, work, refusal);
-                        self.launch_given_up(turn, &framework_id, executor, launch.launch_executor);
-                    }
+            self.launch_ready(turn, &framework_id, Some(path));
+        }
+    }
+
+    /// Launches a framework's pending work that no longer waits. `path` is a folder that is no longer awaited.
+    pub(crate) fn launch_ready(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        framework_id: &FrameworkId,
+        path: Option<&PathBuf>,
+    ) {
+        for launch in self.take_ready(framework_id, path) {
+            let (executor, work) = (&launch.executor_info, &launch.work);
+            // The creation of a volume may have failed meanwhile.
+            match self.check_reservations(work.tasks(), executor) {
+                Ok(()) => self.launch(turn, framework_id, &launch),
+                Err(refusal) => {
+                    self.refuse(turn, framework_id, executor, work, refusal);
+                    self.launch_given_up(turn, framework_id, executor, launch.launch_executor);
                 }
             }
-            self.remove_framework_if_idle(turn, &framework_id);
         }
+        self.remove_framework_if_idle(turn, framework_id);
     }
 
     /// Removes and returns the pending launches that have nothing more to wait for, or whose volume at
     /// `path` could not be created. Launches for the same executor keep their order.
-    fn take_ready(&mut self, id: &FrameworkId, path: &PathBuf) -> Vec<Arc<PendingLaunch>> {
+    fn take_ready(&mut self, id: &FrameworkId, path: Option<&PathBuf>) -> Vec<Arc<PendingLaunch>> {
         let pending = self
             .framework_mut(id)
             .map(|it| std::mem::take(&mut it.pending));
         let mut ready = Vec::new();
         let mut waiting: Vector<Arc<PendingLaunch>> = Vector::new();
         for mut launch in pending.unwrap_or_default() {
-            let is_impossible = launch.waits_for.contains(path)
+            let is_impossible = path.is_some_and(|it| launch.waits_for.contains(it))
                 && (self.check_reservations(launch.work.tasks(), &launch.executor_info)).is_err();
             Arc::make_mut(&mut launch)
                 .waits_for
-                .retain(|awaited| awaited != path);
+                .retain(|awaited| Some(awaited) != path);
             let executor = &launch.executor_info.executor_id;
             let behind = waiting
                 .iter()

@@ -200,6 +200,7 @@ impl Agent {
             .any(|other| other.executor_info.executor_id == launch.executor_info.executor_id);
         if launch.waits_for.is_empty() && !behind_another {
             self.launch(turn, &framework_id, &launch);
+            self.remove_framework_if_idle(turn, &framework_id);
             return;
         }
         if framework.pending.len() < MAX_PENDING_LAUNCHES_PER_FRAMEWORK {
