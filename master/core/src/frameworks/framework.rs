@@ -17,7 +17,7 @@ use crate::config::Config;
 use crate::connection::Connection;
 use crate::counts::TaskCounts;
 use crate::executor::Executor;
-use crate::limits::MAX_COMPLETED_BYTES;
+use crate::limits::{MAX_COMPLETED_BYTES, MAX_INVALID_TASKS};
 use crate::task::{LatestParts, Task};
 
 /// A framework, with its description, connection, tasks and executors.
@@ -43,6 +43,8 @@ pub struct Framework {
     /// Number of completed tasks by ID.
     pub(super) completed_ids: OrdMap<TaskId, u32>,
     pub(super) completed_limit: usize,
+    /// The latest tasks that were refused with `TASK_ERROR`.
+    pub(super) invalid_tasks: Bounded<TaskId, ()>,
     pub(super) executors: OrdMap<(AgentId, ExecutorId), Arc<Executor>>,
     pub(super) presence: OrdMap<AgentId, u32>,
     pub(super) offers: OrdSet<OfferId>,
@@ -116,6 +118,7 @@ impl Framework {
             tasks: OrdMap::new(),
             unreachable_tasks: Bounded::new(config.max_unreachable_tasks_per_framework),
             completed_tasks: Vector::new(),
+            invalid_tasks: Bounded::new(MAX_INVALID_TASKS),
             completed_ids: OrdMap::new(),
             completed_limit: config.max_completed_tasks_per_framework,
             executors: OrdMap::new(),
@@ -440,6 +443,17 @@ impl Framework {
             self.memory.completed -= oldest.bytes();
             decrement(&mut self.completed_ids, oldest.id());
         }
+    }
+
+    pub(crate) fn add_invalid(&mut self, id: TaskId) {
+        if id.as_str().len() <= model::ids::MAX_ID_LENGTH {
+            self.invalid_tasks.insert(id, ());
+        }
+    }
+
+    /// Returns whether a task with this ID was lately refused with `TASK_ERROR`.
+    pub(crate) fn was_invalid(&self, id: &TaskId) -> bool {
+        self.invalid_tasks.contains(id)
     }
 
     /// Returns whether the framework has acknowledged the end of `task`, although its agent reports

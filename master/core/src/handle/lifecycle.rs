@@ -359,6 +359,11 @@ impl Master {
         let status = verdict.of(&task, Some(&agent), turn.env.time);
         self.metrics_mut()
             .task_ended(verdict.state, Some((Source::Master, verdict.reason)));
+        if verdict.state == v1::TaskState::TaskError
+            && let Some(framework) = self.frameworks.get_mut(framework)
+        {
+            framework.add_invalid(task);
+        }
         self.tell_status(turn, framework, status);
     }
 }

@@ -47,7 +47,10 @@ impl Master {
         let ping = PingSlaveMessage {
             connected: agent.is_connected(),
         };
-        turn.tell_agent(agent.pid(), MasterToAgent::Ping(ping));
+        // Another agent that has this address now would take the ping as its own, and register again.
+        if (self.agents.by_pid(agent.pid())).is_none_or(|it| it.id() == id) {
+            turn.tell_agent(agent.pid(), MasterToAgent::Ping(ping));
+        }
         let timeout = self.config.agent_ping_timeout;
         if !agent.is_connected() && self.config.agent_restart_timeout.is_some() {
             let address = agent.pid().address;

@@ -131,7 +131,11 @@ impl Master {
         }
         let since = agents.unreachable().get(&agent);
         let state = if agents.get(&agent).is_some() {
-            TaskState::TaskGone
+            // The request may have crossed with the refusal.
+            match framework.was_invalid(&task_id) {
+                true => TaskState::TaskError,
+                false => TaskState::TaskGone,
+            }
         } else if since.is_some() {
             TaskState::TaskUnreachable
         } else if agents.gone().contains_key(&agent) {
@@ -153,6 +157,7 @@ impl Master {
     fn unknown(&self, framework: &Framework, state: TaskState) -> Verdict<'static> {
         let message = match state {
             TaskState::TaskGone => "Reconciliation: Task is unknown to the agent",
+            TaskState::TaskError => "Reconciliation: Task was invalid",
             TaskState::TaskUnreachable => "Reconciliation: Task is unreachable",
             TaskState::TaskGoneByOperator => "Reconciliation: Task is gone",
             _ => "Reconciliation: Task is unknown",

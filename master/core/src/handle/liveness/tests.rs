@@ -128,6 +128,17 @@ fn an_agent_that_returns_is_forgiven_its_missed_pings() {
 }
 
 #[test]
+fn only_the_agent_that_has_an_address_now_is_pinged_there() {
+    let mut world = World::new();
+    world.agent(1, RESOURCES);
+    world.handle(Input::Exited(agent_pid(1)));
+    let other = report(1, &"other".into(), RESOURCES);
+    world.agent_says(1, AgentToMaster::Reregister(other));
+    let effects = ping(&mut world);
+    assert!(matches!(to_agents(&effects)[..], [MasterToAgent::Ping(ping)] if ping.connected));
+}
+
+#[test]
 fn an_answer_cancels_a_rate_limited_removal() {
     let interval = Some(Duration::from_secs(60));
     let config = Config {

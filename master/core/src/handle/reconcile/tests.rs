@@ -132,6 +132,21 @@ fn the_state_of_an_unknown_task_depends_on_its_agent() {
 }
 
 #[test]
+fn an_invalid_task_keeps_its_final_state() {
+    let mut world = World::new();
+    let agent = world.agent(1, RESOURCES);
+    let (framework, _) = world.framework();
+    let offer = world.offer(&framework, &agent, "cpus:0.1");
+    let too_large = launch(vec![task_info("t", &agent)]);
+    let effects = world.accept(&framework, &[&offer], vec![too_large]);
+    assert_eq!(statuses(&effects)[0].state(), TaskState::TaskError);
+    assert_eq!(
+        ask(&mut world, &framework, &[("t", Some(&agent))]),
+        [("t".to_owned(), TaskState::TaskError)]
+    );
+}
+
+#[test]
 fn an_unknown_task_without_agent_is_lost_after_recovery() {
     let mut world = World::new();
     let (framework, _) = world.framework();
