@@ -131,11 +131,15 @@ impl Invariant for Filters {
     }
 
     fn snapshot(&mut self, at: Duration, snapshot: &Snapshot, _: &mut Findings) {
-        // Filters end when the framework or the agent registers again.
-        self.filters.retain(|filter| {
+        // A filter need not hold after the framework or the agent has registered again. But the allocator may
+        // keep it, so it counts against the limit.
+        self.filters.retain(|filter| filter.until > at);
+        for filter in self.filters.iter_mut().filter(|it| !it.refused.is_empty()) {
             let now = relation(snapshot, &filter.relation.framework, &filter.relation.agent);
-            filter.until > at && now.as_ref() == Some(&filter.relation)
-        });
+            if now.as_ref() != Some(&filter.relation) {
+                filter.refused = Resources::default();
+            }
+        }
         let gone: Vec<_> = self
             .open
             .keys()
@@ -172,7 +176,10 @@ impl Invariant for Filters {
                     && filter.until > at + SLACK
                     && filter.refused.contains(offer.resources())
             });
-            let related = self.filters.iter().filter(|it| it.relation == relation);
+            let related = self.filters.iter().map(|it| &it.relation).filter(|it| {
+                (&it.master, &it.framework, &it.agent)
+                    == (&relation.master, &relation.framework, &relation.agent)
+            });
             if let Some(filter) = broken
                 && related.count() < MAX_FILTERS
             {
