@@ -11,6 +11,7 @@
 //!
 //! A surplus or outdated member also stays while it is the last one that some proxy knows.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -299,7 +300,20 @@ impl<'a> Planner<'a, '_> {
             .filter(|it| it.standing == Standing::Available);
         let served = BTreeSet::from_iter(successors.map(|it| &it.instance.agent.id));
         self.sort_for_stopping(&mut outdated);
-        outdated.sort_by_key(|it| (it.standing, !served.contains(&it.instance.agent.id)));
+        outdated.sort_by_key(|it| {
+            // Of those that fail, the one with the most failures is the least likely to recover.
+            let checks = it
+                .instance
+                .health
+                .iter()
+                .filter(|_| it.standing == Standing::Failing);
+            let failures = Reverse(checks.map(|check| check.failures).max());
+            (
+                it.standing,
+                failures,
+                !served.contains(&it.instance.agent.id),
+            )
+        });
 
         for member in outdated {
             let is_needed = match member.standing {

@@ -43,12 +43,20 @@ impl Unknown<'_> {
         let tasks = Vec::from_iter(restored.tasks_of(&workload.name).map(|(id, _)| id));
         let mut others =
             BTreeSet::from_iter(tasks.iter().filter_map(|id| Some(instance_of(id)?.0)));
+        let (count, taken) = (
+            workload.count() as usize,
+            workload.tasks().count() + others.len(),
+        );
         launches.retain(|launch| match launch {
             Launch::Again(id) => !others.remove(id),
             Launch::Run(_) => tasks.is_empty(),
             Launch::New => true,
         });
         launches.truncate(launches.len().saturating_sub(others.len()));
+        // No instance becomes a spare meanwhile, so more than `count` may want to start again.
+        if !tasks.is_empty() && !launches.contains(&Launch::New) {
+            launches.truncate(count.saturating_sub(taken));
+        }
         let has_new = launches.contains(&Launch::New);
         let against_new = has_new.then(|| self.against_new(restored, workload));
         let against_new = against_new.flatten();

@@ -41,7 +41,7 @@ pub(super) enum Reach {
     Agent,
     /// Its container could not be created, because the agent's disk is full.
     Disk,
-    /// It was refused, or its container could not be created.
+    /// It was refused, killed before it reached its executor, or its container could not be created.
     Container,
     /// The task may have run.
     Task,
@@ -89,7 +89,13 @@ impl Ending {
                 Reach::Agent
             }
             TaskState::TaskError => Reach::Container,
-            _ if reason == Some(Reason::ContainerLaunchFailed) => Reach::Container,
+            _ if matches!(
+                reason,
+                Some(Reason::ContainerLaunchFailed | Reason::TaskKilledDuringLaunch)
+            ) =>
+            {
+                Reach::Container
+            }
             _ => Reach::Task,
         };
         Self {

@@ -52,6 +52,29 @@ fn failed_checks_below_the_limit_stop_no_old_instance() {
 }
 
 #[test]
+fn a_rollout_first_stops_the_instance_that_has_failed_most_checks() {
+    for worst in 0..4 {
+        let mut cluster = Cluster::new(2);
+        let tight = |spec| {
+            changed(spec, |it| {
+                it.health_checks[0].max_failures = 20;
+                (it.rollout.min_healthy, it.rollout.max_over) = (0.75, 0.0);
+            })
+        };
+        cluster.deploy(put("web", tight(checked("one", 4))));
+        let old = Vec::from_iter(cluster.running.keys().cloned());
+        cluster.sick.extend([old[worst].clone()]);
+        cluster.pass(5);
+        cluster.sick.extend(old.clone());
+        cluster.pass(2);
+        cluster.start(put("web", tight(checked("sick", 4))));
+        cluster.pass(5);
+        let stopped = Vec::from_iter(old.iter().filter(|id| !cluster.running.contains_key(*id)));
+        assert_eq!(stopped, [&old[worst]]);
+    }
+}
+
+#[test]
 fn a_version_that_fails_for_good_can_be_replaced_without_further_room() {
     let mut cluster = Cluster::new(2);
     let tight = |spec| {

@@ -336,6 +336,24 @@ fn an_adopted_task_keeps_the_number_of_the_service_that_it_uses() {
 }
 
 #[test]
+fn an_unknown_task_counts_when_the_service_is_scaled_down_before_its_first_launch() {
+    let cluster = &mut Cluster::new(2);
+    cluster.deploy(put("db", database("v1", 2)));
+    let export = cluster.records.clone();
+    cluster.deploy(put("db", database("v2", 1)));
+    let running = cluster.running.clone();
+    cluster.records = export;
+    for write in records::restore(&records::load(&cluster.records).unwrap()) {
+        write.apply_to(&mut cluster.records);
+    }
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.start(put("db", database("v2", 1)));
+    cluster.pass(30);
+    assert_eq!(cluster.running, running);
+    adopt_tasks(cluster, "db").unwrap();
+}
+
+#[test]
 fn a_service_goes_on_with_the_volume_of_its_adopted_task() {
     let cluster = &mut Cluster::new(2);
     cluster.deploy(put("db", database("v1", 2)));

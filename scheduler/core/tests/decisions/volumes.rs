@@ -95,6 +95,35 @@ fn a_first_launch_that_never_arrived_gets_a_new_volume() {
 }
 
 #[test]
+fn a_first_launch_that_was_killed_before_its_start_gets_a_new_volume() {
+    use messages::v1::task_status::Reason;
+    let mut cluster = Cluster::new(1);
+    cluster.loses_calls = true;
+    let id = cluster.start(put("db", database("one", 1)));
+    cluster.pass(2);
+    cluster.loses_calls = false;
+    let task = cluster
+        .workload("db")
+        .tasks()
+        .next()
+        .unwrap()
+        .task_id
+        .clone();
+    cluster.send(task.as_str(), TaskState::TaskKilled, |it| {
+        it.set_reason(Reason::TaskKilledDuringLaunch)
+    });
+    cluster.step();
+    assert!(
+        cluster
+            .workload("db")
+            .instances
+            .values()
+            .all(|it| it.task_id != task || it.goal == scheduler_core::state::Goal::Wipe)
+    );
+    assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
+}
+
+#[test]
 fn undoing_a_first_deployment_keeps_the_data() {
     let mut cluster = Cluster::new(1);
     // Only one of the two volumes fits, so the deployment does not end.
