@@ -158,6 +158,7 @@ impl Expiry {
             && let Some(first) = (0..own.len()).min_by_key(|&at| own.get(at).map(|f| f.expires))
         {
             let old = own.swap_remove(first);
+            tracing::debug!(expires = ?old.expires, refused = %old.refused, "too many filters: dropping one");
             self.by_time.remove(&(old.expires, old.id));
         }
         self.last_id += 1;
