@@ -169,20 +169,7 @@ impl Operator {
                 )
                 .await;
             }
-            Action::Scale(workload, count) => {
-                let settings = Settings {
-                    count,
-                    ..self.wanted[workload]?
-                };
-                let scale = request(
-                    "POST",
-                    path("scale", workload, &format!("&instances={count}")),
-                );
-                self.ask("Scale", vec![(workload, Change::Scale(count))], scale)
-                    .await
-                    .ok()?;
-                self.wanted[workload] = Some(settings);
-            }
+            Action::Scale(workload, count) => self.scale(workload, count).await?,
             Action::Rollback(workload) => {
                 self.wanted[workload]?;
                 let rollback = request("POST", path("rollback", workload, ""));
@@ -247,6 +234,25 @@ impl Operator {
             Action::PutBack => self.restore("PutBack", false).await,
             Action::Recover(workload, after) => self.recover(workload, after).await,
         }
+        Some(())
+    }
+
+    async fn scale(&mut self, workload: usize, count: u32) -> Option<()> {
+        let settings = Settings {
+            count,
+            ..self.wanted[workload]?
+        };
+        let scale = request(
+            "POST",
+            format!(
+                "/v1/scale/{}?force=true&instances={count}",
+                workloads::name(workload)
+            ),
+        );
+        self.ask("Scale", vec![(workload, Change::Scale(count))], scale)
+            .await
+            .ok()?;
+        self.wanted[workload] = Some(settings);
         Some(())
     }
 

@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -52,10 +51,11 @@ impl Table for Ports {
 }
 
 fn address(text: &str) -> Address {
-    let address: SocketAddr = text.parse().expect("agents have IP addresses");
-    let host = turmoil::reverse_lookup(address.ip()).expect("this is a host");
+    // The scheduler uses the name of an agent whose IP address the master doesn't know.
+    let (host, port) = text.rsplit_once(':').expect("this is an address");
+    let host = turmoil::reverse_lookup(turmoil::lookup(host)).expect("this is a host");
     let agent = faults::agent_number(&host).expect("this is an agent");
-    (agent, address.port())
+    (agent, port.parse().expect("this is a port"))
 }
 
 /// Listens on a task's port. A task of an agent with a former ID may still have it.

@@ -18,6 +18,7 @@ use crate::scheduler::workloads::{self, Settings};
 
 /// Number of times that the operator looks whether a service is at rest, or has unknown tasks.
 const ATTEMPTS: u32 = 40;
+const DEPLOY_ATTEMPTS: u32 = 3;
 
 /// Time in which the master reports all tasks to a new leader.
 const REPORT_TIME: Duration = Duration::from_secs(6);
@@ -66,8 +67,15 @@ impl Operator {
             })
         };
         let all = Vec::from_iter([workload].into_iter().chain(job).filter_map(latest));
-        self.define("DeployAgain", &all).await;
-        sleep(REPORT_TIME).await;
+        // The tasks of a version whose job has failed this time would be replaced after their adoption.
+        for _ in 0..DEPLOY_ATTEMPTS {
+            self.define("DeployAgain", &all).await;
+            sleep(REPORT_TIME).await;
+            let defined = observer.with_rules(|it| it.truth.defined[workload]);
+            if job.is_none() || defined == all.first().map(|it| it.program) {
+                break;
+            }
+        }
         for _ in 0..ATTEMPTS {
             if self.adopt_all().await == Some(0) {
                 break;
@@ -104,6 +112,11 @@ impl Operator {
                 (200..=299, ..) => self.note_success("Adopt"),
                 (_, Some(workload), text) if text.contains("`mesos promote ") => {
                     self.promote(workload).await;
+                }
+                (_, Some(workload), text) if text.contains("`mesos scale ") => {
+                    let (_, advice) = text.split_once(&format!("--no-wait {name} "))?;
+                    self.scale(workload, advice.split('`').next()?.parse().ok()?)
+                        .await;
                 }
                 (_, None, text) if text.contains("`mesos kill`") => {
                     ids.into_iter().for_each(|it| self.site.kill(it.clone()));

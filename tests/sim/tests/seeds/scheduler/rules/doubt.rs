@@ -55,7 +55,9 @@ impl Rule for Doubt {
         let (workload, program) = (victim.workload(), victim.launch.program);
         let (count, defined) = (truth.least_count(workload)?, truth.defined[workload]?);
         // Within a step, the kill can be seen before the version that is its reason.
-        let last = truth.wishes[workload].last()?;
+        let mut wishes = truth.wishes[workload].iter().rev();
+        let last =
+            wishes.find(|it| it.answered.is_some() || !matches!(it.change, Change::Scale(_)))?;
         let is_changing = matches!(last.change, Change::Define(..) | Change::Rollback)
             && last
                 .answered

@@ -17,6 +17,8 @@ pub struct Gates {
     established: BTreeMap<usize, Vec<Duration>>,
     /// The program that the operator had last defined at each of its promotions.
     promoted: Vec<Program>,
+    /// Whether the last of those is neither answered nor repeated.
+    is_promoting: bool,
     /// The programs that each workload has had, in order.
     history: BTreeMap<usize, Vec<Program>>,
 }
@@ -138,7 +140,20 @@ impl Rule for Gates {
             }
             Event::Fact(Fact::Promoting(workload)) => {
                 let mut wishes = truth.wishes[*workload].iter().rev();
-                self.promoted.extend(wishes.find_map(|it| it.program()));
+                let program = wishes.find_map(|it| it.program());
+                self.promoted.extend(program);
+                self.is_promoting = program.is_some();
+            }
+            // An earlier attempt may have succeeded.
+            Event::Fact(Fact::Repeated) => self.is_promoting = false,
+            Event::Fact(Fact::Answered {
+                action: "Promote",
+                is_accepted,
+                ..
+            }) => {
+                if std::mem::take(&mut self.is_promoting) && !is_accepted {
+                    self.promoted.pop();
+                }
             }
             _ => {}
         }

@@ -17,6 +17,8 @@ pub struct Versions {
     /// The programs that each workload has had, in order, each with whether it has succeeded in that turn.
     history: BTreeMap<usize, Vec<(Program, bool)>>,
     established: BTreeSet<Program>,
+    /// The length of each history at the time of the export.
+    exported: BTreeMap<usize, usize>,
 }
 
 /// Returns whether the latest definition has a program, or one that may not have been carried out yet.
@@ -151,6 +153,22 @@ impl Rule for Versions {
                     Some(present) => present.1 = true,
                     // The leader that has stored it may have ended before it was seen.
                     None => history.push((*program, true)),
+                }
+                None
+            }
+            Event::Fact(Fact::Exported) => {
+                self.exported = self
+                    .history
+                    .iter()
+                    .map(|(workload, it)| (*workload, it.len()))
+                    .collect();
+                None
+            }
+            // A program that is newer than the export has to succeed again.
+            Event::Fact(Fact::Restored) => {
+                for (workload, history) in &mut self.history {
+                    let is_newer = self.exported.get(workload) != Some(&history.len());
+                    history.extend(history.last().filter(|_| is_newer).map(|it| (it.0, false)));
                 }
                 None
             }
