@@ -151,9 +151,10 @@ impl Rule for Gates {
                 is_accepted,
                 ..
             }) => {
-                if std::mem::take(&mut self.is_promoting) && !is_accepted {
+                if self.is_promoting && !is_accepted {
                     self.promoted.pop();
                 }
+                self.is_promoting = false;
             }
             _ => {}
         }
