@@ -71,7 +71,7 @@ pub enum StoreError {
 #[derive(Debug)]
 pub struct FileStore {
     path: PathBuf,
-    _lock: File,
+    lock: File,
 }
 
 impl FileStore {
@@ -95,7 +95,7 @@ impl FileStore {
             .map_err(failed)?;
         keep_private(&file).map_err(failed)?;
         match file.try_lock() {
-            Ok(()) => Ok(Self { path, _lock: file }),
+            Ok(()) => Ok(Self { path, lock: file }),
             Err(fs::TryLockError::WouldBlock) => Err(StoreError::InUse(path)),
             Err(fs::TryLockError::Error(error)) => Err(failed(error)),
         }
@@ -104,6 +104,13 @@ impl FileStore {
     fn failed(&self, what: &'static str) -> impl FnOnce(io::Error) -> StoreError {
         let path = self.path.clone();
         move |error| StoreError::File { what, path, error }
+    }
+}
+
+impl Drop for FileStore {
+    /// Closing is not enough: a child that another thread is just starting shares the lock until it runs its program.
+    fn drop(&mut self) {
+        let _ = self.lock.unlock();
     }
 }
 
