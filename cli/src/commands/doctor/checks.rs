@@ -149,7 +149,7 @@ fn services(facts: &Facts) -> Vec<Finding> {
     let why = "`mesos why NAME` explains it.";
     report(Level::Fail, "No instance is available", &down, why);
     report(Level::Fail, "A published port may not work", &closed, why);
-    report(Level::Fail, "Instances keep ending", &crashing, why);
+    report(Level::Warn, "Instances keep ending", &crashing, why);
     report(Level::Warn, "Short of instances", &short, why);
     let advice =
         "They fail together. Once another agent has room, `mesos restart NAME` spreads them.";

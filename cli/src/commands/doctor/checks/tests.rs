@@ -185,13 +185,13 @@ fn a_closed_port_is_a_fault_and_proxies_on_one_host_are_none() {
 }
 
 #[test]
-fn a_crash_loop_is_a_fault_even_while_its_instance_runs() {
+fn a_crash_loop_is_named_even_while_its_instance_runs() {
     let one = json!({"wanted": 1, "available": 1, "hosts": 1});
     let status = json!({"name": "web", "availability": one, "crashes": 3});
     let mut facts = cluster(vec![agent(json!({}))]);
     facts.survey.workloads = vec![serde_json::from_value(status).unwrap()];
     assert_eq!(
         faults(&facts),
-        "Fail Instances keep ending: web (3 in a row)"
+        "Warn Instances keep ending: web (3 in a row)"
     );
 }
