@@ -451,6 +451,10 @@ impl Framework {
         }
     }
 
+    pub(crate) fn remove_invalid(&mut self, id: &TaskId) {
+        self.invalid_tasks.remove(id);
+    }
+
     /// Returns whether a task with this ID was lately refused with `TASK_ERROR`.
     pub(crate) fn was_invalid(&self, id: &TaskId) -> bool {
         self.invalid_tasks.contains(id)

@@ -63,6 +63,7 @@ impl Master {
         let Some(framework) = self.frameworks.get_mut(task.framework()) else {
             return;
         };
+        framework.remove_invalid(task.id());
         framework.share(&mut task);
         let task = Arc::new(task);
         if live {

@@ -135,7 +135,9 @@ fn the_state_of_an_unknown_task_depends_on_its_agent() {
 fn an_invalid_task_keeps_its_final_state() {
     let mut world = World::new();
     let agent = world.agent(1, RESOURCES);
-    let (framework, _) = world.framework();
+    let mut info = framework_info();
+    info.checkpoint = Some(false);
+    let (framework, _) = world.framework_with(info);
     let offer = world.offer(&framework, &agent, "cpus:0.1");
     let too_large = launch(vec![task_info("t", &agent)]);
     let effects = world.accept(&framework, &[&offer], vec![too_large]);
@@ -143,6 +145,14 @@ fn an_invalid_task_keeps_its_final_state() {
     assert_eq!(
         ask(&mut world, &framework, &[("t", Some(&agent))]),
         [("t".to_owned(), TaskState::TaskError)]
+    );
+
+    // A valid task may reuse the ID, and be lost.
+    world.task(&framework, &agent, "t");
+    world.handle(Input::Exited(agent_pid(1)));
+    assert_eq!(
+        ask(&mut world, &framework, &[("t", Some(&agent))]),
+        [("t".to_owned(), TaskState::TaskLost)]
     );
 }
 
