@@ -377,10 +377,8 @@ impl Agent {
                 .waits_for
                 .retain(|awaited| Some(awaited) != path);
             let executor = &launch.executor_info.executor_id;
-            let behind = waiting
-                .iter()
-                .any(|one| one.executor_info.executor_id == *executor);
-            if is_impossible || (launch.waits_for.is_empty() && !behind) {
+            let is_earlier = |one: &Arc<PendingLaunch>| one.executor_info.executor_id == *executor;
+            if is_impossible || (launch.waits_for.is_empty() && !waiting.iter().any(is_earlier)) {
                 ready.push(launch);
             } else {
                 waiting.push_back(launch);
