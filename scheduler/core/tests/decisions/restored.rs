@@ -12,12 +12,16 @@ use crate::cluster::{Cluster, job, name, put, service};
 use crate::publishing::{serve, server};
 use crate::volumes::database;
 
-/// Restores an export, lets time pass, and asserts that no task has started or ended.
-fn restore(cluster: &mut Cluster, export: Records) {
+fn restore_records(cluster: &mut Cluster, export: Records) {
     cluster.records = export;
     for write in records::restore(&records::load(&cluster.records).unwrap()) {
         write.apply_to(&mut cluster.records);
     }
+}
+
+/// Restores an export, lets time pass, and asserts that no task has started or ended.
+fn restore(cluster: &mut Cluster, export: Records) {
+    restore_records(cluster, export);
     lead_twice(cluster);
 }
 
@@ -342,10 +346,7 @@ fn an_unknown_task_counts_when_the_service_is_scaled_down_before_its_first_launc
     let export = cluster.records.clone();
     cluster.deploy(put("db", database("v2", 1)));
     let running = cluster.running.clone();
-    cluster.records = export;
-    for write in records::restore(&records::load(&cluster.records).unwrap()) {
-        write.apply_to(&mut cluster.records);
-    }
+    restore_records(cluster, export);
     cluster.restart_after(Duration::from_secs(60));
     cluster.start(put("db", database("v2", 1)));
     cluster.pass(30);
@@ -360,10 +361,7 @@ fn a_service_goes_on_with_the_volume_of_its_adopted_task() {
     let export = cluster.records.clone();
     cluster.deploy(put("db", database("v2", 1)));
     let running = cluster.running.clone();
-    cluster.records = export;
-    for write in records::restore(&records::load(&cluster.records).unwrap()) {
-        write.apply_to(&mut cluster.records);
-    }
+    restore_records(cluster, export);
     cluster.restart_after(Duration::from_secs(60));
     cluster.pass(30);
     let deployment = cluster.start(put("db", database("v2", 1)));
