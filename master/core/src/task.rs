@@ -30,6 +30,8 @@ pub struct Task {
     executor: Option<ExecutorId>,
     state: v1::TaskState,
     unacknowledged: Option<(v1::TaskState, Uuid)>,
+    /// Timestamp of the latest update that this master has passed on, or 0.
+    passed_on: f64,
     is_acknowledged: bool,
     resources: Arc<Resources>,
     statuses: Statuses,
@@ -116,6 +118,7 @@ impl Task {
             executor: executor.map(|executor| ExecutorId::from(&executor.executor_id)),
             state: v1::TaskState::TaskStaging,
             unacknowledged: None,
+            passed_on: 0.0,
             is_acknowledged: false,
             resources: Arc::new(resources),
             statuses: Statuses::default(),
@@ -170,6 +173,7 @@ impl Task {
                 .map(|executor| ExecutorId::from(&executor)),
             state: state(task.state).unwrap_or(v1::TaskState::TaskUnknown),
             unacknowledged,
+            passed_on: 0.0,
             is_acknowledged: false,
             resources: shared(resources, before.map(|task| &task.resources)),
             statuses: Statuses::new(&task.statuses),
@@ -363,8 +367,19 @@ impl Task {
     }
 
     /// Sets the update that the framework must acknowledge next.
-    pub(crate) const fn set_unacknowledged(&mut self, state: v1::TaskState, uuid: Uuid) {
+    pub(crate) const fn set_unacknowledged(
+        &mut self,
+        state: v1::TaskState,
+        uuid: Uuid,
+        timestamp: f64,
+    ) {
         self.unacknowledged = Some((state, uuid));
+        self.passed_on = timestamp;
+    }
+
+    /// Returns whether an update with a later timestamp has been passed on.
+    pub(crate) fn has_passed_on_later(&self, timestamp: f64) -> bool {
+        timestamp < self.passed_on
     }
 
     /// Records that the framework acknowledged the end of the task.

@@ -31,6 +31,14 @@ impl Deactivation {
         was_draining
     }
 
+    /// Makes a drained agent a draining one again. Returns whether it was drained.
+    pub(crate) fn resume_draining(&mut self) -> bool {
+        let drained = (self.drain.as_mut()).filter(|it| it.state() == DrainState::Drained);
+        drained
+            .map(|it| it.set_state(DrainState::Draining))
+            .is_some()
+    }
+
     /// Returns the description for the allocator.
     pub(crate) fn withdrawal(self) -> Withdrawal {
         match self.drain {

@@ -117,6 +117,14 @@ impl Master {
     /// Carries out the operators' plans for an agent that has just registered, or whose plans have
     /// changed.
     pub(crate) fn continue_maintenance(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
+        // A drained agent returns with an ended task if the acknowledgement has not reached it.
+        if let Some(agent) = self.agents.get(id).filter(|it| !it.tasks().is_empty())
+            && let Some(mut deactivation) = agent.deactivation()
+            && deactivation.resume_draining()
+        {
+            self.agents.set_deactivation(id, Some(deactivation));
+            self.tell_allocator_of_maintenance(turn, id);
+        }
         if let Some(agent) = self.agents.get_mut(id)
             && let Some(Deactivation { drain: Some(drain) }) = agent.deactivation()
             && drain.state() == DrainState::Draining
@@ -164,6 +172,7 @@ impl Master {
     /// Shows an agent as drained after the registry has stored that.
     pub(crate) fn marked_drained(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
         if let Some(mut deactivation) = self.agents.view().deactivated().get(id).copied()
+            && self.agents.get(id).is_none_or(|it| it.tasks().is_empty())
             && deactivation.finish_draining()
         {
             info!(agent = %id, "an agent is drained");

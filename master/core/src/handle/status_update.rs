@@ -1,15 +1,22 @@
 //! Status updates from agents: updates the task and informs its framework.
 
+use std::time::Duration;
+
 use messages::internal::StatusUpdateMessage;
 use messages::v1::TaskState;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use runtime_core::Pid;
+use tracing::debug;
 use uuid::Uuid;
 
 use crate::effect::DriverDetail;
 use crate::events;
 use crate::master::Master;
 use crate::turn::Turn;
+
+/// Time after an agent's return in which its former connection may still bring old updates. Later, an earlier
+/// timestamp only means that its clock was set back, and the agent's next attempt gets through.
+const OVERTAKING_TIME: Duration = Duration::from_secs(5);
 
 impl Master {
     pub(crate) fn status_update(&mut self, turn: &mut Turn<'_, '_>, message: StatusUpdateMessage) {
@@ -59,6 +66,8 @@ impl Master {
         let framework_id = FrameworkId::from(&update.framework_id);
         let task_id = TaskId::from(&status.task_id);
         let is_awaited = agent.awaited_by(&framework_id, &task_id).is_some();
+        let has_just_returned =
+            (agent.reregistered()).is_some_and(|time| turn.env.time.since(time) < OVERTAKING_TIME);
         let task = self
             .frameworks
             .get_mut(&framework_id)
@@ -66,9 +75,13 @@ impl Master {
             .filter(|task| task.agent() == agent_id);
         let is_known = task.is_some();
         if let Some(task) = task {
+            if has_just_returned && task.has_passed_on_later(update.timestamp) {
+                debug!(task = %task_id, "ignoring an update that a later one has overtaken");
+                return false;
+            }
             // Needed even if the framework is disconnected: when it returns, the agent continues
             // with this update.
-            task.set_unacknowledged(told, uuid);
+            task.set_unacknowledged(told, uuid, update.timestamp);
             let growth = task.growth(&status);
             let has_room = growth == 0 || self.admit_bytes(agent_id, growth);
             self.record_task_status(turn, (&framework_id, &task_id), &status, latest, has_room);

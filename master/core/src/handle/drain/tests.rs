@@ -1,5 +1,5 @@
 use messages::protocol::{AgentToMaster, MasterToAgent};
-use messages::v1::{DrainState, OperationState, TaskState};
+use messages::v1::{DrainState, FrameworkInfo, OperationState, TaskState};
 use model::ids::AgentId;
 use serde_json::json;
 
@@ -109,4 +109,22 @@ fn some_agents_cannot_be_drained() {
         400,
         "not deactivated",
     );
+}
+
+#[test]
+fn a_drained_agent_that_returns_with_an_ended_task_drains_again() {
+    let mut world = World::new();
+    let (agent, (framework, _)) = (world.current_agent(), world.framework());
+    world.change(drain(&agent, false));
+    assert_eq!(state(&world, &agent), DrainState::Drained);
+    world.fail_over_from_storage();
+    let mut report = current_report(&agent, &resources_of(AGENT_RESOURCES));
+    let task = reported_task("t", &agent, &framework, TaskState::TaskKilled);
+    report.tasks.push(task);
+    report.frameworks.push(FrameworkInfo {
+        id: Some(framework.to_proto()),
+        ..FrameworkInfo::default()
+    });
+    world.agent_says(1, AgentToMaster::Reregister(report));
+    assert_eq!(state(&world, &agent), DrainState::Draining);
 }

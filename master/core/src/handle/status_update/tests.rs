@@ -1,6 +1,6 @@
 use messages::internal::{StatusUpdate, StatusUpdateMessage};
 use messages::protocol::AgentToMaster;
-use messages::v1::{TaskState, TaskStatus};
+use messages::v1::{FrameworkInfo, TaskState, TaskStatus};
 use runtime_core::Pid;
 
 use crate::effect::{DriverDetail, Effect};
@@ -193,4 +193,35 @@ fn an_invalid_pid_is_replaced_by_the_agents_pid() {
         panic!("{effects:?}")
     };
     assert_eq!(to.driver, DriverDetail::Update(Some(from)));
+}
+
+#[test]
+fn an_update_from_the_former_connection_of_an_agent_does_not_follow_a_later_one() {
+    let mut world = World::new();
+    let agent = world.agent(1, RESOURCES);
+    let (framework, _) = world.framework();
+    let task = world.task(&framework, &agent, "t");
+    let mut report = report(1, &agent, RESOURCES);
+    let running = reported_task("t", &agent, &framework, TaskState::TaskRunning);
+    report.tasks.push(running);
+    let info = world.master.frameworks.get(&framework).unwrap().info();
+    report.frameworks.push(FrameworkInfo::clone(info));
+    world.agent_says(1, AgentToMaster::Reregister(report));
+    let effects = world.update(1, &agent, &framework, &task, TaskState::TaskRunning, 2);
+    assert_eq!(statuses(&effects).len(), 1);
+
+    let update = StatusUpdate {
+        framework_id: framework.to_proto(),
+        slave_id: Some(agent.to_proto()),
+        status: TaskStatus {
+            task_id: task.to_proto(),
+            state: TaskState::TaskStarting.into(),
+            ..Default::default()
+        },
+        timestamp: 2999.0,
+        uuid: Some(uuid_bytes(1)),
+        ..Default::default()
+    };
+    let overtaken = AgentToMaster::StatusUpdate(StatusUpdateMessage { update, pid: None });
+    assert!(statuses(&world.agent_says(1, overtaken)).is_empty());
 }
