@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use client::http_client::{Answer, SessionEnd, SessionEvent};
 use daemon::cram_md5::ClientLogin;
-use messages::v1::OperationStatus;
 use messages::v1::scheduler::{Call, Event, event};
+use messages::v1::{Filters, OperationStatus};
 use runtime::{Context, Handle, Placement};
 use runtime_core::libprocess::Peer;
 use tracing::{debug, info, warn};
@@ -258,7 +258,10 @@ fn handle<A: SchedulerActor>(actor: &mut A, input: Input, context: &mut Context<
         match notification {
             Notification::Subscribed { id, again } => {
                 info!(id = id.value, again, "subscribed");
-                // The master rescinds all offers when a framework subscribes again.
+                // Offers are only left if the master has answered one subscription twice. It doesn't rescind them.
+                let _ = actor.driver().decline_held(Some(Filters {
+                    refuse_seconds: Some(0.0),
+                }));
                 actor.driver().held.clear();
                 actor.subscribed(&id, context);
                 if again && actor.driver().reconcile {
