@@ -51,6 +51,12 @@ impl<'a> Member<'a> {
         }
     }
 
+    /// Returns whether it was failing before an outage, and has had no result since. It may have recovered.
+    pub(super) fn is_unchecked(&self, resumed: Option<Timestamp>) -> bool {
+        let mut health = self.instance.health.iter();
+        self.standing == Standing::Failing && health.all(|it| it.last_failure < resumed)
+    }
+
     /// Returns why it is dead, if it has failed a health check as often as that allows.
     pub(super) fn fatal_failure(&self, workload: &Workload) -> Option<String> {
         let is_fatal = |(check, health): &(&HealthCheck, &Health)| {

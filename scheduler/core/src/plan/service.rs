@@ -27,6 +27,9 @@ use crate::{Timestamp, proxy};
 /// unhealthy one is stopped.
 const REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// Time for which scaling down waits for an unavailable instance without which the rest would be badly spread.
+const DOUBT_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// `rollout_started` is the time when a deployment began to roll the target out, while it does.
 pub(super) fn plan(
     workload: &Workload,
@@ -227,13 +230,20 @@ impl<'a> Planner<'a, '_> {
 
     /// Removes and returns the members beyond the wanted number. The choice waits until their state
     /// is known.
-    fn take_surplus(&self, members: &mut Vec<Member<'a>>) -> Vec<Member<'a>> {
+    fn take_surplus(&mut self, members: &mut Vec<Member<'a>>) -> Vec<Member<'a>> {
         let surplus = members.len().saturating_sub(self.wanted);
         if surplus == 0 || (!self.situation.is_confirmed && self.wanted > 0) {
             return Vec::new();
         }
         self.sort_for_stopping(members);
-        members.drain(..surplus).collect()
+        let (mut surplus, kept) = (members.drain(..surplus).collect::<Vec<_>>(), members);
+        let spread = stop_order::Spread::of(kept, &self.target.spec.task.constraints);
+        if surplus.iter().any(|it| spread.needs(it))
+            && !(self.plan).has_timed_out(self.target.version, DOUBT_TIMEOUT, self.situation)
+        {
+            kept.extend(surplus.extract_if(.., |it| spread.needs(it)));
+        }
+        surplus
     }
 
     /// Stops the members that have failed too many health checks. If most fail at once, the cause is
@@ -319,6 +329,7 @@ impl<'a> Planner<'a, '_> {
             let is_needed = match member.standing {
                 Standing::Unproven => false,
                 Standing::Available => available <= min_available,
+                _ if member.is_unchecked(self.situation.resumed) => available < min_available,
                 _ => available + doubtful <= min_available,
             };
             if !is_needed && self.has_successor(member.instance) && self.retire(member.instance) {

@@ -8,7 +8,7 @@ use super::deploy::Edits;
 use super::{Scheduler, Turn};
 use crate::Name;
 use crate::event::Event;
-use crate::spec::{Kind, Spec, Trigger};
+use crate::spec::{Count, Kind, Spec, Trigger};
 use crate::state::{Gates, Goal, Group, Outcome, Revision, Stage, Workload};
 
 /// Number of versions that are kept of a workload, besides those in use.
@@ -88,8 +88,9 @@ impl Scheduler {
         // A change that waits goes on waiting, unless this one undoes it.
         let is_undone = (old.as_ref().and_then(|it| it.target()))
             .is_some_and(|it| it.config == revision.config);
-        let kept_count =
-            (workload.canary().map(|_| workload.count())).or(workload.gates.kept_count);
+        let kept_count = scaled_count(&workload, &revision)
+            .or(workload.canary().map(|_| workload.count()))
+            .or(workload.gates.kept_count);
         if let Some(gates) = is_undone.then(Gates::default).or(gates) {
             workload.gates = gates;
         }
@@ -175,6 +176,21 @@ impl Scheduler {
                 self.service_ports.remove(&port.service);
             }
         }
+    }
+}
+
+/// Returns the new count if `next` only scales a version that waits. The version that serves meanwhile takes it.
+fn scaled_count(workload: &Workload, next: &Revision) -> Option<u32> {
+    let is_waiting = matches!(workload.stage, Stage::Waiting { .. });
+    let serving = workload.target().filter(|_| is_waiting)?.spec.service()?;
+    match (serving.count, next.spec.service()?.count) {
+        (Count::Fixed(_), Count::Fixed(count))
+            if next.config == workload.current.config && count != workload.count() =>
+        {
+            // More instances of a singleton need its new definition.
+            Some(count).filter(|count| *count <= 1 || !serving.is_singleton())
+        }
+        _ => None,
     }
 }
 

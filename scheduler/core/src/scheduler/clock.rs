@@ -87,6 +87,7 @@ impl Scheduler {
 
     fn shift_times(&mut self, shift: Shift) {
         self.shift_state(shift);
+        self.gap.clock_stepped(self.state.launched);
         let timers = std::mem::take(&mut self.timers).into_iter();
         self.timers = timers.map(|(time, it)| (shift.of(time), it)).collect();
         let calls = self.tasks.values_mut().map(|it| &mut it.last_call);

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use messages::v1::TaskState;
 
 use super::{Scheduler, Turn};
-use crate::Name;
 use crate::event::Event;
 use crate::placement::{Allotment, Room, TaskParts, task_group, task_info};
 use crate::spec::PodContainer;
 use crate::state::{ContainerTask, Health, Instance, Revision, Run};
+use crate::{Name, Timestamp};
 
 impl Scheduler {
     /// Launches the instance `before`, whose resources were taken from `room`.
@@ -33,7 +33,7 @@ impl Scheduler {
         };
         let containers = Vec::from_iter(revision.spec.task.containers().iter().map(container));
         let task_id = match (&run, containers.first()) {
-            (Some(run), _) => attempt_id(name, run).into(),
+            (Some(run), _) => attempt_id(name, run, self.gap.id_time(run.due, turn.now)).into(),
             (None, Some(first)) => first.task_id.clone(),
             (None, None) => format!("{}._app.{launches}", before.id).into(),
         };
@@ -104,13 +104,8 @@ impl Scheduler {
 }
 
 /// Returns the ID of the task for a run's latest launch, in Chronos' form.
-fn attempt_id(name: &Name, run: &Run) -> String {
+fn attempt_id(name: &Name, run: &Run, time: Timestamp) -> String {
     // With `_`, the jobs `a/b` and `a_b` would get the same ID.
     let name = name.as_str().replace('/', ":");
-    format!(
-        "ct:{}:{}:{name}:{}",
-        run.due.0,
-        run.launches - 1,
-        run.number
-    )
+    format!("ct:{}:{}:{name}:{}", time.0, run.launches - 1, run.number)
 }

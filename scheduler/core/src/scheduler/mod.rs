@@ -263,7 +263,7 @@ impl Scheduler {
             wakes: BTreeMap::new(),
             timers: BTreeSet::from([(now + updates::RECONCILE_INTERVAL, Timer::ReconcileAll)]),
             clock: clock::Clock::new(now),
-            gap: older_state::Gap::new(state.launched),
+            gap: older_state::Gap::new(state.launched, now),
             agents: agents::Agents::default(),
             drains: drains::Drains::default(),
             failures: failures::Failures::default(),

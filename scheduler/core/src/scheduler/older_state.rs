@@ -32,14 +32,32 @@ pub(super) struct Gap {
     before: Option<Timestamp>,
     /// Whether the master has been asked for all tasks because one had ended unheard.
     is_searched: bool,
+    /// A run that was due before this time may have had its task ID already: in a lost state, or before the clock was
+    /// set back.
+    ids_used_until: Timestamp,
 }
 
 impl Gap {
-    pub(super) fn new(after: Timestamp) -> Self {
+    pub(super) fn new(after: Timestamp, now: Timestamp) -> Self {
         Self {
             after,
             before: None,
             is_searched: false,
+            ids_used_until: now.max(Timestamp(after.0 + 1)),
+        }
+    }
+
+    /// Notes that the times up to `launched` may come again.
+    pub(super) fn clock_stepped(&mut self, launched: Timestamp) {
+        self.ids_used_until = self.ids_used_until.max(Timestamp(launched.0 + 1));
+    }
+
+    /// Returns the time for the task ID of a run: its due time, or else the present if that ID may have been used.
+    pub(super) fn id_time(&self, due: Timestamp, now: Timestamp) -> Timestamp {
+        match due < self.ids_used_until {
+            true if now == due => Timestamp(due.0 + 1),
+            true => now,
+            false => due,
         }
     }
 }

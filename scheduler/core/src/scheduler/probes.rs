@@ -187,6 +187,7 @@ impl Scheduler {
         // Results that have waited during an outage arrive together, and a success may be among them.
         let is_fresh = (health.last_failure)
             .is_none_or(|last| health.failures == 0 || turn.now.since(last) >= check.interval / 2);
+        let was_unchecked = health.last_failure < self.clock.resumed;
         match failure {
             None => {
                 health.alive = Some(true);
@@ -206,7 +207,7 @@ impl Scheduler {
                 .failures
                 .saturating_add(u32::from(is_new && is_fresh));
         }
-        let is_fatal = health.failures == check.max_failures && counts;
+        let is_decisive = counts && (was_unchecked || health.failures == check.max_failures);
         let was_unplanned = self.unplanned.contains(name);
         let instance = self.put_instance(name, instance);
         if counts && is_new {
@@ -214,7 +215,7 @@ impl Scheduler {
         }
         if instance.is_healthy() != old.is_healthy() {
             turn.publish(Event::HealthChanged(name.clone(), instance));
-        } else if !was_unplanned && !is_fatal {
+        } else if !was_unplanned && !is_decisive {
             // Most results change nothing, and a plan looks at all instances.
             self.unplanned.remove(name);
         }

@@ -16,8 +16,8 @@ pub struct Gates {
     pub jobs: BTreeMap<Name, Option<u64>>,
     /// Whether a user must promote it.
     pub needs_promotion: bool,
-    /// The number of instances that the old version keeps during a wait that has ended a canary. It
-    /// was scaled with that canary, so its own definition may have another number.
+    /// The number of instances of the old version during the wait, if the service was scaled meanwhile or beside
+    /// a canary. Its own definition may have another number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_count: Option<u32>,
 }

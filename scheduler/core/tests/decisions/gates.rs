@@ -115,6 +115,7 @@ fn neither_scaling_nor_cancelling_skips_a_job() {
         let waits = Some(Obstacle::Dependency(name("migrate")));
         assert_eq!(cluster.workload("web").obstacle, waits);
         assert_eq!((cluster.count("slow"), cluster.count("v2")), (1, 0));
+        assert_eq!(cluster.count("v1"), 3);
         cluster.end(&task_of(cluster, "slow"), TaskState::TaskFinished);
         assert_eq!(cluster.finish(&id, |_| {}), Outcome::Succeeded);
         assert_eq!((cluster.count("v1"), cluster.count("v2")), (0, 3));

@@ -189,3 +189,19 @@ fn a_launch_that_fails_on_a_full_disk_is_no_attempt() {
     let history = &cluster.workload("job").runs.history;
     assert_eq!((history.len(), history[0].attempts), (1, 1));
 }
+
+#[test]
+fn a_job_that_is_defined_again_after_a_step_of_the_clock_repeats_no_task_id() {
+    let mut cluster = Cluster::new(1);
+    let define = || vec![put("a", job("work", each_minute()))];
+    cluster.change(define()).unwrap();
+    cluster.pass(90);
+    cluster.change(vec![Change::Remove(name("a"))]).unwrap();
+    cluster.pass(5);
+    cluster.now = START;
+    cluster.change(define()).unwrap();
+    cluster.pass(90);
+    let ids = Vec::from_iter(cluster.launched.iter().map(|it| &it.task_id.value));
+    assert_eq!(ids.len(), 2);
+    assert_ne!(ids[0], ids[1]);
+}

@@ -1,9 +1,10 @@
 //! Instances stay spread over agents and zones, whatever is offered or fails.
 
 use scheduler_core::request::{AfterKill, Change, Request};
-use scheduler_core::spec::{Constraint, Operator, Spec};
+use scheduler_core::spec::{Constraint, Kind, Operator, Spec};
 
 use crate::cluster::{Cluster, name, put, service};
+use crate::rollouts::checked;
 
 /// Returns a cluster with an agent in each of these zones.
 fn zoned(zones: &str) -> Cluster {
@@ -98,4 +99,27 @@ fn an_agent_on_which_launches_fail_is_tried_last_and_fails_no_rollout() {
     cluster.broken.insert("a2".to_owned());
     cluster.deploy(put("web", service("two", 9, |_| {})));
     assert_eq!(cluster.launched.len(), 9 + 9 + 3);
+}
+
+#[test]
+fn scaling_down_gives_an_instance_that_the_spread_needs_time_to_recover() {
+    for (recovers, kept) in [(true, ["a0", "a1"]), (false, ["a0", "a0"])] {
+        let mut cluster = Cluster::new(2);
+        let mut spec = checked("web", 3);
+        if let Kind::Service(service) = &mut spec.kind {
+            service.health_checks[0].max_failures = 100;
+        }
+        cluster.deploy(put("web", spec));
+        assert_eq!(cluster.agents(), ["a0", "a0", "a1"]);
+        let lonely = cluster.tasks_on("a1")[0].clone();
+        cluster.sick.insert(lonely);
+        cluster.pass(5);
+        cluster.start(Change::Scale(name("web"), 2));
+        cluster.pass(5);
+        if recovers {
+            cluster.sick.clear();
+        }
+        cluster.pass(30);
+        assert_eq!(cluster.agents(), kept);
+    }
 }
