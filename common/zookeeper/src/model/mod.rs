@@ -115,6 +115,11 @@ impl Ensemble {
         self.with(|servers| servers.losses.insert(client.to_owned(), loss));
     }
 
+    /// Ends the random losses of [`Settings::loss`].
+    pub fn stop_losing(&self) {
+        self.with(|servers| servers.settings.loss = 0.0);
+    }
+
     /// Ends one of the sessions of a client.
     pub fn expire(&self, client: &str) {
         self.with(|servers| servers.expire(client));

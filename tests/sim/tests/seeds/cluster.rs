@@ -259,6 +259,8 @@ impl Stage<'_> {
             return;
         }
         self.heal();
+        // A few lost requests in a row rightly cost a master its lease.
+        self.faults.zookeeper.stop_losing();
         self.observer.set_mode(match plan.has_teams {
             true => Mode::Restoring,
             false => Mode::Settling,

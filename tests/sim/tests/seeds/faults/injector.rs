@@ -39,7 +39,7 @@ pub struct Injector {
     latency: Duration,
     timing: Timing,
     processes: Processes,
-    zookeeper: Ensemble,
+    pub zookeeper: Ensemble,
     observer: Observer,
 }
 

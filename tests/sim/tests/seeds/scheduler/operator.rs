@@ -23,7 +23,7 @@ use super::plan::Action;
 use super::rules::Report;
 use super::site::Site;
 use super::store::Disk;
-use super::workloads::{self, Flaw, Form, Layout, Program, Settings};
+use super::workloads::{self, Flaw, Form, Layout, Program, Service, Settings};
 use crate::events::Event;
 use crate::faults;
 use crate::hosts::Scene;
@@ -482,6 +482,16 @@ impl Operator {
         Some(())
     }
 
+    /// Deploys the service that this one uses again, if it was removed. The scheduler refuses the user without it.
+    async fn restore_used(&mut self, service: &Service) -> Option<()> {
+        let used = (service.after).filter(|it| service.uses && self.wanted[*it].is_none())?;
+        let job = self.site.plan.workloads[used].service()?.job;
+        let all = [used].into_iter().chain(job);
+        let all = Vec::from_iter(all.map(|it| self.next_settings(it, Flaw::None, 1)));
+        self.define("Deploy", &all).await;
+        Some(())
+    }
+
     /// Removes the filler in the end, replaces flawed programs, repeats a deployment that has failed
     /// before it reached a service, promotes canaries, and gives up a singleton whose agent has a new ID.
     async fn repair(&mut self, workload: usize, status: &Value) -> Option<()> {
@@ -519,6 +529,7 @@ impl Operator {
             let all = [workload].into_iter().chain(service.job);
             let all =
                 Vec::from_iter(all.map(|it| self.next_settings(it, Flaw::None, wanted.count)));
+            self.restore_used(service).await;
             self.define("Deploy", &all).await;
         } else if awaits_promotion(status) {
             self.promote(workload).await;

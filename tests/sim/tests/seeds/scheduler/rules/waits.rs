@@ -63,8 +63,13 @@ fn check_runs(workload: usize, truth: &Truth) -> Option<String> {
     let has_lost_agents = truth.agent_ids.len() > truth.agents.len();
     triggers.find_map(|wish| {
         let number = wish.run?;
-        let is_attempt =
-            |it: &Task| it.has_arrived && it.launch.run.is_some_and(|it| it.number == number);
+        // Nor can an agent that stays away for longer than the scheduler waits for it.
+        let is_given_up =
+            |it: &Task| truth.plan.lasting == Some(Lasting::DeadZone) && it.lost.is_some();
+        let is_attempt = |it: &Task| {
+            (it.has_arrived || is_given_up(it))
+                && it.launch.run.is_some_and(|it| it.number == number)
+        };
         (!truth.tasks_of(workload).any(is_attempt) && !has_lost_agents)
             .then(|| format!("run {number} of w{workload} has not started"))
     })
