@@ -66,8 +66,10 @@ impl Master {
         let framework_id = FrameworkId::from(&update.framework_id);
         let task_id = TaskId::from(&status.task_id);
         let is_awaited = agent.awaited_by(&framework_id, &task_id).is_some();
-        let has_just_returned =
-            (agent.reregistered()).is_some_and(|time| turn.env.time.since(time) < OVERTAKING_TIME);
+        // The master's clock may have been set back, too.
+        let now = turn.env.time;
+        let has_just_returned = (agent.reregistered())
+            .is_some_and(|time| time <= now && now.since(time) < OVERTAKING_TIME);
         let task = self
             .frameworks
             .get_mut(&framework_id)
