@@ -52,6 +52,10 @@ fn compiled(name: &str, dependencies: &Path) -> PathBuf {
 /// Compiles a file into its folder. Cargo would build all dependencies again, so this calls the
 /// compiler itself.
 fn compile(source: &Path, crates: &[&str], flags: &[&str]) -> Output {
+    compile_into(source, source.parent().unwrap(), crates, flags)
+}
+
+fn compile_into(source: &Path, folder: &Path, crates: &[&str], flags: &[&str]) -> Output {
     let test = std::env::current_exe().unwrap();
     let dependencies = test.parent().unwrap();
     let library = |name: &&str| {
@@ -62,7 +66,7 @@ fn compile(source: &Path, crates: &[&str], flags: &[&str]) -> Output {
         .arg("--edition=2024")
         .args(crates.iter().map(library))
         .arg(format!("-Ldependency={}", dependencies.display()))
-        .arg(format!("--out-dir={}", source.parent().unwrap().display()))
+        .arg(format!("--out-dir={}", folder.display()))
         .args(flags)
         .arg(source)
         .output()
@@ -173,4 +177,26 @@ fn the_example_framework_still_compiles_and_runs() {
     let mut example = Process::start(example.args([&cluster.address.to_string(), "2", "true"]));
     assert!(example.wait().success());
     example.wait_for_lines(2, &["TASK_FINISHED"]);
+}
+
+#[test]
+fn the_programs_of_f2f396b8_still_compile() {
+    let folder = tempfile::tempdir().unwrap();
+    let programs =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/system/release/f2f396b8/programs");
+    let crates = ["actors", "runtime", "runtime_actors", "serde"];
+    let check = |name: &str, flags: &[&str]| {
+        let output = compile_into(&programs.join(name), folder.path(), &crates, flags);
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{name}: {errors}");
+    };
+    for library in ["framework.rs", "greeter.rs", "retry.rs", "primes/lib.rs"] {
+        check(
+            library,
+            &["--crate-type=lib", "--emit=metadata", "-Awarnings"],
+        );
+    }
+    check("small.rs", &["-Cstrip=symbols"]);
+    let mut small = Process::start(&mut Command::new(folder.path().join("small")));
+    assert!(small.wait().success());
 }
