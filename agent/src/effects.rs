@@ -27,8 +27,8 @@ impl Agent {
     pub(crate) fn carry_out(&mut self, effect: Effect, context: &mut Context<'_, Self>) {
         self.launch_trace.effect(&effect, &context.trace());
         match effect {
-            Effect::Link(pid) => context.link(&pid),
-            Effect::Relink(pid) => context.relink(&pid),
+            Effect::Link(pid) => context.link_node(&pid),
+            Effect::Relink(pid) => context.relink_node(&pid),
             Effect::Master { to, message } => self.send_to_master(to, *message, context),
             Effect::Driver { to, message } => context.send_any(&to, *message),
             Effect::Answer { call_id, answer } => self.answer(call_id, answer, context),

@@ -48,11 +48,11 @@ impl Master {
             Effect::Link {
                 to,
                 reconnect: false,
-            } => context.link(&to),
+            } => context.link_node(&to),
             Effect::Link {
                 to,
                 reconnect: true,
-            } => context.relink(&to),
+            } => context.relink_node(&to),
             Effect::ProbeHost {
                 agent,
                 host,

@@ -1,14 +1,53 @@
 //! Actors, and the declaration of what they receive.
 
+use std::any::Any;
+use std::collections::HashMap;
+use std::sync::Arc;
+
 use runtime_core::{LocalMessage, Message, MessageSet, MessageVisitor, Pid};
 
 use crate::context::Context;
-use crate::hosted::{Hosted, Routed};
-use crate::http::{Endpoints, Help, Request, Responder};
+use crate::inspect::drops::Reason;
+use crate::links::ExitReason;
+use crate::mailbox::{Body, Declared};
+use crate::request::Request;
 
 /// A deterministic state machine that handles one event at a time. It meets the world only
 /// through its [`Context`]: no clock, socket, thread, file, environment variable or random number
 /// of its own.
+///
+/// A panic in any of its methods ends only this actor, with [`ExitReason::Panicked`].
+///
+/// ```
+/// use runtime::{Actor, Context, Declaration, Node, Pid, Placement, World};
+///
+/// #[derive(serde::Serialize, serde::Deserialize)]
+/// struct Add(u64);
+/// runtime::message!(Add = "example.Add");
+///
+/// struct Sum(u64);
+///
+/// impl Actor for Sum {
+///     const KIND: &'static str = "sum";
+///
+///     fn declare(declaration: &mut Declaration<Self>) {
+///         declaration.on("Adds a number.", Self::add);
+///     }
+/// }
+///
+/// impl Sum {
+///     fn add(&mut self, _from: &Pid, Add(number): Add, _context: &mut Context<'_, Self>) {
+///         self.0 += number;
+///     }
+/// }
+///
+/// runtime::run(async {
+///     let node = Node::offline(World::Real);
+///     let sum = node.spawn("sum", Sum(0), Placement::Here).unwrap();
+///     node.send(&node.pid("nobody"), sum.pid(), Add(2));
+///     assert_eq!(sum.ask(|sum, _| sum.0).await, Some(2));
+/// });
+/// ```
 pub trait Actor: Send + Sized + 'static {
     /// The kind of actor, shown by introspection.
     const KIND: &'static str;
@@ -24,36 +63,100 @@ pub trait Actor: Send + Sized + 'static {
     /// doing once for several events, such as publishing a snapshot.
     fn flush(&mut self, _context: &mut Context<'_, Self>) {}
 
-    /// Runs when a linked actor has ended, or the connection to its node has broken.
+    /// Runs when a [link](Context::link) has ended. By default, it calls [`exited`](Self::exited).
+    fn exited_with(&mut self, peer: &Pid, _reason: ExitReason, context: &mut Context<'_, Self>) {
+        self.exited(peer, context);
+    }
+
+    /// Like [`exited_with`](Self::exited_with), for actors that don't need the reason.
     fn exited(&mut self, _peer: &Pid, _context: &mut Context<'_, Self>) {}
 
-    /// Runs after the last event.
+    /// Handles the requests of a server that was built on `runtime-actors`.
+    #[doc(hidden)]
+    fn request(&mut self, _request: Box<dyn Any + Send>, _context: &mut Context<'_, Self>) {}
+
+    /// Runs after the last event, unless the actor has panicked.
     fn finalize(&mut self, _context: &mut Context<'_, Self>) {}
+}
+
+type MessageHandler<A> =
+    Box<dyn Fn(&mut A, &Pid, Body, &mut Context<'_, A>) -> Result<(), Reason> + Send + Sync>;
+
+struct MessageEntry<A: Actor> {
+    help: &'static str,
+    handle: MessageHandler<A>,
 }
 
 /// The messages and endpoints of one type of actor, filled by [`Actor::declare`].
 pub struct Declaration<A: Actor> {
-    pub(crate) messages: runtime_actors::Declaration<Hosted<A>>,
-    pub(crate) endpoints: Endpoints,
+    messages: HashMap<&'static str, MessageEntry<A>>,
+    #[cfg(feature = "http")]
+    pub(crate) endpoints: crate::http::Endpoints,
+    attachment: Option<Box<dyn Any + Send + Sync>>,
+}
+
+impl<A: Actor> Default for Declaration<A> {
+    fn default() -> Self {
+        Self {
+            messages: HashMap::new(),
+            #[cfg(feature = "http")]
+            endpoints: crate::http::Endpoints::default(),
+            attachment: None,
+        }
+    }
 }
 
 impl<A: Actor> Declaration<A> {
-    /// Handles messages of type `M`. `help` is a sentence for `/help`.
+    /// Asks the actor's type for its declaration. Also returns the part for the mailbox.
+    pub(crate) fn of_actor() -> (Self, Declared) {
+        let mut declaration = Self::default();
+        A::declare(&mut declaration);
+        let messages = declaration.messages.iter();
+        let mut messages: Vec<_> = messages.map(|(name, it)| (*name, it.help)).collect();
+        messages.sort_unstable();
+        let declared = Declared {
+            kind: A::KIND,
+            messages,
+            #[cfg(feature = "http")]
+            endpoints: std::mem::take(&mut declaration.endpoints),
+            attachment: declaration.attachment.take(),
+        };
+        (declaration, declared)
+    }
+
+    /// Handles messages of type `M`. `help` is a sentence that describes them.
     pub fn on<M: Message>(
         &mut self,
         help: &'static str,
-        handler: fn(&mut A, &Pid, M, &mut Context<'_, A>),
+        handler: impl Fn(&mut A, &Pid, M, &mut Context<'_, A>) + Send + Sync + 'static,
     ) -> &mut Self {
-        self.add_message(help, handler)
+        self.add(M::NAME, help, move |actor, from, body, context| {
+            let message = match body {
+                Body::Local(value) => match value.downcast::<M>() {
+                    Ok(message) => *message,
+                    Err(_) => return Err(Reason::NobodyTakesIt),
+                },
+                Body::Encoded { codec, bytes } => {
+                    M::decode(codec, &bytes).map_err(|it| Reason::Undecodable(it.to_string()))?
+                }
+            };
+            handler(actor, from, message, context);
+            Ok(())
+        })
     }
 
-    /// Handles [requests](crate::Request) of type `R`. The handler returns the response.
-    pub fn on_request<R: crate::Request>(
+    /// Handles [requests](Request) of type `R`. The handler returns the response.
+    ///
+    /// Clients such as curl can post the request's JSON to `/<actor>/<name>`, and get the response's JSON.
+    pub fn on_request<R: Request>(
         &mut self,
         help: &'static str,
-        handler: fn(&mut A, &Pid, R, &mut Context<'_, A>) -> R::Response,
+        handler: impl Fn(&mut A, &Pid, R, &mut Context<'_, A>) -> R::Response + Send + Sync + 'static,
     ) -> &mut Self {
-        self.add_message::<R>(help, move |actor, from, request, context| {
+        let handler = Arc::new(handler);
+        #[cfg(feature = "http")]
+        self.json_endpoint(help, Arc::clone(&handler));
+        self.on(help, move |actor, from, request: R, context| {
             let response = handler(actor, from, request, context);
             context.send(from, response);
         })
@@ -71,50 +174,53 @@ impl<A: Actor> Declaration<A> {
         self
     }
 
-    fn add_message<M: Message>(
-        &mut self,
-        help: &'static str,
-        handler: impl Fn(&mut A, &Pid, M, &mut Context<'_, A>) + Send + Sync + 'static,
-    ) -> &mut Self {
-        self.messages
-            .on(help, move |hosted, from, message, context| {
-                let (actor, mut context) = hosted.enter(context);
-                handler(actor, from, message, &mut context);
-            });
-        self
-    }
-
     /// Handles messages of type `M` from actors of the same node.
     pub fn on_local<M: LocalMessage>(
         &mut self,
         help: &'static str,
-        handler: fn(&mut A, &Pid, M, &mut Context<'_, A>),
+        handler: impl Fn(&mut A, &Pid, M, &mut Context<'_, A>) + Send + Sync + 'static,
     ) -> &mut Self {
-        self.messages
-            .on_local(help, move |hosted, from, message, context| {
-                let (actor, mut context) = hosted.enter(context);
-                handler(actor, from, message, &mut context);
-            });
+        self.add(M::NAME, help, move |actor, from, body, context| {
+            let Body::Local(value) = body else {
+                return Err(Reason::NobodyTakesIt);
+            };
+            let message = value.downcast::<M>().map_err(|_| Reason::NobodyTakesIt)?;
+            handler(actor, from, *message, context);
+            Ok(())
+        })
+    }
+
+    fn add(
+        &mut self,
+        name: &'static str,
+        help: &'static str,
+        handle: impl Fn(&mut A, &Pid, Body, &mut Context<'_, A>) -> Result<(), Reason>
+        + Send
+        + Sync
+        + 'static,
+    ) -> &mut Self {
+        let handle = Box::new(handle);
+        self.messages.insert(name, MessageEntry { help, handle });
         self
     }
 
-    /// Responds to HTTP requests below `/<actor id>/<path>`. The longest declared path wins. The
-    /// handler responds now, or keeps the responder.
-    pub fn endpoint(
-        &mut self,
-        path: &'static str,
-        help: Help,
-        handler: fn(&mut A, Request, Responder, &mut Context<'_, A>),
-    ) -> &mut Self {
-        self.endpoints
-            .declare(path, help, move |request, responder| {
-                Box::new(Routed {
-                    handler,
-                    request,
-                    responder,
-                })
-            });
-        self
+    /// Keeps a value with the actor's mailbox, for a server that was built on `runtime-actors`.
+    #[doc(hidden)]
+    pub fn attach(&mut self, value: impl Any + Send + Sync) {
+        self.attachment = Some(Box::new(value));
+    }
+
+    /// Calls the handler of the message with this name. Returns the reason if the actor does not take it.
+    pub(crate) fn handle(
+        &self,
+        name: &str,
+        actor: &mut A,
+        from: &Pid,
+        body: Body,
+        context: &mut Context<'_, A>,
+    ) -> Result<(), Reason> {
+        let entry = self.messages.get(name).ok_or(Reason::NobodyTakesIt)?;
+        (entry.handle)(actor, from, body, context)
     }
 }
 
@@ -128,7 +234,7 @@ impl<A: Actor, S: MessageSet> MessageVisitor<S> for AddMessages<'_, A, S> {
     fn visit<M: Message>(&mut self, help: &'static str, variant: fn(M) -> S) {
         let handler = self.handler;
         self.declaration
-            .add_message(help, move |actor, from, message, context| {
+            .on(help, move |actor, from, message, context| {
                 handler(actor, from, variant(message), context);
             });
     }

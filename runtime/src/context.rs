@@ -1,98 +1,202 @@
 //! The context: an actor's only access to the world.
 
+use std::collections::HashMap;
+use std::future::poll_fn;
 use std::net::IpAddr;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
-use runtime_actors::inspect::name_of;
-use runtime_actors::{Placement, SpawnError, Timer};
 use runtime_core::{ActorId, Env, LocalMessage, Message, MessageSender, MessageSet, Pid};
+use tokio::task::AbortHandle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::actor::Actor;
 use crate::handle::Handle;
-use crate::hosted::{InnerContext, lift};
-use crate::http::{Endpoints, Published, Responder, StreamHead, StreamWriter};
+use crate::inspect::activity::Pending;
+use crate::inspect::waiting::name_of;
+use crate::limits::MAX_DELAY;
+use crate::links::LinkScope;
+use crate::mailbox::{Event, Mailbox};
+use crate::mark;
 use crate::metrics::Metrics;
-use crate::node::Node;
-use crate::trace::Trace;
+use crate::node::{Node, Placement, SpawnError, random_uuid};
+use crate::recorder::Notes;
+
+/// A closure over an actor.
+pub(crate) type Call<A> = Box<dyn FnOnce(&mut A, &mut Context<'_, A>) + Send>;
+
+/// Identifies a timer, to cancel it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Timer(u64);
+
+/// The state that the host keeps for its actor between events.
+pub(crate) struct Core<A: Actor> {
+    pub(crate) mailbox: Arc<Mailbox>,
+    pub(crate) node: Node,
+    /// Whether the actor has asked to end.
+    is_stopping: bool,
+    /// The longest time for which its end is put off, while it is.
+    stop_delay: Option<Duration>,
+    stop_timer: Option<Timer>,
+    /// The address that the present message came from, if it crossed a connection.
+    pub(crate) peer: Option<IpAddr>,
+    /// Additions to the record of the present event, while it is traced.
+    pub(crate) notes: Option<Box<Notes>>,
+    created: Instant,
+    /// Tasks that wait for a timer or run a call. A timer has a closure to call.
+    tasks: HashMap<u64, (AbortHandle, Option<Call<A>>)>,
+    next_task: u64,
+    rng: Option<Box<StdRng>>,
+}
+
+impl<A: Actor> Core<A> {
+    pub(crate) fn new(mailbox: Arc<Mailbox>, node: Node) -> Self {
+        Self {
+            mailbox,
+            node,
+            is_stopping: false,
+            stop_delay: None,
+            stop_timer: None,
+            peer: None,
+            notes: None,
+            created: Instant::now(),
+            tasks: HashMap::new(),
+            next_task: 0,
+            rng: None,
+        }
+    }
+
+    /// Returns whether the actor ends now.
+    pub(crate) fn stops(&self) -> bool {
+        self.is_stopping && self.stop_delay.is_none()
+    }
+
+    /// Starts a task whose result comes back as an event. Returns its key.
+    fn start(
+        &mut self,
+        pending: Pending,
+        then: Option<Call<A>>,
+        task: impl Future<Output = Event> + 'static,
+    ) -> u64 {
+        let key = self.next_task;
+        self.next_task += 1;
+        self.mailbox
+            .activity(|activity| activity.pending.insert(key, pending));
+        let (mailbox, cause) = (Arc::clone(&self.mailbox), mark::current());
+        let name = pending.name;
+        let task = tokio::task::spawn_local(async move {
+            let event = task.await;
+            mark::within(cause, || mailbox.push(name, event));
+        });
+        self.tasks.insert(key, (task.abort_handle(), then));
+        key
+    }
+
+    /// Forgets a task, which is aborted if it still runs. Returns a timer's closure.
+    pub(crate) fn finish(&mut self, key: u64) -> Option<Call<A>> {
+        let (task, then) = self.tasks.remove(&key)?;
+        task.abort();
+        self.mailbox
+            .activity(|activity| activity.pending.remove(&key));
+        then
+    }
+}
+
+impl<A: Actor> Drop for Core<A> {
+    fn drop(&mut self) {
+        for (task, _) in self.tasks.values() {
+            task.abort();
+        }
+    }
+}
 
 /// The operations that an actor may use: read the clock, draw randomness, send, link, set timers,
-/// spawn and terminate actors, respond with streams, and run calls of its ports.
+/// spawn and terminate actors, and run calls of its ports.
 pub struct Context<'a, A: Actor> {
-    inner: InnerContext<'a, A>,
-    node: &'a Node,
+    pub(crate) core: &'a mut Core<A>,
 }
 
 impl<'a, A: Actor> Context<'a, A> {
-    pub(crate) fn new(inner: InnerContext<'a, A>, node: &'a Node) -> Self {
-        Self { inner, node }
+    pub(crate) fn new(core: &'a mut Core<A>) -> Self {
+        Self { core }
+    }
+
+    /// Returns this context with a shorter lifetime.
+    #[doc(hidden)]
+    pub fn reborrow(&mut self) -> Context<'_, A> {
+        Context::new(self.core)
     }
 
     /// Returns this actor's own pid.
     pub fn me(&self) -> &Pid {
-        self.inner.me()
+        &self.core.mailbox.pid
     }
 
     /// Returns the IP address of the connection by which the present message came. `None` if its sender is on
-    /// this node. The sender's pid is only what the sender says.
+    /// this node, and in other events. The sender's pid is only what the sender says.
     pub fn peer(&self) -> Option<IpAddr> {
-        self.inner.peer()
+        self.core.peer
     }
 
     /// Returns the node that the actor lives on.
     pub fn node(&self) -> &Node {
-        self.node
+        &self.core.node
     }
 
     /// Reads the monotonic clock.
     pub fn now(&self) -> Instant {
-        self.inner.now()
+        Instant::now()
+    }
+
+    /// Returns the time since this actor began.
+    pub fn age(&self) -> Duration {
+        self.now() - self.core.created
     }
 
     /// Reads the wall clock, as time since 1970.
     pub fn wall_time(&self) -> Duration {
-        self.node.world().wall_time()
+        self.core.node.platform().wall_time()
     }
 
     /// Returns the actor's random number generator, seeded by the simulator or the operating
     /// system.
     pub fn rng(&mut self) -> &mut StdRng {
-        self.inner.rng()
+        let Core { node, rng, .. } = &mut *self.core;
+        rng.get_or_insert_with(|| Box::new(node.platform().rng()))
     }
 
     /// Calls a decision core with the time and randomness of this actor.
     pub fn with_env<R>(&mut self, decide: impl FnOnce(&mut Env<'_>) -> R) -> R {
-        let now = self.inner.age();
-        let time = self.wall_time().into();
+        let (now, time) = (self.age(), self.wall_time().into());
         let rng = self.rng();
         decide(&mut Env::new(now, time, &mut || rand::Rng::next_u64(rng)))
     }
 
     /// Returns a random (version 4) UUID.
     pub fn uuid(&mut self) -> Uuid {
-        let mut bytes = [0_u8; 16];
-        rand::Rng::fill_bytes(self.rng(), &mut bytes);
-        uuid::Builder::from_random_bytes(bytes).into_uuid()
+        random_uuid(self.rng())
     }
 
     /// Returns the node's metrics.
     pub fn metrics(&self) -> &Metrics {
-        self.node.metrics()
+        self.core.node.metrics()
     }
 
-    /// Sends a message. It arrives at most once, and in order with others to the same actor while
-    /// one connection lasts.
+    /// Sends a message. It arrives at most once. While a [link](Self::link) to the receiver lasts, messages arrive
+    /// in order and without a gap.
     pub fn send<M: Message>(&self, to: &Pid, message: M) {
-        self.node.send(self.me(), to, message);
+        self.core.node.send(self.me(), to, message);
     }
 
     /// Sends a message of a set.
     #[inline]
     pub fn send_any<S: MessageSet>(&self, to: &Pid, message: S) {
         message.send(Sender {
-            node: self.node,
+            node: self.node(),
             from: self.me(),
             to,
         });
@@ -100,22 +204,137 @@ impl<'a, A: Actor> Context<'a, A> {
 
     /// Sends a message to an actor of this node.
     pub fn send_local<M: LocalMessage>(&self, to: &Pid, message: M) {
-        self.node.send_local(self.me(), to, message);
+        self.core.node.send_local(self.me(), to, message);
     }
 
-    /// Has [`Actor::exited`] called once when `peer` ends, or when the connection to its node
-    /// breaks. Linking twice is linking once.
+    /// Returns whether the receiver can take another message. See [`Node::has_room`].
+    pub fn has_room(&self, to: &Pid) -> bool {
+        self.core.node.has_room(to)
+    }
+
+    /// Calls `then` when the receiver [has room](Self::has_room).
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use runtime::{Actor, Context, Declaration, ExitReason, Node, Pid, Placement, World};
+    /// # struct Idle;
+    /// # impl Actor for Idle {
+    /// #     const KIND: &'static str = "idle";
+    /// #     fn declare(_: &mut Declaration<Self>) {}
+    /// # }
+    /// # #[derive(serde::Serialize, serde::Deserialize)]
+    /// # struct Part(u64);
+    /// # runtime::message!(Part = "example.Part");
+    /// fn send_parts(to: Pid, mut left: u64, context: &mut Context<'_, Idle>) {
+    ///     while left > 0 && context.has_room(&to) {
+    ///         context.send(&to, Part(left));
+    ///         left -= 1;
+    ///     }
+    ///     match left {
+    ///         0 => context.stop(),
+    ///         _ => context.when_room(&to.clone(), move |_, context| send_parts(to, left, context)),
+    ///     }
+    /// }
+    /// # runtime::run(async {
+    /// #     let node = Node::offline(World::Real);
+    /// #     let to = node.spawn("receiver", Idle, Placement::Here).unwrap().pid().clone();
+    /// #     let sender = node.spawn("sender", Idle, Placement::Here).unwrap();
+    /// #     sender.call(|_, context| send_parts(to, 3, context));
+    /// #     assert_eq!(sender.ended().await, ExitReason::Stopped);
+    /// # });
+    /// ```
+    pub fn when_room(
+        &mut self,
+        to: &Pid,
+        then: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
+    ) {
+        let (node, to) = (self.node().clone(), to.clone());
+        let room = async move { node.room(&to).await };
+        self.run_as("room", room, |actor, (), context| then(actor, context));
+    }
+
+    /// Has [`Actor::exited_with`] called once: when `peer` ends or does not exist, when the connection to its node
+    /// breaks, or when a message to it is dropped on the way. Linking twice is linking once.
+    ///
+    /// The peer's node is asked by a message to report the end. A node of Apache Mesos ignores that, and no node can
+    /// report to one without a port. Such a link ends only with the connection.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use runtime::{Actor, Context, Declaration, ExitReason, Node, Pid, Placement, World};
+    /// # struct Idle;
+    /// # impl Actor for Idle {
+    /// #     const KIND: &'static str = "idle";
+    /// #     fn declare(_: &mut Declaration<Self>) {}
+    /// # }
+    /// struct Watcher(Pid);
+    ///
+    /// impl Actor for Watcher {
+    ///     const KIND: &'static str = "watcher";
+    ///
+    ///     fn declare(_: &mut Declaration<Self>) {}
+    ///
+    ///     fn initialize(&mut self, context: &mut Context<'_, Self>) {
+    ///         context.link(&self.0);
+    ///     }
+    ///
+    ///     fn exited_with(&mut self, _: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {
+    ///         assert_eq!(reason, ExitReason::Unknown);
+    ///         context.stop();
+    ///     }
+    /// }
+    ///
+    /// runtime::run(async {
+    ///     let node = Node::offline(World::Real);
+    ///     let watcher = node.spawn("watcher", Watcher(node.pid("nobody")), Placement::Here);
+    ///     assert_eq!(watcher.unwrap().ended().await, ExitReason::Stopped);
+    /// });
+    /// ```
     pub fn link(&mut self, peer: &Pid) {
-        self.inner.link(peer);
+        (self.core.node).link(&self.core.mailbox, peer, LinkScope::Actor);
     }
 
     /// Links over a new connection, for when the present one may be half open. The end of the old
-    /// connection is not reported.
+    /// connection is not reported, and its last messages may be lost or late.
     pub fn relink(&mut self, peer: &Pid) {
-        self.inner.relink(peer);
+        self.core.node.reconnect(peer.address);
+        self.link(peer);
+    }
+
+    /// Links as libprocess does, for the protocols of Mesos: the link to an actor of another node sends nothing, and
+    /// ends only with the connection.
+    pub fn link_node(&mut self, peer: &Pid) {
+        (self.core.node).link(&self.core.mailbox, peer, LinkScope::Node);
+    }
+
+    /// Like [`link_node`](Self::link_node), over a new connection. The end of the old one is not reported.
+    pub fn relink_node(&mut self, peer: &Pid) {
+        self.core.node.reconnect(peer.address);
+        self.link_node(peer);
     }
 
     /// Calls `then` after `delay`, unless the timer is cancelled or the actor ends before.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use runtime::{Actor, Context, Declaration, ExitReason, Node, Pid, Placement, World};
+    /// # struct Idle;
+    /// # impl Actor for Idle {
+    /// #     const KIND: &'static str = "idle";
+    /// #     fn declare(_: &mut Declaration<Self>) {}
+    /// # }
+    /// # runtime::run(async {
+    /// # let actor = Node::offline(World::Real).spawn("idle", Idle, Placement::Here).unwrap();
+    /// # actor.call(|_, context| {
+    /// let never = context.after(Duration::MAX, |_, _| unreachable!());
+    /// context.after(Duration::from_millis(1), move |_, context| {
+    ///     context.cancel(never);
+    ///     context.stop();
+    /// });
+    /// # });
+    /// # assert_eq!(actor.ended().await, ExitReason::Stopped);
+    /// # });
+    /// ```
     pub fn after(
         &mut self,
         delay: Duration,
@@ -131,16 +350,48 @@ impl<'a, A: Actor> Context<'a, A> {
         delay: Duration,
         then: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) -> Timer {
-        self.inner.after_as(name, delay, lift(then))
+        let (key, delay) = (self.core.next_task, delay.min(MAX_DELAY));
+        let due = Instant::now() + delay;
+        let timer = async move {
+            tokio::time::sleep_until(due).await;
+            Event::Timer(key)
+        };
+        let pending = Pending {
+            name,
+            since: std::time::Instant::now(),
+            delay: Some(delay),
+            is_work: false,
+        };
+        Timer(self.core.start(pending, Some(Box::new(then)), timer))
     }
 
     /// Cancels a timer. Does nothing if it has fired.
     pub fn cancel(&mut self, timer: Timer) {
-        self.inner.cancel(timer);
+        self.core.finish(timer.0);
     }
 
     /// Runs an asynchronous call of a port on this actor's thread. Its result comes back as an
-    /// event. The call is dropped if the actor ends before.
+    /// event. The call is dropped if the actor ends before, and its panic is the actor's.
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use runtime::{Actor, Context, Declaration, ExitReason, Node, Pid, Placement, World};
+    /// # struct Idle;
+    /// # impl Actor for Idle {
+    /// #     const KIND: &'static str = "idle";
+    /// #     fn declare(_: &mut Declaration<Self>) {}
+    /// # }
+    /// # runtime::run(async {
+    /// # let actor = Node::offline(World::Real).spawn("idle", Idle, Placement::Here).unwrap();
+    /// # actor.call(|_, context| {
+    /// context.run(async { 6 * 7 }, |_actor, product, context| {
+    ///     assert_eq!(product, 42);
+    ///     context.stop();
+    /// });
+    /// # });
+    /// # assert_eq!(actor.ended().await, ExitReason::Stopped);
+    /// # });
+    /// ```
     pub fn run<F>(
         &mut self,
         call: F,
@@ -176,28 +427,52 @@ impl<'a, A: Actor> Context<'a, A> {
         F: Future + 'static,
         F::Output: Send,
     {
-        self.inner
-            .run_as(name, is_work, call, move |hosted, result, context| {
-                let (actor, mut context) = hosted.enter(context);
-                then(actor, result, &mut context);
+        let key = self.core.next_task;
+        // Each `async` block that captures and awaits a future has room for it twice.
+        let mut call = Box::pin(call);
+        let call = async move {
+            let result = poll_fn(|cx| {
+                let polled = catch_unwind(AssertUnwindSafe(|| call.as_mut().poll(cx)));
+                polled.map_or_else(|panic| Poll::Ready(Err(panic)), |it| it.map(Ok))
             });
+            let result = result.await;
+            let then: Call<A> = Box::new(move |actor, context| {
+                context.core.finish(key);
+                let result = result.unwrap_or_else(|panic| resume_unwind(panic));
+                then(actor, result, context);
+            });
+            Event::Result(Box::new(then))
+        };
+        let pending = Pending {
+            name,
+            since: std::time::Instant::now(),
+            delay: None,
+            is_work,
+        };
+        self.core.start(pending, None, call);
     }
 
-    /// Returns the means to guide traces. They never change what the actor does.
-    pub fn trace(&mut self) -> Trace<'_> {
-        let (me, notes) = self.inner.notes();
-        Trace::new(self.node.actors(), &self.node.inner.tracer, me, notes)
+    /// Returns this actor's pid, and its additions to the trace of the present event.
+    #[doc(hidden)]
+    pub fn notes(&mut self) -> (&Pid, &mut Option<Box<Notes>>) {
+        (&self.core.mailbox.pid, &mut self.core.notes)
+    }
+
+    /// Returns this actor's mailbox.
+    #[doc(hidden)]
+    pub fn mailbox(&self) -> &Mailbox {
+        &self.core.mailbox
     }
 
     /// Counts a message to a party that is no actor, such as a record on a stream to `schedulers`. Introspection
     /// shows the party as a receiver.
     pub fn count_sent(&self, party: &'static str) {
-        self.node.actors().peers().count_outside(self.me(), party);
+        self.core.node.peers().count_outside(self.me(), party);
     }
 
     /// Returns a handle by which ports and streams call this actor.
     pub fn handle(&self) -> Handle<A> {
-        Handle(self.inner.handle())
+        Handle::new(Arc::clone(&self.core.mailbox))
     }
 
     /// Spawns an actor on this node.
@@ -211,37 +486,38 @@ impl<'a, A: Actor> Context<'a, A> {
         actor: B,
         placement: Placement,
     ) -> Result<Handle<B>, SpawnError> {
-        self.node.spawn(id, actor, placement)
+        self.core.node.spawn(id, actor, placement)
     }
 
     /// Ends an actor of this node before it handles further events.
     pub fn terminate(&self, pid: &Pid) {
-        self.node.terminate(pid);
+        self.core.node.terminate(pid);
     }
 
     /// Ends this actor after the current event.
     pub fn stop(&mut self) {
-        self.inner.stop();
+        self.core.is_stopping = true;
+        self.limit_stop_delay();
     }
 
-    /// Serves `path` below this actor's id on an HTTP thread, without an event for the actor.
-    pub fn publish(&self, path: &str, published: Published) {
-        if let Some(endpoints) = Endpoints::of(self.inner.mailbox()) {
-            endpoints.publish(path, published);
+    /// Returns whether the actor has called [`stop`](Self::stop).
+    pub fn is_stopping(&self) -> bool {
+        self.core.is_stopping
+    }
+
+    /// Has [`stop`](Self::stop) wait until this is called with `None`, or for `limit` at most. The actor handles events
+    /// meanwhile. For drivers that must deliver an actor's last messages.
+    pub fn delay_stop(&mut self, limit: Option<Duration>) {
+        self.core.stop_delay = limit;
+        self.limit_stop_delay();
+    }
+
+    fn limit_stop_delay(&mut self) {
+        let core = &*self.core;
+        if let (true, Some(limit), None) = (core.is_stopping, core.stop_delay, core.stop_timer) {
+            let timer = self.after_as("stop", limit, |_, context| context.terminate(context.me()));
+            self.core.stop_timer = Some(timer);
         }
-    }
-
-    /// Responds to a request with a stream of records. `closed` is called if the client leaves
-    /// before the stream is finished.
-    pub fn stream(
-        &mut self,
-        responder: Responder,
-        head: StreamHead,
-        closed: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
-    ) -> StreamWriter {
-        let handle = self.handle();
-        let closed = move || handle.call_as("stream closed", closed);
-        responder.stream(head, Box::new(closed))
     }
 }
 

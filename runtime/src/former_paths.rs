@@ -1,5 +1,9 @@
-//! Paths of earlier releases, for code that has moved to the crate `daemon`.
+//! Paths of earlier releases.
 
-pub use daemon_flags as flags;
-pub use daemon_flags::text_file;
-pub use daemon_logging as logging;
+#[cfg(feature = "http")]
+pub use {daemon_flags as flags, daemon_flags::text_file, daemon_logging as logging};
+
+pub use self::request::RequestError;
+
+pub mod former_actors;
+mod request;

@@ -1,26 +1,79 @@
 //! Calling an actor from outside: from ports, streams, daemons and tests.
 
 use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
 
-use runtime_actors::inspect::name_of;
-use runtime_core::Pid;
+use runtime_core::{LocalMessage, Pid};
 
 use crate::actor::Actor;
-use crate::context::Context;
-use crate::hosted::{Hosted, lift};
+use crate::address::Address;
+use crate::context::{Call, Context};
+use crate::inspect::waiting::name_of;
+use crate::links::ExitReason;
+use crate::mailbox::{Event, Mailbox};
 
-/// A reference to an actor of a known type.
-pub struct Handle<A: Actor>(pub(crate) runtime_actors::Handle<Hosted<A>>);
+/// A reference to an actor of this process, by which async code and other threads reach it.
+///
+/// ```
+/// # use std::time::Duration;
+/// # use runtime::{Actor, Context, Declaration, ExitReason, Node, Pid, Placement, World};
+/// # struct Idle;
+/// # impl Actor for Idle {
+/// #     const KIND: &'static str = "idle";
+/// #     fn declare(_: &mut Declaration<Self>) {}
+/// # }
+/// # runtime::run(async {
+/// # let node = Node::offline(World::Real);
+/// let actor = node.spawn("idle", Idle, Placement::Here).unwrap();
+/// assert_eq!(actor.ask(|_, context| context.me().id.to_string()).await.unwrap(), "idle");
+/// actor.call(|_, _| panic!("out of luck"));
+/// assert_eq!(actor.ended().await, ExitReason::Panicked("out of luck".into()));
+/// # });
+/// ```
+pub struct Handle<A: Actor> {
+    pub(crate) mailbox: Arc<Mailbox>,
+    actor: PhantomData<fn(A)>,
+}
 
 impl<A: Actor> Handle<A> {
+    pub(crate) fn new(mailbox: Arc<Mailbox>) -> Self {
+        let actor = PhantomData;
+        Self { mailbox, actor }
+    }
+
     /// Returns the actor's pid.
     pub fn pid(&self) -> &Pid {
-        self.0.pid()
+        &self.mailbox.pid
+    }
+
+    /// Returns the actor's typed address, which can be sent to other nodes.
+    pub fn address(&self) -> Address<A> {
+        Address::new(self.pid().clone())
+    }
+
+    /// Waits until the actor has ended, and returns the reason, however long ago that was.
+    pub async fn ended(&self) -> ExitReason {
+        self.mailbox.ended().await
     }
 
     /// Returns the number of events that wait for the actor.
     pub fn waiting(&self) -> usize {
-        self.0.waiting()
+        self.mailbox.depth()
+    }
+
+    /// Sends a [declared](crate::Declaration::on_local) message on behalf of a party outside of this process, such as
+    /// `operators`. Introspection shows the party as the sender, and `label` in place of the message's name.
+    pub fn send_from<M: LocalMessage>(&self, party: &'static str, label: &'static str, message: M) {
+        let (name, message) = (M::NAME, Box::new(message));
+        self.mailbox.push(
+            label,
+            Event::FromParty {
+                name,
+                message,
+                party,
+            },
+        );
     }
 
     /// Has the actor run `call` as an event. It is dropped if the actor has ended. Introspection names the
@@ -38,7 +91,7 @@ impl<A: Actor> Handle<A> {
         name: &'static str,
         call: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) {
-        self.0.call_as(name, lift(call));
+        self.push(None, name, Box::new(call));
     }
 
     /// Like [`call_as`](Self::call_as), on behalf of a party outside of this process, such as `operators`.
@@ -49,7 +102,12 @@ impl<A: Actor> Handle<A> {
         name: &'static str,
         call: impl FnOnce(&mut A, &mut Context<'_, A>) + Send + 'static,
     ) {
-        self.0.call_from(party, name, lift(call));
+        self.push(Some(party), name, Box::new(call));
+    }
+
+    fn push(&self, party: Option<&'static str>, name: &'static str, call: Call<A>) {
+        let call = Box::new(call);
+        self.mailbox.push(name, Event::Call { call, party });
     }
 
     /// Asks the actor and waits for its answer. Returns `None` if the actor has ended.
@@ -57,18 +115,32 @@ impl<A: Actor> Handle<A> {
         &self,
         question: impl FnOnce(&mut A, &mut Context<'_, A>) -> T + Send + 'static,
     ) -> Option<T> {
-        self.0.ask_as(name_of(&question), lift(question)).await
+        self.ask_as(name_of(&question), question).await
+    }
+
+    /// Like [`ask`](Self::ask), with a name for introspection and logs.
+    pub async fn ask_as<T: Send + 'static>(
+        &self,
+        name: &'static str,
+        question: impl FnOnce(&mut A, &mut Context<'_, A>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (answer, answered) = tokio::sync::oneshot::channel();
+        self.call_as(name, move |actor, context| {
+            // Whoever asked may have stopped waiting.
+            let _ = answer.send(question(actor, context));
+        });
+        answered.await.ok()
     }
 }
 
 impl<A: Actor> Clone for Handle<A> {
     fn clone(&self) -> Self {
-        Self(self.0.clone())
+        Self::new(Arc::clone(&self.mailbox))
     }
 }
 
 impl<A: Actor> fmt::Debug for Handle<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        write!(f, "Handle({})", self.mailbox.pid)
     }
 }

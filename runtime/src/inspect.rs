@@ -2,11 +2,18 @@
 //!
 //! Counts and times are totals since an actor began. The difference of two [`NodeView`]s gives rates.
 
+pub(crate) mod activity;
+pub(crate) mod drops;
+pub(crate) mod flows;
+pub(crate) mod waiting;
+
 use std::net::SocketAddr;
 
-pub use runtime_actors::inspect::{Dropped, PeerView};
 use serde::{Deserialize, Serialize};
 
+pub use self::drops::Dropped;
+pub use crate::peer::PeerView;
+#[cfg(feature = "http")]
 pub use crate::trace::waterfall::{Phase, Row, Share, Span, Waterfall};
 
 /// The response of `/__actors__/data`.
@@ -39,7 +46,7 @@ pub struct ActorView {
     pub id: String,
     /// Its [`KIND`](crate::Actor::KIND).
     pub kind: String,
-    /// A sentence that names the cause, if the actor is stuck, behind, or waits long for work.
+    /// A sentence that names the cause, if the actor is stuck, behind, waits long for work, or supervises a failing one.
     pub trouble: Option<String>,
     /// Number of waiting events.
     pub mailbox: usize,
@@ -127,7 +134,7 @@ pub struct Party {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TraceList {
-    /// The topics that this node's actors [offer](crate::Trace::offer).
+    /// The topics that this node's actors offer.
     pub topics: Vec<String>,
     /// The number of the latest recording, from 1.
     pub recording: u64,

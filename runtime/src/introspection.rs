@@ -13,7 +13,7 @@ use crate::node::Node;
 
 /// Adds the built-in endpoints to a node.
 pub(crate) fn install(node: &Node) {
-    let site = &node.inner.site;
+    let site = &node.inner.http.site;
     let here = node.clone();
     site.add(
         "__processes__",
@@ -42,7 +42,7 @@ pub(crate) fn install(node: &Node) {
                 "A list of {address, is_connected, is_persistent, links, age_ms, messages_sent, \
                  messages_dropped, waiting_messages, waiting_bytes, is_full, unanswered_ms}. A connection is persistent while an actor is linked over it.",
             ),
-            move |_| Response::json(&here.actors().peers().view()),
+            move |_| Response::json(&here.peers().view()),
         ),
     );
     let here = node.clone();
@@ -53,10 +53,10 @@ pub(crate) fn install(node: &Node) {
             Help::new(
                 "Messages that were not handled, the latest first, and why.",
                 "A list of {to, name, from, reason, count, last_ms}: for actors that are not \
-                 there, of kinds that the actor does not take, or that cannot be decoded. Equal \
-                 ones are counted together.",
+                 there, of kinds that the actor does not take, that cannot be decoded, or that \
+                 could not be sent to another node. Equal ones are counted together.",
             ),
-            move |_| Response::json(&here.actors().drops().list(None)),
+            move |_| Response::json(&here.drops().list(None)),
         ),
     );
     let here = node.clone();
@@ -116,7 +116,7 @@ pub(crate) fn install(node: &Node) {
 /// Serves the daemon's version at `/version`.
 pub fn publish_version(node: &Node, version: impl Serialize) {
     let answer = serde_json::to_value(version).unwrap_or(Value::Null);
-    node.inner.site.add(
+    node.inner.http.site.add(
         "version",
         "",
         Published::new(

@@ -4,92 +4,129 @@
 //! `id@host:port`, and meets the world only through its [`Context`]. Nodes use the wire form of
 //! libprocess, so the processes of Apache Mesos are peers like any other.
 //!
-//! The actors, mailboxes, timers, links and peers are those of the small crate [`runtime_actors`]: start there
-//! to follow a message. This crate adds what a node can have besides:
-//!
-//! | part | joins the small runtime in |
-//! | --- | --- |
-//! | [`http`] endpoints and streams | `http/server.rs`, `hosted.rs` |
-//! | [`tls`], and the simulator's [`World`] | `tls/connections.rs` |
-//! | [`metrics`] | `metrics.rs` |
-//! | [requests](Request) with a response | `request.rs` |
-//! | [traces](Trace) | `trace.rs` |
-//! | [filters](MessageFilter) for tests | `node/sending.rs` |
-//! | the page `/__actors__/` and other built-in endpoints | `start.rs` |
-//!
-//! [`Node`], [`Context`], [`Declaration`] and [`Handle`] wrap the types of the same names, and add the methods of
-//! these parts.
-//!
 //! ```
-//! use runtime::{Actor, Context, Declaration, Node, NodeConfig, Pid, Placement};
+//! use std::time::Duration;
+//!
+//! use runtime::{Actor, Declaration, Node, NodeConfig, Placement};
 //!
 //! #[derive(serde::Serialize, serde::Deserialize)]
 //! struct Add(u64);
-//! runtime::message!(Add = "example.Add");
+//! #[derive(serde::Serialize, serde::Deserialize)]
+//! struct Total(u64);
+//! runtime::message!(Add = "example.Add", Total = "example.Total");
+//!
+//! impl runtime::Request for Add {
+//!     type Response = Total;
+//! }
 //!
 //! struct Sum(u64);
 //!
 //! impl Actor for Sum {
 //!     const KIND: &'static str = "sum";
+//!
 //!     fn declare(declaration: &mut Declaration<Self>) {
-//!         declaration.on("Adds a number.", Self::add);
+//!         declaration.on_request("Adds a number.", |sum, _, Add(number), _| {
+//!             sum.0 += number;
+//!             Total(sum.0)
+//!         });
 //!     }
 //! }
 //!
-//! impl Sum {
-//!     fn add(&mut self, _from: &Pid, Add(number): Add, _context: &mut Context<'_, Self>) {
-//!         self.0 += number;
-//!     }
+//! #[tokio::main(flavor = "current_thread")]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let start = || Node::start(NodeConfig::new(([127, 0, 0, 1], 0).into()));
+//!     let (here, there) = (start().await?, start().await?);
+//!     let sum = there.spawn("sum", Sum(40), Placement::Here)?;
+//!     let Total(total) = here.ask(sum.pid(), Add(2), Duration::from_secs(60)).await?;
+//!     assert_eq!(total, 42);
+//!     Ok(())
 //! }
-//!
-//! runtime::run(async {
-//!     let node = Node::start(NodeConfig::new(([127, 0, 0, 1], 0).into())).await.unwrap();
-//!     let sum = node.spawn("sum", Sum(0), Placement::Here).unwrap();
-//!     node.send(&node.pid("nobody"), sum.pid(), Add(2));
-//!     assert_eq!(sum.ask(|sum, _| sum.0).await, Some(2));
-//! });
 //! ```
+//!
+//! | to | see |
+//! | --- | --- |
+//! | let the compiler check what an actor accepts | [`Address`] |
+//! | learn that an actor has ended, and why | [`Context::link`], [`Handle::ended`] |
+//! | restart an actor after a panic | [`Node::supervise`] |
+//! | send much without loss | [`Context::when_room`], [`Node::room`] |
+//!
+//! # Features
+//!
+//! | feature | adds |
+//! | --- | --- |
+//! | `http`, by default | endpoints and streams, the page `/__actors__/`, `/metrics`, traces |
+//! | `tls`, by default | encrypted connections. Needs a C compiler |
+//! | `simulator` | a [`World`] with simulated sockets and time |
+//!
+//! # The way of a message
+//!
+//! `server.rs` accepts a connection. `server/connection.rs` reads messages from it, with the wire's
+//! `libprocess/reader.rs`, and `node/sending.rs` puts them into the receiver's `mailbox.rs`. `host.rs` calls the
+//! handler that `actor.rs` has kept.
+//!
+//! A message to another node goes from `node/sending.rs` to `peer/connection.rs`.
 
 mod actor;
+mod address;
 mod context;
 mod filter;
 mod former_paths;
 mod handle;
-mod hosted;
+mod host;
+#[cfg(feature = "http")]
 pub mod http;
 pub mod inspect;
+#[cfg(feature = "http")]
 mod introspection;
 pub mod limits;
+mod links;
+mod mailbox;
+mod mark;
 pub mod metrics;
+mod network;
 mod node;
+pub mod open_files;
+#[cfg(feature = "http")]
 mod page;
+mod peer;
+mod platform;
+mod recorder;
 mod request;
-mod start;
+mod server;
+mod supervisor;
+mod sync;
 pub mod system;
+#[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
 pub mod tls;
+#[cfg(feature = "http")]
 mod trace;
 mod wait;
 mod world;
 
 pub use actor::{Actor, Declaration};
-pub use context::Context;
+pub use address::{Accepts, Address};
+pub use context::{Context, Timer};
 pub use filter::{Mail, MessageFilter, Pattern, Rule, Rules};
 #[doc(hidden)]
 pub use former_paths::*;
 pub use handle::Handle;
-pub use introspection::publish_version;
 pub use limits::Limits;
-pub use node::{Node, NodeConfig, NodeError};
-pub use request::{Request, RequestError};
-pub use runtime_actors::inspect::Queued;
-pub use runtime_actors::mark::Causes;
-pub use runtime_actors::{Placement, SpawnError, Timer, open_files, run};
-pub use runtime_core::MessageVisitor;
+pub use links::ExitReason;
+pub use mailbox::Queued;
+pub use mark::Causes;
+pub use node::{Node, NodeConfig, NodeError, Placement, SpawnError, run};
+pub use request::{AskError, Request};
 pub use runtime_core::{
     ActorId, Codec, DecodeError, EncodeError, Env, LocalMessage, Message, MessageSet,
-    ParsePidError, Pid, Time, local_message, message, message_set, recordio, units,
+    MessageVisitor, ParsePidError, Pid, Time, local_message, message, message_set, recordio, units,
 };
+pub use server::Start;
+pub use supervisor::{Restarts, Supervised};
 pub use tokio::time::Instant;
-pub use trace::{TRACE_REPORT, Trace};
 pub use uuid::Uuid;
 pub use world::{Socket, World};
+#[cfg(feature = "http")]
+pub use {
+    introspection::publish_version,
+    trace::{TRACE_REPORT, Trace},
+};

@@ -1,47 +1,18 @@
 //! Limits on what clients and peers can make a node hold.
 
+#[cfg(feature = "http")]
+mod flags;
+
 use std::time::Duration;
 
-use runtime_core::units::Bytes;
+#[cfg(feature = "http")]
+pub use self::flags::FLAGS;
 
-use daemon_flags::{Flag, FlagError, Flags};
+/// Number of bytes that may wait for each receiver even if the limit for all receivers is reached.
+pub const FAIR_SHARE: usize = 1 << 20;
 
-/// The flags that change limits.
-pub const FLAGS: &[Flag] = &[
-    Flag::integer(
-        "max_connections",
-        "Maximum number of incoming connections, and of outgoing ones. Beyond it, the\n\
-         address with the most connections loses one.",
-    )
-    .default("200000"),
-    Flag::bytes(
-        "max_peer_backlog",
-        "Maximum size of the messages queued for one peer. Further messages are dropped.",
-    )
-    .default("64MB"),
-    Flag::bytes(
-        "max_request_body",
-        "Maximum size of a request body, before and after decompression.\n\
-         Larger requests get a 413.",
-    )
-    .default("64MB"),
-    Flag::bytes(
-        "max_stream_backlog",
-        "Maximum size of the events queued for one client. Above it, the client\n\
-         is disconnected.",
-    )
-    .default("16MB"),
-    Flag::duration(
-        "request_body_timeout",
-        "Timeout for receiving the body of a request. Slower clients get a 408.",
-    )
-    .default("2mins"),
-    Flag::duration(
-        "request_head_timeout",
-        "Timeout for receiving the headers of a request. Slower clients get a 408.",
-    )
-    .default("30secs"),
-];
+/// The longest delay or timeout, about 30 years. Longer ones are cut, since a clock can't add them.
+pub(crate) const MAX_DELAY: Duration = Duration::from_secs(30 * 365 * 24 * 3600);
 
 /// The limits of a node. Sizes are bytes.
 #[derive(Debug, Clone)]
@@ -88,101 +59,53 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Reads the limits from [`FLAGS`]. Others have their defaults.
-    pub fn from_flags(flags: &Flags) -> Result<Self, FlagError> {
-        let size = |name| {
-            let size: Bytes = flags.get(name)?;
-            Ok::<_, FlagError>(usize::try_from(size.get()).unwrap_or(usize::MAX))
-        };
-        let usual = Self::default();
-        let (body, stream, peer) = (
-            size("max_request_body")?,
-            size("max_stream_backlog")?,
-            size("max_peer_backlog")?,
-        );
-        Ok(Self {
-            body,
-            bodies: usual.bodies.max(body),
-            body_time: flags.get("request_body_timeout")?,
-            head_time: flags.get("request_head_timeout")?,
-            connections: flags.get("max_connections")?,
-            stream,
-            streams: usual.streams.max(stream),
-            peer,
-            peers: usual.peers.max(peer),
-            ..usual
-        })
+    /// Returns the limits of one request.
+    pub fn request(&self) -> runtime_core::http::Limits {
+        runtime_core::http::Limits {
+            head_bytes: self.head,
+            body_bytes: self.body as u64,
+            ..runtime_core::http::Limits::default()
+        }
     }
 
-    /// Returns those limits that the actors' node enforces.
-    pub(crate) fn of_actors(&self) -> runtime_actors::Limits {
-        runtime_actors::Limits {
-            body: self.body,
-            bodies: self.bodies,
-            body_time: self.body_time,
-            head: self.head,
-            head_time: self.head_time,
-            keep_alive: self.keep_alive,
-            write_time: self.write_time,
-            connections: self.connections,
-            mailbox: self.mailbox,
-            mailbox_bytes: self.mailbox_bytes,
-            peer: self.peer,
-            peers: self.peers,
-            connect_time: self.connect_time,
-            peer_silence: self.peer_silence,
-            peer_idle: self.peer_idle,
+    /// Cuts all times to [`MAX_DELAY`].
+    pub(crate) fn with_finite_times(mut self) -> Self {
+        for time in [
+            &mut self.body_time,
+            &mut self.head_time,
+            &mut self.keep_alive,
+            &mut self.write_time,
+            &mut self.connect_time,
+            &mut self.peer_silence,
+            &mut self.peer_idle,
+        ] {
+            *time = MAX_DELAY.min(*time);
         }
+        self
     }
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        let usual = runtime_actors::Limits::default();
         Self {
+            body: 64 << 20,
+            bodies: 512 << 20,
+            body_time: Duration::from_secs(120),
+            head: 64 << 10,
+            head_time: Duration::from_secs(30),
+            // Clients of libprocess take the end of an idle connection for the end of its node.
+            keep_alive: Duration::from_secs(24 * 60 * 60),
+            write_time: Duration::from_secs(120),
+            connections: 200_000,
             stream: 16 << 20,
             streams: 128 << 20,
-            body: usual.body,
-            bodies: usual.bodies,
-            body_time: usual.body_time,
-            head: usual.head,
-            head_time: usual.head_time,
-            keep_alive: usual.keep_alive,
-            write_time: usual.write_time,
-            connections: usual.connections,
-            mailbox: usual.mailbox,
-            mailbox_bytes: usual.mailbox_bytes,
-            peer: usual.peer,
-            peers: usual.peers,
-            connect_time: usual.connect_time,
-            peer_silence: usual.peer_silence,
-            peer_idle: usual.peer_idle,
+            mailbox: 100_000,
+            mailbox_bytes: 64 << 20,
+            peer: 64 << 20,
+            peers: 1 << 30,
+            connect_time: Duration::from_secs(10),
+            peer_silence: Duration::from_secs(120),
+            peer_idle: Duration::from_secs(30),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn flags_say_what_the_limits_are_without_them() {
-        use daemon_flags::{Loaded, Program};
-        const PROGRAM: Program = Program {
-            name: "test",
-            version: "0",
-            environment_prefix: "TEST_",
-            arguments: "",
-            flags: &[FLAGS],
-        };
-        let loaded = PROGRAM.load([], []);
-        let Ok(Loaded::Run(flags)) = loaded else {
-            panic!("no flags");
-        };
-        let from_flags = Limits::from_flags(&flags).unwrap();
-        assert_eq!(
-            format!("{from_flags:?}"),
-            format!("{:?}", Limits::default())
-        );
     }
 }

@@ -7,6 +7,7 @@ mod builtin;
 mod description;
 mod exposition;
 mod prometheus;
+pub(crate) mod registry;
 mod timer;
 
 use std::collections::BTreeMap;
@@ -14,10 +15,10 @@ use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-pub use runtime_actors::metrics::Counter;
-use runtime_actors::sync::lock;
+use crate::sync::lock;
 
 pub use description::Description;
+pub use registry::Counter;
 pub use timer::Timer;
 
 /// Maximum number of published metrics. Further ones are not published.
@@ -181,7 +182,7 @@ impl Metrics {
     }
 }
 
-impl runtime_actors::metrics::Registry for Metrics {
+impl registry::Registry for Metrics {
     fn counter(&self, name: &str) -> Counter {
         Self::counter(self, name)
     }

@@ -2,56 +2,99 @@
 
 mod config;
 mod sending;
+mod threads;
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, OnceLock, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 
-use runtime_actors::inspect::Queued;
-use runtime_actors::sync::{lock, write};
-use runtime_actors::{Placement, SpawnError};
-use runtime_core::libprocess::Incoming;
+use rand::rngs::StdRng;
+use runtime_core::libprocess::Peer;
 use runtime_core::{ActorId, Pid};
-use tracing::warn;
+use thiserror::Error;
+use uuid::Uuid;
 
 pub use self::config::{NodeConfig, NodeError};
-use crate::actor::Actor;
+pub(crate) use self::threads::Threads;
+pub use self::threads::run;
 use crate::filter::MessageFilter;
-use crate::handle::Handle;
-use crate::hosted::Hosted;
-use crate::http::{
-    Access, Answers, Endpoints, Readers, Request, Response, Settings, Site, SlowClients, Streams,
-};
+use crate::inspect::drops::Drops;
 use crate::limits::Limits;
+use crate::links::{ExitReason, LinkScope};
+use crate::mailbox::{Event, Mailbox, Queued};
+use crate::mark::{Marker, Sampler};
+use crate::metrics::registry::Registry;
 use crate::metrics::{Counter, Metrics};
-use crate::tls::{MessageGuard, Network, PeerCertificate, Tls, check_sender};
-use crate::trace::tracer::Tracer;
-use crate::world::{Socket, World};
+use crate::network::Network;
+use crate::open_files;
+use crate::peer::Peers;
+use crate::platform::Platform;
+use crate::recorder::Recorder;
+use crate::server::bodies::Bodies;
+use crate::server::places::Places;
+use crate::sync::{lock, read, write};
+use crate::tls::Tls;
+use crate::world::World;
+
+/// The reason why an actor was not spawned.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum SpawnError {
+    /// Another actor of the node has the name.
+    #[error("an actor named '{0}' exists already")]
+    NameTaken(ActorId),
+}
+
+/// The thread that hosts an actor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Placement {
+    /// The current thread, inside [`run`] or an actor. Elsewhere, as in `#[tokio::main]`, the node's own thread.
+    #[default]
+    Here,
+    /// A new thread, for busy actors. In a simulation, the current thread.
+    OwnThread,
+}
+
+/// The adapters by which a node reaches sockets, metrics and traces.
+pub(crate) struct Ports<'a> {
+    pub(crate) platform: Arc<dyn Platform>,
+    pub(crate) metrics: &'a dyn Registry,
+    pub(crate) recorder: Option<Arc<dyn Recorder>>,
+    /// The name by which users know [`Limits::connections`]. Warnings advise to raise it.
+    pub(crate) connections_setting: &'static str,
+}
 
 pub(crate) struct Inner {
-    actors: runtime_actors::Node,
-    /// The actor that paths without an actor's name belong to.
-    pub(crate) delegate: Option<ActorId>,
+    address: SocketAddr,
+    pub(crate) require_peer_address_match: bool,
+    pub(crate) connections_setting: &'static str,
     limits: Limits,
+    platform: Arc<dyn Platform>,
     pub(crate) network: Arc<Network>,
-    pub(crate) hostname: Option<String>,
+    pub(crate) threads: Arc<Threads>,
+    actors: RwLock<HashMap<ActorId, Arc<Mailbox>>>,
     /// Numbers given out by [`Node::next_id`], by prefix.
     last_ids: Mutex<HashMap<String, u64>>,
-    pub(crate) site: Site,
-    message_guard: OnceLock<Box<MessageGuard>>,
-    refused_messages: Counter,
-    pub(crate) http_settings: RwLock<Settings>,
-    pub(crate) tracer: Arc<Tracer>,
+    pub(crate) peers: Arc<Peers>,
+    /// The places of accepted connections.
+    pub(crate) places: Arc<Places>,
+    bodies: Arc<Bodies>,
+    drops: Arc<Drops>,
     filter: Option<Arc<dyn MessageFilter>>,
-    pub(crate) streams: Arc<Streams>,
-    pub(crate) answers: Arc<Answers>,
-    pub(crate) slow_clients: SlowClients,
-    pub(crate) readers: Arc<Readers>,
+    pub(crate) marker: Marker,
+    pub(crate) recorder: Option<Arc<dyn Recorder>>,
     metrics: Metrics,
+    pub(crate) slow_handlers: Counter,
+    /// Times that a connection was not read because an actor's mailbox was full.
+    pub(crate) held_back: Counter,
+    #[cfg(feature = "http")]
+    pub(crate) http: crate::http::HttpState,
 }
 
 /// The actors behind one `host:port`. Clones refer to the same node.
+///
+/// [`Node::start`] creates one with a port, and [`Node::offline`] one without.
 #[derive(Clone)]
 pub struct Node {
     pub(crate) inner: Arc<Inner>,
@@ -59,7 +102,7 @@ pub struct Node {
 
 impl std::fmt::Debug for Node {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.actors().fmt(f)
+        write!(f, "Node({})", self.address())
     }
 }
 
@@ -82,63 +125,114 @@ impl Node {
             tls,
             ..NodeConfig::new(nowhere)
         };
-        Self::new(config, nowhere)
+        Self::create(config, nowhere, None)
     }
 
-    pub(crate) fn new(config: NodeConfig, address: SocketAddr) -> Self {
+    /// Creates a node that doesn't listen yet. `ports` replace its own.
+    pub(crate) fn create(
+        mut config: NodeConfig,
+        address: SocketAddr,
+        ports: Option<Ports<'_>>,
+    ) -> Self {
+        config.limits = config.limits.with_finite_times();
         let metrics = Metrics::new();
         if config.world.has_threads() {
             crate::system::publish(&metrics);
-            metrics.pull_gauge("runtime/log_lines_dropped", || {
-                daemon_logging::dropped_lines() as f64
-            });
         }
+        #[cfg(feature = "http")]
+        let http = crate::http::HttpState::new(&config, &metrics);
+        #[cfg(feature = "http")]
+        let recorder = Some(Arc::clone(&http.tracer) as Arc<dyn Recorder>);
+        #[cfg(not(feature = "http"))]
+        let recorder = None;
         let filter = config.filter.or_else(|| config.world.filter());
-        let network = Network::new(config.world, config.tls, &config.limits, &metrics);
-        let tracer = Tracer::new(&metrics);
-        let actors = runtime_actors::NodeConfig {
+        let tls = match config.tls {
+            None if config.world.has_threads() && ports.is_none() => Tls::of_process(),
+            tls => Ok(tls),
+        };
+        let limits = config.limits;
+        let network = Network::new(config.world, tls, &limits, &metrics);
+        let ports = ports.unwrap_or_else(|| Ports {
+            platform: network.clone(),
+            metrics: &metrics,
+            recorder,
+            connections_setting: "--max_connections",
+        });
+        let has_threads = ports.platform.has_threads();
+        let connections = match has_threads {
+            true => limits.connections.min(open_files::max_connections()),
+            false => limits.connections,
+        };
+        let (threads, drops) = (Threads::new(has_threads), Drops::new(ports.metrics));
+        let (threads, drops) = (Arc::new(threads), Arc::new(drops));
+        let inner = Inner {
             address,
             require_peer_address_match: config.require_peer_address_match,
-            limits: config.limits.of_actors(),
-            connections_setting: "--max_connections",
-            platform: network.clone(),
+            connections_setting: ports.connections_setting,
+            actors: RwLock::default(),
+            last_ids: Mutex::default(),
+            peers: Peers::new(address, &limits, &ports, &threads, &drops),
+            places: Places::new(connections, ports.metrics),
+            bodies: Bodies::new(&limits, ports.metrics),
+            marker: Marker::new(ports.recorder.clone().map(|it| it as Arc<dyn Sampler>)),
+            slow_handlers: ports.metrics.counter("runtime/slow_handlers"),
+            held_back: ports.metrics.counter("runtime/connections_held_back"),
+            recorder: ports.recorder,
+            platform: ports.platform,
+            metrics: metrics.clone(),
+            limits,
+            network,
+            threads,
+            drops,
+            filter,
+            #[cfg(feature = "http")]
+            http,
         };
         Self {
-            inner: Arc::new(Inner {
-                actors: runtime_actors::Node::new(actors, &metrics, Some(tracer.clone())),
-                delegate: config.delegate,
-                network,
-                hostname: config.hostname,
-                last_ids: Mutex::default(),
-                site: Site::default(),
-                message_guard: OnceLock::new(),
-                refused_messages: metrics.counter("runtime/messages_refused"),
-                http_settings: RwLock::default(),
-                tracer,
-                filter,
-                streams: Streams::new(&config.limits, &metrics),
-                answers: Answers::new(&metrics),
-                slow_clients: SlowClients::new(&metrics),
-                readers: Readers::new(&metrics),
-                metrics,
-                limits: config.limits,
-            }),
+            inner: Arc::new(inner),
         }
-    }
-
-    /// Returns the node of the small runtime that this one builds on.
-    pub(crate) fn actors(&self) -> &runtime_actors::Node {
-        &self.inner.actors
     }
 
     /// Returns the address in the pids of this node's actors.
     pub fn address(&self) -> SocketAddr {
-        self.actors().address()
+        self.inner.address
     }
 
     /// Returns the pid of an actor of this node, whether it exists or not.
     pub fn pid(&self, id: impl Into<ActorId>) -> Pid {
-        self.actors().pid(id)
+        Pid::new(id, self.address())
+    }
+
+    /// Parses `id@host:port`, and looks the host up if it is a name.
+    ///
+    /// ```
+    /// # use runtime::{Node, World};
+    /// # runtime::run(async {
+    /// # let node = Node::offline(World::Real);
+    /// let bank = node.resolve("bank@localhost:7000").await.unwrap();
+    /// assert_eq!(bank.to_string(), "bank@127.0.0.1:7000");
+    /// # });
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// If the text has another form, or the name has no address.
+    pub async fn resolve(&self, text: &str) -> io::Result<Pid> {
+        let invalid = |error| io::Error::new(io::ErrorKind::InvalidInput, error);
+        self.resolve_peer(&text.parse().map_err(invalid)?).await
+    }
+
+    pub(crate) async fn resolve_peer(&self, peer: &Peer) -> io::Result<Pid> {
+        match peer {
+            Peer::Resolved(pid) => Ok(pid.clone()),
+            Peer::Named { id, host, port } => match self.platform().resolve(host, *port).await {
+                Ok(address) => Ok(Pid::new(id.clone(), address)),
+                Err(error) => {
+                    let text = format!("can't find the host of {peer}: {error}");
+                    Err(io::Error::new(error.kind(), text))
+                }
+            },
+        }
     }
 
     /// Returns a name that no actor of this node had before, such as `slave(1)`.
@@ -149,11 +243,9 @@ impl Node {
         ActorId::new(format!("{prefix}({last})"))
     }
 
-    /// Returns a random (version 4) UUID, for code that runs before any actor.
-    pub fn uuid(&self) -> uuid::Uuid {
-        let mut bytes = [0_u8; 16];
-        rand::Rng::fill_bytes(&mut self.world().rng(), &mut bytes);
-        uuid::Builder::from_random_bytes(bytes).into_uuid()
+    /// Returns a random (version 4) UUID, for code that is no actor.
+    pub fn uuid(&self) -> Uuid {
+        random_uuid(&mut self.platform().rng())
     }
 
     /// Returns the node's metrics.
@@ -166,100 +258,10 @@ impl Node {
         &self.inner.network.world
     }
 
-    /// Connects to another node or to an HTTP server, with encryption if the process's environment asks for it.
-    /// `host` is the server's name, if it was found by name.
-    ///
-    /// # Errors
-    ///
-    /// If there is no connection, or the server's certificate is not acceptable.
-    pub async fn connect(&self, address: SocketAddr, host: Option<&str>) -> io::Result<Socket> {
-        self.inner.network.open(address, host).await
-    }
-
-    /// Encrypts further connections because a server asks for it, without checks of certificates. Returns false if the
-    /// process's environment decides.
-    ///
-    /// So executors that were started before encryption was turned on don't lose their agent.
-    pub fn encrypt_on_request(&self) -> bool {
-        self.inner.network.encrypt_on_request()
-    }
-
-    /// Returns whether connections are encrypted.
-    pub fn is_encrypted(&self) -> bool {
-        matches!(self.inner.network.tls, Ok(Some(_)))
-    }
-
-    /// Returns whether only clients with a certificate can connect.
-    pub fn requires_certificates(&self) -> bool {
-        matches!(&self.inner.network.tls, Ok(Some(tls)) if tls.requires_certificates())
-    }
-
-    /// Returns whether a message needs a certificate for its sender's address.
-    pub fn requires_sender_certificates(&self) -> bool {
-        matches!(&self.inner.network.tls, Ok(Some(tls)) if tls.requires_sender_certificates())
-    }
-
-    /// Makes all messages of other nodes need a certificate for their sender's address, and lets `guard` decide about
-    /// them. It gets the certificate and the message's name, and returns the reason for a refusal. Only the first
-    /// guard counts.
-    pub fn guard_messages(
-        &self,
-        guard: impl Fn(&PeerCertificate, &str) -> Result<(), String> + Send + Sync + 'static,
-    ) {
-        self.inner.message_guard.get_or_init(|| Box::new(guard));
-    }
-
-    /// Decides whether a message may be delivered. Returns the reason if not.
-    pub(crate) fn check_message(
-        &self,
-        certificate: Option<&PeerCertificate>,
-        message: &Incoming,
-    ) -> Result<(), String> {
-        let guard = self.inner.message_guard.get();
-        if guard.is_none() && !self.requires_sender_certificates() {
-            return Ok(());
-        }
-        check_sender(certificate, message, guard.map(Box::as_ref)).inspect_err(|reason| {
-            self.inner.refused_messages.increment();
-            let (from, name) = (message.from.to_string(), &message.name);
-            warn!(from, name, reason, "audit: refused a message");
-        })
-    }
-
-    /// Replaces the settings of the HTTP server.
-    pub fn configure_http(&self, settings: Settings) {
-        *write(&self.inner.http_settings) = settings;
-    }
-
-    /// Calls `interceptor` for each HTTP request except messages. If it returns a response, the
-    /// request doesn't reach its endpoint.
-    pub fn intercept(
-        &self,
-        interceptor: impl Fn(&Request) -> Option<Response> + Send + Sync + 'static,
-    ) {
-        self.inner.site.intercept(Arc::new(interceptor));
-    }
-
-    /// Calls `prepare` with the name of the endpoint of each admitted HTTP request. If it returns a future, the request
-    /// waits for that.
-    pub fn before_endpoints<F>(&self, prepare: impl Fn(&str) -> Option<F> + Send + Sync + 'static)
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
-        let boxed = move |endpoint: &str| prepare(endpoint).map(|it| Box::pin(it) as _);
-        self.inner.site.set_preparation(Arc::new(boxed));
-    }
-
-    /// Lets `guard` decide about each HTTP request except messages. It gets the name of the endpoint, such as
-    /// `/metrics/snapshot`, and returns the principal that makes the request, if it is known, or the refusal.
-    pub fn guard(
-        &self,
-        guard: impl Fn(Access, &str, &Request) -> Result<Option<String>, Response>
-        + Send
-        + Sync
-        + 'static,
-    ) {
-        self.inner.site.set_guard(Arc::new(guard));
+    /// Returns the node's surroundings. For adapters, never for actors.
+    #[doc(hidden)]
+    pub fn platform(&self) -> &dyn Platform {
+        &*self.inner.platform
     }
 
     /// Returns the node's limits.
@@ -270,74 +272,123 @@ impl Node {
     /// Returns the number of connections that the node accepts. The limit on open files can make it
     /// lower than that in [`Self::limits`].
     pub fn max_connections(&self) -> usize {
-        self.actors().max_connections()
+        self.inner.places.limit()
     }
 
-    /// Runs work that takes long or blocks on a thread for such work. In a simulation, it runs at
-    /// once.
-    pub fn run_blocking(&self, work: impl FnOnce() + Send + 'static) {
-        if self.world().has_threads() {
-            drop(tokio::task::spawn_blocking(work));
-        } else {
-            work();
-        }
+    /// Returns the connections to other nodes.
+    #[doc(hidden)]
+    pub fn peers(&self) -> &Peers {
+        &self.inner.peers
     }
 
-    /// Spawns an actor.
-    ///
-    /// # Errors
-    ///
-    /// If an actor with this name exists.
-    pub fn spawn<A: Actor>(
-        &self,
-        id: impl Into<ActorId>,
-        actor: A,
-        placement: Placement,
-    ) -> Result<Handle<A>, SpawnError> {
-        let node = self.clone();
-        let hosted = Hosted { actor, node };
-        self.actors().spawn(id, hosted, placement).map(Handle)
+    /// Returns the messages that were dropped.
+    #[doc(hidden)]
+    pub fn drops(&self) -> &Drops {
+        &self.inner.drops
     }
 
-    /// Ends an actor before it handles further events. Does nothing if it does not exist.
-    pub fn terminate(&self, pid: &Pid) {
-        self.actors().terminate(pid);
+    /// Returns the account of the memory that requests take.
+    #[doc(hidden)]
+    pub fn bodies(&self) -> &Arc<Bodies> {
+        &self.inner.bodies
     }
 
     /// Returns the actor in whose mailbox the most events ever waited, and their number.
     pub fn busiest(&self) -> Option<(Pid, usize)> {
-        let mailboxes = self.actors().mailboxes();
+        let mailboxes = self.mailboxes();
         let busiest = mailboxes.iter().max_by_key(|it| it.deepest())?;
         Some((busiest.pid.clone(), busiest.deepest())).filter(|(_, deepest)| *deepest > 0)
     }
 
     /// Returns the peer for which the most bytes of messages wait, and their number.
     pub fn slowest_peer(&self) -> Option<(SocketAddr, usize)> {
-        self.actors().peers().slowest()
+        self.peers().slowest()
     }
 
     /// Returns the number of bytes of messages that wait for the node at `address`.
     pub fn bytes_waiting_for(&self, address: SocketAddr) -> usize {
-        self.actors().peers().waiting_bytes(address)
+        self.peers().waiting_bytes(address)
     }
 
     /// Returns the number of events that wait for an actor, by kind.
     pub fn queued(&self, id: &ActorId) -> Queued {
-        self.actors()
-            .find(id.as_str())
+        self.find(id.as_str())
             .map_or_else(Queued::default, |mailbox| mailbox.queued())
     }
 
-    /// Drops everything that refers back to the node, so that a simulated node leaves memory when
-    /// it has crashed.
-    pub(crate) fn release(&self) {
-        self.inner.site.clear();
-        self.inner.metrics.clear();
-        for mailbox in self.actors().mailboxes() {
-            if let Some(endpoints) = Endpoints::of(&mailbox) {
-                write(&endpoints.published).clear();
+    /// Ends an actor before it handles further events. Does nothing if it does not exist.
+    pub fn terminate(&self, pid: &Pid) {
+        if pid.address == self.address()
+            && let Some(mailbox) = self.find(pid.id.as_str())
+        {
+            mailbox.terminate();
+        }
+    }
+
+    /// Returns the mailbox of an actor.
+    #[doc(hidden)]
+    pub fn find(&self, id: &str) -> Option<Arc<Mailbox>> {
+        read(&self.inner.actors).get(id).cloned()
+    }
+
+    /// Returns the mailboxes of all actors, ordered by name.
+    #[doc(hidden)]
+    pub fn mailboxes(&self) -> Vec<Arc<Mailbox>> {
+        let mut all: Vec<_> = read(&self.inner.actors).values().cloned().collect();
+        all.sort_by(|a, b| a.pid.cmp(&b.pid));
+        all
+    }
+
+    /// Adds the mailbox of a new actor, unless its name is taken.
+    pub(crate) fn register(&self, mailbox: &Arc<Mailbox>) -> Result<(), SpawnError> {
+        match write(&self.inner.actors).entry(mailbox.pid.id.clone()) {
+            Entry::Occupied(taken) => Err(SpawnError::NameTaken(taken.key().clone())),
+            Entry::Vacant(free) => {
+                free.insert(Arc::clone(mailbox));
+                Ok(())
             }
         }
-        self.actors().close();
     }
+
+    /// Removes an ended actor, so that its name is free again.
+    pub(crate) fn forget(&self, mailbox: &Arc<Mailbox>) {
+        let mut actors = write(&self.inner.actors);
+        let is_it = |known: &Arc<Mailbox>| Arc::ptr_eq(known, mailbox);
+        if actors.get(&mailbox.pid.id).is_some_and(is_it) {
+            actors.remove(&mailbox.pid.id);
+        }
+    }
+
+    /// Closes all mailboxes without telling anybody, as when the machine crashes. Drops everything that refers back to
+    /// the node, so that a simulated node leaves memory.
+    #[doc(hidden)]
+    pub fn close(&self) {
+        #[cfg(feature = "http")]
+        self.remove_endpoints();
+        self.inner.metrics.clear();
+        for mailbox in self.mailboxes() {
+            drop(mailbox.close(&ExitReason::ConnectionLost));
+        }
+    }
+
+    pub(crate) fn link(&self, linker: &Arc<Mailbox>, peer: &Pid, scope: LinkScope) {
+        if peer.address != self.address() {
+            return self.inner.peers.link(linker, peer, scope);
+        }
+        let linked = self.find(peer.id.as_str()).ok_or(ExitReason::Unknown);
+        if let Err(reason) = linked.and_then(|it| it.link(linker)) {
+            linker.push("exited", Event::Exited(peer.clone(), reason));
+        }
+    }
+
+    /// Replaces the connection to another node.
+    pub(crate) fn reconnect(&self, address: SocketAddr) {
+        self.inner.peers.reconnect(address);
+    }
+}
+
+pub(crate) fn random_uuid(rng: &mut StdRng) -> Uuid {
+    let mut bytes = [0_u8; 16];
+    rand::Rng::fill_bytes(rng, &mut bytes);
+    uuid::Builder::from_random_bytes(bytes).into_uuid()
 }

@@ -30,7 +30,7 @@ const FILES: &[(&str, &str, &str)] = &[
 
 /// Adds the page and its data to a node.
 pub(crate) fn install(node: &Node) {
-    let site = &node.inner.site;
+    let site = &node.inner.http.site;
     let help = Help::new(
         "A live page of this node's actors and traces.",
         "Open `/__actors__/` in a browser.",
@@ -71,7 +71,7 @@ fn file(request: &Request) -> Response {
 }
 
 fn traces(node: &Node, request: &Request) -> Response {
-    let tracer = &node.inner.tracer;
+    let tracer = &node.inner.http.tracer;
     match (request.method(), request.path().strip_prefix("traces/")) {
         (Method::Get | Method::Head, None) => Response::json(&tracer.list()),
         (Method::Get | Method::Head, Some(id)) => waterfall(node, id, request.query("format")),
@@ -86,7 +86,7 @@ fn traces(node: &Node, request: &Request) -> Response {
 }
 
 fn start(node: &Node, request: &Request) -> Result<Response, Response> {
-    let tracer = &node.inner.tracer;
+    let tracer = &node.inner.http.tracer;
     let topics = tracer.list().topics;
     let beginning = match (request.query("topic"), request.query("about")) {
         (None, None) => Beginning::Messages(Pattern::any()),
@@ -100,12 +100,12 @@ fn start(node: &Node, request: &Request) -> Result<Response, Response> {
             return Err(Response::text(400, text));
         }
     };
-    let recording = trace::start(node.actors(), tracer, beginning, trace::duration(request)?);
+    let recording = trace::start(node, tracer, beginning, trace::duration(request)?);
     Ok(Response::json(&json!({"recording": recording})))
 }
 
 fn waterfall(node: &Node, id: &str, format: Option<&str>) -> Response {
-    let tracer = &node.inner.tracer;
+    let tracer = &node.inner.http.tracer;
     let trace = u128::from_str_radix(id, 16).ok();
     let subject = trace.and_then(|trace| tracer.subject(trace));
     let events = tracer.events(Some(id));

@@ -9,13 +9,15 @@ use runtime_core::units::DurationText;
 use runtime_core::{Message, Pid};
 use thiserror::Error;
 use tokio::sync::oneshot;
+use uuid::Uuid;
 
 use crate::Placement;
 use crate::actor::{Actor, Declaration};
 use crate::context::Context;
+use crate::links::{ExitReason, LinkScope};
 use crate::node::Node;
 
-/// A message that has a response. Send it with [`Context::request`].
+/// A message that has a response. Send it with [`Context::ask`] or [`Node::ask`].
 ///
 /// The receiver handles it with [`Declaration::on_request`]. To respond later, it handles it like any message,
 /// and sends the response to the sender's pid.
@@ -27,13 +29,13 @@ pub trait Request: Message {
 /// The reason why a request has no response.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
-pub enum RequestError {
+pub enum AskError {
     /// No response came within this time. The request may have been handled.
     #[error("no response within {}", DurationText(*.0))]
     TimedOut(Duration),
-    /// The receiver has ended, or the connection to its node has failed. The request may have been handled.
-    #[error("{0} has ended or can't be reached")]
-    Exited(Pid),
+    /// The receiver has ended or can't be reached. The request may have been handled.
+    #[error("{0} {1}")]
+    Exited(Pid, ExitReason),
     /// The request was not sent, because no other node can respond to a node without a port.
     #[error("a request to another node needs a node with a port: start it with Node::start")]
     NoPort,
@@ -42,51 +44,94 @@ pub enum RequestError {
 impl<A: Actor> Context<'_, A> {
     /// Sends a request at most once, and calls `then` with its response or an error, within `timeout`. The
     /// actor handles other events meanwhile.
-    pub fn request<R: Request>(
+    ///
+    /// ```
+    /// # use std::time::Duration;
+    /// # use runtime::{Actor, Context, Declaration, ExitReason, Node, Pid, Placement, World};
+    /// # struct Idle;
+    /// # impl Actor for Idle {
+    /// #     const KIND: &'static str = "idle";
+    /// #     fn declare(_: &mut Declaration<Self>) {}
+    /// # }
+    /// # use runtime::AskError;
+    /// # #[derive(serde::Serialize, serde::Deserialize)]
+    /// # struct Ping;
+    /// # runtime::message!(Ping = "example.Ping");
+    /// # impl runtime::Request for Ping { type Response = Ping; }
+    /// # runtime::run(async {
+    /// # let actor = Node::offline(World::Real).spawn("idle", Idle, Placement::Here).unwrap();
+    /// # actor.call(|_, context| {
+    /// let nobody = context.node().pid("nobody");
+    /// context.ask(&nobody, Ping, Duration::from_secs(5), |_, response, context| {
+    ///     assert!(matches!(response, Err(AskError::Exited(_, ExitReason::Unknown))));
+    ///     context.stop();
+    /// });
+    /// # });
+    /// # assert_eq!(actor.ended().await, ExitReason::Stopped);
+    /// # });
+    /// ```
+    pub fn ask<R: Request>(
         &mut self,
         to: &Pid,
         request: R,
         timeout: Duration,
-        then: impl FnOnce(&mut A, Result<R::Response, RequestError>, &mut Context<'_, A>)
-        + Send
-        + 'static,
+        then: impl FnOnce(&mut A, Result<R::Response, AskError>, &mut Context<'_, A>) + Send + 'static,
     ) {
-        let id = format!("request-{}", self.uuid());
-        let sent = send(self.node(), &id, to, request);
-        let response = async move {
-            let (_requester, outcome) = sent?;
-            match tokio::time::timeout(timeout, outcome).await {
-                Ok(Ok(result)) => result,
-                Ok(Err(_)) | Err(_) => Err(RequestError::TimedOut(timeout)),
-            }
-        };
+        let uuid = self.uuid();
+        let response = ask(self.node(), uuid, to, request, timeout);
         self.run_as(R::NAME, response, then);
     }
 }
 
-/// The response to a request, or the reason why there is none.
-type Outcome<R> = Result<<R as Request>::Response, RequestError>;
+impl Node {
+    /// Sends a request at most once, and waits for its response. The [crate's example](crate) uses it.
+    ///
+    /// # Errors
+    ///
+    /// If no response comes within `timeout`, or none can come.
+    pub async fn ask<R: Request>(
+        &self,
+        to: &Pid,
+        request: R,
+        timeout: Duration,
+    ) -> Result<R::Response, AskError> {
+        ask(self, self.uuid(), to, request, timeout).await
+    }
+}
 
-/// Spawns the actor `id`, and sends a request in its name.
-fn send<R: Request>(
+/// The response to a request, or the reason why there is none.
+type Outcome<R> = Result<<R as Request>::Response, AskError>;
+
+/// Sends a request now, in the name of a new actor. The future waits for the outcome.
+fn ask<R: Request>(
     node: &Node,
-    id: &str,
+    uuid: Uuid,
     to: &Pid,
     request: R,
-) -> Result<(EndOnDrop, oneshot::Receiver<Outcome<R>>), RequestError> {
-    if node.address().port() == 0 && to.address != node.address() {
-        return Err(RequestError::NoPort);
-    }
+    timeout: Duration,
+) -> impl Future<Output = Outcome<R>> + use<R> {
     let (sender, outcome) = oneshot::channel();
-    let requester = Requester::<R> {
-        receiver: to.clone(),
-        outcome: Some(sender),
-    };
+    let from = node.pid(format!("request-{uuid}").as_str());
+    if node.address().port() == 0 && to.address != node.address() {
+        let _ = sender.send(Err(AskError::NoPort));
     // A random name is never in use.
-    let _ = node.spawn(id, requester, Placement::Here);
-    let from = node.pid(id);
-    node.send(&from, to, request);
-    Ok((EndOnDrop(node.clone(), from), outcome))
+    } else if let Ok(it) = node.spawn(
+        from.id.clone(),
+        Requester::<R>(Some(sender)),
+        Placement::Here,
+    ) {
+        // The link comes first, so that it learns of a panic that the request causes.
+        node.link(&it.mailbox, to, LinkScope::Actor);
+        node.send(&from, to, request);
+    }
+    let requester = EndOnDrop(node.clone(), from);
+    async move {
+        let _requester = requester;
+        match tokio::time::timeout(timeout, outcome).await {
+            Ok(Ok(result)) => result,
+            Ok(Err(_)) | Err(_) => Err(AskError::TimedOut(timeout)),
+        }
+    }
 }
 
 /// Ends an actor when it is dropped.
@@ -99,14 +144,11 @@ impl Drop for EndOnDrop {
 }
 
 /// The actor that waits for the response to one request.
-struct Requester<R: Request> {
-    receiver: Pid,
-    outcome: Option<oneshot::Sender<Outcome<R>>>,
-}
+struct Requester<R: Request>(Option<oneshot::Sender<Outcome<R>>>);
 
 impl<R: Request> Requester<R> {
     fn finish(&mut self, outcome: Outcome<R>, context: &mut Context<'_, Self>) {
-        if let Some(sender) = self.outcome.take() {
+        if let Some(sender) = self.0.take() {
             // The timeout may have passed.
             let _ = sender.send(outcome);
         }
@@ -123,11 +165,7 @@ impl<R: Request> Actor for Requester<R> {
         });
     }
 
-    fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        context.link(&self.receiver);
-    }
-
-    fn exited(&mut self, peer: &Pid, context: &mut Context<'_, Self>) {
-        self.finish(Err(RequestError::Exited(peer.clone())), context);
+    fn exited_with(&mut self, peer: &Pid, reason: ExitReason, context: &mut Context<'_, Self>) {
+        self.finish(Err(AskError::Exited(peer.clone(), reason)), context);
     }
 }

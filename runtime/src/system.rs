@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use runtime_actors::sync::lock;
+use crate::sync::lock;
 use serde::Serialize;
 
 use crate::metrics::Metrics;

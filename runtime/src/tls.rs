@@ -4,14 +4,15 @@
 //! of a process. The certificates are read again when their files change.
 
 mod algorithms;
+mod certificate;
 mod configs;
-mod connections;
 pub(crate) mod errors;
 mod files;
 mod names;
 mod senders;
 mod setting_error;
 mod settings;
+mod unverified;
 mod verifier;
 mod watch;
 mod zookeeper;
@@ -25,14 +26,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, RwLock};
 use std::time::SystemTime;
 
-use runtime_actors::sync::{read, write};
+use crate::sync::{read, write};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use thiserror::Error;
 use tracing::warn;
 
 use self::configs::Configs;
-pub(crate) use self::connections::Network;
 use self::errors::explain;
 pub use self::files::FileError;
 pub use self::senders::PeerCertificate;
@@ -40,6 +40,7 @@ pub(crate) use self::senders::{MessageGuard, check_sender};
 pub use self::setting_error::SettingError;
 pub use self::settings::EXECUTOR_PREFIX;
 use self::settings::Settings;
+pub use self::unverified::connect_unverified;
 pub use self::zookeeper::PemTexts;
 use crate::metrics::Metrics;
 use crate::world::Socket;
@@ -179,7 +180,7 @@ impl Tls {
     }
 
     /// Creates encryption that accepts any server, and servers that don't encrypt.
-    fn unchecked() -> Result<Option<Self>, TlsError> {
+    pub(crate) fn unchecked() -> Result<Option<Self>, TlsError> {
         let settings = ["LIBPROCESS_SSL_ENABLED", "LIBPROCESS_SSL_SUPPORT_DOWNGRADE"];
         let settings = settings.map(|name| (name.to_owned(), "true".to_owned()));
         Self::new(&BTreeMap::from(settings))
@@ -229,7 +230,7 @@ impl Tls {
     }
 
     /// Encrypts a connection that this process has made. `host` is the server's name, if it was found by name.
-    async fn connect(
+    pub(crate) async fn connect(
         &self,
         socket: Socket,
         address: SocketAddr,
@@ -254,7 +255,7 @@ impl Tls {
     }
 
     /// Encrypts a connection that this process has accepted.
-    async fn accept(&self, socket: Socket, peer: SocketAddr) -> io::Result<Socket> {
+    pub(crate) async fn accept(&self, socket: Socket, peer: SocketAddr) -> io::Result<Socket> {
         let stream = match socket {
             Socket::Real(stream) => stream,
             socket => return Ok(socket),
@@ -282,11 +283,11 @@ impl Tls {
     }
 
     /// Returns whether plain connections are allowed, too.
-    fn allows_plain(&self) -> bool {
+    pub(crate) fn allows_plain(&self) -> bool {
         self.settings.downgrade
     }
 
-    fn count_plain(&self) {
+    pub(crate) fn count_plain(&self) {
         self.plain.fetch_add(1, Ordering::Relaxed);
     }
 }

@@ -18,11 +18,12 @@ pub(crate) mod waterfall;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::Node;
+use crate::inspect::drops::Reason;
+use crate::inspect::waiting::Kind;
+use crate::mark::Mark;
+use crate::recorder::{Handling, Recorder};
 use rand::Rng as _;
-use runtime_actors::Node;
-use runtime_actors::inspect::{Kind, Reason};
-use runtime_actors::mark::Mark;
-use runtime_actors::trace::{Handling, Recorder};
 use runtime_core::Pid;
 use runtime_core::units::parse_duration;
 

@@ -10,8 +10,8 @@ use crate::node::Node;
 use crate::request::EndOnDrop;
 
 impl Node {
-    /// Waits until an actor has ended, or the connection to its node has broken. Returns at once if this node
-    /// is the actor's and has no such actor.
+    /// Waits until a [link](Context::link) to an actor would end. [`Handle::ended`](crate::Handle::ended) also
+    /// tells the reason.
     pub async fn wait(&self, actor: &Pid) {
         let (sender, ended) = oneshot::channel();
         let waiter = Waiter {

@@ -14,20 +14,22 @@ use std::sync::{
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use crate::platform::{Machine, Platform as _, Transport};
+#[cfg(feature = "simulator")]
+use crate::sync::lock;
 use rand::rngs::StdRng;
 #[cfg(feature = "simulator")]
 use rand::{Rng, SeedableRng};
-use runtime_actors::platform::{Machine, Platform as _, Transport};
-#[cfg(feature = "simulator")]
-use runtime_actors::sync::lock;
-use tokio::io::{AsyncBufRead as _, AsyncRead, AsyncWrite, ReadBuf};
+#[cfg(feature = "tls")]
+use tokio::io::AsyncBufRead as _;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 #[cfg(feature = "simulator")]
 use tokio::time::Instant;
+#[cfg(feature = "tls")]
 use tokio_rustls::TlsStream;
 
 use crate::filter::MessageFilter;
-use crate::tls::errors::explain;
 
 /// The world that a node lives in. Actors never see it: they have a [`crate::Context`].
 #[derive(Debug)]
@@ -169,6 +171,7 @@ impl World {
 /// A listening socket of either world.
 pub(crate) enum Listener {
     Real(TcpListener),
+    #[cfg_attr(not(feature = "http"), expect(dead_code))]
     Domain(UnixListener),
     #[cfg(feature = "simulator")]
     Simulated(turmoil::net::TcpListener),
@@ -207,6 +210,7 @@ pub enum Socket {
     /// A socket of this machine.
     Real(TcpStream),
     /// An encrypted connection of this machine.
+    #[cfg(feature = "tls")]
     Encrypted(Box<TlsStream<TcpStream>>),
     /// A Unix domain socket of this machine.
     Domain(UnixStream),
@@ -220,6 +224,7 @@ macro_rules! delegate {
         match $self.get_mut() {
             Self::Real(stream) => Pin::new(stream).$method($($argument),*),
             Self::Domain(stream) => Pin::new(stream).$method($($argument),*),
+            #[cfg(feature = "tls")]
             Self::Encrypted(stream) => Pin::new(stream).$method($($argument),*),
             #[cfg(feature = "simulator")]
             Self::Simulated(stream) => Pin::new(stream).$method($($argument),*),
@@ -234,6 +239,7 @@ impl Transport for Socket {
             Self::Real(stream) => stream.poll_read_ready(cx),
             Self::Domain(stream) => stream.poll_read_ready(cx),
             // Decrypts what has arrived, and keeps it.
+            #[cfg(feature = "tls")]
             Self::Encrypted(stream) => match &mut **stream {
                 TlsStream::Client(stream) => Pin::new(stream).poll_fill_buf(cx).map_ok(|_| ()),
                 TlsStream::Server(stream) => Pin::new(stream).poll_fill_buf(cx).map_ok(|_| ()),
@@ -250,7 +256,10 @@ impl AsyncRead for Socket {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        delegate!(self, poll_read(cx, buffer)).map_err(explain)
+        let read = delegate!(self, poll_read(cx, buffer));
+        #[cfg(feature = "tls")]
+        let read = read.map_err(crate::tls::errors::explain);
+        read
     }
 }
 

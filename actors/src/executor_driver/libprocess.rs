@@ -112,7 +112,7 @@ impl Client {
     fn open(&mut self, session: u64, subscribe: Call, context: &mut Context<'_, Self>) {
         self.session = Some((session, subscribe));
         self.is_registered = false;
-        context.relink(&self.agent);
+        context.relink_node(&self.agent);
         if self.registration.is_none() {
             let message = internal::RegisterExecutorMessage {
                 framework_id: self.framework_id.clone(),
@@ -189,7 +189,7 @@ impl Client {
     fn reconnect(&mut self, agent: &Pid, context: &mut Context<'_, Self>) {
         self.agent = agent.clone();
         self.must_reregister = true;
-        context.link(agent);
+        context.link_node(agent);
         if std::mem::take(&mut self.is_registered)
             && let Some((session, _)) = self.session.take()
         {

@@ -176,7 +176,7 @@ impl Client {
         let Some(session) = session.filter(|session| session.number == number) else {
             return;
         };
-        context.relink(&pid);
+        context.relink_node(&pid);
         session.is_pending = true;
         session.force = force;
         session.target = Some(pid.clone());

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use runtime_actors::sync::lock;
+use crate::sync::lock;
 use tokio::sync::watch;
 
 use super::{Mail, MessageFilter};

@@ -8,9 +8,9 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, Weak};
 use std::task::{Context, Poll};
 
+use crate::sync::lock;
 use bytes::Bytes;
 use futures_core::Stream;
-use runtime_actors::sync::lock;
 use tracing::warn;
 
 use crate::metrics::{Counter, Metrics};

@@ -3,8 +3,15 @@
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
+use crate::mark::{self, Mark};
+use crate::server::Scope;
+use crate::server::connection::{self, BAD_SENDER, LINGER_TIME};
+use crate::sync::read;
+use crate::tls::PeerCertificate;
+use crate::world::Socket;
 use actix_http::encoding::Encoder;
 use actix_http::{ContentEncoding, KeepAlive};
 use actix_service::{IntoServiceFactory as _, Service as _, ServiceFactory as _};
@@ -12,9 +19,7 @@ use actix_web::body::{BodySize, BodyStream, BoxBody, MessageBody as _, SizedStre
 use actix_web::dev::AppConfig;
 use actix_web::http::{StatusCode, Version};
 use actix_web::{HttpRequest, HttpResponse, web};
-use runtime_actors::mark::{self, Mark};
-use runtime_actors::server::{self, BAD_SENDER, LINGER_TIME};
-use runtime_actors::sync::read;
+use bytes::BytesMut;
 use runtime_core::libprocess::{Incoming, Peer};
 use runtime_core::{ActorId, Codec, percent};
 use tokio::io::AsyncReadExt as _;
@@ -39,29 +44,26 @@ const GZIP_BYTES: u64 = 1024;
 
 type Connection = Pin<Box<dyn Future<Output = ()>>>;
 
-/// The paths that a listening socket serves.
-#[derive(Clone, Copy)]
-pub(super) enum Scope {
-    All,
-    Only(&'static [&'static str]),
-}
-
 impl Scope {
     fn contains(self, path: &str) -> bool {
         match self {
             Self::All => true,
             Self::Only(paths) => percent::decode(path).is_ok_and(|path| paths.contains(&&*path)),
+            Self::Messages => false,
         }
     }
 }
 
 /// The actix-web service of one thread, shared by its connections.
 #[derive(Clone)]
-pub(super) struct App(Rc<dyn Fn(Gate, Option<SocketAddr>) -> Connection>);
+pub(crate) struct App(Rc<dyn Fn(Gate, Option<SocketAddr>) -> Connection>);
 
 impl App {
-    /// Creates the service. Returns `None` if actix-web refuses.
-    pub(super) async fn new(node: &Node, scope: Scope) -> Option<Self> {
+    /// Creates the service. Returns `None` if there is nothing to serve, or actix-web refuses.
+    pub(crate) async fn new(node: &Node, scope: Scope) -> Option<Self> {
+        if let Scope::Messages = scope {
+            return None;
+        }
         let limits = node.limits();
         let owner = node.clone();
         let handle = move |request: HttpRequest, payload: web::Payload| {
@@ -113,9 +115,15 @@ impl App {
         })))
     }
 
-    /// Serves a connection to its end.
-    pub(super) async fn serve(&self, gate: Gate, peer: Option<SocketAddr>) {
-        (self.0)(gate, peer).await;
+    /// Serves a connection to its end. `buffer` has the bytes that were read from it.
+    pub(crate) async fn serve(
+        &self,
+        node: &Node,
+        (socket, buffer): (Socket, BytesMut),
+        peer: Option<SocketAddr>,
+        certificate: Option<Arc<PeerCertificate>>,
+    ) {
+        (self.0)(Gate::new(socket, buffer, certificate, node), peer).await;
     }
 }
 
@@ -144,17 +152,17 @@ async fn respond(
     if let Some(response) = message(node, &request, exchange).await {
         return response;
     }
-    if let Some(response) = node.inner.site.intercepted(&request) {
+    if let Some(response) = node.inner.http.site.intercepted(&request) {
         return response;
     }
     let path = request.target.split('?').next().unwrap_or_default();
-    let delegate = node.inner.delegate.as_ref();
-    let target = route(&node.inner.site, node.actors(), delegate, path);
-    match node.inner.site.admit(&target, &request) {
+    let delegate = node.inner.http.delegate.as_ref();
+    let target = route(&node.inner.http.site, node, delegate, path);
+    match node.inner.http.site.admit(&target, &request) {
         Ok(principal) => request.principal = principal,
         Err(refusal) => return refusal,
     }
-    if let Some(preparation) = node.inner.site.preparation(&target) {
+    if let Some(preparation) = node.inner.http.site.preparation(&target) {
         preparation.await;
     }
     let cause = request.header("traceparent").and_then(Mark::parse);
@@ -195,14 +203,14 @@ async fn respond(
 
 /// Returns the refusal of a request that comes from a foreign web page, or the answer to a preflight.
 fn check_origin(node: &Node, request: &Request) -> Option<Response> {
-    let settings = read(&node.inner.http_settings);
-    origin::refusal(request, node.inner.hostname.as_deref(), &settings)
+    let settings = read(&node.inner.http.settings);
+    origin::refusal(request, node.inner.http.hostname.as_deref(), &settings)
         .or_else(|| settings.allowed_origins.preflight(request))
 }
 
 fn responder(node: &Node, request: &Request) -> (Responder, oneshot::Receiver<Response>) {
-    let held = node.actors().bodies().hold();
-    Responder::new(request.peer, &node.inner.streams, held)
+    let held = node.bodies().hold();
+    Responder::new(request.peer, &node.inner.http.streams, held)
 }
 
 async fn await_response(response: oneshot::Receiver<Response>) -> Response {
@@ -244,13 +252,13 @@ async fn message(node: &Node, request: &Request, exchange: &Exchange) -> Option<
     if let Err(reason) = node.check_message(exchange.certificate.as_deref(), &message) {
         return Some(Response::text(403, reason));
     }
-    let Some(sender) = server::sender(node.actors(), &message.from, peer).await else {
+    let Some(sender) = connection::sender(node, &message.from, peer).await else {
         return Some(Response::text(400, BAD_SENDER));
     };
-    let Some(mailbox) = server::deliver(node.actors(), sender, message, peer.ip()) else {
+    let Some(mailbox) = connection::deliver(node, sender, message, peer.ip()) else {
         return Some(Response::not_found());
     };
-    server::wait_for_room(node.actors(), &mailbox).await;
+    connection::wait_for_room(node, &mailbox).await;
     Some(Response::empty(202))
 }
 
@@ -264,10 +272,15 @@ async fn write(
     let request = Request::from_http(http);
     let mut read_permit = None;
     if let Body::Chunks(chunks) = &mut response.body {
-        match node.inner.readers.admit(request.peer.map(|peer| peer.ip())) {
+        match node
+            .inner
+            .http
+            .readers
+            .admit(request.peer.map(|peer| peer.ip()))
+        {
             Ok(permit) => {
                 read_permit = Some(permit);
-                node.inner.readers.start_writing(node, chunks);
+                node.inner.http.readers.start_writing(node, chunks);
             }
             Err(refusal) => response = refusal,
         }
@@ -281,7 +294,7 @@ async fn write(
     if let Some(callback) = jsonp {
         response = response.into_script(callback);
     }
-    let response = (read(&node.inner.http_settings).allowed_origins).share(&request, response);
+    let response = (read(&node.inner.http.settings).allowed_origins).share(&request, response);
     let status = StatusCode::from_u16(response.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut builder = HttpResponse::build(status);
     for (name, value) in response.headers {
@@ -300,8 +313,8 @@ async fn write(
     let mut answer = match response.body {
         Body::Full(bytes) if bytes.len() >= LARGE_BYTES => {
             let length = bytes.len() as u64;
-            let max_bytes = read(&node.inner.http_settings).max_answer_bytes;
-            let parts = node.inner.answers.add(bytes, max_bytes);
+            let max_bytes = read(&node.inner.http.settings).max_answer_bytes;
+            let parts = node.inner.http.answers.add(bytes, max_bytes);
             builder.body(SizedStream::<_>::new(length, parts))
         }
         Body::Full(bytes) => builder.body(bytes),

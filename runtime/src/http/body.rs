@@ -3,10 +3,10 @@
 use std::io::{self, Write as _};
 use std::pin::pin;
 
+use crate::server::bodies::Held;
 use bytes::{Bytes, BytesMut};
 use flate2::write::MultiGzDecoder;
 use futures_core::Stream;
-use runtime_actors::server::Held;
 use tokio::time::timeout;
 
 use crate::http::response::Response;
@@ -38,7 +38,7 @@ pub(super) async fn read<E: std::fmt::Display>(
     is_gzip: bool,
 ) -> Result<Bytes, Response> {
     let read = read_within(node, payload, is_gzip).await;
-    read.inspect_err(|response| node.actors().bodies().refused(response.status))
+    read.inspect_err(|response| node.bodies().refused(response.status))
 }
 
 async fn read_within<E: std::fmt::Display>(
@@ -47,7 +47,7 @@ async fn read_within<E: std::fmt::Display>(
     is_gzip: bool,
 ) -> Result<Bytes, Response> {
     let limits = node.limits();
-    let mut held = node.actors().bodies().hold();
+    let mut held = node.bodies().hold();
     let gather = gather(payload, limits.body, &mut held);
     let Ok(body) = timeout(limits.body_time, gather).await else {
         let seconds = limits.body_time.as_secs_f64();

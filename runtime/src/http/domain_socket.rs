@@ -10,9 +10,8 @@ use rustix::fs::{Mode, OFlags};
 use tokio::net::{UnixListener, UnixStream};
 use tracing::error;
 
-use crate::http::app::Scope;
-use crate::http::server::accept;
 use crate::node::Node;
+use crate::server::{Scope, serve_here};
 use crate::world::Listener;
 
 /// Mode of the socket. All users may connect, as they may to the node's port.
@@ -44,17 +43,16 @@ impl Node {
         listener.set_nonblocking(true)?;
         set_socket_mode(path)?;
         let node = self.clone();
-        self.actors()
-            .run_on_thread(move || match UnixListener::from_std(listener) {
-                Ok(listener) => {
-                    actix_rt::spawn(accept(
-                        node,
-                        Listener::Domain(listener),
-                        Scope::Only(endpoints),
-                    ));
-                }
-                Err(error) => error!(%error, "can't listen on the domain socket"),
-            });
+        self.run_on_thread(move || match UnixListener::from_std(listener) {
+            Ok(listener) => {
+                actix_rt::spawn(serve_here(
+                    node,
+                    Listener::Domain(listener),
+                    Scope::Only(endpoints),
+                ));
+            }
+            Err(error) => error!(%error, "can't listen on the domain socket"),
+        });
         Ok(())
     }
 }

@@ -3,8 +3,7 @@
 use std::any::Any;
 use std::sync::{Arc, RwLock};
 
-use runtime_actors::inspect::Mailbox;
-use runtime_actors::sync::{read, write};
+use crate::sync::{read, write};
 
 use crate::http::published::{Help, Published};
 use crate::http::request::Request;
@@ -20,7 +19,7 @@ pub(super) struct Endpoint {
     pub(super) pack: Arc<Pack>,
 }
 
-/// The endpoints of an actor. They are attached to its mailbox.
+/// The endpoints of an actor.
 #[derive(Default)]
 pub(crate) struct Endpoints {
     declared: Vec<Endpoint>,
@@ -29,11 +28,6 @@ pub(crate) struct Endpoints {
 }
 
 impl Endpoints {
-    /// Returns the endpoints of a mailbox's actor. Actors of the small runtime have none.
-    pub(crate) fn of(mailbox: &Mailbox) -> Option<&Self> {
-        mailbox.declared.attachment.as_ref()?.downcast_ref()
-    }
-
     /// Adds an endpoint that the actor handles itself.
     pub(crate) fn declare(
         &mut self,

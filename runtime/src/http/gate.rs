@@ -157,7 +157,7 @@ impl Gate {
             buffer,
             unsent: BytesMut::new(),
             defers_flush: false,
-            boundary: Boundary::new(node.actors().limits().request()),
+            boundary: Boundary::new(node.limits().request()),
             state: State::Open,
             exchange: Rc::new(Exchange {
                 certificate,
@@ -236,7 +236,7 @@ impl Gate {
             return Poll::Pending;
         }
         ready!(self.head_timeout.poll(self.node.limits().head_time, cx));
-        self.node.inner.slow_clients.slow_head.increment();
+        self.node.inner.http.slow_clients.slow_head.increment();
         let text = "a request's head did not arrive in time";
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }
@@ -252,7 +252,7 @@ impl Gate {
             return result;
         }
         ready!(self.write_timeout.poll(self.node.limits().write_time, cx));
-        self.node.inner.slow_clients.slow_reader.increment();
+        self.node.inner.http.slow_clients.slow_reader.increment();
         let text = "the client does not read its response";
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, ready};
 
+use crate::sync::lock;
 use actix_rt::ArbiterHandle;
 use bytes::Bytes;
 use futures_core::Stream;
-use runtime_actors::sync::lock;
 
 use crate::http::chunks::{CHUNK_BYTES, Chunks};
 use crate::http::response::{Responder, Response};
@@ -35,7 +35,7 @@ impl Node {
         responder: Responder,
         compute: impl FnOnce() -> Response + Send + 'static,
     ) {
-        let readers = &self.inner.readers;
+        let readers = &self.inner.http.readers;
         let client = responder.peer().map(|peer| peer.ip());
         let read = match readers.admit(client) {
             Ok(read) => read,
@@ -155,7 +155,7 @@ impl Pool {
 }
 
 fn start_nice_thread(node: &Node) -> ArbiterHandle {
-    let thread = node.actors().start_thread();
+    let thread = node.start_thread();
     thread.spawn_fn(|| {
         // On Linux this affects only the calling thread. If it fails, the priority stays.
         let _ = rustix::process::nice(NICENESS);

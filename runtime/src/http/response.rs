@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use crate::server::bodies::Held;
 use bytes::Bytes;
-use runtime_actors::server::Held;
 use serde::Serialize;
 use tokio::sync::oneshot;
 

@@ -4,14 +4,14 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, RwLock};
 
+use crate::Node;
+use crate::mailbox::Mailbox;
+use crate::sync::{read, write};
 use futures_core::future::BoxFuture;
-use runtime_actors::Node;
-use runtime_actors::inspect::Mailbox;
-use runtime_actors::sync::{read, write};
 use runtime_core::ActorId;
 
 use crate::http::access::{Access, Guard};
-use crate::http::endpoints::{Endpoints, Pack, is_path_prefix};
+use crate::http::endpoints::{Pack, is_path_prefix};
 use crate::http::published::{Help, Published};
 use crate::http::request::{Method, Request, decode_component};
 use crate::http::response::Response;
@@ -176,9 +176,7 @@ fn within(site: &Site, node: &Node, id: &str, path: &str) -> Option<Target> {
     let Some(mailbox) = node.find(id) else {
         return site.find(id, path);
     };
-    let Some(endpoints) = Endpoints::of(&mailbox) else {
-        return Some(Target::Nobody);
-    };
+    let endpoints = &mailbox.declared.endpoints;
     Some(
         match (
             endpoints.find_published(path),

@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
+use crate::limits::FAIR_SHARE;
+use crate::sync::lock;
 use bytes::Bytes;
 use futures_core::Stream;
-use runtime_actors::limits::FAIR_SHARE;
-use runtime_actors::sync::lock;
 use thiserror::Error;
 use tracing::warn;
 

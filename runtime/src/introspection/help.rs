@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::http::{Endpoints, Help, Request, Response};
+use crate::http::{Help, Request, Response};
 use crate::node::Node;
 
 struct Topic {
@@ -14,18 +14,19 @@ struct Topic {
 fn topics(node: &Node) -> Vec<Topic> {
     let mut topics: Vec<_> = node
         .inner
+        .http
         .site
         .list()
         .into_iter()
         .map(|(id, path, help)| topic(&id, &path, &help))
         .collect();
-    for mailbox in node.actors().mailboxes() {
+    for mailbox in node.mailboxes() {
         let id = mailbox.pid.id.as_str();
-        if let Some(endpoints) = Endpoints::of(&mailbox) {
-            let all = endpoints.list();
-            topics.extend(all.iter().map(|(path, help)| topic(id, path, help)));
-        }
-        for (name, help) in &mailbox.declared.messages {
+        let endpoints = mailbox.declared.endpoints.list();
+        topics.extend(endpoints.iter().map(|(path, help)| topic(id, path, help)));
+        // A request is an endpoint, too.
+        let messages = mailbox.declared.messages.iter();
+        for (name, help) in messages.filter(|it| endpoints.iter().all(|(path, _)| path != it.0)) {
             topics.push(Topic {
                 id: id.to_owned(),
                 name: format!("/{name}"),

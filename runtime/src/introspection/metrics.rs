@@ -43,6 +43,7 @@ fn add(node: &Node, path: &str, help: Help, respond: fn(&Metrics, &Request) -> R
         here.compute_response(responder, move || respond(&metrics, &request));
     };
     node.inner
+        .http
         .site
         .add("metrics", path, Published::later(help, serve));
 }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use runtime_actors::inspect::{Activity, Mailbox, Waiting};
+use crate::inspect::activity::Activity;
+use crate::inspect::waiting::Waiting;
+use crate::mailbox::Mailbox;
 use serde_json::{Value, json};
 
 use crate::http::{Request, Response};
@@ -14,11 +16,18 @@ const MAX_EVENTS: usize = 1000;
 pub(super) fn processes(node: &Node, request: &Request) -> Response {
     let wanted = request.path();
     let is_wanted = |id: &str| wanted.is_empty() || id == wanted;
-    let actors = node.actors().mailboxes();
+    let actors = node.mailboxes();
     let actors = actors.iter().filter(|it| is_wanted(it.pid.id.as_str()));
     let mut all: Vec<_> = actors.map(|mailbox| process(node, mailbox)).collect();
     // Clients of Apache Mesos look for processes such as `metrics` and `version` here.
-    let mut built_in: Vec<_> = node.inner.site.list().into_iter().map(|it| it.0).collect();
+    let mut built_in: Vec<_> = node
+        .inner
+        .http
+        .site
+        .list()
+        .into_iter()
+        .map(|it| it.0)
+        .collect();
     built_in.dedup();
     built_in.retain(|id| is_wanted(id));
     all.extend(built_in.iter().map(|id| json!({"id": id, "events": []})));
@@ -63,7 +72,7 @@ fn process(node: &Node, mailbox: &Mailbox) -> Value {
             }),
             "undecodable": activity.undecodable,
             "unknown": activity.unknown,
-            "dropped": node.actors().drops().list(Some(id)),
+            "dropped": node.drops().list(Some(id)),
         })
     })
 }

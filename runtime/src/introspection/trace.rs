@@ -8,7 +8,7 @@ use crate::node::Node;
 use crate::trace::tracer::{Beginning, MAX_EVENTS};
 
 pub(super) fn trace(node: &Node, request: &Request) -> Response {
-    let tracer = &node.inner.tracer;
+    let tracer = &node.inner.http.tracer;
     let expected = if request.path().is_empty() {
         &[Method::Get, Method::Head][..]
     } else {
@@ -40,12 +40,7 @@ pub(super) fn trace(node: &Node, request: &Request) -> Response {
                 pattern = pattern.to(to);
             }
             tracer.clear();
-            crate::trace::start(
-                node.actors(),
-                tracer,
-                Beginning::Messages(pattern),
-                duration,
-            );
+            crate::trace::start(node, tracer, Beginning::Messages(pattern), duration);
             Response::json(&json!({"on": true, "seconds": duration.as_secs_f64()}))
         }
         "stop" => {

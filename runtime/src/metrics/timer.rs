@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use runtime_actors::sync::lock;
+use crate::sync::lock;
 
 /// Number of recent samples to keep, as in Apache Mesos.
 const MAX_SAMPLES: usize = 1000;

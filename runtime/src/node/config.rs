@@ -18,15 +18,15 @@ pub struct NodeConfig {
     /// The address to listen on. Port 0 takes any free port.
     pub listen: SocketAddr,
     /// The address in pids, if it differs from `listen`. Port 0 is the port that the node listens
-    /// on.
+    /// on. Without it, a node on `0.0.0.0` takes the address of the machine's default route.
     pub advertise: Option<SocketAddr>,
     /// The name by which clients reach this machine, if it differs from the system's.
     pub hostname: Option<String>,
     /// The actor that paths without an actor's name belong to: with `master`, `/state` is
     /// `/master/state`.
     pub delegate: Option<ActorId>,
-    /// Number of threads that serve connections. With 0, and in a simulation, the node's own thread does: a message
-    /// then reaches the actors there sooner, but no endpoint responds while one of them hangs.
+    /// Number of threads that serve connections. With 0, and in a simulation, the node's own thread does, and no
+    /// endpoint responds while one of its actors hangs.
     pub http_threads: usize,
     /// Refuse messages whose sender's address is not that of the connection.
     pub require_peer_address_match: bool,
@@ -48,7 +48,7 @@ impl NodeConfig {
             advertise: None,
             hostname: None,
             delegate: None,
-            http_threads: 2,
+            http_threads: if cfg!(feature = "http") { 2 } else { 0 },
             require_peer_address_match: false,
             limits: Limits::default(),
             tls: None,

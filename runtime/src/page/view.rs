@@ -4,7 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use runtime_actors::inspect::{Activity, Flow, Mailbox, Place};
+use crate::inspect::activity::Activity;
+use crate::inspect::flows::{Flow, Place};
+use crate::mailbox::Mailbox;
 
 use crate::inspect::{ActorView, EventView, FlowView, NodeView, Party, WaitKind, WaitView};
 use crate::node::Node;
@@ -17,7 +19,7 @@ const MAX_PEERS: usize = 50;
 const TROUBLE_MS: f64 = 1000.0;
 
 pub(super) fn of(node: &Node) -> NodeView {
-    let mut mailboxes = node.actors().mailboxes();
+    let mut mailboxes = node.mailboxes();
     let actor_count = mailboxes.len();
     mailboxes.sort_by_cached_key(|it| Reverse(it.depth()));
     mailboxes.truncate(MAX_ACTORS);
@@ -30,7 +32,7 @@ pub(super) fn of(node: &Node) -> NodeView {
             count: flow.count,
         }));
     }
-    flows.extend(node.actors().peers().flows().0.iter().map(|flow| FlowView {
+    flows.extend(node.peers().flows().0.iter().map(|flow| FlowView {
         from: own(if flow.own.is_empty() {
             &flow.other
         } else {
@@ -39,7 +41,7 @@ pub(super) fn of(node: &Node) -> NodeView {
         to: other(flow),
         count: flow.count,
     }));
-    let (peers, peer_count) = node.actors().peers().worst(MAX_PEERS);
+    let (peers, peer_count) = node.peers().worst(MAX_PEERS);
     NodeView {
         address: node.address(),
         now_ms: millis(node.world().wall_time()),
@@ -48,7 +50,7 @@ pub(super) fn of(node: &Node) -> NodeView {
         flows,
         peers,
         peer_count,
-        dropped: node.actors().drops().list(None),
+        dropped: node.drops().list(None),
     }
 }
 
@@ -77,7 +79,7 @@ fn actor(mailbox: &Mailbox) -> ActorView {
     let mut view = mailbox.activity(|activity| ActorView {
         id: mailbox.pid.id.to_string(),
         kind: mailbox.declared.kind.to_owned(),
-        trouble: None,
+        trouble: activity.trouble.clone(),
         mailbox: depth,
         mailbox_age_ms: oldest.first().map_or(0.0, |it| millis(now - it.since)),
         mailbox_max: deepest,
@@ -86,7 +88,7 @@ fn actor(mailbox: &Mailbox) -> ActorView {
         events: events(activity),
         waits: waits(activity, now),
     });
-    view.trouble = trouble(&view);
+    view.trouble = trouble(&view).or(view.trouble);
     view
 }
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use runtime_actors::inspect::Kind;
-use runtime_actors::mark::{self, Mark};
-use runtime_actors::{Actor, Context, Declaration, Node, Placement};
+use crate::inspect::waiting::Kind;
+use crate::mark::{self, Mark};
+use crate::{Actor, Context, Declaration, Node, Placement};
 use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 

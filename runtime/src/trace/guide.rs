@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use runtime_actors::Node;
-use runtime_actors::inspect::Kind;
-use runtime_actors::mark::{self, Causes, Mark};
-use runtime_actors::trace::Notes;
+use crate::inspect::waiting::Kind;
+use crate::mark::{self, Causes, Mark};
+use crate::recorder::Notes;
+use crate::{Actor, Context, Node};
 use runtime_core::Pid;
 
 use super::collector;
@@ -31,21 +31,20 @@ pub struct Trace<'a> {
     notes: &'a mut Option<Box<Notes>>,
 }
 
-impl<'a> Trace<'a> {
-    pub(crate) fn new(
-        node: &'a Node,
-        tracer: &'a Tracer,
-        me: &'a Pid,
-        notes: &'a mut Option<Box<Notes>>,
-    ) -> Self {
-        Self {
-            node,
-            tracer,
-            me,
-            notes,
+impl<A: Actor> Context<'_, A> {
+    /// Returns the means to guide traces. They never change what the actor does.
+    pub fn trace(&mut self) -> Trace<'_> {
+        let core = &mut *self.core;
+        Trace {
+            node: &core.node,
+            tracer: &core.node.inner.http.tracer,
+            me: &core.mailbox.pid,
+            notes: &mut core.notes,
         }
     }
+}
 
+impl Trace<'_> {
     /// Lets users search for a topic. The page of the actors gets a button for it.
     pub fn offer(&self, topic: &'static str) {
         self.tracer.offer(topic);

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::mark::{self, Mark, Sampler};
+use crate::sync::lock;
 use indexmap::IndexMap;
-use runtime_actors::mark::{self, Mark, Sampler};
-use runtime_actors::sync::lock;
 use runtime_core::Pid;
 use tokio::time::Instant;
 

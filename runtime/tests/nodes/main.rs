@@ -9,6 +9,7 @@
 )]
 
 mod actors;
+mod ends;
 mod links;
 mod looking;
 mod page;

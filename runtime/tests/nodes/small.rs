@@ -1,58 +1,65 @@
-//! A node of the small runtime beside one of this crate.
+//! Tests that programs without the default features are small, and that nodes of `runtime-actors` still work.
 
-use runtime::{Actor, Context, Declaration, Node, NodeConfig, Pid, Placement};
-use tokio::sync::mpsc;
+use std::collections::BTreeSet;
+use std::process::Command;
 
-#[derive(serde::Serialize, serde::Deserialize)]
-struct Number(u64);
-runtime::message!(Number = "test.Number");
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 
-/// Doubles one number, and ends.
-struct Doubler;
-
-impl runtime_actors::Actor for Doubler {
-    const KIND: &'static str = "doubler";
-
-    fn declare(declaration: &mut runtime_actors::Declaration<Self>) {
-        declaration.on("Doubles a number.", |_, from, Number(number), context| {
-            context.send(from, Number(2 * number));
-            context.stop();
-        });
-    }
-}
-
-struct Asker {
-    doubler: Pid,
-    results: mpsc::UnboundedSender<(Pid, u64)>,
-}
-
-impl Actor for Asker {
-    const KIND: &'static str = "asker";
-
-    fn declare(declaration: &mut Declaration<Self>) {
-        declaration.on("The result.", |asker, from, Number(number), _| {
-            let _ = asker.results.send((from.clone(), number));
-        });
-    }
-
-    fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        context.send(&self.doubler, Number(21));
-    }
+/// Returns the crates, with their versions, that a package builds without its default features.
+fn crates(package: &str) -> BTreeSet<String> {
+    let output = Command::new(env!("CARGO"))
+        .args([
+            "tree",
+            "--locked",
+            "--no-default-features",
+            "--package",
+            package,
+        ])
+        .args(["--edges=normal,build", "--prefix=none"])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let name = |line: &str| line.split(" (").next().unwrap().to_owned();
+    String::from_utf8(output.stdout)
+        .unwrap()
+        .lines()
+        .map(name)
+        .collect()
 }
 
 #[test]
-fn nodes_of_both_crates_exchange_messages() {
-    runtime::run(async {
-        let any_port = ([127, 0, 0, 1], 0).into();
-        let small = runtime_actors::Node::start(runtime_actors::NodeConfig::new(any_port)).unwrap();
-        small
-            .spawn("doubler", Doubler, Placement::OwnThread)
-            .unwrap();
-        let node = Node::start(NodeConfig::new(any_port)).await.unwrap();
-        let (results, mut received) = mpsc::unbounded_channel();
-        let doubler = small.pid("doubler");
-        let asker = Asker { doubler, results };
-        node.spawn("asker", asker, Placement::Here).unwrap();
-        assert_eq!(received.recv().await, Some((small.pid("doubler"), 42)));
+fn plain_actors_build_fewer_than_80_crates() {
+    let crates = crates("runtime");
+    assert!(
+        (2..80).contains(&crates.len()),
+        "{}: {crates:?}",
+        crates.len()
+    );
+}
+
+#[test]
+fn a_framework_needs_neither_a_c_compiler_nor_the_client_of_zookeeper() {
+    let crates = crates("actors");
+    let has = |name| crates.iter().any(|it| it.split(' ').next() == Some(name));
+    assert!(
+        has("runtime") && !has("cc") && !has("zookeeper-client"),
+        "{crates:?}"
+    );
+}
+
+#[test]
+fn a_node_of_runtime_actors_takes_only_messages() {
+    use runtime_actors::{Node, NodeConfig};
+
+    runtime_actors::run(async {
+        let node = Node::start(NodeConfig::new(([127, 0, 0, 1], 0).into())).unwrap();
+        let mut socket = TcpStream::connect(node.address()).await.unwrap();
+        let request = b"GET /help HTTP/1.1\r\nHost: a\r\n\r\n";
+        socket.write_all(request).await.unwrap();
+        let mut response = String::new();
+        socket.read_to_string(&mut response).await.unwrap();
+        assert!(response.starts_with("HTTP/1.1 404 "), "{response}");
+        assert!(response.ends_with("only takes messages.\n"), "{response}");
     });
 }

@@ -8,5 +8,7 @@ mod response;
 
 pub use encode::{encode, encode_traced};
 pub use peer::{ParsePeerError, Peer};
-pub use reader::{Incoming, MessageReader, Received, Refusal, TLS_HANDSHAKE, is_message};
+pub use reader::{
+    Incoming, MessageReader, Received, Refusal, TLS_HANDSHAKE, is_message, peek_receiver,
+};
 pub use response::{ACCEPTED, write_response};

@@ -88,8 +88,8 @@ pub enum ParsePidError {
     /// The text contains no `@`.
     #[error("'{0}' has no '@': expected id@host:port")]
     MissingAt(String),
-    /// The part after `@` is not `ip:port`. Host names are not resolved.
-    #[error("'{0}' is not ip:port: expected id@ip:port")]
+    /// The part after `@` is neither `ip:port` nor `localhost:port`. Parsing looks no names up.
+    #[error("'{0}' is not ip:port: expected id@ip:port. Node::resolve also takes host names")]
     BadAddress(String),
 }
 
@@ -100,9 +100,11 @@ impl FromStr for Pid {
         let (id, address) = text
             .rsplit_once('@')
             .ok_or_else(|| ParsePidError::MissingAt(text.to_owned()))?;
-        let address = address
-            .parse()
-            .map_err(|_| ParsePidError::BadAddress(address.to_owned()))?;
+        let parsed = match address.strip_prefix("localhost:") {
+            Some(port) => format!("127.0.0.1:{port}").parse(),
+            None => address.parse(),
+        };
+        let address = parsed.map_err(|_| ParsePidError::BadAddress(address.to_owned()))?;
         Ok(Self {
             id: ActorId::from(id),
             address,
@@ -132,6 +134,7 @@ mod tests {
         for text in ["slave(1)@10.0.0.9:5051", "@127.0.0.1:80", "a@b@127.0.0.1:1"] {
             assert_eq!(text.parse::<Pid>().unwrap().to_string(), text);
         }
+        assert_eq!("a@localhost:1".parse::<Pid>(), "a@127.0.0.1:1".parse());
     }
 
     #[test]

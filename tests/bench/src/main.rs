@@ -113,10 +113,8 @@ fn run(options: &Options) -> Result<()> {
 }
 
 fn obey(arguments: &[String]) -> Result<()> {
-    if let [first, threads] = arguments
-        && first == messages::ECHO_ARGUMENT
-    {
-        return messages::serve(threads);
+    if arguments == [messages::ECHO_ARGUMENT] {
+        return messages::serve();
     }
     if let Some(options) = options(arguments.iter().cloned())? {
         return run(&options);

@@ -21,7 +21,8 @@ fn a_peer_that_stops_reading_has_a_limited_queue_and_exits() {
         // The listener's backlog accepts connections, but nobody reads from them.
         let mute = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let pid = Pid::new("mute", mute.local_addr().unwrap());
-        linker.link(&pid);
+        let linked = pid.clone();
+        (linker.handle).call(move |_, context| context.link_node(&linked));
         let note = Note("x".repeat(MEGABYTE));
         for _ in 0..100 {
             node.send(linker.handle.pid(), &pid, note.clone());

@@ -279,11 +279,12 @@ fn links_and_messages_share_one_connection() {
 }
 
 #[test]
-fn a_link_to_a_missing_remote_actor_does_not_exit() {
+fn a_link_to_the_node_of_a_missing_actor_does_not_exit() {
     runtime::run(async {
         let mut pair = pair().await;
         let nobody = Pid::new("nobody", pair.relay.address);
-        pair.linker.link(&nobody);
+        let linked = nobody.clone();
+        (pair.linker.handle).call(move |_, context| context.link_node(&linked));
         pair.linker.send(&nobody, "404");
         pair.linker.send(&pair.pid, "after it");
         assert_eq!(pair.linkee.next().await, Told::Heard("after it".to_owned()));

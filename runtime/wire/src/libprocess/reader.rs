@@ -86,6 +86,15 @@ pub fn is_message(head: &Head<'_>) -> bool {
         && (head.libprocess_from.is_some() || is_libprocess(head))
 }
 
+/// Returns the receiver of the message that `bytes` begin with, if it is written as [`encode`](super::encode) does.
+pub fn peek_receiver(bytes: &[u8]) -> Option<&str> {
+    let path = bytes.strip_prefix(b"POST /")?;
+    let (line, rest) = path.split_at(memchr::memchr(b'\n', path)?);
+    let id = line.get(..memchr::memchr(b'/', line)?)?;
+    let is_libprocess = rest.starts_with(b"\nUser-Agent: libprocess/");
+    std::str::from_utf8(id).ok().filter(|_| is_libprocess)
+}
+
 fn is_libprocess(head: &Head<'_>) -> bool {
     head.user_agent
         .is_some_and(|agent| agent.starts_with("libprocess/"))

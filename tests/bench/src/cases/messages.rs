@@ -12,8 +12,8 @@ use crate::Result;
 use crate::master::{Daemon, Side, free_address, wait_for_listener};
 use crate::report::Figures;
 
-/// With this argument and a number of threads, `bench` is the process that echoes.
-pub const ECHO_ARGUMENT: &str = "--echo-with-threads";
+/// With this argument, `bench` is the process that echoes.
+pub const ECHO_ARGUMENT: &str = "--echo";
 
 const TIME: Duration = Duration::from_secs(3);
 const ERLANG: &str = include_str!("../../echo.erl");
@@ -52,23 +52,20 @@ pub fn run_rate(side: Side<'_>) -> Result<Figures> {
 fn run(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
     let peer = erlang(side, on_their_way)?;
     let mut figures = Figures::new();
-    let usual = NodeConfig::new(free_address()?).http_threads;
-    for (suffix, threads) in [("", usual), (", one thread", 0)] {
-        let rate = runtime::run(round_trips(side, on_their_way, threads))?;
-        figures.insert(format!("round trips/s{suffix}"), rate);
-        figures.extend(peer.map(|peer| (format!("ratio to Erlang{suffix}"), rate / peer)));
-    }
+    let rate = runtime::run(round_trips(side, on_their_way))?;
+    figures.insert("round trips/s".to_owned(), rate);
+    figures.extend(peer.map(|peer| ("ratio to Erlang".to_owned(), rate / peer)));
     figures.extend(peer.map(|peer| ("Erlang, round trips/s".to_owned(), peer)));
     Ok(figures)
 }
 
-async fn round_trips(side: Side<'_>, on_their_way: usize, threads: usize) -> Result<f64> {
+async fn round_trips(side: Side<'_>, on_their_way: usize) -> Result<f64> {
     let address = free_address()?;
     let mut command = Command::new(std::env::current_exe()?);
-    command.arg(ECHO_ARGUMENT).arg(threads.to_string());
+    command.arg(ECHO_ARGUMENT);
     let _other = Daemon::start("the echo", command, side.folder, address.port())?;
     wait_for_listener(address)?;
-    let (_node, echo) = start(0, threads).await?;
+    let (_node, echo) = start(0).await?;
     let start = move |echo: &mut Echo, context: &mut Context<'_, Echo>| {
         for _ in 0..on_their_way {
             context.send(&Pid::new("echo", address), echo.expected.clone());
@@ -82,16 +79,15 @@ async fn round_trips(side: Side<'_>, on_their_way: usize, threads: usize) -> Res
 }
 
 /// Echoes at `$PORT` until the process is killed.
-pub fn serve(threads: &str) -> Result<()> {
+pub fn serve() -> Result<()> {
     runtime::run(async {
-        let _running = start(std::env::var("PORT")?.parse()?, threads.parse()?).await?;
+        let _running = start(std::env::var("PORT")?.parse()?).await?;
         std::future::pending().await
     })
 }
 
-async fn start(port: u16, threads: usize) -> Result<(Node, runtime::Handle<Echo>)> {
-    let mut config = NodeConfig::new(SocketAddr::from(([127, 0, 0, 1], port)));
-    config.http_threads = threads;
+async fn start(port: u16) -> Result<(Node, runtime::Handle<Echo>)> {
+    let config = NodeConfig::new(SocketAddr::from(([127, 0, 0, 1], port)));
     let node = Node::start(config).await?;
     let expected = Text("x".repeat(100));
     let echo = node.spawn("echo", Echo { expected, count: 0 }, Placement::Here)?;

@@ -1,0 +1,96 @@
+//! The state that HTTP adds to a node, and its methods.
+
+use std::sync::{Arc, RwLock};
+
+use runtime_core::ActorId;
+
+use super::answers::Answers;
+use super::gate::SlowClients;
+use super::readers::Readers;
+use super::site::Site;
+use super::stream::Streams;
+use super::{Access, Request, Response, Settings};
+use crate::metrics::Metrics;
+use crate::node::{Node, NodeConfig};
+use crate::sync::write;
+use crate::trace::tracer::Tracer;
+
+pub(crate) struct HttpState {
+    /// The actor that paths without an actor's name belong to.
+    pub(super) delegate: Option<ActorId>,
+    pub(super) hostname: Option<String>,
+    pub(crate) site: Site,
+    pub(super) settings: RwLock<Settings>,
+    pub(crate) tracer: Arc<Tracer>,
+    pub(super) streams: Arc<Streams>,
+    pub(super) answers: Arc<Answers>,
+    pub(super) slow_clients: SlowClients,
+    pub(super) readers: Arc<Readers>,
+}
+
+impl HttpState {
+    pub(crate) fn new(config: &NodeConfig, metrics: &Metrics) -> Self {
+        if config.world.has_threads() {
+            metrics.pull_gauge("runtime/log_lines_dropped", || {
+                daemon_logging::dropped_lines() as f64
+            });
+        }
+        Self {
+            delegate: config.delegate.clone(),
+            hostname: config.hostname.clone(),
+            site: Site::default(),
+            settings: RwLock::default(),
+            tracer: Tracer::new(metrics),
+            streams: Streams::new(&config.limits, metrics),
+            answers: Answers::new(metrics),
+            slow_clients: SlowClients::new(metrics),
+            readers: Readers::new(metrics),
+        }
+    }
+}
+
+impl Node {
+    /// Replaces the settings of the HTTP server.
+    pub fn configure_http(&self, settings: Settings) {
+        *write(&self.inner.http.settings) = settings;
+    }
+
+    /// Calls `interceptor` for each HTTP request except messages. If it returns a response, the
+    /// request doesn't reach its endpoint.
+    pub fn intercept(
+        &self,
+        interceptor: impl Fn(&Request) -> Option<Response> + Send + Sync + 'static,
+    ) {
+        self.inner.http.site.intercept(Arc::new(interceptor));
+    }
+
+    /// Calls `prepare` with the name of the endpoint of each admitted HTTP request. If it returns a future, the request
+    /// waits for that.
+    pub fn before_endpoints<F>(&self, prepare: impl Fn(&str) -> Option<F> + Send + Sync + 'static)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let boxed = move |endpoint: &str| prepare(endpoint).map(|it| Box::pin(it) as _);
+        self.inner.http.site.set_preparation(Arc::new(boxed));
+    }
+
+    /// Lets `guard` decide about each HTTP request except messages. It gets the name of the endpoint, such as
+    /// `/metrics/snapshot`, and returns the principal that makes the request, if it is known, or the refusal.
+    pub fn guard(
+        &self,
+        guard: impl Fn(Access, &str, &Request) -> Result<Option<String>, Response>
+        + Send
+        + Sync
+        + 'static,
+    ) {
+        self.inner.http.site.set_guard(Arc::new(guard));
+    }
+
+    /// Removes the published endpoints, which refer back to the node.
+    pub(crate) fn remove_endpoints(&self) {
+        self.inner.http.site.clear();
+        for mailbox in self.mailboxes() {
+            write(&mailbox.declared.endpoints.published).clear();
+        }
+    }
+}

@@ -1,0 +1,304 @@
+//! An actor's mailbox: its actix address, and a list that describes the waiting events.
+//!
+//! actix's own mailbox can't be inspected, so introspection and limits use the list.
+
+use std::any::Any;
+use std::borrow::Cow;
+use std::collections::VecDeque;
+use std::mem::take;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use actix::Recipient;
+use bytes::Bytes;
+use runtime_core::{Codec, Pid};
+use tokio::sync::SetOnce;
+
+use crate::inspect::activity::Activity;
+use crate::inspect::waiting::{Kind, Waiting};
+use crate::limits::Limits;
+use crate::links::{ExitReason, Links};
+use crate::mark::Marker;
+use crate::sync::lock;
+
+/// An event for an actor.
+pub(crate) enum Event {
+    /// A message from another actor. `peer` is where the connection comes from, if the message crossed one.
+    Message {
+        from: Pid,
+        body: Body,
+        peer: Option<IpAddr>,
+    },
+    /// An HTTP request, as a boxed [`Call`](crate::context::Call) of its endpoint.
+    Request(Box<dyn Any + Send>),
+    /// The end of a link.
+    Exited(Pid, ExitReason),
+    /// A timer is due.
+    Timer(u64),
+    /// A call that the actor has made has ended: a boxed [`Call`](crate::context::Call) of the actor's type.
+    Result(Box<dyn Any + Send>),
+    /// A call through a handle, boxed in the same way. `party` is the caller, if it is outside of this process.
+    Call {
+        call: Box<dyn Any + Send>,
+        party: Option<&'static str>,
+    },
+    /// A declared local message from a party outside of this process.
+    FromParty {
+        name: &'static str,
+        message: Box<dyn Any + Send>,
+        party: &'static str,
+    },
+    /// A request to end the actor.
+    Terminate,
+}
+
+impl actix::Message for Event {
+    type Result = ();
+}
+
+/// The content of a message.
+pub(crate) enum Body {
+    /// A value from an actor of the same node.
+    Local(Box<dyn Any + Send>),
+    /// An encoded message from another node.
+    Encoded { codec: Codec, bytes: Bytes },
+}
+
+/// The number of events that wait for an actor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Queued {
+    /// Messages, from other nodes and this one.
+    pub messages: usize,
+    /// HTTP requests.
+    pub requests: usize,
+    /// Everything else: timers, results of calls, ends of peers.
+    pub dispatches: usize,
+}
+
+impl Queued {
+    /// Returns the number of all events.
+    pub fn all(&self) -> usize {
+        self.messages + self.requests + self.dispatches
+    }
+}
+
+/// The part of an actor's declaration that does not depend on its type.
+pub struct Declared {
+    /// The actor's [`KIND`](crate::Actor::KIND).
+    pub kind: &'static str,
+    /// The names of its messages with their help texts, in alphabetical order.
+    pub messages: Vec<(&'static str, &'static str)>,
+    #[cfg(feature = "http")]
+    pub(crate) endpoints: crate::http::Endpoints,
+    /// The value that a server has attached.
+    pub attachment: Option<Box<dyn Any + Send + Sync>>,
+}
+
+/// An actor's mailbox, shared by everyone who sends to it.
+pub struct Mailbox {
+    /// The actor's pid.
+    pub pid: Pid,
+    /// The actor's declaration.
+    pub declared: Declared,
+    /// Whether the actor runs on the node's own thread.
+    pub(crate) is_at_home: bool,
+    marker: Marker,
+    ended: SetOnce<ExitReason>,
+    /// The actor's address. `None` when the actor has ended. Locked before `state`. It has a lock of
+    /// its own because sending wakes the actor, which needs `state` at once.
+    recipient: Mutex<Option<Recipient<Event>>>,
+    state: Mutex<State>,
+}
+
+struct State {
+    /// Whether the actor ends without handling the waiting events.
+    is_terminating: bool,
+    /// Describes the events in actix's mailbox, in their order.
+    waiting: VecDeque<Waiting>,
+    /// Bytes of encoded messages that wait.
+    bytes: usize,
+    /// The largest number of events that ever waited.
+    deepest: usize,
+    activity: Activity,
+    /// Actors that are told when this one ends.
+    links: Links,
+}
+
+impl Mailbox {
+    pub(crate) fn new(
+        pid: Pid,
+        declared: Declared,
+        marker: Marker,
+        is_at_home: bool,
+        recipient: Recipient<Event>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            pid,
+            declared,
+            is_at_home,
+            marker,
+            ended: SetOnce::new(),
+            recipient: Mutex::new(Some(recipient)),
+            state: Mutex::new(State {
+                is_terminating: false,
+                waiting: VecDeque::new(),
+                bytes: 0,
+                deepest: 0,
+                activity: Activity::default(),
+                links: Links::default(),
+            }),
+        })
+    }
+
+    /// Sends an event to the actor. Returns its description if the actor has ended.
+    pub(crate) fn push(&self, name: impl Into<Cow<'static, str>>, event: Event) -> Option<Waiting> {
+        let name = name.into();
+        let (kind, from, bytes) = match &event {
+            Event::Message { from, body, .. } => {
+                let bytes = match body {
+                    Body::Local(_) => 0,
+                    Body::Encoded { bytes, .. } => bytes.len(),
+                };
+                (Kind::Message, Some(from.clone()), bytes)
+            }
+            Event::Request(_) => (Kind::Http, None, 0),
+            Event::Exited(peer, _) => (Kind::Exited, Some(peer.clone()), 0),
+            Event::Timer(_) => (Kind::Timer, None, 0),
+            Event::Result(_) => (Kind::Result, None, 0),
+            Event::Call { .. } | Event::FromParty { .. } => (Kind::Call, None, 0),
+            Event::Terminate => (Kind::Terminate, None, 0),
+        };
+        let party = match &event {
+            Event::Request(_) => Some("HTTP clients"),
+            Event::Call { party, .. } => *party,
+            Event::FromParty { party, .. } => Some(*party),
+            _ => None,
+        };
+        let may_begin = kind == Kind::Message || party.is_some();
+        let waiting = Waiting {
+            mark: self.marker.mark(may_begin, &name, from.as_ref(), &self.pid),
+            party,
+            kind,
+            name,
+            from,
+            bytes,
+            since: Instant::now(),
+        };
+        // Held until the event is sent, so that both lists have the same order.
+        let recipient = lock(&self.recipient);
+        let Some(recipient) = &*recipient else {
+            return Some(waiting);
+        };
+        let mut state = lock(&self.state);
+        state.bytes += waiting.bytes;
+        state.waiting.push_back(waiting);
+        state.deepest = state.deepest.max(state.waiting.len());
+        drop(state);
+        recipient.do_send(event);
+        None
+    }
+
+    /// Sends an HTTP request to the actor. It is dropped if the actor has ended.
+    pub fn request(&self, name: &'static str, request: Box<dyn Any + Send>) {
+        self.push(name, Event::Request(request));
+    }
+
+    /// Ends the actor without letting it handle the waiting events.
+    pub(crate) fn terminate(&self) {
+        lock(&self.state).is_terminating = true;
+        self.push("terminate", Event::Terminate);
+    }
+
+    /// Notes that the actor handles the next event. Returns `None` if it was terminated.
+    pub(crate) fn begin(&self, now: Instant) -> Option<Waiting> {
+        let mut state = lock(&self.state);
+        if state.is_terminating {
+            return None;
+        }
+        let event = state.waiting.pop_front()?;
+        state.bytes -= event.bytes;
+        state.activity.begin(&event, &self.pid, now);
+        Some(event)
+    }
+
+    /// Notes that the actor has handled the event. Returns whether it flushes now, because that is due or no
+    /// more events wait.
+    pub(crate) fn end(&self, now: Instant, is_flush_due: bool) -> bool {
+        let mut state = lock(&self.state);
+        state.activity.end(now);
+        let flushes = is_flush_due || state.waiting.is_empty();
+        if flushes {
+            state.activity.begin_flush(now);
+        }
+        flushes
+    }
+
+    /// Closes the mailbox of an ended actor. Returns the actors that are to be told, and the events that waited.
+    pub(crate) fn close(&self, reason: &ExitReason) -> (Links, VecDeque<Waiting>) {
+        // A crashed node closes its mailboxes before their actors end.
+        let _ = self.ended.set(reason.clone());
+        *lock(&self.recipient) = None;
+        let mut state = lock(&self.state);
+        state.bytes = 0;
+        (take(&mut state.links), take(&mut state.waiting))
+    }
+
+    /// Waits until the actor has ended.
+    pub(crate) async fn ended(&self) -> ExitReason {
+        self.ended.wait().await.clone()
+    }
+
+    /// Has `linker` told when this actor ends. Returns the reason if it has ended already.
+    pub(crate) fn link(&self, linker: &Arc<Self>) -> Result<(), ExitReason> {
+        let mut state = lock(&self.state);
+        match self.ended.get() {
+            Some(reason) => Err(reason.clone()),
+            None => {
+                state.links.add(linker, &self.pid.id);
+                Ok(())
+            }
+        }
+    }
+
+    /// Returns whether the mailbox exceeds its limits, so that senders must wait.
+    pub(crate) fn is_full(&self, limits: &Limits) -> bool {
+        let state = lock(&self.state);
+        state.waiting.len() > limits.mailbox || state.bytes > limits.mailbox_bytes
+    }
+
+    /// Returns the number of waiting events.
+    pub fn depth(&self) -> usize {
+        lock(&self.state).waiting.len()
+    }
+
+    /// Returns the number of waiting events by kind.
+    pub fn queued(&self) -> Queued {
+        let mut queued = Queued::default();
+        for event in &lock(&self.state).waiting {
+            match event.kind {
+                Kind::Message => queued.messages += 1,
+                Kind::Http => queued.requests += 1,
+                _ => queued.dispatches += 1,
+            }
+        }
+        queued
+    }
+
+    /// Returns the largest number of events that ever waited.
+    pub fn deepest(&self) -> usize {
+        lock(&self.state).deepest
+    }
+
+    /// Returns copies of the first `limit` waiting events, and the number of all.
+    pub fn waiting(&self, limit: usize) -> (Vec<Waiting>, usize) {
+        let state = lock(&self.state);
+        let first = state.waiting.iter().take(limit).cloned().collect();
+        (first, state.waiting.len())
+    }
+
+    /// Reads or changes what introspection knows of the actor's work.
+    pub fn activity<T>(&self, access: impl FnOnce(&mut Activity) -> T) -> T {
+        access(&mut lock(&self.state).activity)
+    }
+}
