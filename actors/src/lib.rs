@@ -7,6 +7,7 @@
 //! A framework needs only this crate. [`messages`], [`model`] and [`runtime`] are part of it.
 
 pub mod connection;
+mod ending;
 pub mod executor_driver;
 mod former_paths;
 pub mod framework;

@@ -18,6 +18,9 @@ use super::transport::{AgentSession, Transport};
 use crate::payload::Payload;
 use client::http_client::{Answer, SessionEnd, SessionEvent};
 
+/// Maximum time for which a stopped executor waits until the agent has its updates, unless the agent may restart.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// An actor that is an executor. It owns an [`ExecutorDriver`], which calls these methods for the
 /// agent's events.
 pub trait ExecutorActor: Actor {
@@ -76,6 +79,8 @@ pub struct ExecutorDriver {
     client: Option<Handle<Client>>,
     session: Option<AgentSession>,
     calls: u64,
+    /// Whether the actor's end waits for the acknowledgement of its updates.
+    delivers_last_updates: bool,
 }
 
 impl ExecutorDriver {
@@ -94,6 +99,17 @@ impl ExecutorDriver {
             client: None,
             session: None,
             calls: 0,
+            delivers_last_updates: false,
+        }
+    }
+
+    /// Has `Context::stop` wait until the agent has acknowledged all updates or is lost: for 30 seconds at most, or for
+    /// the agent's recovery timeout with checkpointing. The driver calls no method of the actor meanwhile.
+    #[must_use]
+    pub fn delivering_last_updates(self) -> Self {
+        Self {
+            delivers_last_updates: true,
+            ..self
         }
     }
 
@@ -187,6 +203,11 @@ impl ExecutorDriver {
                 Effect::Notify(notification) => notifications.push(notification),
             }
         }
+        if self.delivers_last_updates {
+            let recovery = self.environment.checkpointing.map(|it| it.recovery_timeout);
+            let limit = DELIVERY_TIMEOUT.max(recovery.unwrap_or_default());
+            context.delay_stop(self.core.has_updates_to_deliver().then_some(limit));
+        }
         notifications
     }
 
@@ -234,6 +255,9 @@ impl ExecutorDriver {
 /// Passes an input to the driver, and notifies the actor.
 fn handle<A: ExecutorActor>(actor: &mut A, input: Input, context: &mut Context<'_, A>) {
     for notification in actor.driver().handle(input, context) {
+        if context.is_stopping() && actor.driver().delivers_last_updates {
+            return;
+        }
         match notification {
             Notification::Event(event) => handle_event(actor, *event, context),
             Notification::Acknowledged(update) => actor.acknowledged(*update, context),

@@ -208,6 +208,11 @@ impl Core {
         self.updates.len()
     }
 
+    /// Returns whether updates wait for an agent that may still take them.
+    pub(super) fn has_updates_to_deliver(&self) -> bool {
+        !self.updates.is_empty() && self.subscription != Subscription::Stopped
+    }
+
     pub(super) fn executor_id(&self) -> &ExecutorId {
         &self.executor_id
     }

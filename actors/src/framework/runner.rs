@@ -19,6 +19,7 @@ use super::actor::Framework;
 use super::inbox::{Inbox, Receive};
 use super::scheduler::Scheduler;
 use super::user::{UnknownUser, current_user};
+use crate::ending::pass_on_panic;
 use crate::scheduler_driver::{
     Refusal, SchedulerActor, SchedulerConfig, SchedulerDriver, Transport,
 };
@@ -62,6 +63,10 @@ pub enum ServeError {
 /// # Errors
 ///
 /// If the master's address is invalid, the master refuses the framework, or it is interrupted.
+///
+/// # Panics
+///
+/// If the scheduler panics. So do the methods of [`Runner`]. The tasks run on for the `failover_timeout`.
 pub fn run<S: Scheduler>(
     master: &str,
     framework_info: FrameworkInfo,
@@ -207,18 +212,18 @@ impl Runner {
         inbox: Option<Inbox<S>>,
     ) -> Result<S, RunError> {
         let driver = SchedulerDriver::new(self.config()?);
-        let (outcome, mut ended) = oneshot::channel();
+        let (outcome, ended) = oneshot::channel();
         let framework = Framework::new(driver, scheduler, inbox, outcome);
         let framework = node.spawn("framework", framework, Placement::Here)?;
         tokio::select! {
             biased;
             () = self.interrupted() => {}
-            outcome = &mut ended => {
-                return outcome.map_err(|_| RunError::Interrupted)?.map_err(RunError::Refused);
-            }
+            outcome = ended => if let Ok(outcome) = outcome {
+                return outcome.map_err(RunError::Refused);
+            },
         }
         framework.call(Framework::leave);
-        let _ = ended.await;
+        pass_on_panic(framework.ended().await);
         Err(RunError::Interrupted)
     }
 
@@ -236,10 +241,10 @@ impl Runner {
         tokio::select! {
             biased;
             () = self.interrupted() => node.terminate(framework.pid()),
-            () = node.wait(framework.pid()) => {}
+            _ = framework.ended() => {}
         }
         // An actor that was interrupted still runs its `finalize`.
-        node.wait(framework.pid()).await;
+        pass_on_panic(framework.ended().await);
         let refusal = refusal.borrow().clone();
         refusal.map_or(Ok(()), |refusal| Err(RunError::Refused(refusal)))
     }

@@ -4,7 +4,6 @@
 //! redirects, like Apache Mesos. The scheduler looks only at the first status, like Marathon.
 
 mod response;
-mod tls;
 
 use std::io;
 
@@ -42,7 +41,7 @@ pub async fn get(
     let mut stream: Box<dyn Stream> = Box::new(socket);
     if let Some(host) = request.tls_host {
         // Boxed, so that plain probes need no memory for a handshake.
-        stream = Box::pin(tls::encrypt(stream, host)).await?;
+        stream = Box::new(Box::pin(runtime::tls::connect_unverified(stream, host)).await?);
     }
     let (target, host) = (request.target, request.authority);
     let mut head = format!("GET {target} HTTP/1.1\r\nHost: {host}\r\n");

@@ -10,17 +10,23 @@
 //! of that name, which keeps a processor busy while an ensemble has no majority. The environment variable
 //! `ZOOKEEPER_CLIENT_CRATE` selects among the crates that a program was built with.
 
+#[cfg(feature = "client")]
 mod adapter;
 #[cfg(feature = "async-adapter")]
 mod async_client;
+#[cfg(feature = "client")]
 mod client;
 mod detection;
 pub mod detector;
 pub mod election;
+#[cfg_attr(not(feature = "client"), path = "absent.rs")]
 mod ensemble;
+#[cfg(feature = "client")]
 pub mod health;
 mod session;
+#[cfg(feature = "client")]
 mod settings;
+#[cfg(feature = "client")]
 mod watches;
 
 #[cfg(any(test, feature = "simulator"))]
