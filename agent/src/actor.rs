@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use agent_core::checkpoint::Changes;
+use agent_core::nested::ContainerCall;
 use agent_core::{Agent as Core, Answer, CallId, Effect, Input, Snapshot};
 use daemon::v1_api::{Calls, Media};
 use daemon::{Batch, BatchActor};
@@ -36,6 +37,21 @@ const WRITE_NAME: &str = "write checkpoint";
 
 /// The latest snapshot. All threads that serve HTTP read it.
 pub(crate) type SharedSnapshot = daemon::SharedSnapshot<Snapshot>;
+
+/// A valid call of the executor API.
+pub(crate) struct ExecutorCall(pub(crate) Waiting, pub(crate) Box<v1::executor::Call>);
+
+/// A call for a nested container, and the sender of the core's decision.
+pub(crate) struct NestedCall(pub(crate) Box<ContainerCall>, pub(crate) DecisionSender);
+
+/// The launch or end of a nested container.
+pub(crate) struct NestedReport(pub(crate) Input);
+
+local_message!(
+    ExecutorCall = "agent.ExecutorCall",
+    NestedCall = "agent.NestedCall",
+    NestedReport = "agent.NestedReport",
+);
 
 /// Asks the agent to shut down its executors and to leave the cluster.
 pub(crate) struct Leave;
@@ -267,6 +283,22 @@ impl Actor for Agent {
                     };
                     agent.input(input, context);
                 },
+            )
+            .on_local(
+                "A call of the executor API.",
+                |agent, _, ExecutorCall(waiting, call), context| {
+                    agent.executor_call(waiting, call, context)
+                },
+            )
+            .on_local(
+                "A call for a nested container.",
+                |agent, _, NestedCall(call, decided), context| {
+                    agent.container_call(call, decided, context)
+                },
+            )
+            .on_local(
+                "A nested container was launched, or has ended.",
+                |agent, _, NestedReport(input), context| agent.nested_input(input, context),
             )
             .on_local(
                 "Shuts down the executors, and leaves the cluster.",

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use daemon::v1_api::SharedEvent;
 use daemon::{Batch, BatchActor, CredentialsFile};
-use master_core::allocator::messages as allocator;
 use master_core::registry::Registry;
 use master_core::{Effect, Input, Master as Core, Snapshot, Token};
 use messages::internal::FrameworkErrorMessage;
@@ -18,9 +17,9 @@ use runtime::{Actor, Context, Declaration, Pid, local_message};
 use tokio::sync::Semaphore;
 use tracing::{error, info, warn};
 
-use crate::api::About;
+use crate::api::{self, About};
 use crate::busy_frameworks::BusyFrameworks;
-use crate::calls::Calls;
+use crate::calls::{Calls, OperatorCall, SchedulerCall};
 use crate::election::{Election, Leader};
 use crate::host_probe::MAX_HOST_PROBES;
 use crate::launch_trace;
@@ -30,8 +29,6 @@ use crate::streams::Streams;
 
 /// Number of effects after which a batch ends early.
 const MAX_WAITING_EFFECTS: usize = 1000;
-/// Number of offers after which other events get their turn.
-const OFFERS_AT_ONCE: usize = 100;
 
 /// The latest snapshot, read by every thread that serves HTTP.
 pub(crate) type SharedSnapshot = daemon::SharedSnapshot<Snapshot>;
@@ -164,26 +161,28 @@ impl Master {
         }
     }
 
-    /// Passes an HTTP call to the core, and keeps its responder for the outcome.
-    pub(crate) fn call(
-        &mut self,
-        call: crate::calls::Call,
-        input: impl FnOnce(Token) -> Input,
-        context: &mut Context<'_, Self>,
-    ) {
-        let client = call.responder.peer().map(|peer| peer.ip());
-        let token = self.calls.add(call);
-        self.receive_from(client, input(token), context);
+    /// Passes a scheduler's call to the core. Keeps its responder for the outcome, unless it was answered already.
+    fn scheduler_call(&mut self, _: &Pid, call: SchedulerCall, context: &mut Context<'_, Self>) {
+        let input = Input::SchedulerCall {
+            token: call
+                .waiting
+                .map_or(Token::ANSWERED, |it| self.calls.add(it)),
+            stream: call.stream,
+            principal: call.principal,
+            call: call.call,
+        };
+        self.receive_from(call.client, input, context);
     }
 
-    /// Makes some offers, and leaves the rest until after the events that wait. Thousands at once would delay launches.
-    fn make_offers(&mut self, mut offers: allocator::Offers, context: &mut Context<'_, Self>) {
-        let some = offers.take_frameworks(OFFERS_AT_ONCE);
-        self.input(Input::Offers(some), context);
-        if !offers.offers.is_empty() {
-            self.end_batch(context);
-            context.send_local(context.me(), offers);
-        }
+    /// Passes an operator's call to the core, and keeps its responder for the outcome.
+    fn operator_call(&mut self, _: &Pid, call: OperatorCall, context: &mut Context<'_, Self>) {
+        let client = call.waiting.responder.peer().map(|peer| peer.ip());
+        let input = Input::OperatorCall {
+            token: self.calls.add(call.waiting),
+            principal: call.principal,
+            call: call.call,
+        };
+        self.receive_from(client, input, context);
     }
 
     /// Returns the message that is being handled, unless the core refuses its sender.
@@ -249,6 +248,10 @@ impl Actor for Master {
                     }
                 },
             )
+            .on_local("A call of the scheduler API.", Self::scheduler_call)
+            .on_local("A call of the operator API.", Self::operator_call)
+            .on_local("Checks the servers of ZooKeeper.", api::election::check)
+            .on_local("Lists the other masters.", api::pages::masters::list_others)
             .on_local(
                 "The registry was read.",
                 |master: &mut Self, _, recovered: Recovered, context| {
@@ -280,7 +283,7 @@ impl Actor for Master {
             )
             .on_local(
                 "The allocator found offers.",
-                |master, _, offers, context| master.make_offers(offers, context),
+                |master, _, offers, context| master.input(Input::Offers(offers), context),
             )
             .on_local(
                 "The ACLs have changed.",
@@ -293,7 +296,7 @@ impl Actor for Master {
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        crate::api::publish(self.batch.published(), &self.about, context);
+        api::publish(self.batch.published(), &self.about, context);
         self.stand_for_election(context);
     }
 

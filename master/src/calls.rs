@@ -1,9 +1,35 @@
-//! HTTP calls that wait for the core's outcome.
+//! HTTP calls on their way to the core, and while they wait for its outcome.
+
+use std::net::IpAddr;
 
 use master_core::{Outcome, Token};
+use messages::v1;
 use runtime::http::{Responder, Response};
 
 use crate::media::Media;
+
+/// A valid call of the scheduler API.
+pub(crate) struct SchedulerCall {
+    pub(crate) call: Box<v1::scheduler::Call>,
+    /// The header `Mesos-Stream-Id`.
+    pub(crate) stream: Option<String>,
+    pub(crate) principal: Option<String>,
+    pub(crate) client: Option<IpAddr>,
+    /// `None` if the call was answered at once.
+    pub(crate) waiting: Option<Call>,
+}
+
+/// A valid call of the operator API that does more than read.
+pub(crate) struct OperatorCall {
+    pub(crate) call: master_core::OperatorCall,
+    pub(crate) principal: Option<String>,
+    pub(crate) waiting: Call,
+}
+
+runtime::local_message!(
+    SchedulerCall = "master.SchedulerCall",
+    OperatorCall = "master.OperatorCall",
+);
 
 /// A waiting call.
 #[derive(Debug)]

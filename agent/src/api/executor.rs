@@ -11,7 +11,7 @@ use runtime::Context;
 use runtime::http::{Access, Help, Published as Endpoint, Request, Responder, Response};
 
 use super::About;
-use crate::actor::{Agent, SharedSnapshot, Waiting};
+use crate::actor::{Agent, ExecutorCall, SharedSnapshot, Waiting};
 use crate::executor_tokens::{Claims, refusal};
 use crate::launch_trace::EXECUTORS;
 
@@ -34,9 +34,8 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
         match read {
             Ok((call, media)) => {
                 let name = call.r#type().as_str_name();
-                agent.call_from(EXECUTORS, name, move |agent, context| {
-                    agent.executor_call(Waiting { responder, media }, Box::new(call), context);
-                });
+                let call = ExecutorCall(Waiting { responder, media }, Box::new(call));
+                agent.send_from(EXECUTORS, name, call);
             }
             Err(response) => responder.answer(response),
         }

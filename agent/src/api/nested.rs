@@ -22,7 +22,7 @@ use rustix::process::Signal;
 use tokio::sync::oneshot;
 
 use super::authorization::container;
-use crate::actor::Agent;
+use crate::actor::{Agent, NestedCall, NestedReport};
 use crate::containers;
 
 const MEGABYTE: f64 = (1_u64 << 20) as f64;
@@ -118,9 +118,8 @@ impl Nested {
         call: ContainerCall,
     ) -> Result<ContainerAction, Response> {
         let (call, (decided, decision)) = (Box::new(call), oneshot::channel());
-        self.agent.call_from(CLIENTS, name, move |agent, context| {
-            agent.container_call(call, decided, context);
-        });
+        self.agent
+            .send_from(CLIENTS, name, NestedCall(call, decided));
         match decision.await {
             Ok(decision) => decision.map_err(|refusal| refused(&refusal)),
             Err(_) => Err(Response::text(503, "The agent is shutting down")),
@@ -130,9 +129,7 @@ impl Nested {
     /// Tells the core what has become of a container.
     pub(super) fn report(&self, input: Input) {
         self.agent
-            .call_from(CLIENTS, "nested container", move |agent, context| {
-                agent.nested_input(input, context);
-            });
+            .send_from(CLIENTS, "nested container", NestedReport(input));
     }
 
     /// Asks the core about a launch, and returns the container to launch. The caller must report its end.

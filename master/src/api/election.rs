@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use daemon::refusal;
 use model::acls::Action;
-use runtime::Context;
-use runtime::http::{Help, Published as Endpoint, Response};
-use tokio::sync::Semaphore;
+use runtime::http::{Help, Published as Endpoint, Responder, Response};
+use runtime::{Context, Pid};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use zookeeper::health::EnsembleHealth;
 
 use super::About;
@@ -36,17 +36,43 @@ pub(super) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
             ));
         };
         let url = url.clone();
-        master.call_as("check ZooKeeper", move |master, context| {
-            let detector = master.election.as_ref().map(|it| it.detector.clone());
-            let node = context.node().clone();
-            let check = async move {
-                let registered = |_| async move { detector?.registered().await.ok() };
-                let health = EnsembleHealth::ask(&node, &url, registered).await;
-                drop(permit);
-                Response::json(&serde_json::json!(health))
-            };
-            context.run(check, move |_, response, _| responder.answer(response));
-        });
+        let check = CheckZooKeeper {
+            url,
+            permit,
+            responder,
+        };
+        master.send_from("operators", "check ZooKeeper", check);
     });
     context.publish("election", endpoint);
+}
+
+/// Asks for the health of the ensemble at `url`.
+pub(crate) struct CheckZooKeeper {
+    url: String,
+    permit: OwnedSemaphorePermit,
+    responder: Responder,
+}
+
+runtime::local_message!(CheckZooKeeper = "master.CheckZooKeeper");
+
+pub(crate) fn check(
+    master: &mut Master,
+    _: &Pid,
+    message: CheckZooKeeper,
+    context: &mut Context<'_, Master>,
+) {
+    let CheckZooKeeper {
+        url,
+        permit,
+        responder,
+    } = message;
+    let detector = master.election.as_ref().map(|it| it.detector.clone());
+    let node = context.node().clone();
+    let check = async move {
+        let registered = |_| async move { detector?.registered().await.ok() };
+        let health = EnsembleHealth::ask(&node, &url, registered).await;
+        drop(permit);
+        Response::json(&serde_json::json!(health))
+    };
+    context.run(check, move |_, response, _| responder.answer(response));
 }

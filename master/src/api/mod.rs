@@ -4,10 +4,10 @@
 mod agent_files;
 mod agent_name;
 mod body;
-mod election;
+pub(crate) mod election;
 pub(crate) mod explain;
 mod operator;
-mod pages;
+pub(crate) mod pages;
 mod reads;
 pub(crate) mod redirect;
 mod scheduler;

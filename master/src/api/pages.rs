@@ -3,7 +3,7 @@
 mod details;
 mod lists;
 mod maintenance;
-mod masters;
+pub(crate) mod masters;
 mod roles;
 mod services;
 

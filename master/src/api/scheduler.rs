@@ -1,13 +1,12 @@
 //! The scheduler API, `/api/v1/scheduler`.
 
-use master_core::{Input, Token};
 use messages::v1::scheduler::{Call, call};
 use model::validation;
 use runtime::http::{Access, Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Handle};
 
 use crate::actor::{Master, SharedSnapshot};
-use crate::calls::{self, Audience};
+use crate::calls::{self, Audience, SchedulerCall};
 use crate::launch_trace::SCHEDULERS;
 use crate::media::{Media, accepted, read_body};
 
@@ -39,36 +38,25 @@ pub(crate) fn publish(published: &SharedSnapshot, context: &Context<'_, Master>)
             let stream = request.header("mesos-stream-id").map(str::to_owned);
             let frameworks = &published.load().frameworks;
             let is_known = frameworks.caller(stream.as_deref(), None, &call).is_ok();
-            let (name, call) = (call.r#type().as_str_name(), Box::new(call));
-            if is_known && is_always_accepted(call.r#type()) && is_small(&request, &master) {
+            let kind = call.r#type();
+            let waiting = if is_known && is_always_accepted(kind) && is_small(&request, &master) {
                 responder.answer(Response::empty(202));
-                return master.call_from(SCHEDULERS, name, move |master, context| {
-                    let input = Input::SchedulerCall {
-                        token: Token::ANSWERED,
-                        stream,
-                        principal,
-                        call,
-                    };
-                    master.receive(input, context);
-                });
-            }
-            let waiting = calls::Call {
-                responder,
-                media,
-                audience: Audience::Scheduler,
+                None
+            } else {
+                Some(calls::Call {
+                    responder,
+                    media,
+                    audience: Audience::Scheduler,
+                })
             };
-            master.call_from(SCHEDULERS, name, move |master, context| {
-                master.call(
-                    waiting,
-                    |token| Input::SchedulerCall {
-                        token,
-                        stream,
-                        principal,
-                        call,
-                    },
-                    context,
-                );
-            });
+            let call = SchedulerCall {
+                call: Box::new(call),
+                stream,
+                principal,
+                client: request.peer().map(|peer| peer.ip()),
+                waiting,
+            };
+            master.send_from(SCHEDULERS, kind.as_str_name(), call);
         })
         .gives(Access::Client),
     );

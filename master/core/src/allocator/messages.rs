@@ -241,14 +241,6 @@ impl Offers {
         offers.sort_by(|a, b| a.framework_id.cmp(&b.framework_id));
         Self { offers }
     }
-
-    /// Removes the last `count` offers, and the others of their frameworks, since a framework gets one event for a run.
-    pub fn take_frameworks(&mut self, count: usize) -> Self {
-        let first = self.offers.get(self.offers.len().saturating_sub(count));
-        let stays = |it: &Offered| first.is_none_or(|first| it.framework_id < first.framework_id);
-        let offers = self.offers.split_off(self.offers.partition_point(stays));
-        Self { offers }
-    }
 }
 
 runtime_core::local_message!(
@@ -312,24 +304,3 @@ inputs!(
     UpdateMaintenance,
     AwaitAgents,
 );
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn offers_are_taken_by_whole_frameworks() {
-        let offered = |name: &str| Offered {
-            framework_id: name[..1].into(),
-            role: "web".parse().unwrap(),
-            agent_id: name.into(),
-            resources: Resources::default(),
-        };
-        let all = ["b2", "c1", "a1", "b1", "b3"].map(offered);
-        let mut offers = Offers::by_framework(all.into());
-        let mut take = |count| offers.take_frameworks(count).offers;
-        assert_eq!(take(2), ["b2", "b1", "b3", "c1"].map(offered));
-        assert_eq!(take(2), [offered("a1")]);
-        assert_eq!(take(2), []);
-    }
-}

@@ -1,6 +1,6 @@
 //! Operator calls that the master's actor handles.
 
-use master_core::{Change, Input, OperatorCall};
+use master_core::{Change, OperatorCall};
 use messages::v1::master::{Call, call::Type};
 use messages::v1::offer::{Operation, operation};
 use model::AgentId;
@@ -123,12 +123,10 @@ pub(crate) fn pass_to_master(
         media,
         audience: Audience::Operator,
     };
-    let input = |token| Input::OperatorCall {
-        token,
-        principal,
+    let call = calls::OperatorCall {
         call,
+        principal,
+        waiting,
     };
-    master.call_from("operators", "operator call", move |master, context| {
-        master.call(waiting, input, context);
-    });
+    master.send_from("operators", "operator call", call);
 }

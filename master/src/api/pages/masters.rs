@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1::MasterInfo;
-use runtime::Context;
-use runtime::http::{Help, Published as Endpoint, Response};
+use runtime::http::{Help, Published as Endpoint, Responder, Response};
+use runtime::{Context, Pid};
 use serde_json::json;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
@@ -47,13 +47,32 @@ pub(super) fn publish(context: &Context<'_, Master>) {
     let (master, known) = (context.handle(), Arc::new(Mutex::new(Known::default())));
     let endpoint = Endpoint::later(help, move |_, responder| {
         let known = Arc::clone(&known);
-        master.call_as("list masters", move |master, context| {
-            let detector = master.election.as_ref().map(|it| it.detector.clone());
-            let list = list(known, detector, master.info.clone());
-            context.run(list, move |_, response, _| responder.answer(response));
-        });
+        master.send_from(
+            "operators",
+            "list masters",
+            ListMasters { known, responder },
+        );
     });
     context.publish("ui/masters", endpoint);
+}
+
+/// Asks for the addresses of the other masters.
+pub(crate) struct ListMasters {
+    known: Arc<Mutex<Known>>,
+    responder: Responder,
+}
+
+runtime::local_message!(ListMasters = "master.ListMasters");
+
+pub(crate) fn list_others(
+    master: &mut Master,
+    _: &Pid,
+    ListMasters { known, responder }: ListMasters,
+    context: &mut Context<'_, Master>,
+) {
+    let detector = master.election.as_ref().map(|it| it.detector.clone());
+    let list = list(known, detector, master.info.clone());
+    context.run(list, move |_, response, _| responder.answer(response));
 }
 
 async fn list(
