@@ -19,6 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use super::agent_name::{describe, find_agent, find_missing, id_of, name_of};
 use super::hints::quote;
+use super::maintenance::is_scheduled;
 use super::operator::{POLL_INTERVAL, call, note, send, some_of};
 use super::workloads::evacuate::{Evacuate, Evacuated};
 use super::{print_hint, print_text};
@@ -110,7 +111,7 @@ impl Drain {
         evacuated.end().await;
         if let Err(error) = result {
             let mut message = error.to_string();
-            if message.contains("maintenance schedule") {
+            if is_scheduled(cluster, &agent).await {
                 message += &format!("\nRun `mesos maintenance cancel {host}` first.");
             }
             return Err(message.into());

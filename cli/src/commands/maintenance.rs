@@ -196,6 +196,15 @@ impl Plan {
     }
 }
 
+/// Returns whether the master has an agent's machine in its schedule. False if it can't be asked.
+pub(super) async fn is_scheduled(cluster: &Cluster, agent: &Agent) -> bool {
+    let response = send(cluster, call(Type::GetMaintenanceSchedule)).await.ok();
+    let schedule = response.and_then(|it| it.get_maintenance_schedule);
+    let windows = schedule.unwrap_or_default().schedule.windows;
+    let mut machines = windows.iter().flat_map(|it| &it.machine_ids);
+    machines.any(|it| is_same(it, &machine_of(agent)))
+}
+
 /// Returns an agent's machine, which matches it only with both its host name and its address.
 fn machine_of(agent: &Agent) -> MachineId {
     MachineId {

@@ -241,6 +241,18 @@ fn roll_back_group(call: &Call<'_>, path: &[&str]) -> Handled {
 }
 
 fn receipt(request: Request, changes: Vec<String>) -> Reply {
+    receipt_with_warnings(request, changes, Vec::new())
+}
+
+fn receipt_with_warnings(
+    request: Request,
+    changes: Vec<String>,
+    warnings: Vec<(String, String)>,
+) -> Reply {
+    let lines = warnings
+        .iter()
+        .map(|(path, text)| format!("warning: {path} {text}"));
+    let changes = lines.chain(changes).collect();
     Reply::after(request, |accepted, _| {
         let deployment = accepted
             .deployment
@@ -251,6 +263,7 @@ fn receipt(request: Request, changes: Vec<String>) -> Reply {
             deployment,
             run: accepted.run,
             changes,
+            warnings,
         })
     })
 }
@@ -322,10 +335,12 @@ fn deploy(call: &Call<'_>) -> Handled {
     let found = call.settings().read(&call.body()?)?;
     let unknown = found.unknown_dependencies(call.state);
     let warnings = found.warnings.iter().chain(&unknown);
-    let warnings = warnings.map(|it| format!("warning: {} {}", it.path, it.message));
+    let warnings = warnings
+        .map(|it| (it.path.clone(), it.message.clone()))
+        .collect();
     let changes = found.workloads.iter().map(|it| describe(it, call.state));
-    let changes = warnings.chain(changes).collect();
-    Ok(receipt(call.deploy(found.changes(Expect::Anything))?, changes).about(found))
+    let request = call.deploy(found.changes(Expect::Anything))?;
+    Ok(receipt_with_warnings(request, changes.collect(), warnings).about(found))
 }
 
 /// Describes what a definition changes.

@@ -168,6 +168,9 @@ pub struct Receipt {
     pub run: Option<u64>,
     /// Its changes, as lines of text.
     pub changes: Vec<String>,
+    /// The path and the text of each warning. The first lines of `changes` repeat them, for earlier commands.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<(String, String)>,
 }
 
 /// The arguments and variables of a run on request.

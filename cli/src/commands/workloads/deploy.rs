@@ -43,14 +43,11 @@ impl Deploy {
             }
             result => result?,
         };
-        for line in &receipt.changes {
-            match line
-                .strip_prefix("warning: ")
-                .and_then(|it| it.split_once(' '))
-            {
-                Some((path, text)) => note(&format!("warning: {}", sources.describe(path, text))),
-                None => print_text(&format!("{line}\n"))?,
-            }
+        for (path, text) in &receipt.warnings {
+            note(&format!("warning: {}", sources.describe(path, text)));
+        }
+        for line in receipt.changes.iter().skip(receipt.warnings.len()) {
+            print_text(&format!("{line}\n"))?;
         }
         if self.dry_run {
             return print_text("That was a dry run: nothing was changed.\n");
