@@ -1,5 +1,6 @@
 //! The simulated cluster: its agents and its time.
 
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::{Duration, SystemTime};
 
 use master::registrar::MemoryLog;
@@ -51,9 +52,9 @@ impl Cluster {
             .enable_random_order()
             .build();
         let (journal, lives) = (Journal::default(), Lives::new(seed));
-        let (registry, masters) = (MemoryLog::default(), lives.clone());
+        let (registry, masters, events) = (MemoryLog::default(), lives.clone(), journal.clone());
         sim.host(MASTER_HOST, move || {
-            run_master(registry.clone(), masters.clone())
+            run_master(registry.clone(), masters.clone(), events.clone())
         });
         Self {
             sim,
@@ -145,12 +146,13 @@ impl Cluster {
         // Panics that the test itself has caught don't count.
         panics::take();
         self.update_faults();
-        let result = self.sim.step();
+        // A runner passes its actor's panic on, which would hide where that began.
+        let result = catch_unwind(AssertUnwindSafe(|| self.sim.step()));
         self.journal.set_now(self.now());
         if let Some(panic) = panics::take().first() {
             panic!("an actor {panic}");
         }
-        if let Err(error) = result {
+        if let Err(error) = result.unwrap_or_else(|panic| resume_unwind(panic)) {
             panic!("{error}");
         }
     }

@@ -7,7 +7,6 @@ use std::time::Duration;
 use actors::executor_driver::{ExecutorActor, ExecutorDriver, ShutdownReason};
 use messages::v1::task_status::Reason;
 use messages::v1::{KillPolicy, TaskGroupInfo, TaskId, TaskInfo, TaskState, TaskStatus};
-use model::task_state::TaskStateExt as _;
 use runtime::{Actor, Context, Declaration};
 
 use crate::cluster::Cluster;
@@ -84,9 +83,6 @@ impl Commands {
 
     /// Records the start of a task. Returns the index of its run, and its outcome.
     fn begin(&self, info: TaskInfo, agent: usize) -> (usize, Outcome) {
-        let id = &info.task_id.value;
-        self.journal
-            .note(format_args!("task {id} starts on agent {agent}"));
         let mut shared = self.shared();
         let outcome = (shared.decide)(&info);
         shared.runs.push(TaskRun {
@@ -102,9 +98,6 @@ impl Commands {
     fn end(&self, index: usize, state: TaskState) {
         if let Some(run) = self.shared().runs.get_mut(index) {
             (run.state, run.ended) = (state, Some(self.journal.now()));
-            let id = &run.info.task_id.value;
-            self.journal
-                .note(format_args!("task {id} ends: {}", state.name()));
         }
     }
 }

@@ -14,7 +14,9 @@ use runtime::{Limits, Node};
 use tokio::sync::{mpsc, watch};
 
 use crate::executors::Executors;
+use crate::journal::Journal;
 use crate::parts::{self, Lives, load, node_config, place};
+use crate::tasks::TaskWatch;
 
 /// The address of the simulated master.
 pub const MASTER: &str = "master:5050";
@@ -24,10 +26,14 @@ pub(crate) const LAUNCHER_DIR: &str = "/simulator";
 /// Time after which an agent that has ended is started again.
 const SUPERVISOR_PAUSE: Duration = Duration::from_secs(1);
 
-pub(crate) async fn run_master(registry: MemoryLog, lives: Lives) -> turmoil::Result {
+pub(crate) async fn run_master(
+    registry: MemoryLog,
+    lives: Lives,
+    journal: Journal,
+) -> turmoil::Result {
     let flags = load(&master::PROGRAM, &place(MASTER_HOST, 5050));
     let surroundings = master::Surroundings {
-        world: lives.world(),
+        world: lives.world().filtered(TaskWatch(journal)),
         shown: flags.shown(),
         limits: Limits::default(),
     };
@@ -77,7 +83,7 @@ impl AgentMachine {
         self.containers
             .replace(parts::containerizer(node.clone(), sender, |_| {}));
         loop {
-            let agent = self.run_agent(&boot_id, &lives);
+            let agent = self.run_agent(&boot_id, &lives, executors.journal.clone());
             let start = |launch| executors.start(launch, self.number, &node);
             parts::run_agent_process(agent, &mut is_running, &mut launches, start).await?;
             tokio::time::sleep(SUPERVISOR_PAUSE).await;
@@ -85,7 +91,7 @@ impl AgentMachine {
         }
     }
 
-    async fn run_agent(&self, boot_id: &str, lives: &Lives) -> turmoil::Result {
+    async fn run_agent(&self, boot_id: &str, lives: &Lives, journal: Journal) -> turmoil::Result {
         let mut args = place(&self.host, 5051);
         args.extend([
             format!("--master={MASTER}"),
@@ -105,7 +111,7 @@ impl AgentMachine {
             checkpoints: Arc::new(self.checkpoints.borrow().clone()),
         };
         let surroundings = agent::Surroundings {
-            world: lives.world(),
+            world: lives.world().filtered(TaskWatch(journal)),
             limits: Limits::default(),
         };
         let mut running = agent::start(options, ports, surroundings).await?;

@@ -40,7 +40,7 @@ pub(crate) struct Executors {
     pub(crate) commands: Commands,
     /// The framework's own executors, by the start of their IDs.
     custom: Rc<RefCell<BTreeMap<String, Spawn>>>,
-    journal: Journal,
+    pub(crate) journal: Journal,
 }
 
 impl Executors {
@@ -75,7 +75,7 @@ impl Executors {
             };
             self.journal
                 .note(format_args!("executor {id} starts on agent {agent}"));
-            spawn(driver, node, &name);
+            spawn(driver.delivering_last_updates(), node, &name);
         }
         let node = node.clone();
         tokio::task::spawn_local(async move {

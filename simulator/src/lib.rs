@@ -35,6 +35,7 @@ mod journal;
 #[doc(hidden)]
 pub mod parts;
 mod seeds;
+mod tasks;
 mod user;
 
 pub use cluster::Cluster;

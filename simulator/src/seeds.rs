@@ -14,8 +14,8 @@ use crate::parts::{panics, start_logging};
 ///
 /// # Panics
 ///
-/// If the test or an actor panics. The message has the last faults and tasks, and the command that repeats the
-/// seed.
+/// If the test or an actor panics. The message has the tasks that have not finished, the last faults, launches and
+/// updates, and the command that repeats the seed.
 #[track_caller]
 pub fn simulate(seeds: Range<u64>, mut test: impl FnMut(&mut Cluster)) {
     start_logging();
@@ -34,9 +34,10 @@ pub fn simulate(seeds: Range<u64>, mut test: impl FnMut(&mut Cluster)) {
             let text = panic.downcast_ref::<String>().map(String::as_str);
             let reason = text.or_else(|| panic.downcast_ref::<&str>().copied());
             let (now, events) = (cluster.now(), cluster.journal.text());
+            let tasks = cluster.journal.unusual_tasks();
             drop(cluster);
             panic!(
-                "seed {seed} failed after {now:?}: {}\n\nThe last events:\n{events}\nTo repeat it:\n    {}\n",
+                "seed {seed} failed after {now:?}: {}\n\n{tasks}\nThe last events:\n{events}\nTo repeat it:\n    {}\n",
                 reason.unwrap_or("a panic"),
                 command(seed)
             );

@@ -1,4 +1,4 @@
-//! Records panics, because tokio hides those of actors.
+//! Records panics, because that of an actor ends only the actor.
 
 use std::cell::RefCell;
 use std::sync::Once;

@@ -2,6 +2,9 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use actors::executor_driver::{ExecutorActor, ExecutorDriver, ShutdownReason};
+use messages::v1::{KillPolicy, TaskId, TaskInfo, TaskState, TaskStatus};
+use runtime::{Actor, Context, Declaration};
 use simulator::{Cluster, Outcome, simulate};
 
 use super::recorder::{AGENT, Recorder, SECOND, command, info};
@@ -27,7 +30,9 @@ fn a_wait_that_never_ends_fails_the_same_way_each_time() {
     for expected in [
         "seed 7 failed",
         "still waiting for a miracle after 40s",
-        "task only starts on agent",
+        "1 of 1 tasks have not finished",
+        "task only is launched on agent-",
+        "task only is TASK_RUNNING on agent-",
         " begins\n",
         "SIM_SEED=7 cargo test",
     ] {
@@ -62,4 +67,54 @@ fn an_unknown_executor_fails_the_test() {
         message.contains("'mine': add it with Cluster::executor"),
         "{message}"
     );
+}
+
+/// Reports that its task has failed, and stops at once.
+struct Quitter(ExecutorDriver);
+
+impl Actor for Quitter {
+    const KIND: &'static str = "quitter";
+
+    fn declare(_: &mut Declaration<Self>) {}
+
+    fn initialize(&mut self, context: &mut Context<'_, Self>) {
+        self.0.start(context);
+    }
+}
+
+impl ExecutorActor for Quitter {
+    fn driver(&mut self) -> &mut ExecutorDriver {
+        &mut self.0
+    }
+
+    fn launch(&mut self, task: TaskInfo, context: &mut Context<'_, Self>) {
+        let status = TaskStatus {
+            task_id: task.task_id,
+            state: TaskState::TaskFailed.into(),
+            message: Some("my own words".to_owned()),
+            ..TaskStatus::default()
+        };
+        context.stop();
+        self.0.update(status, context).unwrap();
+    }
+
+    fn kill(&mut self, _: TaskId, _: Option<KillPolicy>, _: &mut Context<'_, Self>) {}
+
+    fn shutdown(&mut self, _: ShutdownReason, context: &mut Context<'_, Self>) {
+        context.stop();
+    }
+}
+
+#[test]
+fn the_last_update_of_an_own_executor_arrives_and_is_named() {
+    let message = failure(|cluster| {
+        let task = command().executor("mine", "cpus:0.1;mem:32".parse().unwrap());
+        cluster.add_agents(1, AGENT);
+        cluster.executor("mine", Quitter);
+        cluster.start(info(), Recorder::new(task));
+        cluster.advance(20 * SECOND);
+        panic!("the end");
+    });
+    let expected = "task only is TASK_FAILED on agent-0: my own words";
+    assert!(message.contains(expected), "{message}");
 }
