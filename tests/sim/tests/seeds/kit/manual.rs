@@ -6,21 +6,15 @@ use std::path::Path;
 mod keeper;
 #[expect(dead_code, reason = "its `main` needs a real master")]
 mod retry;
-
-mod greeter {
-    include!("manual/greeter.rs");
-
-    #[test]
-    fn the_guest_is_greeted() {
-        simulator::parts::panics::watch();
-        main().unwrap();
-        assert_eq!(simulator::parts::panics::take(), [""; 0]);
-    }
-}
+#[allow(clippy::print_stdout)]
+mod writer;
 
 const PAGES: [&str; 2] = ["docs/frameworks/rust.md", "docs/frameworks/actors.md"];
-const QUOTED: [&str; 5] = [
-    "tests/sim/tests/seeds/kit/manual/greeter.rs",
+const QUOTED: [&str; 8] = [
+    "examples/bank/src/lib.rs",
+    "examples/bank/src/bin/bank.rs",
+    "examples/bank/src/bin/customer.rs",
+    "tests/sim/tests/seeds/kit/manual/writer.rs",
     "tests/sim/tests/seeds/kit/manual/keeper.rs",
     "tests/sim/tests/seeds/kit/manual/retry.rs",
     "tests/sim/tests/seeds/kit/scheduler.rs",
