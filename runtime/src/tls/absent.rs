@@ -16,9 +16,14 @@ use crate::world::Socket;
 
 /// The reason why connections can't be encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("this program can't encrypt its connections: build it with the cargo feature `tls`")]
-#[non_exhaustive]
-pub struct TlsError;
+pub enum TlsError {
+    /// The program was built without encryption.
+    #[error("this program can't encrypt its connections: build it with the cargo feature `tls`")]
+    Absent,
+    /// The settings contradict each other.
+    #[error("the LIBPROCESS_SSL_* settings don't fit together: {0}")]
+    Unusable(String),
+}
 
 /// The encryption of a process's connections. It has no values.
 #[derive(Debug)]
@@ -35,7 +40,7 @@ pub fn url(address: SocketAddr) -> String {
 ///
 /// Always.
 pub async fn connect_unverified<S>(_stream: S, _host: &str) -> io::Result<S> {
-    Err(io::Error::other(TlsError))
+    Err(io::Error::other(TlsError::Absent))
 }
 
 impl Tls {
@@ -48,7 +53,7 @@ impl Tls {
         let is_asked_for =
             |name| std::env::var(name).is_ok_and(|it| !["", "0", "false"].contains(&it.as_str()));
         match is_asked_for("LIBPROCESS_SSL_ENABLED") {
-            true => Err(TlsError),
+            true => Err(TlsError::Absent),
             false => Ok(None),
         }
     }
@@ -59,14 +64,14 @@ impl Tls {
     ///
     /// Always.
     pub fn client(_authority: Option<&str>) -> Result<Self, TlsError> {
-        Err(TlsError)
+        Err(TlsError::Absent)
     }
 
     /// Can't be called.
     pub fn use_by_default(self) {}
 
     pub(crate) fn unchecked() -> Result<Option<Self>, TlsError> {
-        Err(TlsError)
+        Err(TlsError::Absent)
     }
 
     pub(crate) fn check_server(&self) -> Result<(), TlsError> {
