@@ -134,7 +134,7 @@ impl Master {
         match (self.is_leading, is_elected) {
             (false, true) => self.lead(context),
             // This master resigned, since it is about to end.
-            (true, false) if !self.is_candidate() => return,
+            (true, false) if self.has_resigned() => return,
             (true, false) if name == self.info.pid() => {
                 let text = format!(
                     "another master has registered with this one's address, {name}. Give each master \
@@ -150,9 +150,9 @@ impl Master {
         self.watch_masters(Some(masters), context);
     }
 
-    fn is_candidate(&self) -> bool {
+    fn has_resigned(&self) -> bool {
         let election = self.election.as_ref();
-        election.is_some_and(|election| election.candidacy.is_registered())
+        election.is_some_and(|election| election.candidacy.has_resigned())
     }
 
     /// Takes over the registry.

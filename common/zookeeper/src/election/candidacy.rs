@@ -1,5 +1,6 @@
 //! The node by which a master stands for election.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -22,6 +23,7 @@ pub struct Candidacy {
     zookeeper: Arc<dyn ZooKeeper>,
     info: MasterInfo,
     registered: Arc<Mutex<Option<Registered>>>,
+    has_resigned: Arc<AtomicBool>,
 }
 
 /// The node of a master that stands for election.
@@ -38,6 +40,7 @@ impl Candidacy {
             zookeeper,
             info,
             registered: Arc::default(),
+            has_resigned: Arc::default(),
         }
     }
 
@@ -61,10 +64,17 @@ impl Candidacy {
 
     /// Removes the node, so that another master can lead at once.
     pub async fn resign(&self) {
+        self.has_resigned.store(true, Ordering::Relaxed);
         let registered = self.set_registered(None);
         if let Some(Registered { session, path }) = registered {
             let _ = timeout(RESIGN_TIMEOUT, session.delete(&path)).await;
         }
+    }
+
+    /// Returns whether [`Self::resign`] was called. A master that is not registered may still be elected: by a node
+    /// whose creation it has not heard of.
+    pub fn has_resigned(&self) -> bool {
+        self.has_resigned.load(Ordering::Relaxed)
     }
 
     /// Returns whether the master stands for election: it has registered and not resigned.
