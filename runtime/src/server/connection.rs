@@ -162,7 +162,7 @@ impl<'n, S: Transport> Connection<'n, S> {
                         self.refuse(503, "Too many large requests at once. Try again.");
                         return Ok(End::Last);
                     }
-                    if last_read >= READ_BYTES {
+                    if last_read >= READ_BYTES && self.node.platform().has_threads() {
                         // Lets the actors of this thread respond to a burst in parts, so that both nodes work at once.
                         tokio::task::yield_now().await;
                     }
