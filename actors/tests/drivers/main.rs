@@ -8,6 +8,7 @@
 )]
 
 mod executor_wire;
+mod panics;
 mod scheduler_driver;
 mod silence;
 mod simulated;

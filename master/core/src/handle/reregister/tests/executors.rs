@@ -88,6 +88,7 @@ fn say(
         framework_id: framework.to_proto(),
         slave_id: Some(agent.to_proto()),
         status,
+        timestamp: 3000.0,
         uuid: Some(uuid_bytes(uuid)),
         ..Default::default()
     };
