@@ -232,6 +232,8 @@ impl Agent {
             Recorded::Stale => true,
             Recorded::Live => self.stream_update(turn, update),
             Recorded::Ended => {
+                // Before the update, so that a client that hears of the end can't read the volume.
+                self.attach_volumes(turn, &framework_id, &executor_id);
                 self.to_grant.insert((framework_id, executor_id));
                 self.stream_update(turn, update)
             }
