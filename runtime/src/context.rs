@@ -295,7 +295,7 @@ impl<'a, A: Actor> Context<'a, A> {
     }
 
     /// Links over a new connection, for when the present one may be half open. The end of the old
-    /// connection is not reported, and its last messages may be lost or late.
+    /// connection is not reported, and its last messages may be lost or late, also those of other linked actors.
     pub fn relink(&mut self, peer: &Pid) {
         self.core.node.reconnect(peer.address);
         self.link(peer);
@@ -505,8 +505,8 @@ impl<'a, A: Actor> Context<'a, A> {
         self.core.is_stopping
     }
 
-    /// Has [`stop`](Self::stop) wait until this is called with `None`, or for `limit` at most. The actor handles events
-    /// meanwhile. For drivers that must deliver an actor's last messages.
+    /// Delays the effect of [`stop`](Self::stop) by at most `limit`. Pass `None` to end the delay. The actor handles
+    /// events meanwhile. For drivers that must deliver an actor's last messages.
     pub fn delay_stop(&mut self, limit: Option<Duration>) {
         self.core.stop_delay = limit;
         self.limit_stop_delay();
@@ -515,7 +515,10 @@ impl<'a, A: Actor> Context<'a, A> {
     fn limit_stop_delay(&mut self) {
         let core = &*self.core;
         if let (true, Some(limit), None) = (core.is_stopping, core.stop_delay, core.stop_timer) {
-            let timer = self.after_as("stop", limit, |_, context| context.terminate(context.me()));
+            let timer = self.after_as("stop", limit, |_, context| {
+                tracing::warn!(actor = %context.me().id, "stopping before the last messages were delivered");
+                context.terminate(context.me());
+            });
             self.core.stop_timer = Some(timer);
         }
     }

@@ -52,12 +52,12 @@ impl fmt::Display for ExitReason {
     }
 }
 
-/// The thing whose end ends a link to an actor of another node.
+/// The failures that end a link to an actor of another node.
 #[derive(Clone, Copy)]
 pub(crate) enum LinkScope {
-    /// The connection, as in libprocess.
+    /// The link ends when the connection breaks, as in libprocess.
     Node,
-    /// The actor, the connection, or the unbroken series of messages.
+    /// The link also ends when the actor ends, or a message to it is dropped.
     Actor,
 }
 

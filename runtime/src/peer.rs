@@ -23,7 +23,7 @@ pub use self::view::PeerView;
 use crate::inspect::drops::{Drops, Reason};
 use crate::inspect::flows::{Flows, Place};
 use crate::limits::{FAIR_SHARE, Limits};
-use crate::links::remote::{LINKS, Link};
+use crate::links::remote::{LINKS, Link, LinkingNodes};
 use crate::links::{ExitReason, LinkScope};
 use crate::mailbox::Mailbox;
 use crate::mark::Mark;
@@ -50,6 +50,7 @@ pub struct Peers {
     places: Arc<Places>,
     /// Messages that have left this node, by sender and receiver.
     flows: Mutex<Flows>,
+    pub(crate) linking_nodes: LinkingNodes,
 }
 
 /// Counters of all connections of a node together.
@@ -101,6 +102,7 @@ impl Peers {
             totals,
             places: Places::outgoing(limit, metrics),
             flows: Mutex::default(),
+            linking_nodes: LinkingNodes::default(),
         })
     }
 
@@ -128,6 +130,10 @@ impl Peers {
                     warn!(%peer, waiting, name, "a peer reads too slowly: dropping messages to it");
                 }
                 self.note_drop(from, to, name, Reason::PeerFull);
+                // The receiver may be linked to the sender, or wait for this message as a response.
+                if let Some(exit) = self.linking_nodes.gap(to.address) {
+                    self.push_own(state, from, &Pid::new(LINKS, to.address), &exit);
+                }
                 return state.end_links(to, &ExitReason::ConnectionLost);
             }
             if let Some(dropped) = queue.recover() {
@@ -181,7 +187,7 @@ impl Peers {
             self.waiting_bytes(address),
             self.totals.waiting.load(Ordering::Relaxed),
         );
-        // A queue that has dropped a message has only half its room until it takes one again.
+        // After a drop, the queue's limit is halved until it accepts another message.
         let is_dropping = || {
             lock(&self.by_address)
                 .get(&address)

@@ -113,7 +113,7 @@ async fn start(config: NodeConfig) -> Result<Node, NodeError> {
 
 /// Returns the address by which others reach a listener. For one on all addresses, it is that of the default route.
 pub(crate) fn reachable(bound: SocketAddr) -> SocketAddr {
-    // The first ones are reserved for documentation, so only the default route leads there.
+    // `far` is reserved for documentation, so only the default route matches it.
     let (far, loopback): (IpAddr, IpAddr) = match bound.ip() {
         ip if !ip.is_unspecified() => return bound,
         IpAddr::V4(_) => ([192, 0, 2, 1].into(), Ipv4Addr::LOCALHOST.into()),
@@ -265,7 +265,7 @@ impl Server {
         let Ok(stream) = stream.into_std() else {
             return;
         };
-        // Each side ends when the other does. This one keeps the place.
+        // The channel ends each task when the other ends. This task holds the connection's place until then.
         let (mut here, there) = oneshot::channel::<()>();
         let (node, scope) = (self.node.clone(), self.scope);
         self.node.inner.threads.run_at_home(move || {
@@ -316,7 +316,7 @@ pub async fn accept<S: Transport>(
                         _ = evicted => warn!(
                             client = peer.map(|it| it.ip().to_string()),
                             limit,
-                            "closing a connection of the client with the most: all are in use. \
+                            "connection limit reached: closing a connection of the client that has the most. \
                              Raise {setting} and the limit on open files"
                         ),
                         () = serve(socket, peer, &mut place) => {}

@@ -1,5 +1,6 @@
 //! Supervisors, which restart an actor after a panic.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -197,7 +198,11 @@ impl<A: Actor> Supervisor<A> {
 
     fn restart(&mut self, context: &mut Context<'_, Self>) {
         let id = self.child.pid().id.clone();
-        match context.spawn(id, (self.create)(), self.placement) {
+        let actor = match catch_unwind(AssertUnwindSafe(&mut self.create)) {
+            Ok(actor) => actor,
+            Err(panic) => return self.supervise(ExitReason::of_panic(&*panic), context),
+        };
+        match context.spawn(id, actor, self.placement) {
             Ok(child) => {
                 self.child = child;
                 self.watch(context);

@@ -91,7 +91,7 @@ pub(super) enum Timer {
     Retry,
     /// Time of the next heartbeat.
     Heartbeat,
-    /// End of the time that the agent has to return, with the number of its loss.
+    /// The recovery timeout. Holds the value of `losses` at its start, to detect an outdated timer.
     Recovery(u64),
 }
 

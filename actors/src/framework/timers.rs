@@ -5,9 +5,6 @@ use std::time::Duration;
 
 use runtime::{Actor, Context};
 
-/// Longer delays are shortened to this one, because adding them to the clock could overflow.
-const MAX_DELAY: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
-
 /// Identifies a timer that [`Driver::after`](super::Driver::after) has set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timer(u64);
@@ -25,7 +22,7 @@ impl Timers {
     pub(super) fn set(&mut self, delay: Duration) -> Timer {
         self.count += 1;
         let timer = Timer(self.count);
-        self.to_start.insert(timer, delay.min(MAX_DELAY));
+        self.to_start.insert(timer, delay);
         timer
     }
 

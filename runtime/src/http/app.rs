@@ -27,6 +27,7 @@ use tokio::sync::oneshot;
 use tokio_util::io::ReaderStream;
 use tracing::debug;
 
+use crate::http::access::Access;
 use crate::http::answers::LARGE_BYTES;
 use crate::http::body;
 use crate::http::gate::{Exchange, Gate, UntilClosed};
@@ -41,6 +42,9 @@ use crate::node::Node;
 
 /// Size from which responses are compressed.
 const GZIP_BYTES: u64 = 1024;
+
+/// Time between checks whether the client of a stream or an upload is still admitted.
+const ADMISSION_INTERVAL: Duration = Duration::from_secs(1);
 
 type Connection = Pin<Box<dyn Future<Output = ()>>>;
 
@@ -158,10 +162,48 @@ async fn respond(
     let path = request.target.split('?').next().unwrap_or_default();
     let delegate = node.inner.http.delegate.as_ref();
     let target = route(&node.inner.http.site, node, delegate, path);
-    match node.inner.http.site.admit(&target, &request) {
+    let (access, endpoint) = (target.access(request.method()), target.endpoint());
+    match node.inner.http.site.admit((access, &endpoint), &request) {
         Ok(principal) => request.principal = principal,
         Err(refusal) => return refusal,
     }
+    if request.principal.is_none() {
+        return serve(node, target, request).await;
+    }
+    let withdrawn = withdrawal(
+        node.clone(),
+        (access, endpoint.into_owned()),
+        request.head(),
+    );
+    let mut withdrawn = Box::pin(withdrawn);
+    let is_upload = request.upload.is_some();
+    let response = tokio::select! {
+        biased;
+        response = serve(node, target, request) => response,
+        refusal = &mut withdrawn, if is_upload => return refusal.with("Connection", "close"),
+    };
+    if let Body::Stream(stream) = &response.body {
+        stream.cut_after(withdrawn);
+    }
+    response
+}
+
+/// Waits until the guard refuses a request that it has admitted, as after the removal of its login.
+async fn withdrawal(
+    node: Node,
+    (access, endpoint): (Access, String),
+    request: Request,
+) -> Response {
+    loop {
+        tokio::time::sleep(ADMISSION_INTERVAL).await;
+        if let Err(refusal) = node.inner.http.site.admit((access, &endpoint), &request) {
+            return refusal;
+        }
+    }
+}
+
+/// Has the endpoint of an admitted request respond.
+async fn serve(node: &Node, target: Target, mut request: Request) -> Response {
     if let Some(preparation) = node.inner.http.site.preparation(&target) {
         preparation.await;
     }

@@ -76,6 +76,8 @@ impl Node {
 
     /// Lets `guard` decide about each HTTP request except messages. It gets the name of the endpoint, such as
     /// `/metrics/snapshot`, and returns the principal that makes the request, if it is known, or the refusal.
+    ///
+    /// While a principal's stream or upload lasts, `guard` is asked again every second. A refusal ends it.
     pub fn guard(
         &self,
         guard: impl Fn(Access, &str, &Request) -> Result<Option<String>, Response>

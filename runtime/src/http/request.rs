@@ -99,6 +99,15 @@ impl Request {
         }
     }
 
+    /// Returns a copy without the body.
+    pub(super) fn head(&self) -> Self {
+        Self {
+            body: Bytes::new(),
+            upload: None,
+            ..self.clone()
+        }
+    }
+
     /// Returns the method.
     pub fn method(&self) -> &Method {
         &self.method

@@ -93,14 +93,11 @@ impl Site {
     /// Returns the principal that makes a request, if it is known, or the refusal.
     pub(crate) fn admit(
         &self,
-        target: &Target,
+        (access, endpoint): (Access, &str),
         request: &Request,
     ) -> Result<Option<String>, Response> {
         let guard = read(&self.guard).clone();
-        guard.map_or(Ok(None), |guard| {
-            let access = target.access(request.method());
-            guard(access, &target.endpoint(), request)
-        })
+        guard.map_or(Ok(None), |guard| guard(access, endpoint, request))
     }
 
     /// Sets the function that prepares for each admitted request.

@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
 use crate::limits::FAIR_SHARE;
@@ -13,6 +13,7 @@ use crate::sync::lock;
 use bytes::Bytes;
 use futures_core::Stream;
 use thiserror::Error;
+use tokio::sync::watch;
 use tracing::warn;
 
 use crate::limits::Limits;
@@ -88,7 +89,7 @@ struct Queue {
     large: usize,
     /// The writer is gone. The stream ends after the waiting records.
     finished: bool,
-    /// The reader was too slow. The stream breaks off.
+    /// The reader was too slow, or is no longer admitted. The stream breaks off.
     cut: bool,
     reader_gone: bool,
     reader: Option<Waker>,
@@ -99,9 +100,22 @@ struct Shared {
     streams: Arc<Streams>,
     client: Option<SocketAddr>,
     queue: Mutex<Queue>,
+    /// Never sends. Its receivers learn of the stream's end when it is dropped.
+    reading: watch::Sender<()>,
 }
 
 impl Shared {
+    /// Breaks the stream off, without the records that wait.
+    fn cut(&self, mut queue: MutexGuard<'_, Queue>) {
+        queue.cut = true;
+        self.clear(&mut queue);
+        let reader = queue.reader.take();
+        drop(queue);
+        if let Some(reader) = reader {
+            reader.wake();
+        }
+    }
+
     /// Drops all waiting records.
     fn clear(&self, queue: &mut Queue) {
         queue.records = VecDeque::new();
@@ -135,6 +149,7 @@ impl StreamWriter {
             streams,
             client,
             queue: Mutex::default(),
+            reading: watch::Sender::new(()),
         });
         let writer = Self {
             shared: Arc::clone(&shared),
@@ -175,16 +190,10 @@ impl StreamWriter {
         let all = streams.waiting.load(Ordering::Relaxed);
         let waiting = queue.waiting;
         if waiting > streams.one || (all > streams.all && waiting > FAIR_SHARE) {
-            queue.cut = true;
-            self.shared.clear(&mut queue);
-            let reader = queue.reader.take();
-            drop(queue);
+            self.shared.cut(queue);
             streams.ended.increment();
             let client = self.shared.client.map(|client| client.to_string());
             warn!(client, waiting, "ending a stream: its reader is too slow");
-            if let Some(reader) = reader {
-                reader.wake();
-            }
             return Err(StreamError::Full);
         }
         let (own, total) = if is_large {
@@ -227,6 +236,26 @@ impl fmt::Debug for Closed {
 pub struct StreamReader {
     shared: Arc<Shared>,
     closed: Closed,
+}
+
+impl StreamReader {
+    /// Breaks the stream off when `event` occurs. Waits no longer than the stream lasts.
+    pub(super) fn cut_after(&self, event: impl Future + 'static) {
+        let (shared, mut reading) = (
+            Arc::downgrade(&self.shared),
+            self.shared.reading.subscribe(),
+        );
+        actix_rt::spawn(async move {
+            tokio::select! {
+                biased;
+                _ = reading.changed() => return,
+                _ = event => {}
+            }
+            if let Some(shared) = shared.upgrade() {
+                shared.cut(lock(&shared.queue));
+            }
+        });
+    }
 }
 
 impl Stream for StreamReader {

@@ -7,6 +7,7 @@ use std::sync::Mutex;
 use runtime_core::Pid;
 use serde::{Deserialize, Serialize};
 
+use super::flows::is_request;
 use crate::metrics::registry::{Counter, Registry};
 use crate::sync::lock;
 
@@ -32,6 +33,8 @@ pub enum Reason {
     PeerFull,
     /// It waited or was being written when the connection ended.
     ConnectionLost,
+    /// The sender's address can't be resolved, or is not that of its connection.
+    BadSender,
 }
 
 impl fmt::Display for Reason {
@@ -44,6 +47,7 @@ impl fmt::Display for Reason {
             Self::Ended => f.write_str("the actor has ended before handling it"),
             Self::PeerFull => f.write_str("too much waits for the receiver's node"),
             Self::ConnectionLost => f.write_str("the connection to the receiver's node has failed"),
+            Self::BadSender => f.write_str("the sender's address is not acceptable"),
         }
     }
 }
@@ -105,14 +109,21 @@ impl Drops {
         match reason {
             Reason::NoSuchActor | Reason::Ended => self.no_such_actor.increment(),
             Reason::NobodyTakesIt => self.nobody_takes_it.increment(),
-            Reason::Undecodable(_) | Reason::Unencodable(_) => self.undecodable.increment(),
+            Reason::Undecodable(_) | Reason::Unencodable(_) | Reason::BadSender => {
+                self.undecodable.increment();
+            }
             Reason::PeerFull => self.peer_full.increment(),
             Reason::ConnectionLost => self.lost.increment(),
         }
         let reason = reason.to_string();
         let mut recent = lock(&self.recent);
-        let known = recent.iter().rposition(|known| {
-            known.name == name && known.to == to && known.reason == reason && known.from == *from
+        // Each request has a sender of its own, and these would soon fill the list.
+        let is_same_sender = |known: &Pid| {
+            let are_requests = is_request(known.id.as_str()) && is_request(from.id.as_str());
+            known == from || (are_requests && known.address == from.address)
+        };
+        let known = recent.iter().rposition(|it| {
+            it.name == name && it.to == to && it.reason == reason && is_same_sender(&it.from)
         });
         let count = known
             .and_then(|at| recent.remove(at))
@@ -147,6 +158,17 @@ mod tests {
 
     use super::*;
     use crate::metrics::registry::Unpublished;
+
+    #[test]
+    fn requests_of_one_node_share_a_row() {
+        let drops = Drops::new(&Unpublished);
+        for number in 0..3 {
+            let id = format!("request-{}", uuid::Uuid::from_u128(number));
+            let from = Pid::new(id.as_str(), ([127, 0, 0, 1], 1).into());
+            drops.note(Duration::ZERO, "b", "Ask", &from, Reason::NoSuchActor);
+        }
+        assert!(matches!(&drops.list(None)[..], [one] if one.count == 3));
+    }
 
     #[test]
     fn equal_drops_are_counted_and_the_oldest_removed() {

@@ -43,7 +43,6 @@ impl Flows {
     /// Counts a message. Actors of other nodes are counted together if their names differ only by a number or a UUID.
     pub(crate) fn count(&mut self, own: &str, other: &str, place: Place) {
         // Each request has a short-lived actor, and these would soon fill the table.
-        let is_request = |name: &str| name.strip_prefix("request").is_some_and(is_uuid_suffix);
         let own = if is_request(own) { family(own) } else { own };
         let place = match place {
             Place::Here if is_request(other) => Place::Outside,
@@ -80,6 +79,11 @@ fn family(name: &str) -> &str {
         Some((family, suffix)) if !family.is_empty() && is_uuid_suffix(suffix) => family,
         _ => name,
     }
+}
+
+/// Returns whether a name is that of the actor that awaits the response to one request.
+pub(super) fn is_request(name: &str) -> bool {
+    name.strip_prefix("request").is_some_and(is_uuid_suffix)
 }
 
 fn is_uuid_suffix(suffix: &str) -> bool {

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use runtime_core::libprocess::Incoming;
 use runtime_core::{ActorId, Message, Pid};
@@ -16,8 +16,9 @@ use super::ExitReason;
 use crate::inspect::drops::Reason;
 use crate::mailbox::Mailbox;
 use crate::node::Node;
+use crate::sync::lock;
 
-/// The name in which a node links.
+/// The actor ID that a node uses as the sender of [`Link`] messages.
 pub(crate) const LINKS: &str = "__links__";
 
 /// Asks for an [`Exit`] when the receiver ends.
@@ -27,12 +28,12 @@ pub(crate) struct Link {
     pub(crate) node: SocketAddr,
 }
 
-/// Reports that the sender has ended, or does not exist.
+/// Reports that the sender has ended or does not exist, or that one of its messages was dropped.
 #[derive(Serialize, Deserialize)]
-struct Exit {
+pub(crate) struct Exit {
     /// The address from the [`Link`].
-    node: SocketAddr,
-    reason: ExitReason,
+    pub(crate) node: SocketAddr,
+    pub(crate) reason: ExitReason,
 }
 
 runtime_core::message!(Link = "runtime.Link", Exit = "runtime.Exit");
@@ -42,10 +43,36 @@ pub(crate) fn is_link_message(name: &str) -> bool {
     name == Link::NAME || name == Exit::NAME
 }
 
+/// The nodes that have linked to actors of this one, each with the address by which it knows this node. An entry
+/// lasts as long as its [`RemoteLinks`].
+#[derive(Default)]
+pub(crate) struct LinkingNodes(Mutex<HashMap<SocketAddr, Weak<SocketAddr>>>);
+
+impl LinkingNodes {
+    fn add(&self, node: SocketAddr, known_as: SocketAddr) -> Arc<SocketAddr> {
+        let (mut nodes, known_as) = (lock(&self.0), Arc::new(known_as));
+        if nodes.len() == nodes.capacity() {
+            nodes.retain(|_, it| it.strong_count() > 0);
+        }
+        nodes.insert(node, Arc::downgrade(&known_as));
+        known_as
+    }
+
+    /// Returns the message that tells a node of a gap in an actor's messages, if that node has links.
+    pub(crate) fn gap(&self, node: SocketAddr) -> Option<Exit> {
+        Some(Exit {
+            node: *lock(&self.0).get(&node)?.upgrade()?,
+            reason: ExitReason::ConnectionLost,
+        })
+    }
+}
+
 /// The links that one accepted connection has brought. They end with it.
 #[derive(Default)]
 pub(crate) struct RemoteLinks {
     linked: HashMap<ActorId, Weak<Mailbox>>,
+    /// Keeps the entry in [`LinkingNodes`], from the first link on.
+    entry: Option<Arc<SocketAddr>>,
     /// A task for each linked actor, which returns its name after reporting its end.
     reports: JoinSet<(ActorId, Weak<Mailbox>)>,
 }
@@ -73,6 +100,8 @@ impl RemoteLinks {
                 self.linked.remove(&id);
             }
         }
+        let nodes = &node.inner.peers.linking_nodes;
+        (self.entry).get_or_insert_with(|| nodes.add(linker.address, known_as));
         let (here, from, to) = (node.clone(), node.pid(id.clone()), linker.clone());
         let report = move |reason| {
             let exit = Exit {

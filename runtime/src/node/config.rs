@@ -78,7 +78,7 @@ pub enum NodeError {
 fn hint(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::AddrInUse => {
-            "; choose another port with --port (mesos-local: also --agent_port), or 0 for a free one"
+            "; choose another port, or 0 for a free one (daemons take --port, and mesos-local also --agent_port)"
         }
         io::ErrorKind::AddrNotAvailable => "; the IP address must be one of this machine's",
         _ => "",

@@ -80,11 +80,15 @@ impl Threads {
         !self.is_real || current_arbiter().is_some()
     }
 
-    /// Runs `work` now if this thread has an event loop, and otherwise at home.
+    /// Runs `work` on this thread's event loop if it has one, and otherwise at home.
     pub(crate) fn run(&self, work: impl FnOnce() + Send + 'static) {
-        match self.is_on_event_loop() {
-            true => work(),
-            false => self.run_at_home(work),
+        if !self.is_real {
+            return work();
+        }
+        // Not directly: the caller may be a task of `tokio::spawn`, which can't start local tasks.
+        match current_arbiter() {
+            Some(arbiter) => _ = arbiter.spawn_fn(work),
+            None => self.run_at_home(work),
         }
     }
 
@@ -121,8 +125,12 @@ impl Node {
     /// Runs `work` on a new thread with an event loop.
     #[doc(hidden)]
     pub fn run_on_thread(&self, work: impl FnOnce() + Send + 'static) {
-        let node = self.clone();
-        (self.inner.threads).run(move || _ = node.start_thread().spawn_fn(work));
+        let (node, threads) = (self.clone(), &self.inner.threads);
+        let start = move || _ = node.start_thread().spawn_fn(work);
+        match threads.is_on_event_loop() {
+            true => start(),
+            false => threads.run_at_home(start),
+        }
     }
 
     /// Starts a thread with an event loop. The caller's thread must have one, too.

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use indexmap::IndexMap;
-use runtime_core::{ActorId, Pid};
+use runtime_core::{ActorId, Message as _, Pid};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -17,7 +17,7 @@ use super::view::PeerView;
 use super::{Peers, Totals};
 use crate::inspect::drops::Reason;
 use crate::limits::Limits;
-use crate::links::remote::is_link_message;
+use crate::links::remote::Link;
 use crate::links::{ExitReason, LinkScope, Links};
 use crate::mailbox::Mailbox;
 use crate::platform::Transport;
@@ -146,11 +146,9 @@ impl Peer {
             let left = home.forget(&task);
             let waiting = &task.totals.waiting;
             waiting.fetch_sub(left.queue.bytes(), Ordering::Relaxed);
-            for message in left
-                .queue
-                .into_messages()
-                .filter(|it| !is_link_message(&it.name))
-            {
+            // The linkers hear of a lost `Link` below.
+            let messages = left.queue.into_messages();
+            for message in messages.filter(|it| it.name != Link::NAME) {
                 if let Some(from) = message.from.pid() {
                     let to = Pid::new(message.to, address);
                     home.note_drop(from, &to, &message.name, Reason::ConnectionLost);

@@ -29,8 +29,8 @@ impl Queue {
     pub(super) fn has_room(&self, size: usize, limit: usize, all: usize, all_limit: usize) -> bool {
         let bytes = self.bytes().saturating_add(size);
         let limit = match self.dropping {
-            Some(_) => limit / 2,
-            None => limit,
+            Some(_) if self.bytes() > 0 => limit / 2,
+            _ => limit,
         };
         bytes <= limit && (bytes <= FAIR_SHARE || all.saturating_add(size) <= all_limit)
     }
@@ -145,6 +145,13 @@ mod tests {
         assert!(has_room(&queue));
         assert_eq!((queue.recover(), queue.recover()), (Some(2), None));
         assert_eq!((queue.sent(), queue.dropped()), (10, 2));
+    }
+
+    #[test]
+    fn an_empty_queue_has_all_its_room_after_a_drop() {
+        let mut queue = Queue::default();
+        queue.drop_message();
+        assert!(queue.has_room(100, 100, 0, usize::MAX));
     }
 
     #[test]

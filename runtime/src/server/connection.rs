@@ -16,6 +16,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
+use crate::inspect::drops::Reason;
 use crate::links::remote::{RemoteLinks, is_link_message};
 use crate::mailbox::{Body, Mailbox};
 use crate::mark::{self, Mark};
@@ -226,6 +227,13 @@ impl<'n, S: Transport> Connection<'n, S> {
         };
         let Some(from) = sender(self.node, &message.from, peer).await else {
             write_response(400, BAD_SENDER, false, &mut self.responses);
+            if is_link_message(&message.name) {
+                // Senders don't read responses. Only the connection's end tells them that the link has failed.
+                self.respond().await?;
+                return Err(io::ErrorKind::PermissionDenied.into());
+            }
+            let (to, from) = (message.to.as_str(), Pid::new("unknown", peer));
+            (self.node).dropped(to, &message.name, &from, Reason::BadSender);
             return Ok(());
         };
         if is_link_message(&message.name) {

@@ -147,6 +147,60 @@ async fn links_and_requests_have_the_same_reasons_on_one_node_and_between_two() 
 }
 
 #[tokio::test]
+async fn a_link_ends_if_the_linked_actor_drops_a_message_to_the_linker() {
+    let limits = Limits {
+        peer: KILOBYTE,
+        ..Limits::default()
+    };
+    let (here, there) = (node().await, node_with(limits).await);
+    let ((linker, mut seen), (sender, _)) = (spawn(&here, "linker"), spawn(&there, "sender"));
+    link(&linker, sender.pid()).await;
+    let response = here.ask(sender.pid(), Order::Respond, TIMEOUT).await;
+    assert_eq!(response, Ok(Order::Respond));
+    there.send(sender.pid(), linker.pid(), Part(0, "x".repeat(KILOBYTE)));
+    let lost = Seen::Exit(ExitReason::ConnectionLost);
+    assert_eq!(seen.recv().await, Some(lost));
+}
+
+#[test]
+fn a_task_of_tokio_can_spawn_and_ask_on_the_thread_of_the_actors() {
+    let response = runtime::run(async {
+        let node = Node::offline(World::Real);
+        let asking = tokio::spawn(async move {
+            let (worker, _) = spawn(&node, "worker");
+            node.ask(worker.pid(), Order::Respond, TIMEOUT).await
+        });
+        asking.await.unwrap()
+    });
+    assert_eq!(response, Ok(Order::Respond));
+}
+
+#[tokio::test]
+async fn a_panic_while_an_actor_is_created_counts_as_a_restart() {
+    let (node, mut count) = (node().await, 0);
+    let create = move || {
+        count += 1;
+        assert!(count == 1, "no database");
+        unwatched()
+    };
+    let restarts = Restarts {
+        first_delay: Duration::ZERO,
+        limit: 3,
+        ..Restarts::default()
+    };
+    let supervised = node.supervise("worker", create, Placement::Here, restarts);
+    let _ = node.ask(&node.pid("worker"), Order::Panic, TIMEOUT).await;
+    let reason = ExitReason::Panicked("no database".to_owned());
+    assert_eq!(supervised.unwrap().ended().await, reason);
+    assert!(
+        http(&node, "GET /__actors__/data", "")
+            .await
+            .1
+            .contains("after 3 restarts")
+    );
+}
+
+#[tokio::test]
 async fn a_link_outlives_a_new_connection() {
     let (here, there) = (node().await, node().await);
     let ((linker, mut seen), (worker, _)) = (spawn(&here, "linker"), spawn(&there, "worker"));
