@@ -10,6 +10,7 @@ use super::{Pending, Session, ZkError, ZooKeeper};
 #[derive(Debug)]
 pub(super) struct Ensemble {
     url: ZkUrl,
+    pub(super) is_private: bool,
     session_timeout: Duration,
 }
 
@@ -17,6 +18,7 @@ impl Ensemble {
     pub(super) fn new(url: ZkUrl, session_timeout: Duration) -> Self {
         Self {
             url,
+            is_private: false,
             session_timeout,
         }
     }

@@ -27,6 +27,9 @@ pub(super) trait Adapter: Session + Sized + 'static {
 
     /// Makes all paths relative to this node.
     fn set_root(&mut self, root: &str);
+
+    /// Lets only the user in the URL read the nodes that are created from now on, if the URL has one.
+    fn make_private(&mut self);
 }
 
 /// The client crates of this build.

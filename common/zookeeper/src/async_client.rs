@@ -105,6 +105,10 @@ impl Adapter for Client {
     fn set_root(&mut self, root: &str) {
         root.clone_into(&mut self.root);
     }
+
+    fn make_private(&mut self) {
+        self.acl.retain(|it| it.perms != Permission::READ);
+    }
 }
 
 impl Client {

@@ -30,6 +30,7 @@ static PROTECTED: [Acl; 2] = [
 pub(super) struct Client {
     client: zookeeper_client::Client,
     has_credentials: bool,
+    is_private: bool,
     watches: Watches,
     /// The timeout that the server has granted. It also limits each request.
     session_timeout: Duration,
@@ -61,6 +62,7 @@ impl Adapter for Client {
             session_timeout: client.session_timeout(),
             client,
             has_credentials: url.credentials.is_some(),
+            is_private: false,
             watches: Watches::new(),
             root: String::new(),
         })
@@ -72,6 +74,10 @@ impl Adapter for Client {
 
     fn set_root(&mut self, root: &str) {
         root.clone_into(&mut self.root);
+    }
+
+    fn make_private(&mut self) {
+        self.is_private = true;
     }
 }
 
@@ -128,6 +134,7 @@ impl Session for Client {
         let node = absolute(&self.root, path);
         let (path, data) = (path.to_owned(), data.to_owned());
         let acls = match self.has_credentials {
+            true if self.is_private => Acls::creator_all(),
             true => Acls::new(&PROTECTED),
             false => Acls::anyone_all(),
         };

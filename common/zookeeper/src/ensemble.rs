@@ -21,6 +21,8 @@ use super::{NodeKind, Pending, Session, ZkError, ZooKeeper, client};
 #[derive(Clone)]
 pub(super) struct Ensemble {
     url: ZkUrl,
+    /// Whether only the user in the URL may read new nodes.
+    pub(super) is_private: bool,
     /// The session timeout to ask for.
     requested_timeout: Duration,
     /// The shortest session timeout that a server has granted. Clones share it.
@@ -56,6 +58,7 @@ impl Ensemble {
     pub(super) fn new(url: ZkUrl, requested_timeout: Duration) -> Self {
         Self {
             url,
+            is_private: false,
             requested_timeout,
             granted_timeout: Arc::default(),
         }
@@ -106,6 +109,9 @@ impl Ensemble {
         let root = self.url.path.trim_end_matches('/');
         create_path(&client, root).await?;
         client.set_root(root);
+        if self.is_private {
+            client.make_private();
+        }
         Ok(Arc::new(client))
     }
 

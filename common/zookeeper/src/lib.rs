@@ -47,3 +47,10 @@ pub use self::session::{Change, NodeKind, Pending, Session, Version, ZkError, Zo
 pub fn open(url: &ZkUrl, session_timeout: Duration) -> Arc<dyn ZooKeeper> {
     Arc::new(Ensemble::new(url.clone(), session_timeout))
 }
+
+/// Like [`open`], but with credentials in the URL, only the same user may read the new nodes below its path.
+pub fn open_private(url: &ZkUrl, session_timeout: Duration) -> Arc<dyn ZooKeeper> {
+    let mut ensemble = Ensemble::new(url.clone(), session_timeout);
+    ensemble.is_private = true;
+    Arc::new(ensemble)
+}

@@ -31,7 +31,10 @@ pub(crate) struct Log {
 
 impl Log {
     /// Checks the local path. Doesn't connect yet.
-    pub(crate) fn open(ensemble: Ensemble, path: String) -> Result<Self, OpenError> {
+    pub(crate) fn open(mut ensemble: Ensemble, path: String) -> Result<Self, OpenError> {
+        // Apache Mesos keeps the entries on the frameworks' disks, so they may have secrets.
+        ensemble.zookeeper =
+            zookeeper::open_private(&ensemble.url, ensemble.zookeeper.session_timeout());
         let folder = Folder::open(path)?;
         Ok(Self { ensemble, folder })
     }

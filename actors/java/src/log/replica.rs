@@ -43,8 +43,8 @@ pub(super) struct Replica {
     entries: Mutex<Option<Entries>>,
     /// Takeovers lock it, too, so that the entries are replaced in order.
     follower: AsyncMutex<Follower>,
-    /// The latest writer of this process, until it fails or is finalized.
-    writer: Mutex<Weak<()>>,
+    /// The epoch of the latest writer of this process, until that fails or is finalized.
+    writer: Mutex<Weak<Option<u64>>>,
     runtime: Handle,
     _stop: oneshot::Sender<()>,
 }
@@ -92,16 +92,20 @@ impl Replica {
         }
     }
 
-    fn has_writer(&self) -> bool {
-        lock(&self.writer).strong_count() > 0
-    }
-
     fn with_entries<T>(&self, read: impl FnOnce(&Entries) -> T) -> Option<T> {
         lock(&self.entries).as_ref().map(read)
     }
 
     async fn follow(self: Arc<Self>) -> Result<(), LogError> {
         let mut follower = self.follower.lock().await;
+        // The writer keeps the entries up to date, unless it has been deposed without noticing.
+        let own = lock(&self.writer).upgrade().and_then(|it| *it);
+        if own.is_some() {
+            if follower.epoch().await? == own {
+                return Ok(());
+            }
+            *lock(&self.writer) = Weak::new();
+        }
         let found = follower.read_if_changed(Entries::replay).await?;
         let found = found.unwrap_or_default();
         let mut known = lock(&self.entries);
@@ -129,8 +133,8 @@ impl Replica {
     pub(super) fn position(self: &Arc<Self>, select: fn(&Entries) -> u64) -> Result<u64, Failure> {
         if self.with_entries(select).is_none() {
             self.refresh("read", Duration::MAX)?;
-        } else if !self.has_writer()
-            && let Err(error) = self.refresh("read", self.log.ensemble.zookeeper.session_timeout())
+        } else if let Err(error) =
+            self.refresh("read", self.log.ensemble.zookeeper.session_timeout())
         {
             warn!("the log's positions may be out of date: {error}");
         }
@@ -144,7 +148,7 @@ impl Replica {
         limit: Duration,
     ) -> Result<Vec<(u64, Bytes)>, Failure> {
         let ending = self.with_entries(Entries::ending);
-        if ending.is_none_or(|ending| ending < to && !self.has_writer()) {
+        if ending.is_none_or(|ending| ending < to) {
             self.refresh("read", limit)?;
         }
         let entries = lock(&self.entries).get_or_insert_default().read(from, to);
@@ -152,9 +156,9 @@ impl Replica {
     }
 
     async fn take_over(self: Arc<Self>) -> Result<Elected, WriteError> {
-        let _in_order = self.follower.lock().await;
+        let mut follower = self.follower.lock().await;
         let writer = self.log.take_over().await?;
-        let alive = Arc::new(());
+        let alive = Arc::new(follower.epoch().await.unwrap_or_default());
         *lock(&self.entries) = Some(writer.entries().clone());
         *lock(&self.writer) = Arc::downgrade(&alive);
         Ok(Elected {
@@ -167,7 +171,7 @@ impl Replica {
 /// A writer that has not failed yet.
 struct Elected {
     writer: Writer,
-    _alive: Arc<()>,
+    _alive: Arc<Option<u64>>,
 }
 
 /// The native part of a `Log.Writer`.

@@ -91,6 +91,7 @@ fn replace_the_writer(java: &mut Calls) {
         ("elect a", "made"),
         ("append a six", "12"),
         // The writer of b doesn't know yet.
+        ("range b", "8..12"),
         ("catchup b", "12"),
         ("read b 11 12", "[11:five, 12:six]"),
     ]);
@@ -107,7 +108,8 @@ fn refuse_strangers(java: &mut Calls) {
         ("elect stranger", "made"),
     ]);
     java.expect_exception("append stranger x", WRITER_FAILED, "not allowed");
-    java.expect(&[("append owner one", "1"), ("replay stranger", "[1:one]")]);
+    java.expect(&[("append owner one", "1"), ("replay owner", "[1:one]")]);
+    java.expect_exception("catchup stranger", READ_FAILED, "not allowed");
     assert!(!java.process.printed().contains("aurora:"));
 }
 

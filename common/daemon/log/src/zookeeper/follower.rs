@@ -59,19 +59,33 @@ impl Follower {
         Ok(Some(parsed))
     }
 
+    /// Returns the number of the log's present leadership, without reading its entries.
+    ///
+    /// # Errors
+    ///
+    /// If the log can't be read.
+    pub async fn epoch(&mut self) -> Result<Option<u64>, LogError> {
+        let head = async { self.current_nodes().await?.read_head().await }.await;
+        // The session may have expired.
+        let head = head.inspect_err(|_| self.nodes = None)?;
+        Ok(head.map(|(head, _)| head.epoch))
+    }
+
     async fn read_in_session(&mut self) -> Result<Option<(Head, Vec<Vec<u8>>)>, LogError> {
-        let nodes = match &self.nodes {
+        let known = self.known.clone();
+        let nodes = self.current_nodes().await?;
+        nodes.read_log_if(|head| Some(head) != known.as_ref()).await
+    }
+
+    /// Returns the nodes in a session whose server has all that was acknowledged.
+    async fn current_nodes(&mut self) -> Result<&Nodes, LogError> {
+        let nodes = match self.nodes.take() {
             Some(nodes) => nodes,
-            None => {
-                let nodes = connect(&*self.zookeeper, &self.url, self.subject).await?;
-                &*self.nodes.insert(nodes)
-            }
+            None => connect(&*self.zookeeper, &self.url, self.subject).await?,
         };
-        // The session's server may lag behind the others.
+        let nodes = self.nodes.insert(nodes);
         nodes.reach_majority().await?;
-        nodes
-            .read_log_if(|head| Some(head) != self.known.as_ref())
-            .await
+        Ok(nodes)
     }
 }
 
