@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use crate::flags::{Flag, FlagError, Flags};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use model::acls::Checker;
 use runtime::Node;
 use runtime::http::{Access, Request, Response};
 use thiserror::Error;
@@ -112,6 +113,15 @@ impl Authentication {
     /// Returns the credentials, if there are any.
     pub const fn credentials(&self) -> Option<&CredentialsFile> {
         self.credentials.as_ref()
+    }
+
+    /// Returns the kind of this daemon.
+    pub(super) fn checker(&self) -> Checker {
+        match self.daemon {
+            "mesos-master" => Checker::Master,
+            "mesos-scheduler" => Checker::Scheduler,
+            _ => Checker::Agent,
+        }
     }
 
     /// Returns whether everybody has this access.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::flags::{Flag, FlagError, Flags, Program};
 use arc_swap::ArcSwap;
-use model::acls::{Acls, Action, Unauthorized};
+use model::acls::{Acls, Action, Checker, Unauthorized};
 use runtime::Node;
 use runtime::http::Response;
 use serde::Deserialize;
@@ -13,16 +13,20 @@ use thiserror::Error;
 use tracing::warn;
 
 use super::reload::reload;
-use super::reload_flags;
 use super::roles::{REVOKED_FLAG, ROLES_FLAG};
 use super::unimplemented::{ONLY_LOCAL, missing_protection};
+use super::{Authentication, CredentialsFile, reload_flags};
 
-/// The flags of both daemons.
+/// The flags of all daemons.
 pub const AUTHORIZATION: &[Flag] = &[
     Flag::json(
         "acls",
         "Access control rules, as JSON or the path of a JSON file. The file is\n\
          reloaded when it changes.",
+    ),
+    Flag::json(
+        "team_acls",
+        "Further rules, which come before those of --acls. `mesos teams` writes them.",
     ),
     ROLES_FLAG,
     REVOKED_FLAG,
@@ -51,6 +55,8 @@ pub enum AuthorizationError {
 pub struct Authorization {
     acls: Arc<ArcSwap<Acls>>,
     disabled: Arc<BTreeSet<String>>,
+    /// The logins that the daemon knows, if it has any.
+    logins: Option<(Checker, CredentialsFile)>,
 }
 
 #[derive(Default, Deserialize)]
@@ -78,11 +84,40 @@ impl Authorization {
         let paths = rules.unwrap_or_default().disabled_endpoints.paths;
         let absolute = |path: &String| format!("/{}", path.trim_matches('/'));
         let acls = read_acls(flags)?;
-        warn_of_ignored(&acls);
         Ok(Self {
+            logins: None,
             acls: Arc::new(ArcSwap::from_pointee(acls)),
             disabled: Arc::new(paths.iter().map(absolute).collect()),
         })
+    }
+
+    /// Warns of rules without effect, now and after each change. Their principals should have a login.
+    pub(super) fn review(mut self, authentication: &Authentication) -> Self {
+        let credentials = authentication.credentials().cloned();
+        self.logins = credentials.map(|it| (authentication.checker(), it));
+        self.warn_of_doubts(&self.acls());
+        self
+    }
+
+    fn warn_of_doubts(&self, acls: &Acls) {
+        for key in acls.ignored_keys() {
+            warn!("ignoring '{key}' in --acls, as Apache Mesos does: there is no such key");
+        }
+        for doubt in acls.doubts() {
+            warn!("--acls: {doubt}");
+        }
+        if let Some((checker, file)) = &self.logins {
+            for principal in acls
+                .principals(*checker)
+                .into_iter()
+                .filter(|it| !file.current().has(it))
+            {
+                let principal = principal.escape_debug();
+                warn!(
+                    "--acls names the principal '{principal}', which is not in this daemon's credentials"
+                );
+            }
+        }
     }
 
     /// Returns the present rules.
@@ -111,8 +146,8 @@ impl Authorization {
         principal: Option<&str>,
         endpoint: &str,
     ) -> Result<(), Response> {
-        // Rules name the endpoints of a master and an agent without their actor.
-        let actors = ["/master", "/slave(1)"].iter();
+        // Rules name the endpoints of a daemon without its actor.
+        let actors = ["/master", "/slave(1)", "/mesos-scheduler"].iter();
         let path = actors
             .filter_map(|actor| endpoint.strip_prefix(actor))
             .next();
@@ -154,7 +189,7 @@ impl Authorization {
     pub async fn watch(self, program: &Program, node: Node, changed: impl Fn(Arc<Acls>)) {
         let read = || read_acls(&reload_flags(program)?);
         let changed = |acls: Arc<Acls>| {
-            warn_of_ignored(&acls);
+            self.warn_of_doubts(&acls);
             changed(acls);
         };
         reload("acls", &self.acls, node, read, changed).await;
@@ -164,17 +199,13 @@ impl Authorization {
 /// Returns the response to a client that may not do something, and logs it.
 pub fn refusal(error: &Unauthorized) -> Response {
     warn!("audit: {error}");
-    Response::text(403, format!("{error}\n"))
-}
-
-fn warn_of_ignored(acls: &Acls) {
-    for key in acls.ignored_keys() {
-        warn!("ignoring '{key}' in --acls, as Apache Mesos does: there is no such key");
-    }
+    Response::text(403, format!("{error:#}\n"))
 }
 
 fn read_acls(flags: &Flags) -> Result<Acls, FlagError> {
-    Ok(flags.read_json("acls")?.unwrap_or_default())
+    let mut acls: Acls = flags.read_json("acls")?.unwrap_or_default();
+    acls.prepend(flags.read_json("team_acls")?.unwrap_or_default());
+    Ok(acls)
 }
 
 #[cfg(test)]
@@ -212,6 +243,7 @@ mod tests {
         for refused in [
             "/metrics/snapshot",
             "/master/flags",
+            "/mesos-scheduler/flags",
             "/master/state",
             "/slave(1)/state",
         ] {

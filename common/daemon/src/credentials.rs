@@ -145,6 +145,11 @@ impl Credentials {
         known.is_some() && bool::from(is_same)
     }
 
+    /// Returns whether there is a login of this name.
+    pub fn has(&self, principal: &str) -> bool {
+        self.secrets.contains_key(principal)
+    }
+
     /// Returns the only principal and its secret, or `None` if there are others.
     pub fn only(&self) -> Option<(&str, &str)> {
         let mut all = self.secrets.keys();

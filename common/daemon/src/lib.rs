@@ -49,5 +49,6 @@ pub use launch::{
     ExitReason, interrupted, load_flags, log_ignored, main, notify_ready, reload_flags, run, serve,
 };
 pub use modules::{MODULES, Module, Modules};
+pub use reload::reload;
 pub use roles::{CertificateRole, CertificateRoles};
 pub use start::{Chassis, Common, Exemption, Profile, Surroundings, start};

@@ -10,11 +10,11 @@ use tokio::time::sleep;
 use tracing::warn;
 
 /// Time between two reads of a file.
-const INTERVAL: Duration = Duration::from_secs(5);
+const INTERVAL: Duration = Duration::from_secs(2);
 
 /// Reads a value again and again, and calls `changed` with each new one. While it can't be read, the former one stays
 /// in use: the log and the metric `daemon/{name}_damaged` say so. Never returns.
-pub(super) async fn reload<T: PartialEq, E: Display>(
+pub async fn reload<T: PartialEq, E: Display>(
     name: &str,
     current: &ArcSwap<T>,
     node: Node,

@@ -51,8 +51,8 @@ impl Common {
         Ok(Self {
             address: Address::resolve(flags, cluster, variable)?,
             http: runtime::http::Settings::from_flags(flags)?,
+            authorization: Authorization::read(flags)?.review(&authentication),
             authentication,
-            authorization: Authorization::read(flags)?,
             roles: CertificateRoles::read(flags)?,
             work_dir: flags.get("work_dir")?,
         })

@@ -70,6 +70,9 @@ pub(crate) enum LaunchError {
     /// The framework may not run commands as a user.
     #[error(transparent)]
     Unauthorized(#[from] Unauthorized),
+    /// The framework lacks another right that the tasks need.
+    #[error("{0}")]
+    Forbidden(String),
     /// The tasks are invalid, or don't fit.
     #[error("{0}")]
     Invalid(String),
@@ -98,6 +101,31 @@ impl Master {
             let authorized =
                 acls.authorize(framework.principal.as_deref(), Action::RunTasks, Some(user));
             authorized.inspect_err(|error| warn!("audit: {error}"))?;
+        }
+        Ok(())
+    }
+
+    /// Checks that a framework may give a container one of the settings in [`model::host_access`], if it has one.
+    pub(crate) fn check_host_access(
+        &self,
+        framework: &FrameworkInfo,
+        command: Option<&v1::CommandInfo>,
+        setting: Option<&str>,
+    ) -> Result<(), LaunchError> {
+        let (acls, action) = (&self.config.acls, Action::RunPrivilegedTasks);
+        // Files that refuse all unnamed actions were written without this one.
+        if let Some(setting) = setting.filter(|_| acls.names(action)) {
+            let user = command
+                .and_then(|it| it.user.as_ref())
+                .unwrap_or(&framework.user);
+            let authorized = acls.authorize(framework.principal.as_deref(), action, Some(user));
+            authorized.map_err(|error| {
+                warn!("audit: {error}");
+                LaunchError::Forbidden(format!(
+                    "{error}, which a task needs for {setting}{}",
+                    error.advice()
+                ))
+            })?;
         }
         Ok(())
     }

@@ -158,9 +158,10 @@ fn owner(snapshot: &Snapshot, path: &str) -> Option<String> {
     let mut frameworks = snapshot.all_frameworks();
     let framework = frameworks.find(|it| *it.id() == framework)?;
     let executor = after("executors")?;
-    // A task without an executor of its own has one with the task's ID.
+    // A task without an executor of its own has one with the task's ID. That of a group has the user of its tasks.
     let mut tasks = framework.all_tasks();
-    let task = tasks.find(|task| task.id().as_str() == executor);
+    let task =
+        tasks.find(|task| task.executor().map_or(task.id().as_str(), |it| it.as_str()) == executor);
     let custom = framework.executors().values();
     let mut custom = custom.filter(|it| it.id().as_str() == executor);
     let command = custom.next().and_then(|it| it.info().command.as_ref());

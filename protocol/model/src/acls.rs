@@ -1,11 +1,16 @@
 //! Access control lists: which principals may do what, as the flag `--acls` says.
 
+mod advice;
 mod read;
+mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Deserialize;
+use serde::de::value::{self, StrDeserializer};
+
+pub use advice::TEAM_PREFIX;
 
 /// An action that rules allow or refuse. A file can name all actions of Apache Mesos, also those that our
 /// daemons can't carry out.
@@ -76,11 +81,53 @@ pub enum Action {
     UseSecrets,
     UseServices,
     ViewGroups,
+    UseLimits,
+    // An action of our master. It restricts only if a file names it.
+    RunPrivilegedTasks,
+}
+
+/// The daemon whose clients the rules of an action are mainly for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Checker {
+    /// The master. Agents check some of these actions, too.
+    Master,
+    /// An agent.
+    Agent,
+    /// `mesos-scheduler`.
+    Scheduler,
 }
 
 impl Action {
+    /// The actions that only the scheduler knows.
+    pub const OF_SCHEDULER: [Self; 9] = [
+        Self::ChangeGroups,
+        Self::DeployAsUsers,
+        Self::DeployPrivileged,
+        Self::OperateSchedulers,
+        Self::UseHostPaths,
+        Self::UseLimits,
+        Self::UseSecrets,
+        Self::UseServices,
+        Self::ViewGroups,
+    ];
+
+    /// Returns the action with this name in a file.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::deserialize(StrDeserializer::<value::Error>::new(name)).ok()
+    }
+
+    fn checker(self) -> Checker {
+        let name = self.to_string();
+        let is_on_agent = name.contains("_container") && self != Self::ViewContainers;
+        match self {
+            _ if Self::OF_SCHEDULER.contains(&self) => Checker::Scheduler,
+            _ if is_on_agent || self == Self::PruneImages => Checker::Agent,
+            _ => Checker::Master,
+        }
+    }
+
     /// Returns the name of the objects in a rule.
-    const fn objects(self) -> &'static str {
+    pub const fn objects(self) -> &'static str {
         match self {
             Self::CreateBlockDisks
             | Self::CreateMountDisks
@@ -112,6 +159,7 @@ impl Action {
             Self::DestroyVolumes => "creator_principals",
             Self::ChangeGroups
             | Self::DeployPrivileged
+            | Self::UseLimits
             | Self::UseSecrets
             | Self::UseServices
             | Self::ViewGroups => "groups",
@@ -127,7 +175,7 @@ impl Action {
     }
 
     /// Returns whether rules can be for some of the objects, and not only for all or none.
-    fn has_named_objects(self) -> bool {
+    pub fn has_named_objects(self) -> bool {
         !matches!(
             self.objects(),
             "agents" | "flags" | "level" | "logs" | "schedulers"
@@ -155,6 +203,8 @@ pub struct Acls {
     is_permissive: bool,
     rules: BTreeMap<Action, Vec<Rule>>,
     ignored_keys: BTreeSet<String>,
+    /// Sentences about the values that can never match.
+    doubts: BTreeSet<String>,
 }
 
 /// Allows everything.
@@ -164,6 +214,7 @@ impl Default for Acls {
             is_permissive: true,
             rules: BTreeMap::new(),
             ignored_keys: BTreeSet::new(),
+            doubts: BTreeSet::new(),
         }
     }
 }
@@ -203,7 +254,7 @@ fn is_below(role: &str, pattern: &str) -> bool {
         .is_some_and(|parent| parent.ends_with('/') && role.starts_with(parent))
 }
 
-/// The reason why a principal may not do something.
+/// The reason why a principal may not do something. With `{:#}`, it is followed by the way to grant the right.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct Unauthorized {
     principal: Option<String>,
@@ -224,8 +275,12 @@ impl fmt::Display for Unauthorized {
             None => write!(f, "no rule of '{}' allows ", self.action)?,
         }
         match &self.object {
-            Some(object) => write!(f, "{} '{object}'", self.action.objects()),
-            None => f.write_str("it"),
+            Some(object) => write!(f, "{} '{object}'", self.action.objects())?,
+            None => f.write_str("it")?,
+        }
+        match f.alternate() {
+            true => f.write_str(&self.advice()),
+            false => Ok(()),
         }
     }
 }
@@ -244,7 +299,10 @@ impl Acls {
         object: Option<&str>,
     ) -> Result<(), Unauthorized> {
         let mut rules = self.rules_for(principal, action);
-        let rule = rules.find(|(_, rule)| rule.objects.matches(object));
+        let user = object.filter(|_| matches!(action, Action::RunTasks | Action::DeployAsUsers));
+        let may_refuse =
+            |rule: &Rule| !rule.allows() && user.is_some_and(|it| rule.objects.may_name_user(it));
+        let rule = rules.find(|(_, rule)| rule.objects.matches(object) || may_refuse(rule));
         let is_allowed = rule.map_or(self.is_permissive, |(_, rule)| rule.allows());
         if is_allowed {
             return Ok(());
@@ -281,6 +339,39 @@ impl Acls {
     /// Returns the keys of the file that mean nothing, such as `reserve_resources.resources`.
     pub const fn ignored_keys(&self) -> &BTreeSet<String> {
         &self.ignored_keys
+    }
+
+    /// Returns a sentence for each value in a rule that can never match.
+    pub const fn doubts(&self) -> &BTreeSet<String> {
+        &self.doubts
+    }
+
+    /// Returns the principals that the rules for a daemon's clients name in full.
+    pub fn principals(&self, checker: Checker) -> BTreeSet<&str> {
+        let own = self
+            .rules
+            .iter()
+            .filter(|(action, _)| action.checker() == checker);
+        let values = own
+            .flat_map(|(_, rules)| rules)
+            .filter_map(|rule| match &rule.principals {
+                Entity::Some(values) => Some(values),
+                Entity::Any | Entity::None => None,
+            });
+        values
+            .flatten()
+            .map(String::as_str)
+            .filter(|it| !it.ends_with("/%"))
+            .collect()
+    }
+
+    /// Puts other rules before these. Whether the rest is allowed stays as it is.
+    pub fn prepend(&mut self, first: Self) {
+        for (action, rules) in first.rules {
+            self.rules.entry(action).or_default().splice(..0, rules);
+        }
+        self.ignored_keys.extend(first.ignored_keys);
+        self.doubts.extend(first.doubts);
     }
 
     /// Returns whether there are rules for an action, or what no rule allows is refused.

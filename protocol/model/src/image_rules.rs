@@ -8,6 +8,16 @@ use serde::{Deserialize, Serialize};
 /// The label with which a task asks for Docker's rules. To Apache Mesos it is a label like any other.
 const LABEL: (&str, &str) = ("image_rules", "docker");
 
+/// The label with the user inside a task's image, if that is not the task's own user. An empty value stands for the
+/// image's `USER`. Only agents that confine images honour it.
+pub const USER_LABEL: &str = "image_user";
+
+/// Returns the value of [`USER_LABEL`]. Of several, the last one counts.
+pub fn image_user(labels: Option<&v1::Labels>) -> Option<&str> {
+    let label = labels?.labels.iter().rfind(|it| it.key == USER_LABEL)?;
+    Some(label.value())
+}
+
 /// Path of the sandbox in a container whose volume would hide it at the usual one.
 const SPARE_SANDBOX: &str = "/.mesos/sandbox";
 

@@ -11,6 +11,7 @@ pub mod capabilities;
 pub mod docker_variables;
 pub mod endpoint;
 pub mod executor_words;
+pub mod host_access;
 pub mod ids;
 pub mod image_container;
 pub mod image_rules;

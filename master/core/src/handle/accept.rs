@@ -15,7 +15,7 @@ use thiserror::Error;
 
 use super::decline::refusal;
 use crate::allocator::messages::{self as allocator, RecoverResources, UpdateAllocation};
-use crate::checks::Sharing;
+use crate::checks::{LaunchError, Sharing};
 use crate::master::Master;
 use crate::status::Verdict;
 use crate::turn::Turn;
@@ -38,6 +38,20 @@ pub(crate) struct Acceptance {
     pub(crate) role: Role,
     pub(crate) pool: Pool,
     pub(crate) copies: Copies,
+    /// The first reservation or other operation that the rules have refused, with the reason.
+    pub(crate) forbidden: Option<String>,
+}
+
+impl Acceptance {
+    /// Adds the refusal of an earlier operation to the error of a launch, which then lacks that operation's result.
+    pub(super) fn explain(&self, error: LaunchError) -> LaunchError {
+        match (error, &self.forbidden) {
+            (LaunchError::Invalid(why), Some(cause)) => {
+                LaunchError::Invalid(format!("{cause}. So: {why}"))
+            }
+            (error, _) => error,
+        }
+    }
 }
 
 /// The resources of the accepted offers, as the operations use and convert them.
@@ -183,6 +197,7 @@ impl Master {
                     role,
                     pool: Pool::new(offered),
                     copies,
+                    forbidden: None,
                 };
                 for operation in call.operations {
                     self.operate(turn, &mut acceptance, operation);

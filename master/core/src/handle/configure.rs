@@ -41,7 +41,7 @@ impl Master {
             let call = audited(&waiting.change);
             if let Err(error) = self.authorize_change(principal, &waiting.change) {
                 warn!(%call, "audit: {error}");
-                turn.answer(token, Outcome::Forbidden(error.to_string()));
+                turn.answer(token, Outcome::Forbidden(format!("{error:#}")));
                 continue;
             }
             match self.check_change(waiting.change) {

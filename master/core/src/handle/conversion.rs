@@ -94,6 +94,11 @@ impl Master {
             }
             Err(refusal) => {
                 self.note_refusal(&refusal);
+                if let Refusal::Unauthorized(error) = &refusal {
+                    let kind = operation.r#type().as_str_name();
+                    (acceptance.forbidden)
+                        .get_or_insert_with(|| format!("{kind} was refused: {error:#}"));
+                }
                 self.drop_operation(turn, &id, &operation, &refusal.to_string());
             }
         }
@@ -184,7 +189,7 @@ impl Master {
                 self.note_refusal(&refusal);
                 return match refusal {
                     Refusal::Invalid(why) => Outcome::BadRequest(why),
-                    Refusal::Unauthorized(error) => Outcome::Forbidden(error.to_string()),
+                    Refusal::Unauthorized(error) => Outcome::Forbidden(format!("{error:#}")),
                     Refusal::Conflict(why) | Refusal::Limit(why) => Outcome::Conflict(why),
                 };
             }

@@ -44,11 +44,13 @@ impl Master {
                 Some(why) => Err(LaunchError::Invalid(why.clone())),
                 None => self.launch_task(turn, acceptance, task),
             };
-            if let Err(error) = launched {
+            if let Err(error) = launched.map_err(|it| acceptance.explain(it)) {
                 let verdict = Verdict {
                     state: TaskState::TaskError,
                     reason: match error {
-                        LaunchError::Unauthorized(_) => Reason::TaskUnauthorized,
+                        LaunchError::Unauthorized(_) | LaunchError::Forbidden(_) => {
+                            Reason::TaskUnauthorized
+                        }
                         LaunchError::Invalid(_) => Reason::TaskInvalid,
                     },
                     message: &error.to_string(),
@@ -73,6 +75,7 @@ impl Master {
             role,
             pool,
             copies,
+            ..
         } = acceptance;
         self.check_room_for_tasks(framework_id)
             .map_err(|error| error.to_string())?;
@@ -82,6 +85,11 @@ impl Master {
             return Err(LaunchError::Invalid("Agent removed".to_owned()));
         };
         self.check_users(framework.info(), checks::commands_of(task))?;
+        let of_executor = task.executor.iter().map(|it| (&it.command, &it.container));
+        for (command, container) in of_executor.chain([(&task.command, &task.container)]) {
+            let setting = container.as_ref().and_then(model::host_access::of);
+            self.check_host_access(framework.info(), command.as_ref(), setting)?;
+        }
         complete_task(task, role, framework_id.as_str());
         let available = pool.available();
         let launch = checks::Launch {

@@ -8,6 +8,7 @@ use messages::v1::offer::operation::Type;
 use messages::v1::task_status::Reason;
 use messages::{binary, v1};
 use model::Resources;
+use model::host_access;
 use model::ids::{ExecutorId, TaskId};
 use model::resources::format::allocate;
 
@@ -43,11 +44,13 @@ impl Master {
         } else {
             self.launch_together(turn, acceptance, group.executor, group.task_group)
         };
-        if let Err(error) = launched {
+        if let Err(error) = launched.map_err(|it| acceptance.explain(it)) {
             let verdict = Verdict {
                 state: TaskState::TaskError,
                 reason: match error {
-                    LaunchError::Unauthorized(_) => Reason::TaskGroupUnauthorized,
+                    LaunchError::Unauthorized(_) | LaunchError::Forbidden(_) => {
+                        Reason::TaskGroupUnauthorized
+                    }
                     LaunchError::Invalid(_) => Reason::TaskGroupInvalid,
                 },
                 message: &error.to_string(),
@@ -73,6 +76,7 @@ impl Master {
             role,
             pool,
             copies,
+            ..
         } = acceptance;
         self.check_room_for_tasks(framework_id)
             .map_err(|error| error.to_string())?;
@@ -86,6 +90,12 @@ impl Master {
             .map_err(|error| error.to_string())?;
         let of_tasks = group.tasks.iter().flat_map(checks::commands_of);
         self.check_users(framework.info(), of_tasks.chain(&executor.command))?;
+        let setting = executor.container.as_ref().and_then(host_access::of);
+        self.check_host_access(framework.info(), executor.command.as_ref(), setting)?;
+        for task in &group.tasks {
+            let setting = task.container.as_ref().and_then(host_access::of_nested);
+            self.check_host_access(framework.info(), task.command.as_ref(), setting)?;
+        }
         allocate(&mut executor.resources, role);
         copies.take(binary::size_in_memory(&executor).saturating_mul(group.tasks.len()))?;
         for task in &mut group.tasks {

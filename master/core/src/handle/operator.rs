@@ -24,7 +24,7 @@ impl Master {
         let who = principal.as_deref();
         if let Err(error) = self.authorize_removal(who, &call) {
             tracing::warn!(?call, "audit: {error}");
-            return turn.answer(token, Outcome::Forbidden(error.to_string()));
+            return turn.answer(token, Outcome::Forbidden(format!("{error:#}")));
         }
         match call {
             OperatorCall::Teardown(framework) => self.operator_teardown(turn, token, &framework),

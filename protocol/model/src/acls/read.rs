@@ -5,11 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use serde::de::value::{self, StrDeserializer};
 use serde::de::{DeserializeSeed, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use super::{Acls, Action, Entity, Rule};
+use super::{Acls, Action, Entity, Rule, values};
 
 /// Actions of versions before Apache Mesos 1.11, which ignores their rules.
 const FORMER_ACTIONS: [&str; 3] = ["remove_quotas", "set_quotas", "shutdown_frameworks"];
@@ -42,11 +41,11 @@ impl<'de> Visitor<'de> for AclsVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Acls, A::Error> {
         let mut acls = Acls::default();
         while let Some(key) = map.next_key::<String>()? {
-            if let Ok(action) = Action::deserialize(StrDeserializer::<value::Error>::new(&key)) {
-                let ignored_keys = &mut acls.ignored_keys;
+            if let Some(action) = Action::named(&key) {
                 let rules = map.next_value_seed(Rules {
                     action,
-                    ignored_keys,
+                    ignored_keys: &mut acls.ignored_keys,
+                    doubts: &mut acls.doubts,
                 })?;
                 if acls.rules.insert(action, rules).is_some() {
                     return Err(A::Error::custom(format!("'{action}' is there twice")));
@@ -87,6 +86,7 @@ impl<'de> Visitor<'de> for AclsVisitor {
 struct Rules<'a> {
     action: Action,
     ignored_keys: &'a mut BTreeSet<String>,
+    doubts: &'a mut BTreeSet<String>,
 }
 
 impl<'de> DeserializeSeed<'de> for Rules<'_> {
@@ -186,12 +186,26 @@ impl Rules<'_> {
             .keys()
             .map(|key| format!("{action}.{name}.{key}"));
         self.ignored_keys.extend(ignored);
-        match (object.r#type, object.values) {
-            (Kind::Any, _) => Ok(Entity::Any),
-            (Kind::None, _) => Ok(Entity::None),
-            (Kind::Some, Some(Values::One(value))) => Ok(Entity::Some([value].into())),
-            (Kind::Some, Some(Values::Many(values))) => Ok(Entity::Some(values)),
-            (Kind::Some, None) => Err(malformed()),
-        }
+        let written = match (object.r#type, object.values) {
+            (Kind::Any, _) => return Ok(Entity::Any),
+            (Kind::None, _) => return Ok(Entity::None),
+            (Kind::Some, Some(Values::One(value))) => [value].into(),
+            (Kind::Some, Some(Values::Many(values))) => values,
+            (Kind::Some, None) => return Err(malformed()),
+        };
+        let understand = |value: String| {
+            let understood = match name {
+                "principals" => values::name(&value),
+                _ => values::object(action, &value),
+            };
+            understood.unwrap_or_else(|remedy| {
+                let shown = value.escape_debug();
+                self.doubts.insert(format!(
+                    "'{shown}' in '{name}' of '{action}' can never match: {remedy}"
+                ));
+                value
+            })
+        };
+        Ok(Entity::Some(written.into_iter().map(understand).collect()))
     }
 }

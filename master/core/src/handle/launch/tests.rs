@@ -302,3 +302,22 @@ fn a_framework_runs_commands_only_as_the_users_that_it_may_use() {
             .ends_with("rule 1 of 'run_tasks' refuses users 'db'")
     );
 }
+
+#[test]
+fn paths_of_the_host_need_a_rule_if_the_file_names_the_action() {
+    let ends = |rules: &str| {
+        let mut world = World::with_acls(rules);
+        let agent = world.agent(1, RESOURCES);
+        let (framework, _) = world.framework();
+        let offer = world.offer(&framework, &agent, RESOURCES);
+        let mut task = task_info("t", &agent);
+        let json = br#"{"type": "MESOS", "volumes": [{"mode": "RO", "container_path": "a", "host_path": "/etc"}]}"#;
+        task.container = Some(messages::json::from_json(json).unwrap());
+        let effects = world.accept(&framework, &[&offer], vec![launch(vec![task])]);
+        Vec::from_iter(statuses(&effects).iter().map(|it| it.reason()))
+    };
+    assert_eq!(ends("{}"), []);
+    let nobody =
+        r#"{"run_privileged_tasks": [{"principals": {"type": "NONE"}, "users": {"type": "ANY"}}]}"#;
+    assert_eq!(ends(nobody), [Reason::TaskUnauthorized]);
+}
