@@ -11,7 +11,7 @@ use containerizer::{
 use messages::v1::{self, TaskState, task_status::Reason};
 use model::Role;
 use model::ids::ContainerId;
-use model::image_rules::ImageRules;
+use model::image_rules::{ImageRules, image_user};
 use model::resources::Resources;
 use runtime::Context;
 use tracing::warn;
@@ -224,6 +224,7 @@ impl Agent {
 }
 
 fn config(launch: ContainerLaunch) -> ContainerConfig {
+    let labels = launch.executor_info.labels.as_ref();
     ContainerConfig {
         resources: resources(&launch.resources, &launch.limits),
         container_id: launch.container_id,
@@ -234,7 +235,8 @@ fn config(launch: ContainerLaunch) -> ContainerConfig {
         environment: launch.environment.into_iter().collect(),
         user: launch.user,
         task_data: launch.task_data,
-        rules: ImageRules::of(launch.executor_info.labels.as_ref()),
+        rules: ImageRules::of(labels),
+        image_user: image_user(labels).map(str::to_owned),
     }
 }
 

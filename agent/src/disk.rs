@@ -18,7 +18,7 @@ use thiserror::Error;
 use tokio::task::spawn_blocking;
 
 pub use volumes::SourceError;
-pub(crate) use volumes::{create_durably, prepare_sources};
+pub(crate) use volumes::{create_durably, is_volume_open, prepare_sources};
 
 /// Name of the file in the work directory that the agent locks.
 const LOCK: &str = ".agent.lock";
@@ -73,6 +73,8 @@ pub trait Disk: Send + Sync + fmt::Debug {
 pub struct RealDisk {
     /// Lock file of the work directory, locked while the agent runs.
     _lock: File,
+    /// Whether the agent can mount volumes. Otherwise tasks must be able to follow a link to them.
+    pub(crate) mounts_volumes: bool,
 }
 
 /// The reason why a work directory can't be used.
@@ -113,7 +115,12 @@ impl RealDisk {
         let deadline = Instant::now() + LOCK_TIMEOUT;
         loop {
             match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-                Ok(()) => return Ok(Self { _lock: file }),
+                Ok(()) => {
+                    return Ok(Self {
+                        _lock: file,
+                        mounts_volumes: false,
+                    });
+                }
                 Err(Errno::WOULDBLOCK) if Instant::now() < deadline => thread::sleep(LOCK_POLL),
                 Err(Errno::WOULDBLOCK) => return Err(DiskError::InUse(work_dir.to_owned())),
                 Err(error) => return Err(failed(error.into())),
@@ -163,7 +170,12 @@ impl Disk for RealDisk {
     }
 
     fn create_volumes(&self, folders: Vec<VolumeFolder>) -> Answer<()> {
-        aside(move || folders.iter().try_for_each(volumes::create))
+        let is_mounted = self.mounts_volumes;
+        aside(move || {
+            folders
+                .iter()
+                .try_for_each(|it| volumes::create(it, is_mounted))
+        })
     }
 
     fn erase_volumes(&self, folders: Vec<VolumeFolder>) -> Answer<()> {

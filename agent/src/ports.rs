@@ -57,7 +57,12 @@ impl Ports {
     pub fn real(options: &Options) -> Result<Self, PortsError> {
         let work_dir = &options.core.work_dir;
         // Locks the work directory, so it comes first.
-        let disk = RealDisk::open(work_dir)?;
+        let mut disk = RealDisk::open(work_dir)?;
+        let isolators = options.containers.isolators.isolation.names();
+        disk.mounts_volumes = rustix::process::geteuid().is_root()
+            && (isolators.contains("filesystem/linux")
+                || options.images.is_some()
+                || options.docker.is_some());
         prepare_sources(work_dir, &options.core.resources)?;
         let checkpoints = match FileCheckpoints::open(work_dir) {
             Err(error) if error.is_damaged() && !options.is_strict => {

@@ -98,7 +98,8 @@ impl Processes {
         })
     }
 
-    /// Stops tasks as `docker stop` does, by a signal to their first process alone.
+    /// Stops tasks as `docker stop` does, by a signal to their first process alone. As process 1, the executor then also
+    /// passes signals on to that process.
     pub(crate) fn with_stop_signal(self, stop_signal: Option<Signal>) -> Self {
         Self {
             stop_signal,
@@ -269,7 +270,13 @@ impl Machine for Processes {
             let command = command.map_err(|error| error.to_string())?;
             // Starting the command blocks this thread for a while, so send the TASK_STARTING update first.
             tokio::task::yield_now().await;
+            // The command may signal process 1 at once.
+            let is_init = processes.stop_signal.is_some() && rustix::process::getpid().is_init();
+            let forwarding = is_init.then(signals::Forwarding::listen);
             let (pid, exit) = processes.spawn_task(&command).await?;
+            if let Some(forwarding) = forwarding {
+                forwarding.pass_on_to(pid);
+            }
             // Each machine starts one task.
             let _ = processes.task.leader.set(pid);
             let name = format!("process {pid}");

@@ -8,6 +8,7 @@ use rustix::io::Errno;
 use rustix::process::{
     Pid, PidfdFlags, Signal, kill_process, kill_process_group, pidfd_open, pidfd_send_signal,
 };
+use tokio::signal::unix::{self, SignalKind};
 
 use crate::process_tree::{self, Process};
 
@@ -16,6 +17,58 @@ const MAX_ROUNDS: usize = 16;
 
 /// The real-time signals that the C library leaves to programs.
 const REAL_TIME: RangeInclusive<i32> = 34..=64;
+
+/// The other signals that process 1 passes on. The rest can't be caught, or concern the executor itself.
+const FORWARDED: [Signal; 11] = [
+    Signal::HUP,
+    Signal::INT,
+    Signal::QUIT,
+    Signal::USR1,
+    Signal::USR2,
+    Signal::ALARM,
+    Signal::TERM,
+    Signal::CONT,
+    Signal::TSTP,
+    Signal::WINCH,
+    Signal::POWER,
+];
+
+/// The signals that this process gets as process 1 of an image. It passes them on, as `docker run --init` does.
+pub(crate) struct Forwarding(Vec<(Signal, unix::Signal)>);
+
+impl Forwarding {
+    /// Begins to catch the signals.
+    pub(crate) fn listen() -> Self {
+        let real_time = REAL_TIME.filter_map(|number| from_number(number.cast_unsigned()));
+        let listen = |signal: Signal| {
+            Some((
+                signal,
+                unix::signal(SignalKind::from_raw(signal.as_raw())).ok()?,
+            ))
+        };
+        Self(
+            FORWARDED
+                .into_iter()
+                .chain(real_time)
+                .filter_map(listen)
+                .collect(),
+        )
+    }
+
+    /// Sends each signal since [`listen`](Self::listen) to a child, for as long as that runs.
+    pub(crate) fn pass_on_to(self, child: u32) {
+        let Some(child) = process_tree::process(child) else {
+            return;
+        };
+        for (signal, mut caught) in self.0 {
+            tokio::spawn(async move {
+                while caught.recv().await.is_some() {
+                    send(child, signal);
+                }
+            });
+        }
+    }
+}
 
 /// Sends SIGTERM once to each process, so that it can start others to clean up. `group` is the task's process group.
 pub(crate) fn terminate(processes: &[Process], group: u32) {

@@ -88,14 +88,16 @@ impl Engine {
         self.folder.path().join("docker.sock").display().to_string()
     }
 
+    /// Returns Docker's client for this engine.
+    pub fn client(&self) -> Command {
+        let mut command = Command::new("docker");
+        command.arg(format!("--host=unix://{}", self.socket()));
+        command
+    }
+
     /// Runs a command of Docker's client, and returns its output.
     pub fn docker(&self, arguments: &[&str]) -> String {
-        let host = format!("--host=unix://{}", self.socket());
-        let output = Command::new("docker")
-            .arg(host)
-            .args(arguments)
-            .output()
-            .unwrap();
+        let output = self.client().args(arguments).output().unwrap();
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "docker {arguments:?}: {error}");
         String::from_utf8_lossy(&output.stdout).trim().to_owned()

@@ -359,6 +359,7 @@ mod tests {
             container_info: None,
             directory: "/sandbox".into(),
             rules: Default::default(),
+            image_user: None,
             task_data: Vec::new(),
             latest_link: None,
             environment: Vec::new(),

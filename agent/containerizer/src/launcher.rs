@@ -9,13 +9,14 @@ use std::io;
 use std::os::fd::{AsRawFd as _, RawFd};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use launch::{INPUT_FILE, LaunchInfo, PROCEED};
 use model::ids::ContainerId;
 use nix::spawn::{PosixSpawnAttr, PosixSpawnFileActions, PosixSpawnFlags, posix_spawn};
 use nix::sys::signal::SigSet;
 use nix::sys::socket::{MsgFlags, send};
+use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
 use rustix::process::{Pid, geteuid};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
@@ -180,6 +181,50 @@ pub(crate) fn kill_sessions(root: ProcessId) -> Result<(), KillError> {
     kill_all(living, || {})
 }
 
+/// The file of the launch helper.
+#[derive(Debug)]
+pub(crate) struct HelperProgram {
+    path: PathBuf,
+    /// A copy in memory that nobody can change, once it is needed.
+    sealed: OnceLock<File>,
+}
+
+impl HelperProgram {
+    pub(crate) fn new(launcher_dir: &Path) -> Self {
+        Self {
+            path: launcher_dir.join(HELPER),
+            sealed: OnceLock::new(),
+        }
+    }
+
+    /// Returns the path to execute. The root of an image could overwrite the helper through `/proc/self/exe`
+    /// (CVE-2019-5736), so a container that `is_confined` gets the sealed copy.
+    pub(crate) fn path(&self, is_confined: bool) -> Result<PathBuf, LaunchError> {
+        if !is_confined {
+            return Ok(self.path.clone());
+        }
+        let copy = match self.sealed.get() {
+            Some(copy) => copy,
+            None => {
+                let copy = self.seal().map_err(helper_failed)?;
+                self.sealed.get_or_init(|| copy)
+            }
+        };
+        Ok(format!("/proc/self/fd/{}", copy.as_raw_fd()).into())
+    }
+
+    fn seal(&self) -> io::Result<File> {
+        let mut copy = File::from(memfd_create(
+            HELPER,
+            MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING,
+        )?);
+        io::copy(&mut File::open(&self.path)?, &mut copy)?;
+        let seals = SealFlags::WRITE | SealFlags::GROW | SealFlags::SHRINK | SealFlags::SEAL;
+        fcntl_add_seals(&copy, seals)?;
+        Ok(copy)
+    }
+}
+
 /// The launch helper of a container. The crate `launch` describes the conversation with it.
 #[derive(Debug)]
 pub(crate) struct Helper {
@@ -190,11 +235,10 @@ pub(crate) struct Helper {
 impl Helper {
     /// Starts the helper of a container with these files. Blocks for as long as posix_spawn(3) does.
     pub(crate) fn start(
-        launcher_dir: &Path,
+        helper: &Path,
         output: &Output,
         input: Option<&File>,
     ) -> Result<Self, LaunchError> {
-        let helper = launcher_dir.join(HELPER);
         let start = || {
             let (socket, theirs) = std::os::unix::net::UnixStream::pair()?;
             socket.set_nonblocking(true)?;
@@ -208,7 +252,7 @@ impl Helper {
                 files.add_dup2(input.as_raw_fd(), INPUT_FILE)?;
             }
             let arguments = [c"mesos-containerizer", c"launch"];
-            let process = Arc::new(spawn(&helper, &files, &arguments)?);
+            let process = Arc::new(spawn(helper, &files, &arguments)?);
             io::Result::Ok(Self { process, socket })
         };
         start().map_err(|reason| {

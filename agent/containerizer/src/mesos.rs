@@ -2,6 +2,7 @@
 
 mod destroy;
 mod exits;
+mod last_output;
 mod pipeline;
 mod recover;
 mod signal;
@@ -32,7 +33,7 @@ use crate::containerizer::{
 use crate::fetch::Fetcher;
 use crate::isolator::{Isolator, IsolatorError};
 use crate::isolators::{IsolatorOptions, Isolators, IsolatorsError};
-use crate::launcher::Processes;
+use crate::launcher::{HelperProgram, Processes};
 use crate::logs::Logrotate;
 use crate::machine;
 use crate::process::ProcessId;
@@ -112,6 +113,7 @@ pub struct MesosContainerizer {
 
 #[derive(Debug)]
 struct Shared {
+    helper: HelperProgram,
     fetcher: Fetcher,
     processes: Processes,
     isolators: Isolators,
@@ -165,6 +167,7 @@ impl MesosContainerizer {
     ) -> Result<Self, CreateError> {
         let (soft, hard) = options.open_files;
         let shared = Shared {
+            helper: HelperProgram::new(&options.launcher_dir),
             fetcher: Fetcher {
                 launcher_dir: options.launcher_dir,
                 frameworks_home: options.frameworks_home,
@@ -246,7 +249,14 @@ impl Containerizer for MesosContainerizer {
         config: ContainerConfig,
         terminal: Option<WindowSize>,
     ) -> Answer<Result<Session, LaunchError>> {
-        let (session, files) = match session::create(terminal) {
+        let parent = config
+            .container_id
+            .parent()
+            .and_then(|it| self.running(&it));
+        let in_image =
+            parent.filter(|it| terminal.is_some() && it.record.get().images.inside.is_some());
+        let in_image = in_image.and_then(|it| Some(it.inner_process()?.pid));
+        let (session, files) = match session::create(terminal, in_image) {
             Ok(created) => created,
             Err(error) => return Box::pin(ready(Err(LaunchError::Session(error)))),
         };

@@ -130,6 +130,10 @@ pub(crate) struct Inside {
     /// The name of that user in the task's command, if the task has chosen it.
     #[serde(default)]
     pub(crate) user_name: Option<String>,
+    /// Whether `user` may have more rights than the task's own user, and is safe only because it is confined.
+    /// `user_name` then names the task's own user.
+    #[serde(default)]
+    pub(crate) relies_on_confinement: bool,
     /// The image's variables.
     pub(crate) environment: Vec<(String, String)>,
 }

@@ -15,11 +15,12 @@ use std::os::unix::fs::{
 use std::path::{Path, PathBuf};
 
 use launch::{Credentials, open_folder_without_links};
-use rustix::fs::{Mode, OFlags, fstat, mkdirat, open, openat};
+use rustix::fs::{AtFlags, Mode, OFlags, chownat, fstat, mkdirat, open, openat};
 use rustix::io::Errno;
 use rustix::process::{Gid, Uid};
 
 use crate::remove_tree::{RemoveError, remove_tree};
+use crate::walk::{Step, Walk};
 
 pub(crate) use acl::allow_traversal;
 
@@ -85,6 +86,39 @@ pub(crate) fn create(
             .map_err(failed("change the owner of sandbox", directory))?;
     }
     Ok(output)
+}
+
+/// Closes the folder above a sandbox to all but a group, or opens it again. The user of an image owns the sandbox, and
+/// its ID may mean somebody else on the machine.
+pub(crate) fn enclose(directory: &Path, group: Option<u32>) -> Result<(), SandboxError> {
+    let above = directory.parent().unwrap_or(directory);
+    let mode = group.map_or(PARENT_MODE, |_| SANDBOX_MODE);
+    lchown(above, None, group)
+        .and_then(|()| fs::set_permissions(above, Permissions::from_mode(mode)))
+        .map_err(failed("set the mode of", above))
+}
+
+/// Gives one user's files in a top-level sandbox to another. Leaves the volumes alone, and follows no links.
+pub(crate) fn pass_on(
+    directory: &Path,
+    from: &Credentials,
+    to: &Credentials,
+) -> Result<(), SandboxError> {
+    let (uid, gid) = (Some(Uid::from_raw(to.uid)), Some(Gid::from_raw(to.gid)));
+    let change = || {
+        let mut walk = Walk::inside(directory)?;
+        while let Some(step) = walk.step() {
+            let Step::Entry(name) = step else { continue };
+            // The first user may replace the entry meanwhile, so its name is used only once.
+            let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+            let entry = openat(walk.folder(), &name, flags, Mode::empty())?;
+            if walk.enter(&name) != Err(Errno::XDEV) && fstat(&entry)?.st_uid == from.uid {
+                chownat(&entry, "", uid, gid, AtFlags::EMPTY_PATH)?;
+            }
+        }
+        io::Result::Ok(())
+    };
+    change().map_err(failed("change the owner of the files in", directory))
 }
 
 /// Creates the sandbox of a container that is nested in another one: `containers/<name>` in its sandbox. The

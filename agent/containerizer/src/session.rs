@@ -7,8 +7,8 @@ use std::os::unix::fs::fchown;
 
 use bytes::Bytes;
 use launch::{Input, LaunchInfo};
-use rustix::fs::{Mode, OFlags, open};
-use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use rustix::fs::{Mode, OFlags, fstatfs, open, openat};
+use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 use task_process::output::pipe;
 use tokio::fs::File;
@@ -70,12 +70,16 @@ pub(crate) struct SessionFiles {
     pub(crate) input_kind: Input,
 }
 
-/// Creates a session, and the files for its command. With a size, they are a terminal.
-pub(crate) fn create(size: Option<WindowSize>) -> io::Result<(Session, SessionFiles)> {
+/// Creates a session, and the files for its command. With a size, they are a terminal. `in_image` is a process of the
+/// image in which the command runs.
+pub(crate) fn create(
+    size: Option<WindowSize>,
+    in_image: Option<i32>,
+) -> io::Result<(Session, SessionFiles)> {
     let (input, pieces) = mpsc::channel(MAX_WAITING);
     let (sender, output) = mpsc::channel(MAX_WAITING);
     let files = match size {
-        Some(size) => open_terminal(size, pieces, sender)?,
+        Some(size) => open_terminal(size, in_image, pieces, sender)?,
         None => open_pipes(pieces, sender)?,
     };
     Ok((Session { input, output }, files))
@@ -109,17 +113,29 @@ fn open_pipes(
     })
 }
 
+/// Creates a terminal in the `/dev/pts` that a process sees, so that programs beside it find the terminal's name.
+fn terminal_beside(pid: i32) -> Option<OwnedFd> {
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
+    let folder = open(format!("/proc/{pid}/root/dev/pts"), flags, Mode::empty()).ok()?;
+    // The task can put anything at that path, but nothing into such a file system.
+    let is_devpts = fstatfs(&folder).ok()?.f_type == libc::DEVPTS_SUPER_MAGIC;
+    let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+    is_devpts.then(|| openat(&folder, "ptmx", flags, Mode::empty()).ok())?
+}
+
 fn open_terminal(
     size: WindowSize,
+    in_image: Option<i32>,
     pieces: mpsc::Receiver<SessionInput>,
     sender: mpsc::Sender<SessionOutput>,
 ) -> io::Result<SessionFiles> {
-    let own = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC)?;
-    grantpt(&own)?;
+    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+    let own = in_image
+        .and_then(terminal_beside)
+        .map_or_else(|| openpt(flags), Ok)?;
     unlockpt(&own)?;
     resize(&own, size)?;
-    let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
-    let theirs = StdFile::from(open(ptsname(&own, Vec::new())?, flags, Mode::empty())?);
+    let theirs = StdFile::from(ioctl_tiocgptpeer(&own, flags)?);
     tokio::spawn(write(pieces, own.try_clone()?, true));
     tokio::spawn(read(own, sender, false));
     Ok(SessionFiles {

@@ -4,10 +4,9 @@
 //! sandbox can't be compared that way, so they must be among those of the executor and its tasks, which the master has
 //! authorized.
 
-use std::path::Path;
-
-use messages::v1::volume::{Mode, source::Type};
+use messages::v1::volume::Mode;
 use messages::v1::{ContainerInfo, Task, Volume};
+use model::host_access::is_from_outside;
 use model::ids::ContainerId;
 
 use crate::agent::Snapshot;
@@ -114,12 +113,6 @@ fn contains(task: &Task, container: &ContainerId) -> bool {
     let own = own.filter(|id| id.parent.is_some()).map(ContainerId::from);
     let mut levels = std::iter::successors(Some(container.clone()), ContainerId::parent);
     own.is_some_and(|own| levels.any(|id| id == own))
-}
-
-fn is_from_outside(volume: &Volume) -> bool {
-    let mut sources = volume.source.iter().map(|it| it.r#type());
-    Path::new(volume.host_path()).is_absolute()
-        || sources.any(|it| matches!(it, Type::HostPath | Type::DockerVolume))
 }
 
 /// Returns whether a volume gives at least the access that another one asks for.

@@ -132,6 +132,13 @@ pub struct Root {
     /// from an older agent, which expects that nothing is created there.
     #[serde(default)]
     pub creator: Option<Credentials>,
+    /// Paths of the host's devices of which the container gets copies, besides the standard ones.
+    #[serde(default)]
+    pub devices: Vec<PathBuf>,
+    /// Whether device nodes can be opened outside of `/dev`, too. An image can bring a node of any disk, so this
+    /// needs a task of root, or a cgroup that limits devices.
+    #[serde(default)]
+    pub allows_devices: bool,
 }
 
 /// The files of an image, which one container can change. No path may contain a symbolic link.

@@ -116,7 +116,10 @@ fn confine(system: &mut impl System, info: &LaunchInfo) -> Result<(), StepError>
     let entered = match (&info.root, info.joins) {
         (Some(root), _) => {
             root::enter_folder(system, &root.sandbox.join(&info.folder))?;
-            return drop_privileges(system, info);
+            drop_privileges(system, info)?;
+            // So far it is the host's `/dev/null`, which `chmod /dev/stdin` would change.
+            let reopened = system.open_input(Input::Empty);
+            return reopened.map_err(failed("open /dev/null in the image"));
         }
         (None, None) => system.chdir(&info.directory),
         // It is in the parent's sandbox, whose user can put links on the way.

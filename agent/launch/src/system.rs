@@ -7,7 +7,7 @@ mod join;
 mod read_only;
 mod root;
 
-use std::ffi::CString;
+use std::ffi::{CString, OsStr};
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
@@ -20,7 +20,10 @@ use nix::sched::CloneFlags;
 use nix::unistd::{
     ForkResult, Gid, Pid, Uid, getgroups, setfsgid, setfsuid, setgroups, setresgid, setresuid,
 };
-use rustix::fs::{CWD, Mode, OFlags, PROC_SUPER_MAGIC, fstat, statfs};
+use rustix::fs::{
+    AtFlags, CWD, FileType, Mode, OFlags, PROC_SUPER_MAGIC, fstat, mknodat, openat, statfs,
+    unlinkat,
+};
 use rustix::mount::{
     MountFlags, MountPropagationFlags, UnmountFlags, mount, mount_bind_recursive, mount_change,
     mount_remount, unmount,
@@ -41,7 +44,7 @@ pub(crate) trait System {
     /// An open file or folder. Unlike a path, the task's user can't replace it by a link.
     type Place;
 
-    /// Makes [`INPUT_FILE`] the standard input.
+    /// Makes [`INPUT_FILE`] or `/dev/null` the standard input.
     fn open_input(&mut self, input: Input) -> io::Result<()>;
     /// Enters the cgroup that has this control file.
     fn enter_cgroup(&mut self, file: &Path) -> io::Result<()>;
@@ -97,7 +100,15 @@ pub(crate) trait System {
     ) -> io::Result<Self::Place>;
     /// Copies the content of an image's folder into a volume, unless that has files already.
     fn fill(&mut self, image: &Self::Place, volume: &Self::Place) -> io::Result<()>;
+    /// Creates a link in place of any file of that name.
     fn symlink(&mut self, folder: &Self::Place, name: &str, content: &str) -> io::Result<()>;
+    /// Creates a node with the device, owner and mode of `source`.
+    fn copy_device(
+        &mut self,
+        source: &Self::Place,
+        folder: &Self::Place,
+        name: &OsStr,
+    ) -> io::Result<()>;
     fn is_folder(&mut self, place: &Self::Place) -> io::Result<bool>;
     fn copy_owner_and_mode(&mut self, from: &Self::Place, to: &Self::Place) -> io::Result<()>;
     /// Shows `source`, with the mounts below it, at `target`.
@@ -115,13 +126,14 @@ pub(crate) trait System {
         flags: MountFlags,
         options: &str,
     ) -> io::Result<()>;
-    /// Mounts an overlay of `layers`, the highest first. Its device files can't be opened.
+    /// Mounts an overlay of `layers`, the highest first.
     fn mount_overlay(
         &mut self,
         layers: &[Self::Place],
         upper: &Self::Place,
         work: &Self::Place,
         target: &Self::Place,
+        flags: MountFlags,
     ) -> io::Result<()>;
     /// Makes a mount the root folder and the working directory, and leaves all mounts outside of it.
     fn change_root(&mut self, root: &Self::Place) -> io::Result<()>;
@@ -178,10 +190,14 @@ impl System for Linux {
     type Place = Place;
 
     fn open_input(&mut self, input: Input) -> io::Result<()> {
+        let path = match input {
+            Input::Empty => "/dev/null".to_owned(),
+            Input::File | Input::Terminal => format!("/proc/self/fd/{INPUT_FILE}"),
+        };
         let file = File::options()
             .read(true)
             .write(input == Input::Terminal)
-            .open(format!("/proc/self/fd/{INPUT_FILE}"))?;
+            .open(path)?;
         Ok(rustix::stdio::dup2_stdin(file)?)
     }
 
@@ -302,7 +318,25 @@ impl System for Linux {
     }
 
     fn symlink(&mut self, folder: &Place, name: &str, content: &str) -> io::Result<()> {
+        // Mostly there is none.
+        let _ = unlinkat(&folder.0, name, AtFlags::empty());
         Ok(rustix::fs::symlinkat(content, &folder.0, name)?)
+    }
+
+    fn copy_device(&mut self, source: &Place, folder: &Place, name: &OsStr) -> io::Result<()> {
+        let found = fstat(&source.0)?;
+        let kind = FileType::from_raw_mode(found.st_mode);
+        if !matches!(kind, FileType::CharacterDevice | FileType::BlockDevice) {
+            return Err(io::ErrorKind::InvalidInput.into());
+        }
+        mknodat(&folder.0, name, kind, Mode::empty(), found.st_rdev)?;
+        let node = openat(
+            &folder.0,
+            name,
+            OFlags::PATH | OFlags::CLOEXEC,
+            Mode::empty(),
+        )?;
+        self.copy_owner_and_mode(source, &Place(node))
     }
 
     fn is_folder(&mut self, place: &Place) -> io::Result<bool> {
@@ -356,8 +390,9 @@ impl System for Linux {
         upper: &Place,
         work: &Place,
         target: &Place,
+        flags: MountFlags,
     ) -> io::Result<()> {
-        root::mount_overlay(layers, upper, work, target)
+        root::mount_overlay(layers, upper, work, target, flags)
     }
 
     fn change_root(&mut self, root: &Place) -> io::Result<()> {

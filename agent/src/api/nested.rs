@@ -303,6 +303,7 @@ fn config(launch: NestedLaunch) -> ContainerConfig {
         directory: Default::default(),
         latest_link: None,
         rules: Default::default(),
+        image_user: None,
         task_data: Vec::new(),
         environment: Vec::new(),
         resources: ContainerResources::default(),

@@ -1,18 +1,23 @@
 //! The folders of persistent volumes, and the disks that `--resources` names for them.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use agent_core::VolumeFolder;
 use containerizer::remove_tree;
 use messages::v1::resource::disk_info::{Source, source::Type};
 use model::Resources;
+use rustix::process::geteuid;
 use thiserror::Error;
 
-/// Mode of new folders. Tasks of all users must be able to reach their volumes.
+/// Mode of new folders, and of a volume in a closed folder.
 const FOLDER_MODE: u32 = 0o755;
+/// Mode of any other volume, as of a sandbox.
+const CLOSED_VOLUME_MODE: u32 = 0o750;
+/// Mode of the folder of a role's volumes, if they are mounted. An image can then give its volume any owner and mode.
+const CLOSED_ROLE_MODE: u32 = 0o700;
 
 /// The reason why a disk in `--resources` can't hold volumes.
 #[derive(Debug, Error)]
@@ -99,13 +104,17 @@ fn check_mounted(path: &Path) -> io::Result<()> {
 
 /// Creates a folder and its missing parents, so that they survive a power failure.
 pub(crate) fn create_durably(path: &Path) -> io::Result<()> {
+    create_with_mode(path, FOLDER_MODE)
+}
+
+fn create_with_mode(path: &Path, mode: u32) -> io::Result<()> {
     let Some(parent) = path.parent().filter(|_| !path.is_dir()) else {
         return Ok(());
     };
     create_durably(parent)?;
     // This succeeds if another thread was faster.
     let mut builder = DirBuilder::new();
-    builder.recursive(true).mode(FOLDER_MODE).create(path)?;
+    builder.recursive(true).mode(mode).create(path)?;
     sync(parent)
 }
 
@@ -113,15 +122,54 @@ fn sync(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-/// Creates the folder of a volume. Data that is already there stays.
-pub(super) fn create(folder: &VolumeFolder) -> Result<(), String> {
+/// Returns whether all users of the machine may enter a folder. A missing one is not open.
+fn is_open(folder: &Path) -> bool {
+    folder.metadata().is_ok_and(|it| it.mode() & 0o001 != 0)
+}
+
+/// Returns whether all users of the machine can reach the files in a volume. Folders above `volumes/roles` don't count.
+pub(crate) fn is_volume_open(path: &Path) -> bool {
+    path.ancestors().take(2).all(is_open)
+}
+
+/// Creates the folder of a volume, closed to other users. Data that is already there stays as it is. `is_mounted` tells
+/// whether this agent can mount volumes.
+pub(super) fn create(folder: &VolumeFolder, is_mounted: bool) -> Result<(), String> {
     let path = &folder.path;
-    let created = match folder.is_mount_point {
-        true => check_mounted(path),
-        // An agent that was killed may have created `volumes/roles/ROLE/ID`, but not synced it.
-        false => {
-            create_durably(path).and_then(|()| path.ancestors().skip(1).take(4).try_for_each(sync))
+    let above = path.parent().unwrap_or(path);
+    let close_disk = || {
+        check_mounted(path)?;
+        let is_new = fs::read_dir(path)?
+            .flatten()
+            .all(|it| it.file_name() == "lost+found");
+        match is_new && is_volume_open(path) && geteuid().is_root() {
+            true => fs::set_permissions(path, Permissions::from_mode(CLOSED_VOLUME_MODE)),
+            false => Ok(()),
         }
+    };
+    let create_folder = || {
+        create_with_mode(
+            above,
+            if is_mounted {
+                CLOSED_ROLE_MODE
+            } else {
+                FOLDER_MODE
+            },
+        )?;
+        create_with_mode(
+            path,
+            if is_open(above) {
+                CLOSED_VOLUME_MODE
+            } else {
+                FOLDER_MODE
+            },
+        )?;
+        // An agent that was killed may have created `volumes/roles/ROLE/ID`, but not synced it.
+        path.ancestors().skip(1).take(4).try_for_each(sync)
+    };
+    let created = match folder.is_mount_point {
+        true => close_disk(),
+        false => create_folder(),
     };
     created.map_err(|error| format!("Cannot create the volume at '{}': {error}", path.display()))
 }
@@ -163,14 +211,39 @@ mod tests {
         };
         let outside = work.path().join("outside");
         fs::write(&outside, "").unwrap();
-        create(&folder).unwrap();
+        create(&folder, false).unwrap();
         std::os::unix::fs::symlink(work.path(), folder.path.join("link")).unwrap();
-        create(&folder).unwrap();
+        create(&folder, false).unwrap();
         assert!(folder.path.join("link").exists());
         for _ in 0..2 {
             erase(&folder).unwrap();
             assert!(!folder.path.exists() && outside.exists());
         }
+    }
+
+    #[test]
+    fn new_volumes_are_closed_and_old_ones_stay_as_they_are() {
+        let work = tempfile::tempdir().unwrap();
+        let created = |name: &str, is_mounted| {
+            let (path, is_mount_point) = (work.path().join(name), false);
+            create(
+                &VolumeFolder {
+                    path: path.clone(),
+                    is_mount_point,
+                },
+                is_mounted,
+            )
+            .unwrap();
+            (
+                is_volume_open(&path),
+                path.metadata().unwrap().mode() & 0o777,
+            )
+        };
+        create_durably(&work.path().join("old/a")).unwrap();
+        assert_eq!(created("old/a", true), (true, 0o755));
+        assert_eq!(created("old/b", true), (false, 0o750));
+        assert_eq!(created("linked/a", false), (false, 0o750));
+        assert_eq!(created("mounted/a", true), (false, 0o755));
     }
 
     #[test]
@@ -180,7 +253,7 @@ mod tests {
             path: work.path().to_owned(),
             is_mount_point: true,
         };
-        for result in [create(&folder), erase(&folder)] {
+        for result in [create(&folder, false), erase(&folder)] {
             assert!(result.unwrap_err().contains("mount the disk"));
         }
     }

@@ -1,7 +1,9 @@
 //! Layers of images. Paths are written as they are, so they can be hostile.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write as _;
+use std::path::Path;
 use std::process::Command;
 
 use tar::{Builder, EntryType, Header};
@@ -41,12 +43,13 @@ impl Layer {
         Self::default()
     }
 
-    /// Creates a layer with all programs of the machine's static busybox in `/bin`, a `/tmp`, and the users `root`,
-    /// `nobody` (65534) and `app` (1234, also in the group `extra`, 2345).
+    /// Creates a layer with all programs of the machine's static busybox in `/bin`, a `/tmp`, and the users `root`
+    /// (also in the group `wheel`, 10), `nobody` (65534) and `app` (1234, also in the group `extra`, 2345).
     pub fn busybox() -> Self {
         let users = "root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n\
                      app:x:1234:1234::/home/app:/bin/sh\n";
-        let groups = "root:x:0:\nnogroup:x:65534:\napp:x:1234:\nextra:x:2345:app\n";
+        let groups =
+            "root:x:0:\nwheel:x:10:root\nnogroup:x:65534:\napp:x:1234:\nextra:x:2345:app\n";
         let program = fs::read("/bin/busybox").expect("busybox-static is installed");
         let base = Self::new().folder("tmp").mode(0o1777).folder("etc");
         let base = base.file("etc/passwd", users).file("etc/group", groups);
@@ -57,6 +60,29 @@ impl Layer {
         names.fold(base, |layer, name| {
             layer.symlink(&format!("bin/{name}"), "busybox")
         })
+    }
+
+    /// Creates a layer with programs or libraries of this machine, and all libraries that they need.
+    pub fn programs(paths: &[&str]) -> Self {
+        let needed = Command::new("ldd").args(paths).output().unwrap().stdout;
+        let needed = String::from_utf8(needed).unwrap();
+        let is_library = |word: &&str| word.starts_with('/') && !word.ends_with(':');
+        let libraries = needed.split_whitespace().filter(is_library);
+        let all = BTreeSet::from_iter(libraries.chain(paths.iter().copied()));
+        all.into_iter().fold(Self::new(), |layer, path| {
+            layer.file(&path[1..], fs::read(path).unwrap()).mode(0o755)
+        })
+    }
+
+    /// Adds a file or folder of this machine.
+    pub fn copy(self, path: &Path) -> Self {
+        let name = &path.to_str().unwrap()[1..];
+        match fs::read_dir(path) {
+            Ok(entries) => entries.fold(self.folder(name), |layer, it| {
+                layer.copy(&it.unwrap().path())
+            }),
+            Err(_) => self.file(name, fs::read(path).unwrap_or_default()),
+        }
     }
 
     fn add(mut self, kind: EntryType, path: &str, mode: u32, content: Vec<u8>) -> Self {

@@ -21,7 +21,7 @@ use crate::resources::ContainerResources;
 
 /// Devices that programs expect: the standard ones such as `/dev/null`, and terminals. Nodes of others can be
 /// created, but not opened.
-const STANDARD: [Rule; 14] = [
+const STANDARD: [Rule; 10] = [
     Rule::new(Kind::Character, None, None, Access::CREATE),
     Rule::new(Kind::Block, None, None, Access::CREATE),
     // null, zero, full, random, urandom
@@ -30,17 +30,19 @@ const STANDARD: [Rule; 14] = [
     Rule::new(Kind::Character, Some(1), Some(7), Access::ALL),
     Rule::new(Kind::Character, Some(1), Some(8), Access::ALL),
     Rule::new(Kind::Character, Some(1), Some(9), Access::ALL),
-    // tty0, tty1
-    Rule::new(Kind::Character, Some(4), Some(0), Access::ALL),
-    Rule::new(Kind::Character, Some(4), Some(1), Access::ALL),
-    // tty, console, ptmx
+    // tty, ptmx
     Rule::new(Kind::Character, Some(5), Some(0), Access::ALL),
-    Rule::new(Kind::Character, Some(5), Some(1), Access::ALL),
     Rule::new(Kind::Character, Some(5), Some(2), Access::ALL),
-    // net/tun
-    Rule::new(Kind::Character, Some(10), Some(200), Access::ALL),
     // pts/…
     Rule::new(Kind::Character, Some(136), None, Access::ALL),
+];
+
+/// Devices that Apache Mesos allows, too, and a confined image doesn't get: tty0, tty1, console and net/tun.
+const OF_MACHINE: [Rule; 4] = [
+    Rule::new(Kind::Character, Some(4), Some(0), Access::ALL),
+    Rule::new(Kind::Character, Some(4), Some(1), Access::ALL),
+    Rule::new(Kind::Character, Some(5), Some(1), Access::ALL),
+    Rule::new(Kind::Character, Some(10), Some(200), Access::ALL),
 ];
 
 impl Rule {
@@ -100,20 +102,30 @@ impl fmt::Display for Rule {
 #[derive(Debug)]
 pub(super) struct Devices {
     cgroups: Arc<Cgroups>,
+    /// The devices of every container.
+    standard: Vec<Rule>,
     allowed: DeviceWhitelist,
 }
 
 impl Devices {
     pub(super) fn new(options: &IsolatorOptions, cgroups: Arc<Cgroups>) -> Self {
-        let allowed = options.allowed_devices.clone().unwrap_or_default();
-        Self { cgroups, allowed }
+        let mut devices = Self::for_images(options, cgroups);
+        devices.standard.extend(OF_MACHINE);
+        devices
+    }
+
+    pub(super) fn for_images(options: &IsolatorOptions, cgroups: Arc<Cgroups>) -> Self {
+        Self {
+            cgroups,
+            standard: STANDARD.into(),
+            allowed: options.allowed_devices.clone().unwrap_or_default(),
+        }
     }
 }
 
-/// Returns the rules for the standard devices and these others.
-fn rules<'a>(others: impl Iterator<Item = &'a DeviceAccess>) -> Result<Vec<Rule>, IsolatorError> {
-    let allowed = others.map(Rule::of);
-    STANDARD.into_iter().map(Ok).chain(allowed).collect()
+/// Returns the rules for the devices that an operator or an isolator has listed.
+fn rules<'a>(listed: impl Iterator<Item = &'a DeviceAccess>) -> Result<Vec<Rule>, IsolatorError> {
+    listed.map(Rule::of).collect()
 }
 
 /// `linux/devices`: the nodes of `--allowed_devices` exist in every container. Containers see the `/dev` of the
@@ -157,7 +169,7 @@ impl Devices {
     fn restrict(&self, id: &ContainerId, added: &[DeviceAccess]) -> Result<(), IsolatorError> {
         let allowed = &self.allowed.allowed_devices;
         let added = added.iter().filter(|device| !allowed.contains(device));
-        let rules = rules(allowed.iter().chain(added))?;
+        let rules = [self.standard.clone(), rules(allowed.iter().chain(added))?].concat();
         let file = |name| self.cgroups.file(Controller::Devices, id, name);
         match self.cgroups.version() {
             Version::V1 => {
@@ -186,7 +198,8 @@ impl Devices {
                 granted.try_for_each(|rule| write(&file("devices.allow"), rule?))
             }
             Version::V2 => {
-                let mut rules = rules(self.allowed.allowed_devices.iter())?;
+                let allowed = rules(self.allowed.allowed_devices.iter())?;
+                let mut rules = [self.standard.clone(), allowed].concat();
                 rules.extend(granted.collect::<Result<Vec<_>, _>>()?);
                 attach(&file(""), &rules)
             }

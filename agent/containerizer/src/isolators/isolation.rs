@@ -206,7 +206,9 @@ mod tests {
             );
         }
         assert_eq!(
-            parse(&format!("{supported},{lacking}")).names.len(),
+            parse(&format!("{supported},{lacking},docker/confinement"))
+                .names
+                .len(),
             KNOWN.len()
         );
     }

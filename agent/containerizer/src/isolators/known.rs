@@ -1,4 +1,4 @@
-//! The table of all isolators that Apache Mesos 1.11 has on Linux.
+//! The table of all isolators: those that Apache Mesos 1.11 has on Linux, and ours.
 
 use std::sync::Arc;
 
@@ -6,9 +6,9 @@ use messages::v1::ContainerInfo;
 
 use super::volumes::{Origin, origins};
 use super::{
-    IsolatorOptions, block_io, capabilities, cni, cpu, devices, disk, docker_volume, gpu,
-    host_path, memory, namespaces, persistent_volumes, pids, posix, rlimits, sandbox_path, seccomp,
-    secret,
+    IsolatorOptions, block_io, capabilities, cni, confinement, cpu, devices, disk, docker_volume,
+    gpu, host_path, memory, namespaces, persistent_volumes, pids, posix, rlimits, sandbox_path,
+    seccomp, secret,
 };
 use crate::cgroups::{Cgroups, Controller};
 use crate::isolator::Isolator;
@@ -226,6 +226,12 @@ pub(super) const KNOWN: &[Known] = &[
     })
     .provides("linux_info.seccomp.profile_name", seccomp::is_requested),
     alone("linux/nnp", |_| Box::new(capabilities::NoNewPrivileges)),
+    // After the three above, whose restrictions it narrows.
+    in_cgroups(
+        confinement::NAME,
+        &[Controller::Devices],
+        |options, cgroups| Box::new(confinement::ImageConfinement::new(options, cgroups)),
+    ),
     // The stage that provisions images does the work of these two.
     Known::new("docker/runtime", Support::Needless),
     Known::new("volume/image", Support::Needless)

@@ -284,21 +284,29 @@ impl Memory {
         let limit = self.read(id, files.limit);
         // The peak may be from a time with a higher limit, such as that of a shared executor's earlier command.
         let peak = self.read(id, files.max_usage);
-        let used = peak.into_iter().chain(limit).min().unwrap_or(0);
-        let reached = limit.filter(|limit| used + LIMIT_TOLERANCE_BYTES >= *limit);
+        let used = peak.map(|peak| limit.map_or(peak, |limit| peak.min(limit)));
+        // Version 2 counts how often the container's own limit was the cause. It has no peak before Linux 5.19.
+        let events = self.cgroups.read(Controller::Memory, id, files.kills);
+        let reached = limit.filter(|limit| match used {
+            Some(used) => used + LIMIT_TOLERANCE_BYTES >= *limit,
+            None => number(&events, "oom").is_some_and(|it| it > 0),
+        });
+        let used = used.or(reached).unwrap_or(0);
         let user = match id.parent() {
             Some(_) => "the container",
             None => "the executor and its tasks",
         };
+        const OUTSIDE: &str =
+            "within its limit, but the host or the parent cgroup ran out of memory";
         let message = match reached {
             Some(limit) => format!(
                 "Memory limit exceeded: {user} used {} MB of {} MB",
                 megabytes(used),
                 megabytes(limit)
             ),
+            None if used == 0 => format!("Out of memory: the container was {OUTSIDE}"),
             None => format!(
-                "Out of memory: the container used {} MB, which is within its limit, but the \
-                 host or the parent cgroup ran out of memory",
+                "Out of memory: the container used {} MB, which is {OUTSIDE}",
                 megabytes(used)
             ),
         };
@@ -335,6 +343,13 @@ mod tests {
         let killed = memory.watch(&container).unwrap();
         write(&folder.path().join("c/memory.events"), "oom_kill 1\n").unwrap();
         killed.await;
+        let message = memory.limitation(&container).unwrap().message;
+        assert!(message.contains("within its limit"), "{message}");
+        write(
+            &folder.path().join("c/memory.events"),
+            "oom 1\noom_kill 1\n",
+        )
+        .unwrap();
         assert_eq!(memory.limitation(&container).unwrap().limit, 64 << 20);
     }
 }

@@ -5,6 +5,7 @@ mod block_io;
 mod capabilities;
 mod cni;
 mod config_file;
+mod confinement;
 mod cpu;
 mod device_program;
 mod device_rule;
@@ -115,6 +116,11 @@ impl Isolators {
 
     pub(crate) fn get(&self, name: &str) -> Option<&dyn Isolator> {
         self.used.iter().find(|(used, _)| *used == name).map(unbox)
+    }
+
+    /// Returns whether containers with an image have only the rights that Docker gives them.
+    pub(crate) fn confine_images(&self) -> bool {
+        self.get(confinement::NAME).is_some()
     }
 
     #[cfg(test)]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use messages::v1::{CapabilityInfo, DeviceWhitelist};
 
 use super::cni::NetworkOptions;
+use super::confinement;
 use super::docker_volume::DockerVolumeOptions;
 use super::gpu::Gpus;
 use super::isolation::Isolation;
@@ -76,7 +77,7 @@ impl IsolatorOptions {
             (
                 "allowed_devices",
                 "cgroups/devices",
-                self.allowed_devices.is_some(),
+                self.allowed_devices.is_some() && !self.isolation.contains(confinement::NAME),
             ),
             (
                 "enforce_container_disk_quota",

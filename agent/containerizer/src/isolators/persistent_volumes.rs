@@ -1,14 +1,15 @@
 //! Persistent volumes: each one in a container's resources appears in its sandbox, for as long as it is among them.
 //!
 //! As in Apache Mesos, a volume is mounted with `filesystem/linux` and in images, and is a symbolic link otherwise.
+//! One in a closed folder is always mounted, since the task could not follow a link.
 //! Mounts are made in the agent's namespace, so that volumes can come and go while an executor runs. They outlive
 //! the agent, so each is stored before it is made. Nothing here removes a file in a volume.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
+use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -27,7 +28,7 @@ use crate::container::{Container, Kind};
 use crate::isolator::{Isolator, IsolatorError, IsolatorFuture};
 use crate::process_table::inner_process;
 use crate::resources::ContainerResources;
-use crate::sandbox::folder_path;
+use crate::sandbox::{allow_traversal, folder_path};
 
 /// The isolator of Apache Mesos that links volumes. It is on in every agent.
 pub(super) const NAME: &str = "filesystem/posix";
@@ -37,6 +38,9 @@ const STAGING: &str = ".mesos-volume";
 
 /// Mode of a mount point.
 const FOLDER_MODE: rustix::fs::Mode = rustix::fs::Mode::from_raw_mode(0o755);
+
+/// The bits of a mode with which all users can list a folder and pass through it.
+const SHARED_BITS: u32 = 0o055;
 
 #[derive(Debug)]
 pub(super) struct PersistentVolumes {
@@ -217,7 +221,7 @@ impl PersistentVolumes {
         self.give_to_owner(&container.id, &sandbox, volume)?;
         if container.kind == Kind::BesideDocker {
             check_docker(moment)?;
-        } else if !self.mounts && !is_in_image {
+        } else if !self.mounts && !is_in_image && closed_folder(volume).is_none() {
             if volume.is_read_only {
                 tracing::warn!(
                     container = %container.id,
@@ -238,11 +242,14 @@ impl PersistentVolumes {
             ));
         }
         // A link is seen in every namespace.
+        if let Some(folder) = closed_folder(volume) {
+            allow_traversal(&File::open(folder)?.into(), fstat(&sandbox)?.st_uid)?;
+        }
         Ok(symlinkat(&volume.source, &sandbox, name)?)
     }
 
     /// Gives the volume's folder, but not its content, to the owner of the sandbox. Root needs no such help, and a
-    /// shared volume that is in use keeps its owner.
+    /// shared volume that is in use keeps its owner. Other users can read that one.
     fn give_to_owner(
         &self,
         id: &ContainerId,
@@ -255,7 +262,13 @@ impl PersistentVolumes {
             let is_in_use = sharers.iter().any(|(source, _)| *source == volume.source);
             sharers.insert((volume.source.clone(), id.clone()));
             if is_in_use {
-                return Ok(());
+                return match owner.st_uid == found.uid() || owner.st_uid == 0 {
+                    true => Ok(()),
+                    false => fs::set_permissions(
+                        &volume.source,
+                        Permissions::from_mode(found.mode() | SHARED_BITS),
+                    ),
+                };
             }
         }
         let is_theirs = (found.uid(), found.gid()) == (owner.st_uid, owner.st_gid);
@@ -264,6 +277,14 @@ impl PersistentVolumes {
         }
         chown(&volume.source, Some(owner.st_uid), Some(owner.st_gid))
     }
+}
+
+/// Returns the folder above a volume if an agent of root has closed it to all other users.
+fn closed_folder(volume: &Volume) -> Option<&Path> {
+    let folder = volume.source.parent()?;
+    let is_closed = folder.metadata().ok()?.mode() & 0o007 == 0;
+    let is_of_role = folder.parent()?.ends_with("volumes/roles");
+    (is_closed && is_of_role && geteuid().is_root()).then_some(folder)
 }
 
 /// A path in a persistent volume.

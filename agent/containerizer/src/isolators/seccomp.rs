@@ -1,6 +1,6 @@
 //! `linux/seccomp`: the system calls of containers. Profiles have the format of Docker.
 
-mod new_calls;
+pub(super) mod new_calls;
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -332,18 +332,14 @@ impl Seccomp {
         };
         let sets = new.launch.capabilities.as_ref();
         let capabilities = sets.map_or(u64::MAX, |sets| sets.bounding);
-        let convert = |filter: &BpfProgram| {
-            filter
-                .iter()
-                .map(|it| (it.code, it.jt, it.jf, it.k))
-                .collect()
-        };
-        Ok(self
-            .compile(name, capabilities)?
-            .iter()
-            .map(convert)
-            .collect())
+        let programs = self.compile(name, capabilities)?;
+        Ok(programs.iter().map(instructions).collect())
     }
+}
+
+/// Converts a program for the launch helper.
+pub(super) fn instructions(program: &BpfProgram) -> Vec<Instruction> {
+    Vec::from_iter(program.iter().map(|it| (it.code, it.jt, it.jf, it.k)))
 }
 
 fn read(folder: &Path, name: &str) -> Result<Profile, String> {

@@ -152,7 +152,11 @@ impl Pipeline {
         let error = match self.run_stages().await {
             Ok(process) if self.container.set_running() => {
                 let pid = process.id().pid;
-                tokio::spawn(self.shared.watch(self.container, process));
+                let has_image = self.info.root.is_some();
+                let output = self
+                    .output
+                    .filter(|_| has_image && self.info.namespaces.pid);
+                tokio::spawn(self.shared.watch(self.container, process, output));
                 return Ok(Launched { pid });
             }
             Err(error) if !self.container.is_destroyed() => error,
@@ -272,6 +276,13 @@ impl Pipeline {
 
     async fn prepare(&mut self) -> Result<(), LaunchError> {
         let shared = Arc::clone(&self.shared);
+        if shared.isolators.confine_images() && self.container.kind == Kind::Plain {
+            let group = self.owner.as_ref().map_or(0, |it| it.gid);
+            sandbox::enclose(
+                &self.container.directory,
+                self.info.root.as_ref().map(|_| group),
+            )?;
+        }
         let image = shared.provisioner.last_image(&self.container.id);
         let image = image.filter(|_| self.info.root.is_some());
         for isolator in shared.isolators.all() {
@@ -322,8 +333,11 @@ impl Pipeline {
     async fn start_helper(&mut self) -> Result<(), LaunchError> {
         let (shared, container) = (&self.shared, &self.container);
         let output = earlier(self.output.as_ref())?;
-        let launcher_dir = &shared.fetcher.launcher_dir;
-        let helper = Helper::start(launcher_dir, output, self.input.as_ref())?;
+        let is_in_image = container.record.get().images.inside.is_some();
+        let program = shared
+            .helper
+            .path(is_in_image && shared.isolators.confine_images())?;
+        let helper = Helper::start(&program, output, self.input.as_ref())?;
         let process = container
             .process
             .get_or_init(|| Arc::clone(&helper.process));
@@ -342,7 +356,7 @@ impl Pipeline {
         })?;
         isolators::set_rlimits(process.pid(), shared.open_files, self.rlimits.as_ref())?;
         self.info.cgroups = shared.processes.create(&container.id)?;
-        self.info.cgroup_namespace = container.record.get().images.inside.is_some()
+        self.info.cgroup_namespace = is_in_image
             && shared
                 .processes
                 .cgroups()
@@ -386,6 +400,7 @@ impl Pipeline {
         for isolator in self.shared.isolators.all() {
             isolator.check_fetched(&self.container)?;
         }
+        self.give_fetched_files()?;
         let (record, is_launched) = (&self.container.record, outlives_agent(&self.container));
         Ok(record.change(|record| record.is_launched = is_launched)?)
     }

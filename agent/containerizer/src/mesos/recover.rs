@@ -78,7 +78,7 @@ impl Shared {
         *container.applied.lock().await = Some(ContainerResources::default());
         container.set_running();
         self.table().add(&container);
-        tokio::spawn(Arc::clone(self).watch(container, process));
+        tokio::spawn(Arc::clone(self).watch(container, process, None));
     }
 
     /// Kills the processes of a container that doesn't go on, and remembers the limit that it has exceeded.

@@ -7,10 +7,12 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
 
 use super::Shared;
+use super::last_output::LastOutput;
 use crate::container::Container;
 use crate::containerizer::{Limitation, LimitedResource};
 use crate::logs::{LogLimit, Rotation};
 use crate::process::Process;
+use crate::sandbox::Output;
 use crate::{blocking, logs};
 
 /// Time between checks of the size of a container's logs.
@@ -19,15 +21,30 @@ const LOG_ROTATION_INTERVAL: Duration = Duration::from_secs(10);
 const LOGROTATE_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Shared {
-    /// Tears a container down when its first process ends, or when it exceeds a limit.
-    pub(super) async fn watch(self: Arc<Self>, container: Arc<Container>, process: Arc<Process>) {
+    /// Tears a container down when its first process ends, or when it exceeds a limit. `logs` get its [`LastOutput`].
+    pub(super) async fn watch(
+        self: Arc<Self>,
+        container: Arc<Container>,
+        process: Arc<Process>,
+        logs: Option<Output>,
+    ) {
+        let mut last_output = logs.map(LastOutput::new);
+        let keep_logs = async {
+            if let Some(it) = &mut last_output {
+                it.hold(&process).await;
+            }
+            self.rotate_logs(&container).await;
+        };
         tokio::select! {
             _ = process.exited() => {}
             () = self.exceeded_limit(&container) => {}
-            () = self.rotate_logs(&container) => {}
+            () = keep_logs => {}
         }
         drop(blocking::spawn(async move {
             let termination = self.tear_down(&container).await;
+            if let Some(it) = last_output {
+                it.copy();
+            }
             self.table().end(&container, termination);
         }));
     }

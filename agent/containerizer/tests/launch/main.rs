@@ -170,6 +170,7 @@ impl Fixture {
             container_info: None,
             directory: self.sandbox(id),
             rules: Default::default(),
+            image_user: None,
             task_data: Vec::new(),
             latest_link: Some(self.path("runs/latest")),
             environment: Vec::new(),

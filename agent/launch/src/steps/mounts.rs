@@ -157,7 +157,7 @@ fn mount_volume<S: System>(
             system.bind(&source, &target)?;
         }
         Source::Secret(data) => system.mount_secret(&data.0, &target)?,
-        Source::Image(files) => root::mount_image(system, files, &target)?,
+        Source::Image(files) => root::mount_image(system, files, &target, false)?,
     }
     if volume.read_only {
         // Opened again, to get the folder of the new mount instead of the one below it.

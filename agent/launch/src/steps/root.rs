@@ -1,8 +1,9 @@
 //! The root file system of a container with an image. All its mounts are in the container's own mount namespace, so
 //! they end with the container's last process.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rustix::mount::MountFlags;
 
@@ -29,7 +30,7 @@ const FILE_SYSTEMS: [(&str, &str, MountFlags, &str); 6] = [
     ("/dev/mqueue", "mqueue", ONLY_DATA, ""),
 ];
 
-/// The devices that the container shares with the host.
+/// The devices of every container.
 const DEVICES: [&str; 6] = [
     "/dev/null",
     "/dev/zero",
@@ -40,7 +41,8 @@ const DEVICES: [&str; 6] = [
 ];
 
 /// The symbolic links in `/dev`, each with its content.
-const DEVICE_LINKS: [(&str, &str); 5] = [
+const DEVICE_LINKS: [(&str, &str); 6] = [
+    ("core", "/proc/kcore"),
     ("fd", "/proc/self/fd"),
     ("stdin", "/proc/self/fd/0"),
     ("stdout", "/proc/self/fd/1"),
@@ -57,12 +59,21 @@ const READ_ONLY: [&str; 5] = [
     "/proc/sysrq-trigger",
 ];
 
-/// Files with data of the host's kernel, which appear empty. Not every kernel has all of them.
-const HIDDEN: [&str; 4] = [
+/// Files and folders with data of the host's kernel, which appear empty, as in Docker. Not every kernel has all of
+/// them.
+const MASKED: [&str; 12] = [
+    "/proc/acpi",
+    "/proc/asound",
+    "/proc/interrupts",
     "/proc/kcore",
     "/proc/keys",
+    "/proc/latency_stats",
     "/proc/sched_debug",
+    "/proc/scsi",
     "/proc/timer_list",
+    "/proc/timer_stats",
+    "/sys/devices/virtual/powercap",
+    "/sys/firmware",
 ];
 
 /// Mounts the image and the kernel's file systems. Returns the root folder.
@@ -73,7 +84,7 @@ pub(super) fn create<S: System>(
 ) -> Result<S::Place, StepError> {
     let mut mount_root = || {
         let target = system.open_folder(&root.mount_point)?;
-        mount_image(system, &root.files, &target)?;
+        mount_image(system, &root.files, &target, root.allows_devices)?;
         system.open_folder(&root.mount_point)
     };
     let top = mount_root().map_err(failed("mount the image"))?;
@@ -104,7 +115,10 @@ pub(super) fn create<S: System>(
         let mounted = target.and_then(|target| system.mount(kind, &target, flags, options));
         mounted.map_err(failed(format!("mount {path} in the image")))?;
     }
-    add_devices(system, &top).map_err(failed("fill /dev in the image"))?;
+    add_devices(system, root, &top).map_err(failed("fill /dev in the image"))?;
+    let etc = system.open_in_root(&top, Path::new("/etc"), Missing::CreateFolder);
+    let linked = etc.and_then(|etc| system.symlink(&etc, "mtab", "/proc/mounts"));
+    linked.map_err(failed("link /etc/mtab in the image"))?;
     protect_kernel(system, &top).map_err(failed("protect /proc in the image"))?;
     for folder in [&root.sandbox, &info.folder] {
         let created = system.open_in_root(&top, folder, Missing::CreateFolder);
@@ -146,11 +160,12 @@ pub(super) fn open_again<S: System>(
     }
 }
 
-/// Shows the files of an image at `target`. Its device files can't be opened.
+/// Shows the files of an image at `target`.
 pub(super) fn mount_image<S: System>(
     system: &mut S,
     files: &ImageFiles,
     target: &S::Place,
+    allows_devices: bool,
 ) -> io::Result<()> {
     match files {
         ImageFiles::Overlay {
@@ -161,23 +176,37 @@ pub(super) fn mount_image<S: System>(
             let layers = layers.iter().rev().map(|layer| system.open_folder(layer));
             let layers = layers.collect::<io::Result<Vec<_>>>()?;
             let (upper, work) = (system.open_folder(upper)?, system.open_folder(work)?);
-            system.mount_overlay(&layers, &upper, &work, target)
+            let mut flags = MountFlags::empty();
+            flags.set(MountFlags::NODEV, !allows_devices);
+            system.mount_overlay(&layers, &upper, &work, target, flags)
         }
         ImageFiles::Copy(folder) => {
             let copy = system.open_folder(folder)?;
             system.bind(&copy, &copy)?;
             let copy = system.open_folder(folder)?;
-            system.forbid_devices(&copy)?;
+            if !allows_devices {
+                system.forbid_devices(&copy)?;
+            }
             system.bind(&copy, target)
         }
     }
 }
 
-fn add_devices<S: System>(system: &mut S, top: &S::Place) -> io::Result<()> {
-    for path in DEVICES.map(Path::new) {
+/// Gives the container nodes of its own, so that a `chmod` or `chown` doesn't change those of the host.
+fn add_devices<S: System>(system: &mut S, root: &Root, top: &S::Place) -> io::Result<()> {
+    let further = root.devices.iter().map(PathBuf::as_path);
+    for path in BTreeSet::from_iter(DEVICES.map(Path::new).into_iter().chain(further)) {
         let source = system.open(path)?;
-        let target = system.open_in_root(top, path, Missing::CreateFile)?;
-        system.bind(&source, &target)?;
+        let (folder, name) = (
+            path.parent().unwrap_or(path),
+            path.file_name().unwrap_or_default(),
+        );
+        let folder = system.open_in_root(top, folder, Missing::CreateFolder)?;
+        // Nobody can create nodes in a user namespace. As runc does, the container then shares the host's.
+        if !path.starts_with("/dev") || system.copy_device(&source, &folder, name).is_err() {
+            let target = system.open_in_root(top, path, Missing::CreateFile)?;
+            system.bind(&source, &target)?;
+        }
     }
     let folder = system.open_in_root(top, Path::new("/dev"), Missing::Fail)?;
     let mut links = DEVICE_LINKS.iter();
@@ -194,10 +223,14 @@ fn protect_kernel<S: System>(system: &mut S, top: &S::Place) -> io::Result<()> {
             system.make_read_only(&mounted)?;
         }
     }
-    let empty = system.open(Path::new("/dev/null"))?;
-    for path in HIDDEN {
-        if let Ok(place) = open(system, path) {
-            system.bind(&empty, &place)?;
+    let empty = open(system, "/dev/null")?;
+    for path in MASKED {
+        match open(system, path) {
+            Ok(place) if system.is_folder(&place)? => {
+                system.mount("tmpfs", &place, ONLY_DATA | MountFlags::RDONLY, "mode=555")?;
+            }
+            Ok(place) => system.bind(&empty, &place)?,
+            Err(_) => {}
         }
     }
     Ok(())

@@ -172,15 +172,20 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         sandbox: "/sandbox".into(),
         is_in_other_image: false,
         creator: None,
+        devices: vec!["/dev/net/tun".into()],
+        allows_devices: false,
     });
     let calls = run(&info, &[]).0;
+    let shared = "bind /dev/net/tun /r/dev/net/tun".to_owned();
+    assert!(calls.contains(&"node /r/dev/net/tun".to_owned()) && !calls.contains(&shared));
+    assert!(run(&info, &[("node", libc::EPERM)]).0.contains(&shared));
     let mut rest = calls.iter();
     for step in [
         "stop propagation",
         r#"overlay ["/high", "/low"] /r"#,
         "fill /r/db /box/db",
         "mount proc /r/proc",
-        "bind /dev/null /r/dev/null",
+        "link /r/etc/mtab",
         "read-only /r/proc/sys",
         "CreateFolder /r/app",
         "CreateFolder /r/var/data",
@@ -189,6 +194,7 @@ fn the_root_changes_after_all_mounts_and_before_privileges_are_dropped() {
         "root /r",
         "chdir /app",
         "user 7",
+        "input Empty",
     ] {
         assert!(rest.any(|call| call == step), "{step}: {calls:#?}");
         assert_eq!(run(&info, &[(step, libc::EPERM)]).0.last().unwrap(), step);

@@ -1,5 +1,6 @@
 //! A system that only records the calls made to it.
 
+use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -139,6 +140,10 @@ impl System for FakeSystem {
         self.call(format!("link {}", folder.join(name).display()))
     }
 
+    fn copy_device(&mut self, _: &PathBuf, folder: &PathBuf, name: &OsStr) -> io::Result<()> {
+        self.call(format!("node {}", folder.join(name).display()))
+    }
+
     fn is_folder(&mut self, place: &PathBuf) -> io::Result<bool> {
         Ok(place.extension().is_none())
     }
@@ -173,6 +178,7 @@ impl System for FakeSystem {
         _: &PathBuf,
         _: &PathBuf,
         target: &PathBuf,
+        _: MountFlags,
     ) -> io::Result<()> {
         self.call(format!("overlay {layers:?} {}", target.display()))
     }

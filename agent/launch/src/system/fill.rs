@@ -29,10 +29,13 @@ pub(super) fn fill(image: &Place, volume: &Place) -> io::Result<()> {
         syncfs(&volume)?;
         unlinkat(&volume, UNFINISHED, AtFlags::empty())?;
     }
-    let mut top = fstat(&image)?;
+    let (mut top, present) = (fstat(&image)?, fstat(&volume)?);
+    // A closed volume stays closed: no folder above it keeps the host's users out.
+    if present.st_mode & Mode::RWXO.bits() == 0 {
+        top.st_mode &= !Mode::RWXO.bits();
+    }
     // The agent has given the volume to the task's user, who could not write to a folder of root.
     if top.st_uid == 0 {
-        let present = fstat(&volume)?;
         (top.st_uid, top.st_gid) = (present.st_uid, present.st_gid);
     }
     set_attributes(&volume, &top)

@@ -15,6 +15,7 @@ pub(super) fn mount_overlay(
     upper: &Place,
     work: &Place,
     target: &Place,
+    flags: MountFlags,
 ) -> io::Result<()> {
     // The options must fit into a page of memory. With paths this short, that is enough for 500 layers.
     let name = |place: &Place| place.path().display().to_string();
@@ -24,7 +25,7 @@ pub(super) fn mount_overlay(
     let attempt = |options: String| {
         let options = CString::new(options).map_err(|_| Errno::INVAL)?;
         let (target, options) = (target.path(), options.as_c_str());
-        mount("overlay", target, "overlay", MountFlags::NODEV, options)
+        mount("overlay", target, "overlay", flags, options)
     };
     // Without `volatile`, the container's end syncs the whole disk. Linux has the option since 5.10.
     match attempt(format!("{options},volatile")) {

@@ -1,5 +1,7 @@
-//! One image behaves one way: each case of a table runs in the short form with Docker and with the Mesos containerizer.
+//! One image behaves one way: each case of a table runs by `docker run --init`, and in the short form with Docker and
+//! with the Mesos containerizer.
 
+mod bare;
 mod cases;
 
 use std::fs;
@@ -19,6 +21,8 @@ use tests::process::{EVENT_TIMEOUT, Process, program};
 use self::cases::{Case, cases, files};
 use super::{assert_has, mesos_at, run, subscribed};
 
+/// Stands for Docker without Mesos.
+const BARE: &str = "bare";
 /// Number of tasks that run at the same time.
 const PARALLEL_TASKS: usize = 6;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -72,12 +76,19 @@ impl Site<'_> {
     }
 
     /// Runs a case, and stops it if it prints `ready`. Returns its output with its end, and the scheduler's words.
+    /// `containerizer` may be [`BARE`].
     fn run(&self, case: &Case, containerizer: &str) -> (String, String) {
         let name = format!("{}-{containerizer}", case.name);
         let host = self.folder.join(&name);
         fs::create_dir(&host).unwrap();
         fs::write(host.join("file"), "host\n").unwrap();
         let keys = case.keys.replace("HOST", host.to_str().unwrap());
+        if containerizer == BARE {
+            return (
+                bare::run(&self.cluster.engine, case.name, &keys),
+                String::new(),
+            );
+        }
         // Only services can have persistent volumes.
         let is_service = keys.contains("size:");
         let kind = if is_service { "service" } else { "job" };
@@ -139,6 +150,7 @@ fn images_behave_alike_with_docker_and_without() {
     let flags = [
         "--no-hostname_lookup",
         "--image_providers=docker",
+        "--isolation=docker/confinement",
         &registry,
     ];
     let Some(cluster) = DockerCluster::start(&flags) else {
@@ -162,7 +174,10 @@ fn images_behave_alike_with_docker_and_without() {
 
     let runs = cases.iter().flat_map(|case| {
         let in_mesos = case.difference.map_or(case.expected, |it| it.0);
-        [(case, "docker", case.expected), (case, "mesos", in_mesos)]
+        let in_docker = case.without_init.unwrap_or(case.expected);
+        let bare = (!case.needs_mesos).then_some((case, BARE, case.expected));
+        bare.into_iter()
+            .chain([(case, "docker", in_docker), (case, "mesos", in_mesos)])
     });
     let (runs, wrong) = (Mutex::new(runs), Mutex::new(Vec::new()));
     let next = || runs.lock().unwrap().next();

@@ -29,14 +29,7 @@ fn image() -> TestImage {
 
 /// Returns an image of this machine's nginx, with the stop signal of the official one, that serves `/tmp`.
 fn nginx() -> TestImage {
-    let libraries = Command::new("ldd").arg(NGINX).output().unwrap().stdout;
-    let libraries = String::from_utf8(libraries).unwrap();
-    let paths = libraries.split_whitespace().chain([NGINX]);
-    let layer = paths
-        .filter(|it| it.starts_with('/'))
-        .fold(Layer::new(), |layer, path| {
-            layer.file(&path[1..], fs::read(path).unwrap()).mode(0o755)
-        });
+    let layer = Layer::programs(&[NGINX]);
     let folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
     let folders = folders
         .map(|it| format!("{it}_temp_path /tmp/{it};"))

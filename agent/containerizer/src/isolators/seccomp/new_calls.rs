@@ -19,7 +19,7 @@ const NUMBER_OFFSET: u32 = 0;
 
 /// Returns the start of a program, which answers ENOSYS to new calls unless they have `rules`, and goes on with
 /// the next instruction for all others. `last` is the highest number that the profile names.
-pub(super) fn hide(last: i64, rules: impl Iterator<Item = i64>) -> BpfProgram {
+pub(in crate::isolators) fn hide(last: i64, rules: impl Iterator<Item = i64>) -> BpfProgram {
     let first = FIRST_OF_LINUX_5.min(last + 1);
     // Far fewer calls are that new than a jump can skip.
     let exempt = rules.filter(|number| *number >= first);

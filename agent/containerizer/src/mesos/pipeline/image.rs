@@ -57,7 +57,7 @@ impl Pipeline {
         }
         if self.takes_user_of_image() {
             self.info.user.clone_from(&inside.user);
-            self.owner = inside.user;
+            self.owner = inside.user.filter(|it| it.uid != 0);
         }
         Ok(())
     }
@@ -140,14 +140,14 @@ impl Pipeline {
             true => Config::default(),
             false => provisioned.lease.image().config.clone(),
         };
-        let (user, home) = self.find_user(&provisioned.lease, &settings)?;
+        let user = self.find_user(&provisioned.lease, &settings)?;
         // Before the image's variables are added, since variables select the host's files that are mounted.
         let launcher_dir = &shared.fetcher.launcher_dir;
         let signal = self.follows_docker().then(|| self.stop_signal(&settings));
         let (config, signal) = (&mut self.config, signal.transpose()?);
         let mounts = executor::move_into_image(config, launcher_dir, provider, &settings, signal)?;
         self.info.volumes.extend(mounts);
-        let mut environment = vec![("HOME".to_owned(), home)];
+        let mut environment = vec![("HOME".to_owned(), user.home)];
         environment.extend(command::variables(&settings));
         let given = std::mem::replace(&mut self.config.environment, environment.clone());
         let is_kept = |name: &String| {
@@ -166,7 +166,12 @@ impl Pipeline {
             mount_point: provisioned.mount_point,
             sandbox: sandbox.clone(),
             is_in_other_image: self.parent_in_image().is_some(),
-            creator: self.owner.clone().or(Some(ROOT)),
+            creator: match user.relies_on_confinement {
+                true => user.credentials.clone(),
+                false => self.owner.clone().or(Some(ROOT)),
+            },
+            devices: Vec::new(),
+            allows_devices: false,
         });
         // Without a working directory, Docker starts in the root folder, and Apache Mesos in the sandbox.
         let folder =
@@ -174,8 +179,9 @@ impl Pipeline {
         Ok(Inside {
             sandbox,
             folder: folder.map(|folder| Path::new("/").join(folder)),
-            user,
-            user_name: self.user_in_image().map(str::to_owned),
+            user: user.credentials,
+            user_name: user.name,
+            relies_on_confinement: user.relies_on_confinement,
             environment,
         })
     }
@@ -207,6 +213,7 @@ impl Pipeline {
         if self.follows_docker() {
             self.separate_as_docker()?;
         }
+        self.add_devices();
         let mut needed = self.mounts_of_host(earlier(mount_point.parent())?)?;
         let volumes = &mut self.info.volumes;
         needed.retain(|it| !volumes.iter().any(|own| it.target.starts_with(&own.target)));
@@ -221,7 +228,20 @@ impl Pipeline {
         Ok(())
     }
 
-    /// Returns the files and devices of the host that the container needs. `folder` is the one
+    /// Passes the isolators' devices on, and decides whether the image's own nodes can be opened.
+    fn add_devices(&mut self) {
+        let isolators = &self.shared.isolators;
+        let is_limited = isolators.get("cgroups/devices").is_some()
+            || (isolators.confine_images() && self.container.kind == Kind::Plain);
+        let is_root = self.owner.is_none() && self.info.capabilities.is_none();
+        if let Some(root) = &mut self.info.root {
+            let paths = self.devices.iter().filter_map(|it| it.device.path.as_ref());
+            root.devices = paths.map(PathBuf::from).collect();
+            root.allows_devices = is_limited || is_root;
+        }
+    }
+
+    /// Returns the files of the host that the container needs. `folder` is the one
     /// with the container's changes to its image.
     fn mounts_of_host(&self, folder: &Path) -> Result<Vec<Volume>, LaunchError> {
         let same_path = |path: &str| Volume::of_host(path.into(), path.into());
@@ -233,11 +253,6 @@ impl Pipeline {
             false => Ok(same_path(it).read_only()),
         });
         let mut mounts = files.collect::<Result<Vec<_>, _>>()?;
-        let devices = self
-            .devices
-            .iter()
-            .filter_map(|it| it.device.path.as_deref());
-        mounts.extend(devices.map(same_path));
         let mode = linux_info(&self.config).map(v1::LinuxInfo::ipc_mode);
         let shares_ipc = mode == Some(IpcMode::ShareParent) || self.container.kind == Kind::Nested;
         // In another image, the helper starts from the host's mounts, so this would not be the parent's folder.

@@ -121,6 +121,7 @@ fn config(work: &Path) -> ContainerConfig {
         container_info: None,
         directory: work.join("sandbox"),
         rules: Default::default(),
+        image_user: None,
         task_data: Vec::new(),
         latest_link: None,
         environment: Vec::new(),

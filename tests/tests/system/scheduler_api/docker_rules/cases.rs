@@ -1,4 +1,4 @@
-//! Small images and definitions, each with what Docker makes of it.
+//! Small images and definitions, each with what `docker run --init` makes of it.
 
 use serde_json::{Value, json};
 use tests::images::Layer;
@@ -15,6 +15,10 @@ pub(super) struct Case {
     pub(super) expected: &'static str,
     /// The other result of the Mesos containerizer, and its row in `docs/run/images.md`.
     pub(super) difference: Option<(&'static str, &'static str)>,
+    /// The other result of the Docker containerizer, whose process 1 is the main process.
+    pub(super) without_init: Option<&'static str>,
+    /// Whether it is about a sandbox or a reserved volume. `expected` is then the result of the Docker containerizer.
+    pub(super) needs_mesos: bool,
 }
 
 impl Case {
@@ -22,15 +26,33 @@ impl Case {
         let difference = Some((in_mesos, row));
         Self { difference, ..self }
     }
+
+    fn without_init(self, result: &'static str) -> Self {
+        let without_init = Some(result);
+        Self {
+            without_init,
+            ..self
+        }
+    }
+
+    fn needs_mesos(self) -> Self {
+        let needs_mesos = true;
+        Self {
+            needs_mesos,
+            ..self
+        }
+    }
 }
 
 fn case(name: &'static str, image: Value, keys: &'static str, expected: &'static str) -> Case {
     Case {
         name,
+        needs_mesos: keys.contains("files:") || image.to_string().contains("MESOS_SANDBOX"),
         image,
         keys,
         expected,
         difference: None,
+        without_init: None,
     }
 }
 
@@ -69,9 +91,10 @@ pub(super) fn files() -> Layer {
         .folder("data/inner").owner(1234, 1234)
         .file("data/inner/seed", "seed\n").mode(0o640).owner(1234, 2345)
         .symlink("data/link", "inner/seed")
-        .folder("programs").file("programs/setuid", "").mode(0o4755)
+        .folder("programs").file("programs/setuid", "").mode(0o4755).device("programs/zero", 1, 5)
 }
 
+const CAPABILITIES: &str = "grep -E 'CapEff|CapBnd' /proc/self/status | cut -f 2";
 const IDS: &str = "id -u; id -G; echo $HOME";
 
 #[rustfmt::skip]
@@ -94,8 +117,8 @@ pub(super) fn cases() -> Vec<Case> {
         case("nothing-to-run", json!({}), "", "-> failed"),
         case("missing-program", json!({"Cmd": ["missing"]}), "", "-> failed"),
         case("path-of-image", json!({"Cmd": ["tool"], "Env": ["PATH=/opt"]}), "", "tool -> finished"),
-        case("no-interpreter", json!({"Cmd": ["/no-interpreter"]}), "", "-> failed *")
-            .but("script -> finished", "a script without `#!`"),
+        case("no-interpreter", json!({"Cmd": ["/no-interpreter"]}), "", "script -> finished").without_init("-> failed *"),
+        case("many-quotes", json!({"Cmd": ["sh", "-c", "echo ${#0}", "\"".repeat(70_000)]}), "", "70000 -> finished"),
 
         // The working directory.
         case("no-workdir", json!({"Cmd": ["./app", "ran"]}), "", "app ran -> finished"),
@@ -124,7 +147,7 @@ pub(super) fn cases() -> Vec<Case> {
         case("writable-hosts", plain("echo 10.1.1.1 added >> /etc/hosts; grep -c added /etc/hosts"), "", "1 -> finished"),
 
         // Users.
-        case("no-user", user(""), "", "0 0 /root -> finished"),
+        case("no-user", user(""), "", "0 0 10 /root -> finished"),
         case("user-by-name", user("app"), "", "1234 1234 2345 /home/app -> finished"),
         case("user-by-number", user("1234"), "", "1234 1234 2345 /home/app -> finished"),
         case("unlisted-user", user("4711"), "", "4711 0 / -> finished"),
@@ -132,7 +155,7 @@ pub(super) fn cases() -> Vec<Case> {
         case("missing-user", user("missing"), "", "-> failed"),
         case("own-user", user("nobody"), "user: app", "1234 1234 2345 /home/app -> finished"),
         case("own-numbers", user("app"), "user: '4711:4712'", "4711 4712 / -> finished"),
-        case("own-root", user("app"), "user: 0", "0 0 /root -> finished"),
+        case("own-root", user("app"), "user: 0", "0 0 10 /root -> finished"),
         case("own-missing-user", user(""), "user: daemon", "-> failed"),
         case("own-user-fetches", plain("stat -c %u $MESOS_SANDBOX/passwd"), "user: 4711, fetch: /etc/passwd", "4711 -> finished"),
         case("root-by-number", user(""), "user: '0:2345'", "0 2345 /root -> finished").but("-> failed", "`user`"),
@@ -140,10 +163,28 @@ pub(super) fn cases() -> Vec<Case> {
         // The network and other namespaces.
         case("low-port", script("httpd -p 80 && echo listens", json!({"User": "app"})), "network: bridge", "listens -> finished"),
         case("low-port-of-host", script("httpd -p 80", json!({"User": "app"})), "", "-> failed 1"),
-        case("own-processes", plain("ps | grep -c '[m]esos-master'; kill 1; echo alive"), "", "0 alive -> finished"),
-        case("first-process", plain("test $$ = 1"), "", "-> finished").but("-> failed 1", "process 1"),
+        case("own-processes", plain("ps | grep -c '[m]esos-master'"), "", "0 -> failed 1"),
+        case("signal-to-process-1", plain("trap 'echo HUP; exit 0' HUP; sleep 1000 & kill -HUP 1; wait"), "", "HUP -> finished"),
+        case("first-process", plain("test $$ = 1"), "", "-> failed 1").without_init("-> finished"),
         case("shared-memory", plain("df -k /dev/shm | grep -c ' 65536 '"), "", "1 -> finished").but("0 -> failed 1", "`/dev/shm`"),
-        case("capabilities", plain("mount -t tmpfs none /opt"), "", "-> failed 1").but("-> finished", "rights of root"),
+
+        // The kernel.
+        case("capabilities", plain(CAPABILITIES), "", "00000000a80425fb 00000000a80425fb -> finished"),
+        case("capabilities-of-user", script(CAPABILITIES, json!({"User": "app"})), "", "0000000000000000 00000000a80425fb -> finished"),
+        case("mount", plain("mount -t tmpfs none /opt"), "", "-> failed 1"),
+        case("system-calls", plain("unshare -U true"), "", "-> failed 1"),
+        case("new-privileges", plain("grep NoNewPrivs /proc/self/status"), "", "NoNewPrivs: 0 -> finished")
+            .but("NoNewPrivs: 1 -> finished", "rights of root"),
+        case("own-devices", plain("for it in null zero full random urandom tty; do stat -c %d /dev /dev/$it; done | uniq | wc -l"),
+             "", "1 -> finished"),
+        case("device-elsewhere", plain("mknod /opt/zero c 1 5; head -c 3 /opt/zero | wc -c"), "", "3 -> finished"),
+        case("device-of-image", plain("head -c 3 /programs/zero | wc -c"), "", "3 -> finished"),
+        case("foreign-device", plain("mknod /dev/log c 1 11; true > /dev/log"), "", "-> failed 1"),
+        case("links", plain("for it in /etc/mtab /dev/fd /dev/ptmx; do readlink $it; done"), "",
+             "/proc/mounts /proc/self/fd pts/ptmx -> finished"),
+        case("masked-paths", plain("cat /proc/keys /proc/timer_list /proc/kcore; ls /sys/firmware /proc/acpi | grep -v :$; true"),
+             "", "-> finished"),
+        case("kernel-settings", plain("true >> /proc/sys/kernel/domainname"), "", "-> failed 1"),
 
         // The end.
         case("default-signal", stopped_by(""), "", "ready TERM -> killed"),
@@ -168,7 +209,7 @@ pub(super) fn cases() -> Vec<Case> {
         case("filled-volume", waiting("trap exit TERM; cat /data/link; stat -c %u:%g:%a /data /data/inner/seed", json!({})),
              "volumes: [{path: /data, size: 10}]", "seed 1234:2345:750 1234:2345:640 ready -> killed"),
         case("volume-of-own-user", waiting("trap exit TERM; touch /opt/new; ls /opt", json!({})),
-             "user: 4711, volumes: [{path: /opt, size: 10}]", "new tool ready -> killed"),
+             "user: 4711, volumes: [{path: /opt, size: 10}]", "new tool ready -> killed").needs_mesos(),
         case("volume-of-image-user", waiting("trap exit TERM; stat -c %u /new", json!({"User": "app"})),
              "volumes: [{path: /new, size: 10}]", "0 ready -> killed")
             .but("1234 ready -> killed", "a new volume"),

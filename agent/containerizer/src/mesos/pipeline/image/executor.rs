@@ -63,7 +63,16 @@ pub(super) fn move_into_image(
         }
         own.value = Some(show(&program, COMMAND_EXECUTOR));
         for argument in &mut own.arguments {
-            complete_task_command(argument, image, config.rules)?;
+            let Some(text) = argument.strip_prefix(TASK_COMMAND) else {
+                continue;
+            };
+            // As JSON, the command can be longer than the kernel allows for one argument.
+            let (json, file) = (
+                complete_task_command(text, image, config.rules)?,
+                format!("{FOLDER}/command"),
+            );
+            *argument = format!("{TASK_COMMAND}file://{file}");
+            mounts.push(Volume::of_secret(json, file.into()).read_only());
         }
         own.arguments
             .extend(stop_signal.map(|number| format!("--stop_signal={number}")));
@@ -71,21 +80,17 @@ pub(super) fn move_into_image(
     Ok(mounts)
 }
 
+/// Completes a command from the image. Both are JSON.
 fn complete_task_command(
-    argument: &mut String,
+    text: &str,
     image: &Config,
     rules: ImageRules,
-) -> Result<(), ImageError> {
-    let Some(text) = argument.strip_prefix(TASK_COMMAND) else {
-        return Ok(());
-    };
+) -> Result<Vec<u8>, ImageError> {
     let invalid = |error: String| ImageError::Invalid(format!("{TASK_COMMAND}: {error}"));
     let mut task: CommandInfo =
         json::from_json(text.as_bytes()).map_err(|error| invalid(error.to_string()))?;
     command::complete(&mut task, image, rules)?;
-    let text = json::to_json(&task).map_err(|error| invalid(error.to_string()))?;
-    *argument = format!("{TASK_COMMAND}{}", String::from_utf8_lossy(&text));
-    Ok(())
+    json::to_json(&task).map_err(|error| invalid(error.to_string()))
 }
 
 /// Returns whether a 64-bit program names a loader for shared libraries, see elf(5).

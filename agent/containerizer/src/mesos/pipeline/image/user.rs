@@ -1,17 +1,34 @@
 //! The user of a container with an image.
 
-use std::os::unix::fs::{chown, fchown};
+use std::fs::{self, Permissions};
+use std::os::unix::fs::{PermissionsExt as _, chown, fchown};
 
 use images::{Config, Lease};
 use launch::Credentials;
+use model::host_access;
+use model::image_rules::USER_LABEL;
 
 use super::super::{Pipeline, earlier};
 use crate::container::Kind;
 use crate::containerizer::LaunchError;
-use crate::provisioner::failed;
 use crate::provisioner::user::Accounts;
-use crate::sandbox::folder_path;
+use crate::provisioner::{Inside, failed};
+use crate::sandbox::{self, folder_path};
 use crate::user::{self, UserError};
+
+/// Mode of a sandbox that the user of an image shares with the fetcher, which runs as the task's own user.
+const SHARED_SANDBOX_MODE: u32 = 0o770;
+
+/// The user as which a container runs in its image.
+pub(super) struct ImageUser {
+    /// `None` if that is the task's own user.
+    pub(super) credentials: Option<Credentials>,
+    /// See [`Inside::user_name`].
+    pub(super) name: Option<String>,
+    /// See [`Inside::relies_on_confinement`].
+    pub(super) relies_on_confinement: bool,
+    pub(super) home: String,
+}
 
 impl Pipeline {
     /// Returns the user of the sandbox, as far as that is known before the image is pulled. `None` for the agent's.
@@ -22,7 +39,12 @@ impl Pipeline {
             return Ok(None);
         };
         let parent = self.parent_in_image().map(|(_, inside)| inside);
-        if let Some(inside) = parent.filter(|it| it.user_name.as_ref() == Some(&name)) {
+        // Unlike a session, a nested container would get a new `/proc` and a fetcher with that user's rights.
+        let may_share =
+            |it: &Inside| !it.relies_on_confinement || self.container.kind == Kind::Session;
+        if let Some(inside) =
+            parent.filter(|it| it.user_name.as_ref() == Some(&name) && may_share(it))
+        {
             return Ok(inside.user.filter(|user| user.uid != 0));
         }
         if self.user_in_image().is_none() {
@@ -42,7 +64,29 @@ impl Pipeline {
     /// Returns the command's user if that names one of the image, as with `docker run --user`.
     pub(super) fn user_in_image(&self) -> Option<&str> {
         let name = self.config.command.user.as_deref();
-        name.filter(|_| self.follows_docker())
+        name.filter(|_| self.follows_docker() && self.config.image_user.is_none())
+    }
+
+    /// Returns the user of the image that runs the command in place of the task's own user. An empty name stands for
+    /// the image's `USER`. That user may be root, so the container must be confined, and reach nothing of the host.
+    fn substitute_user(&self) -> Result<Option<String>, LaunchError> {
+        let (config, is_confined) = (&self.config, self.shared.isolators.confine_images());
+        let is_open =
+            self.follows_docker() && config.command.user.is_none() && self.owner.is_some();
+        let Some(name) = (config.image_user.clone()).or((is_open && is_confined).then(String::new))
+        else {
+            return Ok(None);
+        };
+        let obstacle = match config.container_info.as_ref().and_then(host_access::of) {
+            _ if self.owner.is_none() => return Ok(Some(name)),
+            _ if !is_confined => "this agent lacks docker/confinement in --isolation".to_owned(),
+            None => return Ok(Some(name)),
+            Some(_) if name.is_empty() => return Ok(None),
+            Some(setting) => format!("a container with {setting} keeps the task's own user"),
+        };
+        Err(LaunchError::Unsupported(format!(
+            "the task can't run as a user of its image ({USER_LABEL}={name}): {obstacle}"
+        )))
     }
 
     /// Makes the fetcher run as a user whom the host may not know.
@@ -56,35 +100,70 @@ impl Pipeline {
         self.owner.is_none() && self.config.command.user.is_none()
     }
 
-    /// Switches to a user of the image if one applies, and gives it the sandbox. Returns that user, and the home
-    /// folder of whoever runs the command.
+    /// Switches to a user of the image if one applies, and gives it the sandbox.
     pub(super) fn find_user(
         &mut self,
         image: &Lease,
         settings: &Config,
-    ) -> Result<(Option<Credentials>, String), LaunchError> {
+    ) -> Result<ImageUser, LaunchError> {
         let accounts = Accounts::read(image)?;
-        let user = match self.user_in_image().map(str::to_owned) {
-            Some(name) => Some(self.named_user(&accounts, &name)?),
+        let (substitute, named) = (
+            self.substitute_user()?,
+            self.user_in_image().map(str::to_owned),
+        );
+        let relies_on_confinement = substitute.is_some() && self.owner.is_some();
+        let has_user = !settings.user.is_empty() || self.follows_docker();
+        let credentials = match (substitute.as_deref(), &named) {
+            (Some(""), _) => Some(accounts.credentials(&settings.user)?),
+            (Some("root"), _) => Some(accounts.credentials("0")?),
+            (Some(name), _) => Some(accounts.credentials(name)?),
+            (None, Some(name)) => Some(self.named_user(&accounts, name)?),
             // The fetcher keeps its user.
-            None if self.takes_user_of_image() && !settings.user.is_empty() => {
+            (None, None) if self.takes_user_of_image() && has_user => {
                 Some(accounts.credentials(&settings.user)?)
             }
-            None => None,
+            (None, None) => None,
         };
-        if let Some(Credentials { uid, gid, .. }) = user {
-            let output = earlier(self.output.as_ref())?;
-            let give = || {
-                fchown(&output.stdout, Some(uid), Some(gid))?;
-                fchown(&output.stderr, Some(uid), Some(gid))?;
-                let sandbox = self.container.open_sandbox()?;
-                chown(folder_path(&sandbox), Some(uid), Some(gid))
-            };
-            give().map_err(failed("change the owner of", &self.container.directory))?;
-            self.info.user.clone_from(&user);
+        if let Some(user) = &credentials {
+            self.give_sandbox(user, relies_on_confinement)?;
+            self.info.user.clone_from(&credentials);
         }
         let uid = self.info.user.as_ref().map_or(0, |user| user.uid);
-        Ok((user, accounts.home(uid).to_owned()))
+        Ok(ImageUser {
+            credentials,
+            name: substitute.and(self.config.user.clone()).or(named),
+            relies_on_confinement,
+            home: accounts.home(uid).to_owned(),
+        })
+    }
+
+    /// Gives the sandbox and the logs to a user of the image. If it `is_shared`, the task's own user can write there.
+    fn give_sandbox(&self, user: &Credentials, is_shared: bool) -> Result<(), LaunchError> {
+        let output = earlier(self.output.as_ref())?;
+        let sharer = self.owner.as_ref().filter(|_| is_shared);
+        let give = || {
+            fchown(&output.stdout, Some(user.uid), Some(user.gid))?;
+            fchown(&output.stderr, Some(user.uid), Some(user.gid))?;
+            let sandbox = self.container.open_sandbox()?;
+            let path = folder_path(&sandbox);
+            chown(&path, Some(user.uid), Some(sharer.unwrap_or(user).gid))?;
+            sharer.map_or(Ok(()), |_| {
+                fs::set_permissions(path, Permissions::from_mode(SHARED_SANDBOX_MODE))
+            })
+        };
+        Ok(give().map_err(failed("change the owner of", &self.container.directory))?)
+    }
+
+    /// Gives the fetched files of the task's own user to the user that runs the command in its place.
+    pub(in crate::mesos::pipeline) fn give_fetched_files(&self) -> Result<(), LaunchError> {
+        let inside = self.container.record.get().images.inside.clone();
+        let user = inside
+            .filter(|it| it.relies_on_confinement)
+            .and_then(|it| it.user);
+        if let (Some(owner), Some(user)) = (&self.owner, user) {
+            sandbox::pass_on(&self.container.directory, owner, &user)?;
+        }
+        Ok(())
     }
 
     /// Looks the command's user up in the image. The task has no more rights than that user.

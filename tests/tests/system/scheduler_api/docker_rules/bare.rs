@@ -1,0 +1,80 @@
+//! Runs a case by `docker run --init`, without Mesos.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
+
+use scheduler_formats::Document;
+use serde_json::Value;
+use tests::docker::Engine;
+
+/// The statuses by which Docker and its process 1 say that the command didn't start.
+const NOT_STARTED: [i32; 3] = [125, 126, 127];
+
+/// Returns the options that mean the same as the keys of a definition, and the arguments that follow the image.
+fn translate(keys: &str) -> (Vec<String>, Vec<String>) {
+    let document = Document::parse(format!("---\n{{mem: 64, {keys}}}").as_bytes()).unwrap();
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let (mut options, mut arguments) = (Vec::new(), Vec::new());
+    for (key, value) in document.value.as_object().unwrap() {
+        match (key.as_str(), value) {
+            ("command", Value::Array(words)) => arguments.extend(words.iter().map(text)),
+            ("command", _) => {
+                options.push("--entrypoint=/bin/sh".to_owned());
+                arguments.extend(["-c".to_owned(), text(value)]);
+            }
+            ("env", Value::Object(all)) => {
+                options.extend(
+                    all.iter()
+                        .map(|it| format!("--env={}={}", it.0, text(it.1))),
+                );
+            }
+            ("kill_grace", _) => options.push("--stop-timeout=0".to_owned()),
+            ("mem", _) => options.push(format!("--memory={}m", text(value))),
+            ("network" | "user", _) => options.push(format!("--{key}={}", text(value))),
+            ("volumes", Value::Array(all)) => options.extend(all.iter().map(|volume| {
+                let mode = volume.get("read_only").map(|_| "ro");
+                let parts = [volume["host"].as_str(), volume["path"].as_str(), mode];
+                format!(
+                    "--volume={}",
+                    Vec::from_iter(parts.into_iter().flatten()).join(":")
+                )
+            })),
+            _ => panic!("Docker has no option for '{key}'"),
+        }
+    }
+    if document.value.get("network").is_none() {
+        options.push("--network=host".to_owned());
+    }
+    (options, arguments)
+}
+
+/// Runs an image, and stops it if it prints `ready`. Returns the words of its output, and its end.
+pub(super) fn run(engine: &Engine, image: &str, keys: &str) -> String {
+    let ((options, arguments), name) = (translate(keys), format!("{image}-bare"));
+    let mut command = engine.client();
+    command
+        .args(["run", "--init", "--name", &name])
+        .args(options);
+    command.arg(image).args(arguments);
+    let mut client = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    let (mut words, mut is_stopped) = (Vec::new(), false);
+    for line in BufReader::new(client.stdout.take().unwrap()).lines() {
+        let line = line.unwrap();
+        words.extend(line.split_whitespace().map(str::to_owned));
+        if line == "ready" {
+            engine.docker(&["stop", &name]);
+            is_stopped = true;
+        }
+    }
+    words.push(match client.wait().unwrap().code().unwrap() {
+        _ if is_stopped => "-> killed".to_owned(),
+        0 => "-> finished".to_owned(),
+        status if NOT_STARTED.contains(&status) => "-> failed".to_owned(),
+        status => format!("-> failed {status}"),
+    });
+    words.join(" ")
+}
