@@ -27,7 +27,14 @@ struct PassOn(Request, Responder);
 /// The reason why the leader's actor can't continue.
 pub(super) struct Failed(pub(super) String);
 
-local_message!(PassOn = "scheduler.PassOn", Failed = "scheduler.Failed");
+/// The new values of `--group_roles` and `--group_users`.
+pub(super) struct GroupsChanged(pub(super) scheduler_core::Groups);
+
+local_message!(
+    PassOn = "scheduler.PassOn",
+    Failed = "scheduler.Failed",
+    GroupsChanged = "scheduler.GroupsChanged"
+);
 
 pub(super) struct Candidate {
     options: Options,
@@ -217,7 +224,7 @@ impl Candidate {
         let state = records::load(&records?)?;
         let core = &self.options.core;
         // With roles for groups, the framework keeps those of all volumes.
-        if core.group_roles.is_empty()
+        if core.groups.roles.is_empty()
             && let Some((role, name)) = state.other_role(core.role.as_str())
         {
             return Err(format!(
@@ -251,6 +258,15 @@ impl Actor for Candidate {
             .on_local(
                 "The leader's actor has given up.",
                 |candidate, _, Failed(reason), _| candidate.fail(reason),
+            )
+            .on_local(
+                "The roles or users of the groups have changed.",
+                |candidate, _, changed: GroupsChanged, context| {
+                    candidate.options.core.groups.clone_from(&changed.0);
+                    if candidate.view.is_leading() {
+                        context.send_local(&context.node().pid(leader::NAME), changed);
+                    }
+                },
             );
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use actors::scheduler_driver::{Refusal, SchedulerActor, SchedulerDriver};
 use client::http_client::Authorization;
 use daemon::{Batch, BatchActor};
+use messages::v1::scheduler::call::UpdateFramework;
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
 use runtime::metrics::{Counter, Gauge};
 use runtime::{Actor, Context, Declaration, Instant, Pid, Timer, local_message};
@@ -20,9 +21,9 @@ use tokio::sync::{Semaphore, oneshot};
 use tracing::{debug, warn};
 
 use super::Options;
-use super::candidate::Failed;
+use super::candidate::{Failed, GroupsChanged};
 use super::effects::ids;
-use super::options::{authority, url};
+use super::options::{authority, set_roles, url};
 use super::proxies::{Proxies, Reported};
 use super::store::{Store, StoreError};
 use super::view::View;
@@ -64,6 +65,8 @@ pub(super) struct Leader {
     candidate: Pid,
     has_failed: bool,
     has_rivals: bool,
+    /// Whether the master has yet to hear of the core's roles.
+    has_new_roles: bool,
     pub(super) driver: SchedulerDriver,
     /// The credentials for the master's operator API.
     pub(super) authorization: Option<Authorization>,
@@ -104,6 +107,7 @@ impl Leader {
             candidate: context.me().clone(),
             has_failed: false,
             has_rivals: false,
+            has_new_roles: false,
             authorization: options.login.authorization.clone(),
             replies: BTreeMap::new(),
             requests: 0,
@@ -149,6 +153,18 @@ impl Leader {
             Input::ClientRequest(self.requests, request, client),
             context,
         );
+    }
+
+    /// Tells the master of changed roles. Without a master, the next subscription does.
+    fn announce_roles(&mut self) {
+        if self.has_new_roles {
+            let mut update = UpdateFramework {
+                framework_info: self.driver.framework_info().clone(),
+                ..UpdateFramework::default()
+            };
+            set_roles(&mut update.framework_info, self.core.roles());
+            self.has_new_roles = self.driver.update_framework(update).is_err();
+        }
     }
 
     /// Returns the time from which a batch must renew the lease, even if it has no writes.
@@ -255,6 +271,14 @@ impl Actor for Leader {
             .on_local(
                 "Whether other schedulers stand for election.",
                 |leader, _, Rivals(has_rivals), _| leader.has_rivals = has_rivals,
+            )
+            .on_local(
+                "The roles or users of the groups have changed.",
+                |leader, _, GroupsChanged(groups), context| {
+                    leader.feed(Input::Groups(groups), context);
+                    leader.has_new_roles = true;
+                    leader.announce_roles();
+                },
             );
     }
 
@@ -342,6 +366,7 @@ impl SchedulerActor for Leader {
         if let Some(timer) = self.master_timer.take() {
             context.cancel(timer);
         }
+        self.announce_roles();
         self.feed(Input::Subscribed(id.into()), context);
     }
 

@@ -22,6 +22,7 @@ use std::error::Error;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use daemon::flags::{Flags, ZkUrl};
 use daemon::store::MemoryStore;
 use daemon::{Chassis, Common, ExitReason, Profile};
@@ -29,17 +30,18 @@ use daemon_log::{Contents as _, Copier, LocalCopy, LogError, ZooKeeperLog};
 use model::acls::Acls;
 use runtime::http::Access;
 use runtime::{Node, Placement, World};
+use scheduler_core::Groups;
 use scheduler_core::access::has_scheduler_rules;
 use scheduler_core::backend::Backend;
 use tokio::sync::mpsc;
-use tracing::warn;
+use tracing::{info, warn};
 use zookeeper::ZooKeeper;
 use zookeeper::election::Candidacy;
 
 pub use daemon::Surroundings;
 pub use options::{Options, PROGRAM};
 
-use candidate::Candidate;
+use candidate::{Candidate, GroupsChanged};
 use store::{Export, Keys, LogStore, Store, StoreError};
 use view::View;
 
@@ -213,6 +215,31 @@ pub async fn start_real(
     start(options, ports, Surroundings::real(flags)?).await
 }
 
+/// Applies changes of the files in `--group_roles` and `--group_users`. Never returns.
+async fn watch_groups(node: Node, groups: Groups) {
+    let current = ArcSwap::from_pointee(groups);
+    let read = || {
+        let groups = options::groups(&daemon::reload_flags(&PROGRAM).map_err(|it| it.to_string())?);
+        match groups.map_err(|it| it.to_string())? {
+            // A start checks that this strands no volumes.
+            it if it.roles.is_empty() && !current.load().roles.is_empty() => {
+                Err("removing the last of --group_roles needs a restart".to_owned())
+            }
+            groups => Ok(groups),
+        }
+    };
+    let candidate = node.pid(PROGRAM.name);
+    let changed = |groups: Arc<Groups>| {
+        info!("the roles or users of the groups have changed");
+        node.send_local(
+            &candidate,
+            &candidate,
+            GroupsChanged(Groups::clone(&groups)),
+        );
+    };
+    daemon::reload("groups", &current, node.clone(), read, changed).await;
+}
+
 /// Runs the program `mesos-scheduler`. Its tasks keep running when it ends.
 pub fn main() -> ExitCode {
     daemon::run(&PROGRAM, async |flags| {
@@ -222,6 +249,8 @@ pub fn main() -> ExitCode {
                 warn!("{NO_RULES}");
             }
         });
+        let groups = options::groups(&flags)?;
+        tokio::spawn(watch_groups(running.node.clone(), groups));
         let ended = async { ExitReason::Failed(running.ended.recv().await.unwrap_or_default()) };
         let reason = daemon::serve(&running.node, ended).await;
         running.resign().await;

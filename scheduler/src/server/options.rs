@@ -1,6 +1,6 @@
 //! The flags of `mesos-scheduler`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use runtime::Node;
 use scheduler_core::backend::Info;
 use scheduler_core::proxy::ProxyConfig;
 use scheduler_core::state::State;
-use scheduler_core::{Config, Name};
+use scheduler_core::{Config, Groups, Name};
 
 use super::store::{Export, Keys};
 
@@ -68,7 +68,13 @@ const FLAGS: &[Flag] = &[
     .default("false"),
     Flag::text(
         "group_roles",
-        "Roles that top-level groups have instead of --role, such as shop=eng/shop,blog=blog.",
+        "Roles that top-level groups have instead of --role, such as shop=eng/shop,blog=blog.\n\
+         With file://PATH, changes apply without a restart.",
+    ),
+    Flag::text(
+        "group_users",
+        "Users that top-level groups have instead of --user, such as shop=team-shop. Their\n\
+         images need agents with docker/confinement. May be file://PATH, too.",
     ),
     Flag::path(
         "http_credentials",
@@ -202,11 +208,7 @@ impl Options {
             )?,
             core: Config {
                 role,
-                group_roles: group_roles(
-                    &flags
-                        .get::<Option<String>>("group_roles")?
-                        .unwrap_or_default(),
-                )?,
+                groups: groups(flags)?,
                 principal: login.principal.clone(),
                 proxy: ProxyConfig {
                     cpus: Some(flags.get::<f64>("proxy_cpus")?)
@@ -269,8 +271,6 @@ impl Options {
 
     /// Returns the settings of the driver, for a scheduler at `url`.
     pub(super) fn driver(&self, state: &State, url: String) -> SchedulerConfig {
-        let is_multi_role = !self.core.group_roles.is_empty();
-        let roles = self.core.roles(state).into_iter().filter(|_| is_multi_role);
         let capabilities = [
             Type::PartitionAware,
             Type::ReservationRefinement,
@@ -285,12 +285,10 @@ impl Options {
             key: model::abilities::LABEL.to_owned(),
             value: Some("true".to_owned()),
         };
-        let framework_info = FrameworkInfo {
+        let mut framework_info = FrameworkInfo {
             id: state.framework_id.as_ref().map(FrameworkId::to_proto),
             name: self.name.clone(),
             user: self.user.clone(),
-            role: (!is_multi_role).then(|| self.core.role.to_string()),
-            roles: roles.map(|it| it.to_string()).collect(),
             principal: self.login.principal.clone(),
             hostname: Some(self.common.address.hostname.clone()),
             webui_url: Some(url),
@@ -298,7 +296,6 @@ impl Options {
             checkpoint: Some(true),
             capabilities: capabilities
                 .into_iter()
-                .chain(is_multi_role.then_some(Type::MultiRole))
                 .map(|it| Capability {
                     r#type: Some(it.into()),
                 })
@@ -308,6 +305,10 @@ impl Options {
             }),
             ..FrameworkInfo::default()
         };
+        match self.core.groups.roles.is_empty() {
+            true => framework_info.role = Some(self.core.role.to_string()),
+            false => set_roles(&mut framework_info, &self.core.roles(state)),
+        }
         SchedulerConfig {
             transport: Transport::Http {
                 content_type: ContentType::Protobuf,
@@ -320,21 +321,52 @@ impl Options {
     }
 }
 
-/// Parses `--group_roles`.
-fn group_roles(text: &str) -> Result<BTreeMap<String, Role>, String> {
-    let mut roles = BTreeMap::new();
+/// Makes a framework one of several roles.
+pub(super) fn set_roles(info: &mut FrameworkInfo, roles: &BTreeSet<Role>) {
+    let capability = Capability {
+        r#type: Some(Type::MultiRole.into()),
+    };
+    if !info.capabilities.contains(&capability) {
+        info.capabilities.push(capability);
+    }
+    (info.role, info.roles) = (None, roles.iter().map(Role::to_string).collect());
+}
+
+/// Reads `--group_roles` and `--group_users`.
+pub(super) fn groups(flags: &Flags) -> Result<Groups, Box<dyn Error>> {
+    let user = |name: &str| match name.is_empty() {
+        true => Err("expected GROUP=USER"),
+        false => Ok(name.to_owned()),
+    };
+    Ok(Groups {
+        roles: by_group(flags, ("group_roles", "role"), Role::parse)?,
+        users: by_group(flags, ("group_users", "user"), user)?,
+    })
+}
+
+/// Parses a flag with a list of `GROUP=VALUE`. `noun` names the values.
+fn by_group<T, E: ToString>(
+    flags: &Flags,
+    (flag, noun): (&'static str, &str),
+    parse: impl Fn(&str) -> Result<T, E>,
+) -> Result<BTreeMap<String, T>, Box<dyn Error>> {
+    let (text, mut all) = (
+        flags.get::<Option<String>>(flag)?.unwrap_or_default(),
+        BTreeMap::new(),
+    );
     for pair in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
-        let invalid = |reason: &str| format!("Invalid --group_roles '{pair}': {reason}");
-        let (group, role) = (pair.split_once('=')).ok_or_else(|| invalid("expected GROUP=ROLE"))?;
-        let group = group.parse::<Name>().ok();
+        let invalid = |reason: &str| format!("Invalid --{flag} '{pair}': {reason}");
+        let form = || invalid(&format!("expected GROUP={}", noun.to_uppercase()));
+        let (group, value) = pair.split_once('=').ok_or_else(form)?;
+        let group = group.trim().parse::<Name>().ok();
         let group = group.filter(|it| it.top_group() == it.as_str());
         let group = group.ok_or_else(|| invalid("expected the name of a top-level group"))?;
-        let role = Role::parse(role).map_err(|error| invalid(&error.to_string()))?;
-        if roles.insert(group.to_string(), role).is_some() {
-            return Err(invalid("the group has a role already"));
+        let value = parse(value.trim()).map_err(|error| invalid(&error.to_string()))?;
+        if all.insert(group.to_string(), value).is_some() {
+            return Err(invalid(&format!("the group has a {noun} already")).into());
         }
     }
-    Ok(roles)
+    Ok(all)
 }
 
 /// Returns a `PATH` that begins with this program's folder. Agents usually have the same installation.

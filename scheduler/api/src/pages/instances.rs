@@ -4,10 +4,11 @@ use std::collections::HashMap;
 
 use model::usage::TaskUsage;
 use runtime_core::percent;
-use scheduler_core::state::Instance;
+use scheduler_core::state::{Goal, Instance};
 use scheduler_formats::status::{InstanceStatus, VolumeStatus};
 use task_names::shown_in;
 use webui::format::{bytes, cpus, megabytes};
+use webui::links::encode_path;
 use webui::{Button, Cell, Column, Key, Listing, Table, any_contains};
 
 use super::seconds;
@@ -76,6 +77,25 @@ impl Row<'_> {
             tooltip: self.status.version.clone(),
             ..cell
         }
+    }
+
+    fn replace(&self) -> Option<Button> {
+        let (workload, id) = (self.subject.workload, self.instance.id.as_str());
+        let (service, instance) = (encode_path(workload.name.as_str()), percent::encode(id));
+        let is_staying = !self.subject.status.is_job && self.instance.goal == Goal::Run;
+        (is_staying && self.subject.visit.may_change(&workload.name)).then(|| Button {
+            label: "Replace",
+            method: "DELETE",
+            path: match workload.spec().is_pod() {
+                true => format!("v2/pods/{service}::instances/{instance}"),
+                false => format!("v2/apps/{service}/tasks/{instance}"),
+            },
+            question: format!(
+                "Kill {}, and start another instance?",
+                shown_in(workload.name.as_str(), id)
+            ),
+            ..Button::default()
+        })
     }
 }
 
@@ -185,7 +205,10 @@ fn columns<'a>() -> Vec<Column<Row<'a>>> {
             title: "",
             class: "n",
             key: |_| Key::Number(None),
-            cell: |it, _| Cell::link("Output", Some(it.subject.output_link(&it.status.task_id))),
+            cell: |it, _| Cell {
+                button: it.replace(),
+                ..Cell::link("Output", Some(it.subject.output_link(&it.status.task_id)))
+            },
         },
     ]
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::spec::{Engine, IpcMode, Task, VolumeSource};
+use crate::spec::{Engine, IpcMode, Task, Volume, VolumeSource};
 
 /// The schemes of downloads from other machines.
 const REMOTE_SCHEMES: [&str; 10] = [
@@ -22,12 +22,58 @@ pub(super) enum HostAccess<'a> {
     Privileged(&'static str),
 }
 
+/// The users of a task.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Identity<'a> {
+    /// The user that masters and agents know it by. `None` for that of the framework.
+    pub(crate) user: Option<&'a str>,
+    /// The user inside its image, if that is another one. An empty name stands for the image's `USER`.
+    pub(crate) image_user: Option<&'a str>,
+}
+
+impl<'a> Identity<'a> {
+    /// Returns the users of a task in a group that may have a user of its own. There, `user` only selects among the
+    /// users of a confined image, which reach nothing of the host.
+    pub(crate) fn of(task: &'a Task, group_user: Option<&'a str>) -> Self {
+        let named = task.user.as_deref();
+        let is_mounted = |it: &Volume| source(task, &it.source).is_some() && !is_own(&it.source);
+        let reaches_host = exceptions(task).next().is_some()
+            || shares_ipc(task)
+            || task.volumes.iter().any(is_mounted);
+        let is_confined =
+            task.image().is_some() && task.pod.is_none() && task.engine() != Engine::Docker;
+        match group_user.filter(|_| is_confined && (named.is_none() || !reaches_host)) {
+            Some(user) => Self {
+                user: Some(user),
+                image_user: Some(named.unwrap_or_default()),
+            },
+            None => Self {
+                user: named.or(group_user),
+                image_user: None,
+            },
+        }
+    }
+}
+
+/// Returns whether a volume is a path in the sandbox.
+fn is_own(source: &VolumeSource) -> bool {
+    matches!(source, VolumeSource::Host(path) if is_in_sandbox(path))
+}
+
+fn shares_ipc(task: &Task) -> bool {
+    (task.linux.iter()).any(|it| it.ipc == Some(IpcMode::ShareParent))
+}
+
 /// Returns all that a task, or the containers of a pod, can reach.
-pub(super) fn host_access<'a>(task: &'a Task, default_user: &'a str) -> Vec<HostAccess<'a>> {
-    let user = task.user.as_deref().unwrap_or(default_user);
+pub(super) fn host_access<'a>(
+    task: &'a Task,
+    identity: Identity<'a>,
+    default_user: &'a str,
+) -> Vec<HostAccess<'a>> {
+    let user = identity.user.unwrap_or(default_user);
     let mut all = Vec::from_iter(exceptions(task).chain(fetched_paths(task)));
     // The parent of a pod's container is only its pod.
-    if (task.linux.iter()).any(|it| it.ipc == Some(IpcMode::ShareParent)) {
+    if shares_ipc(task) {
         all.push(HostAccess::Privileged("the host's shared memory"));
     }
     // The proxy may run as root, and listens on each agent.
@@ -46,11 +92,12 @@ pub(super) fn host_access<'a>(task: &'a Task, default_user: &'a str) -> Vec<Host
         all.extend(exceptions(own).chain(fetched_paths(own)));
         all.extend((container.mounts.iter()).filter_map(|it| mount_point(own, &it.path)));
     }
-    all.extend(
-        task.volumes
-            .iter()
-            .filter_map(|it| source(task, &it.source)),
-    );
+    // A task with a user inside its image never runs in Docker.
+    let volumes = task
+        .volumes
+        .iter()
+        .filter(|it| identity.image_user.is_none() || !is_own(&it.source));
+    all.extend(volumes.filter_map(|it| source(task, &it.source)));
     all
 }
 

@@ -13,17 +13,7 @@ use model::acls::{Acls, Action, Unauthorized};
 
 use crate::request::Refusal;
 
-/// The actions that only the scheduler knows.
-const ACTIONS: [Action; 8] = [
-    Action::ChangeGroups,
-    Action::DeployAsUsers,
-    Action::DeployPrivileged,
-    Action::OperateSchedulers,
-    Action::UseHostPaths,
-    Action::UseSecrets,
-    Action::UseServices,
-    Action::ViewGroups,
-];
+pub(crate) use host::Identity;
 
 /// The sender of a request.
 #[derive(Debug, Clone)]
@@ -49,7 +39,7 @@ pub struct Rights {
 
 /// Returns whether a file has rules for the scheduler's clients. Any other was written for a master.
 pub fn has_scheduler_rules(acls: &Acls) -> bool {
-    ACTIONS.iter().any(|it| acls.names(*it))
+    Action::OF_SCHEDULER.iter().any(|it| acls.names(*it))
 }
 
 impl Rights {
@@ -65,7 +55,9 @@ impl Rights {
         let action = self.or_change(Action::OperateSchedulers);
         let allow_all = |action| self.acls.authorize_unknown(self.principal(), action);
         let allowed = allow_all(action).and_then(|()| allow_all(Action::ViewGroups));
-        allowed.map_err(|error| Refusal::Forbidden(format!("{error} for the whole scheduler")))
+        allowed.map_err(|error| {
+            Refusal::Forbidden(format!("{error} for the whole scheduler{}", error.advice()))
+        })
     }
 
     /// Applies a file without rules for the scheduler. The master applies it to the scheduler's
@@ -103,6 +95,6 @@ impl Rights {
 
 impl From<Unauthorized> for Refusal {
     fn from(error: Unauthorized) -> Self {
-        Self::Forbidden(error.to_string())
+        Self::Forbidden(format!("{error:#}"))
     }
 }

@@ -2,11 +2,10 @@
 
 use model::acls::Action;
 
-use super::host::{HostAccess, host_access};
+use super::host::{HostAccess, Identity, host_access};
 use super::{Rights, has_scheduler_rules};
 use crate::request::{Change, Refusal, Request};
-use crate::spec::{Kind, Spec, Trigger};
-use crate::state::State;
+use crate::spec::{Kind, Spec, Task, Trigger};
 use crate::{Name, Scheduler, Version};
 
 impl Scheduler {
@@ -19,14 +18,14 @@ impl Scheduler {
         let state = self.state();
         match request {
             Request::Deploy { changes, .. } => {
-                changes.iter().try_for_each(|it| rights.apply(it, state))
+                changes.iter().try_for_each(|it| rights.apply(it, self))
             }
             Request::CancelDeployment { id, .. } => {
                 let deployment = state.deployments.get(id).into_iter();
                 deployment.flat_map(|it| it.actions()).try_for_each(|it| {
                     rights.change(&it.name)?;
                     // Even without `revert`, a cancelled deployment may be undone.
-                    (it.before).map_or(Ok(()), |to| rights.restore(&it.name, Some(to), state))
+                    (it.before).map_or(Ok(()), |to| rights.restore(&it.name, Some(to), self))
                 })
             }
             Request::Kill { ids, .. } => {
@@ -48,7 +47,7 @@ impl Scheduler {
                 // Arguments and variables can make a job run anything.
                 let has_inputs = arguments.iter().any(|it| !it.is_empty()) || !env.is_empty();
                 let job = state.workload(name).filter(|_| has_inputs);
-                job.map_or(Ok(()), |it| rights.run(name, it.spec()))
+                job.map_or(Ok(()), |it| rights.run(name, it.spec(), self))
             }
             Request::Abandon(name)
             | Request::Promote(name)
@@ -78,15 +77,15 @@ impl Rights {
         Ok(self.allow(Action::ViewGroups, name.top_group())?)
     }
 
-    fn apply(&self, change: &Change, state: &State) -> Result<(), Refusal> {
+    fn apply(&self, change: &Change, core: &Scheduler) -> Result<(), Refusal> {
         match change {
             Change::Put { name, spec, .. } => {
                 self.change(name)?;
-                self.define(name, spec, state)
+                self.define(name, spec, core)
             }
             Change::Rollback(name, to) | Change::Revert(name, to) => {
                 self.change(name)?;
-                self.restore(name, *to, state)
+                self.restore(name, *to, core)
             }
             Change::PutGroup(name, dependencies) => {
                 self.change(name)?;
@@ -101,17 +100,17 @@ impl Rights {
     }
 
     /// Checks the return to a version, or to any if none is given.
-    fn restore(&self, name: &Name, to: Option<Version>, state: &State) -> Result<(), Refusal> {
-        let workload = state.workloads.get(name).into_iter();
+    fn restore(&self, name: &Name, to: Option<Version>, core: &Scheduler) -> Result<(), Refusal> {
+        let workload = core.state().workloads.get(name).into_iter();
         let all = workload.flat_map(|it| it.revisions.values());
         all.filter(|it| to.is_none_or(|to| it.version == to))
-            .try_for_each(|it| self.define(name, &it.spec, state))
+            .try_for_each(|it| self.define(name, &it.spec, core))
     }
 
     /// Checks a new definition. Marathon's clients scale a service by sending all of it, so the parts
     /// that stay need no rights.
-    fn define(&self, name: &Name, spec: &Spec, state: &State) -> Result<(), Refusal> {
-        let present = state.workload(name).map(|it| it.spec());
+    fn define(&self, name: &Name, spec: &Spec, core: &Scheduler) -> Result<(), Refusal> {
+        let present = core.state().workload(name).map(|it| it.spec());
         let is_kept = |old: &Spec| {
             spec.has_same_instances(old)
                 && used_services(spec) == used_services(old)
@@ -121,17 +120,21 @@ impl Rights {
         if present.is_some_and(is_kept) {
             return Ok(());
         }
-        self.run(name, spec)?;
+        self.run(name, spec, core)?;
         // A rollout runs these jobs.
         let mut jobs = spec.service().into_iter().flat_map(|it| &it.jobs);
         jobs.try_for_each(|job| self.change(job))
     }
 
     /// Checks that the client may run its own commands with all that a definition gives them.
-    fn run(&self, name: &Name, spec: &Spec) -> Result<(), Refusal> {
+    fn run(&self, name: &Name, spec: &Spec, core: &Scheduler) -> Result<(), Refusal> {
         self.refer(name, Action::UseSecrets, spec.task.secrets())?;
         self.refer(name, Action::UseServices, used_services(spec))?;
-        for access in host_access(&spec.task, &self.default_user) {
+        if core.has_own_role(name) {
+            self.keep_to_quota(name, &spec.task)?;
+        }
+        let identity = Identity::of(&spec.task, core.group_user(name));
+        for access in host_access(&spec.task, identity, &self.default_user) {
             let (action, object, cause) = match &access {
                 HostAccess::User(user) => (Action::DeployAsUsers, *user, "its user"),
                 HostAccess::Path(path) => {
@@ -142,10 +145,46 @@ impl Rights {
                 }
             };
             self.allow(action, object).map_err(|error| {
-                Refusal::Forbidden(format!("{error}, which '{name}' needs for {cause}"))
+                Refusal::Forbidden(format!(
+                    "{error}, which '{name}' needs for {cause}{}",
+                    error.advice()
+                ))
             })?;
         }
         Ok(())
+    }
+
+    /// Checks `limits` above a task's requests, which are all that quota counts.
+    fn keep_to_quota(&self, name: &Name, task: &Task) -> Result<(), Refusal> {
+        let exceeds = |task: &Task| {
+            let requests = [("cpus", task.resources.cpus), ("mem", task.resources.mem)];
+            let is_above = |(name, request)| {
+                task.limits
+                    .get(name)
+                    .is_some_and(|it| it.is_none_or(|it| it > request))
+            };
+            requests.into_iter().any(is_above)
+        };
+        if !task
+            .containers()
+            .iter()
+            .map(|it| &it.task)
+            .chain([task])
+            .any(exceeds)
+        {
+            return Ok(());
+        }
+        let action = match self.acls.names(Action::UseLimits) {
+            true => Action::UseLimits,
+            false => Action::DeployPrivileged,
+        };
+        self.allow(action, name.top_group()).map_err(|error| {
+            let error = error.for_want_of(Action::UseLimits);
+            let advice = error.advice();
+            Refusal::Forbidden(format!(
+                "{error}, which '{name}' needs for limits above its requests{advice}"
+            ))
+        })
     }
 
     /// Checks the use of secrets or services by `user`. Those of its own group need no rule.
@@ -159,7 +198,11 @@ impl Rights {
         used.into_iter().filter(foreign).try_for_each(|it| {
             self.allow(self.or_change(action), it.top_group())
                 .map_err(|error| {
-                    Refusal::Forbidden(format!("{error}, so '{user}' can't use '{it}'"))
+                    let error = error.for_want_of(action);
+                    Refusal::Forbidden(format!(
+                        "{error}, so '{user}' can't use '{it}'{}",
+                        error.advice()
+                    ))
                 })
         })
     }

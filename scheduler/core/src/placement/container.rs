@@ -27,6 +27,8 @@ pub(super) fn container_info(parts: &TaskParts<'_>) -> Option<ContainerInfo> {
     let (in_mesos, tty_info) = (mesos(parts, task), terminal(task));
     let info = match task.container.as_ref().map(|it| (it, it.engine)) {
         Some((container, Engine::Docker)) => docker(container, &task.network, mappings),
+        // Only the Mesos containerizer tells the task's user from that in its image.
+        Some((_, Engine::Any)) if parts.identity().image_user.is_some() => in_mesos,
         // An agent without the Docker containerizer runs such a task by its other fields.
         Some((container, Engine::Any)) => ContainerInfo {
             mesos: in_mesos.mesos,

@@ -13,6 +13,7 @@ use super::arguments::{split, with_text, with_words};
 use super::container::container_info;
 use super::files;
 use crate::Name;
+use crate::access::Identity;
 use crate::request::UsedPort;
 use crate::spec::{Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task};
 use crate::state::{Instance, Revision, Run, Secret};
@@ -32,6 +33,8 @@ pub(crate) struct TaskParts<'a> {
     /// The run, if the task belongs to a job.
     pub(crate) run: Option<&'a Run>,
     pub(crate) secrets: &'a OrdMap<Name, Secret>,
+    /// The user of the workload's group, if it has one.
+    pub(crate) group_user: Option<&'a str>,
 }
 
 /// Returns the task to launch.
@@ -55,6 +58,16 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
         max_completion_time: spec.job().and_then(|job| job.time_limit).map(duration),
         ..parts.basic_info(&spec.task, &parts.instance.task_id, variables)
     };
+    let identity = parts.identity();
+    if let Some(command) = &mut info.command {
+        command.user = identity.user.map(str::to_owned);
+    }
+    if let Some(user) = identity.image_user {
+        info.labels.get_or_insert_default().labels.push(v1::Label {
+            key: model::image_rules::USER_LABEL.to_owned(),
+            value: Some(user.to_owned()),
+        });
+    }
     if let Some(container) = &spec.task.container {
         container.rules.mark(&mut info);
     }
@@ -73,6 +86,10 @@ pub(crate) fn inner_port(task: &Task, port: &Port, on_host: Option<u16>) -> Opti
 impl TaskParts<'_> {
     pub(super) fn task(&self) -> &Task {
         &self.revision.spec.task
+    }
+
+    pub(super) fn identity(&self) -> Identity<'_> {
+        Identity::of(self.task(), self.group_user)
     }
 
     /// Iterates over the task's ports with their numbers on the agent.
@@ -149,7 +166,7 @@ impl TaskParts<'_> {
             shell: Some(is_shell),
             value,
             arguments,
-            user: task.user.clone(),
+            user: task.user.as_deref().or(self.group_user).map(str::to_owned),
         }
     }
 

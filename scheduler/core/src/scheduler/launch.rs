@@ -76,6 +76,7 @@ impl Scheduler {
             used_ports: self.used_ports(revision.spec.uses()).collect(),
             run: run.as_ref(),
             secrets: &self.state.secrets,
+            group_user: self.group_user(name),
         };
         if revision.spec.is_pod() {
             let framework_id = self.state.framework_id.as_ref();

@@ -48,6 +48,7 @@ use runtime_core::Env;
 pub use apply::MAX_REVISIONS;
 pub use deployments::MAX_PAST_DEPLOYMENTS;
 pub use probes::{CheckId, CheckRef, ProbeRequest, ProbeResult};
+pub use roles::Groups;
 
 use crate::access::Client;
 use crate::event::Event;
@@ -63,8 +64,8 @@ use crate::{InstanceId, Name, Timestamp};
 pub struct Config {
     /// The role whose resources are used, and for which volumes are reserved.
     pub role: Role,
-    /// The roles that top-level groups have instead, by the groups' names.
-    pub group_roles: BTreeMap<String, Role>,
+    /// The roles and users of top-level groups.
+    pub groups: Groups,
     /// The framework's principal.
     pub principal: Option<String>,
     /// The settings of the proxy.
@@ -106,6 +107,8 @@ pub enum Input {
     NotReached(CheckId, String),
     /// The answer of the proxy with this task to [`Effect::Route`]. `None` if it has stopped answering.
     ProxyReported(TaskId, Option<Report>),
+    /// Changed settings of the groups. The framework must then have the new [`Scheduler::roles`].
+    Groups(Groups),
     /// The end of a batch, or the time of [`Scheduler::next_tick`].
     Tick,
 }
@@ -219,7 +222,7 @@ enum Timer {
     Probe(CheckId),
     /// Ends the drain of the agent with this ID.
     Drain(AgentId, drains::DrainCause),
-    /// Has declined offers made again.
+    /// Revives offers.
     Revive,
     /// Asks for the status of all tasks, in case an update was lost.
     ReconcileAll,
@@ -324,6 +327,7 @@ impl Scheduler {
             Input::Probed(check, result) => self.probed(check, result, turn),
             Input::NotReached(check, reason) => self.not_reached(check, reason, turn.now),
             Input::ProxyReported(task, report) => self.proxy_reported(&task, report, turn.now),
+            Input::Groups(groups) => self.set_groups(groups, turn.now),
             Input::Tick => self.tick(turn),
         }
     }

@@ -1,21 +1,30 @@
-//! The role in which each workload runs. A top-level group can have its own, and so its own quota.
+//! The role and the user of each workload. A top-level group can have its own, and so its own quota and files.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use messages::v1::Offer;
 use model::Role;
 
 use super::{Config, Scheduler};
-use crate::Name;
 use crate::state::{State, Workload};
+use crate::{Name, Timestamp};
+
+/// The settings of top-level groups, by the groups' names.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Groups {
+    /// The roles that they have instead of the scheduler's.
+    pub roles: BTreeMap<String, Role>,
+    /// The Unix users of their tasks.
+    pub users: BTreeMap<String, String>,
+}
 
 impl Config {
     /// Returns the framework's roles. Once groups have roles, they include those of all volumes, so
     /// that a group's new role strands no data.
     pub fn roles(&self, state: &State) -> BTreeSet<Role> {
         let mut roles = BTreeSet::from([self.role.clone()]);
-        if !self.group_roles.is_empty() {
-            roles.extend(self.group_roles.values().cloned());
+        if !self.groups.roles.is_empty() {
+            roles.extend(self.groups.roles.values().cloned());
             roles.extend((state.workloads.values()).filter_map(|it| self.role_of_volumes(it)));
         }
         roles
@@ -30,6 +39,34 @@ impl Config {
 }
 
 impl Scheduler {
+    /// Returns the framework's roles.
+    pub const fn roles(&self) -> &BTreeSet<Role> {
+        &self.roles
+    }
+
+    /// Applies changed settings to the next launches. Running tasks stay as they are.
+    pub(super) fn set_groups(&mut self, groups: Groups, now: Timestamp) {
+        self.config.groups = groups;
+        self.roles = self.config.roles(&self.state);
+        // The known agents and quotas have only what concerns the former roles.
+        self.agents.next_list = now;
+        self.unplanned.extend(self.demands.keys().cloned());
+        self.offers.revive();
+    }
+
+    /// Returns the user of a workload's group, if it has one.
+    pub(crate) fn group_user(&self, name: &Name) -> Option<&str> {
+        self.config
+            .groups
+            .users
+            .get(name.top_group())
+            .map(String::as_str)
+    }
+
+    pub(crate) fn has_own_role(&self, name: &Name) -> bool {
+        self.config.groups.roles.contains_key(name.top_group())
+    }
+
     /// Returns the roles that need no offers although others do. The master would otherwise offer
     /// each agent to one idle role after the other.
     pub fn idle_roles(&self) -> BTreeSet<Role> {
@@ -49,7 +86,7 @@ impl Scheduler {
         let workload = self.state.workloads.get(name);
         let kept = workload.filter(|_| self.roles.len() > 1);
         let kept = kept.and_then(|it| config.role_of_volumes(it));
-        let of_group = config.group_roles.get(name.top_group());
+        let of_group = config.groups.roles.get(name.top_group());
         kept.unwrap_or_else(|| of_group.unwrap_or(&config.role).clone())
     }
 

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use scheduler_core::Input;
 use scheduler_core::access::{Client, Rights};
 use scheduler_core::request::{AfterKill, Answer, Change, Refusal, Request};
 use scheduler_core::spec::{
     Container, Engine, EnvValue, Fetch, File, FileContent, Job, Linux, Mount, Pod, PodContainer,
     Port, Spec, Task, Volume, VolumeSource,
 };
+use scheduler_core::{Groups, Input};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, job, name, put, service};
@@ -285,5 +285,60 @@ fn a_masters_file_refuses_only_if_no_task_could_run() {
         assert_eq!(answer.is_ok(), is_allowed, "{principal}: {answer:?}");
         let state = Arc::new(cluster.scheduler.state().clone());
         assert_eq!(rights.visible_state(state).workloads.len(), 1);
+    }
+}
+
+/// Gives `shop` its own user, and a role that the test's agents offer to.
+fn make_team(cluster: &mut Cluster) {
+    cluster.feed(Input::Groups(Groups {
+        roles: [("shop".to_owned(), "apps".parse().unwrap())].into(),
+        users: [("shop".to_owned(), "shop".to_owned())].into(),
+    }));
+}
+
+#[test]
+fn a_task_has_the_user_of_its_group_and_may_choose_one_only_inside_its_image() {
+    let mut cluster = Cluster::new(1);
+    make_team(&mut cluster);
+    let as_root = |engine, volumes| {
+        web(|it| {
+            (it.user, it.volumes) = (Some("root".into()), volumes);
+            it.container = docker(|it| it.engine = engine);
+        })
+    };
+    for (spec, image_user) in [
+        (web(|_| {}), None),
+        (as_root(Engine::Any, Vec::new()), Some("root")),
+    ] {
+        let answer = ask(&mut cluster, ann(), deploy(put("shop/web", spec)));
+        cluster.finish(&answer.unwrap().deployment.unwrap().id, |_| {});
+        let task = cluster.launched.last().unwrap();
+        assert_eq!(task.command.as_ref().unwrap().user(), "shop");
+        assert_eq!(
+            model::image_rules::image_user(task.labels.as_ref()),
+            image_user
+        );
+    }
+    for spec in [
+        as_root(Engine::Docker, Vec::new()),
+        as_root(Engine::Any, host("/srv/shop/data")),
+    ] {
+        assert_forbidden(&mut cluster, deploy(put("shop/web", spec)), "users 'root'");
+    }
+}
+
+#[test]
+fn limits_need_a_rule_in_a_group_with_its_own_role() {
+    let mut cluster = Cluster::new(1);
+    let limited = |limit| {
+        deploy(put(
+            "shop/web",
+            web(|it| _ = it.limits.insert("mem".into(), limit)),
+        ))
+    };
+    ask(&mut cluster, ann(), limited(Some(512.0))).unwrap();
+    make_team(&mut cluster);
+    for limit in [None, Some(1024.0)] {
+        assert_forbidden(&mut cluster, limited(limit), "use_limits");
     }
 }

@@ -117,7 +117,7 @@ fn scheduler(records: &Records, now: Timestamp) -> Scheduler {
         proxy: ProxyConfig::default(),
         launch_timeout: Duration::from_secs(300),
         refuse_secrets: None,
-        group_roles: BTreeMap::new(),
+        groups: Default::default(),
     };
     Scheduler::new(config, records::load(records).unwrap(), now)
 }
