@@ -24,6 +24,7 @@ mod reserve;
 mod roles;
 mod scripts;
 mod stop;
+mod teams;
 mod top;
 mod usage;
 mod volumes;
@@ -107,6 +108,8 @@ enum Command {
     Kill(stop::Kill),
     /// Removes a framework with all its tasks.
     Teardown(stop::Teardown),
+    /// Lists teams, adds one, or changes its members and rights.
+    Teams(teams::Teams),
     /// Lists roles with their quota, use and shares, or sets a weight.
     Roles(roles::Roles),
     /// Lists, sets or removes the guarantees and limits of roles.
@@ -277,6 +280,7 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         Command::Cat(file) => file.print(false, &cluster).await,
         Command::Tail(file) => file.print(true, &cluster).await,
         Command::Resolve(command) => command.run(cluster.authorization).await,
+        Command::Teams(command) => command.run(&cluster).await,
         Command::Token(command) => command.run().await,
         Command::Machines(command) => command.run(&cluster).await,
         Command::Logins(command) => command.run().await,

@@ -97,7 +97,8 @@ impl Narrowing<'_> {
         limit: Option<usize>,
     ) -> String {
         let column = |(index, title)| {
-            let cells = rows.iter().filter_map(|row| row.get(index).cloned());
+            let cells = rows.iter().filter_map(|row| row.get(index));
+            let cells = cells.map(|cell: &String| printable(cell));
             Column::new(title, cells.collect(), self.kind(index, title))
         };
         let mut columns = Vec::from_iter(titles.into_iter().enumerate().map(column));
@@ -155,6 +156,25 @@ impl Narrowing<'_> {
         }
         hidden
     }
+}
+
+/// Returns a cell as one line that a terminal only prints. Users choose names and messages.
+fn printable(cell: &str) -> String {
+    let mut text = String::with_capacity(cell.len());
+    for letter in cell.chars() {
+        match letter {
+            '\n' | '\t' => text.push(' '),
+            // The others change the direction of the text.
+            '\0'..='\x1f'
+            | '\x7f'..='\u{9f}'
+            | '\u{202a}'..='\u{202e}'
+            | '\u{2066}'..='\u{2069}' => {
+                text.extend(letter.escape_default());
+            }
+            _ => text.push(letter),
+        }
+    }
+    text
 }
 
 /// Narrows the widest columns until all fit. Returns `false`, and changes nothing, if they can't.
@@ -243,12 +263,11 @@ impl<'a> Column<'a> {
         if cell.width() <= self.width {
             return vec![cell.to_owned()];
         }
-        let cell = cell.replace(['\n', '\t'], " ");
         match self.kind {
             Kind::Wrapped if cell.contains(' ') => {
-                Vec::from_iter(wrap(&cell, self.width).into_iter().map(str::to_owned))
+                Vec::from_iter(wrap(cell, self.width).into_iter().map(str::to_owned))
             }
-            _ => vec![cut(&cell, self.width)],
+            _ => vec![cut(cell, self.width)],
         }
     }
 }

@@ -111,7 +111,7 @@ impl Workloads {
             proxy: scheduler_core::proxy::ProxyConfig::default(),
             launch_timeout: Duration::MAX,
             refuse_secrets: None,
-            group_roles: Default::default(),
+            groups: Default::default(),
         };
         let mut workloads = Self {
             scheduler: Scheduler::new(config, state, Timestamp(0)),

@@ -76,8 +76,8 @@ impl Servers {
         Err(match stranger {
             Some(address) => format!(
                 "{address} has another authority than the token, which was not sent. Is the token from another \
-                 cluster, or from an earlier one at this address? Run `mesos token {}` on a server for a new one.",
-                token.ticket.kind.name()
+                 cluster, or from an earlier one at this address? Run `{}` on a server for a new one.",
+                token.ticket.maker()
             )
             .into(),
             None => CallError::Unreachable(reasons).into(),

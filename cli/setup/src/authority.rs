@@ -197,6 +197,7 @@ impl Authority {
             issued: now.as_secs(),
             seconds: validity.as_secs().try_into().unwrap_or(u32::MAX),
             signature: [0; 16],
+            member: None,
         };
         ticket.signature = self.signature(&ticket);
         Token {
@@ -206,6 +207,19 @@ impl Authority {
         }
     }
 
+    /// Does the same for the login of a team's member.
+    pub(crate) fn invite_member(
+        &self,
+        principal: &str,
+        servers: &[Ipv4Addr],
+        now: Duration,
+    ) -> Token {
+        let mut token = self.invite(TokenKind::Member, servers, now, DAY);
+        token.ticket.member = Some(principal.to_owned());
+        token.ticket.signature = self.signature(&token.ticket);
+        token
+    }
+
     /// Returns whether a ticket is from this authority. It may have expired.
     pub(crate) fn has_signed(&self, ticket: &Ticket) -> bool {
         self.signature(ticket).ct_eq(&ticket.signature).into()
@@ -213,9 +227,10 @@ impl Authority {
 
     fn signature(&self, ticket: &Ticket) -> [u8; 16] {
         let (kind, issued, seconds) = (ticket.kind.name(), ticket.issued, ticket.seconds);
+        let member = String::from_iter(ticket.member.iter().flat_map(|it| [" ", it]));
         let signed = self
             .seed
-            .derive(&format!("token {kind} {issued} {seconds}"));
+            .derive(&format!("token {kind} {issued} {seconds}{member}"));
         first_bytes(&Sha256::digest(signed.expose()))
     }
 

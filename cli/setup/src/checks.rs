@@ -125,6 +125,8 @@ pub(crate) fn isolation() -> Result<()> {
     let missing = Vec::from_iter(
         ["cpu", "memory", "pids"]
             .into_iter()
+            // Version 2 limits devices without a controller.
+            .chain(unified.is_empty().then_some("devices"))
             .filter(|it| !exists(it)),
     );
     if !missing.is_empty() {

@@ -12,7 +12,7 @@ use crate::machine::{Cluster, FOLDER, Machine};
 use crate::protocol::Grant;
 use crate::roster::SCHEDULER;
 use crate::token::fingerprint;
-use crate::zookeeper;
+use crate::{teams, zookeeper};
 
 /// The daemons' work directory.
 pub(crate) const WORK_DIR: &str = "/var/lib/mesos";
@@ -26,11 +26,11 @@ pub(crate) const ZK_FILE: &str = "/etc/mesos/zk";
 pub(crate) const PACKAGED_ZK: &str = "zk://localhost:2181/mesos\n";
 /// The user of tasks that name none.
 pub(crate) const TASK_USER: &str = "nobody";
-/// The login by which commands on a machine read the metrics of its agent.
+/// The login by which commands on a machine read the metrics of its daemons.
 pub(crate) const LOCAL_LOGIN: &str = "machine";
 
 const RULES_FILE: &str = "/etc/mesos/acls.json";
-const ISOLATION: &str = "cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,filesystem/linux,volume/secret,namespaces/pid,namespaces/ipc";
+const ISOLATION: &str = "cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,filesystem/linux,volume/secret,namespaces/pid,namespaces/ipc,docker/confinement";
 const WARNING: &str = "# mesos-membership writes this file, and undoes all changes.\n";
 
 /// Returns the path of a file that is kept up to date.
@@ -41,16 +41,14 @@ pub(crate) fn kept(name: &str) -> PathBuf {
 /// Returns the files that are written once. The operator may change them afterwards.
 pub(crate) fn initial(machine: &Machine) -> Vec<File> {
     let kept = |name| kept(name).display().to_string();
-    let (master, rules) = (
-        format!("file://{}", kept("masters")),
-        format!("file://{RULES_FILE}"),
-    );
+    let content = |name| format!("file://{}", kept(name));
+    let (master, rules) = (content("masters"), format!("file://{RULES_FILE}"));
     let mut files = vec![
         File::public(ENVIRONMENT, environment()),
         File::public(RULES_FILE, include_str!("acls.json")),
     ];
     let mut add = |daemon: &str, flags: &[(&str, &str)]| {
-        let revoked = kept("revoked");
+        let (revoked, team_rules) = (kept("revoked"), content("team_acls"));
         let common = [
             ("acls", rules.as_str()),
             ("authenticate_http_readonly", "true"),
@@ -58,6 +56,7 @@ pub(crate) fn initial(machine: &Machine) -> Vec<File> {
             ("certificate_roles", "true"),
             ("hostname_lookup", "false"),
             ("revoked_certificates", &revoked),
+            ("team_acls", &team_rules),
         ];
         files.extend(
             common
@@ -86,6 +85,8 @@ pub(crate) fn initial(machine: &Machine) -> Vec<File> {
             "scheduler",
             &[
                 ("credential", &kept("scheduler_credential")),
+                ("group_roles", &content("group_roles")),
+                ("group_users", &content("group_users")),
                 ("http_credentials", &credentials),
                 ("master", &master),
                 ("secrets_key", &kept("secrets_key")),
@@ -149,7 +150,7 @@ pub(crate) fn masters_file(machine: &Machine) -> File {
     File::public(kept("masters"), masters(&machine.servers))
 }
 
-/// Returns the files with keys, certificates and logins. Only servers have a `cluster`.
+/// Returns the files with keys, certificates, logins and teams. Only servers have a `cluster`.
 pub(crate) fn credentials(
     machine: &Machine,
     grant: &Grant,
@@ -183,11 +184,15 @@ pub(crate) fn credentials(
             text
         };
         files.extend([
-            File::secret(kept("credentials"), logins(|_| true)),
+            File::secret(
+                kept("credentials"),
+                logins(|_| true) + &format!("{LOCAL_LOGIN} {}", local.expose()),
+            ),
             File::secret(kept("scheduler_credential"), logins(|it| it == SCHEDULER)),
             File::secret(kept("secrets_key"), authority.secrets_key().expose()),
         ]);
     }
+    files.extend(teams::files(&grant.teams));
     if let Some(certificate) = &grant.certificate {
         // The machine's own file comes last: while it is old, all of them are written again.
         files.extend(

@@ -1,6 +1,7 @@
 //! The decisions of a server about calls. It has no clock, socket or file.
 
 mod operate;
+mod teams;
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -103,7 +104,7 @@ impl Desk {
 
     /// Adds a change, or the roster of another server.
     pub(crate) fn merge(&mut self, other: Roster) {
-        if self.cluster.roster.merge(other) {
+        if self.cluster.merge(other) {
             (self.digest, self.is_unwritten) = (None, true);
         }
     }
@@ -206,11 +207,11 @@ impl Desk {
             None if has_room => attempts.insert(peer, 1),
             _ => return refuse(429, "Too many attempts with tokens. Try again in a minute."),
         };
-        let kind = ticket.kind.name();
+        let maker = ticket.maker();
         if !self.cluster.authority.has_signed(ticket) {
             return refuse(
                 403,
-                format!("This cluster did not make the token. `mesos token {kind}` makes one."),
+                format!("This cluster did not make the token. `{maker}` makes one."),
             );
         }
         let end = ticket.issued.saturating_add(ticket.seconds.into());
@@ -218,7 +219,7 @@ impl Desk {
             return refuse(
                 403,
                 format!(
-                    "The token expired at {}. Run `mesos token {kind}` on a server for a new one.",
+                    "The token expired at {}. Run `{maker}` on a server for a new one.",
                     date(end)
                 ),
             );
@@ -333,13 +334,14 @@ impl Desk {
         if matches!(ticket.kind, TokenKind::Server | TokenKind::Agent) {
             return refuse(403, "This token is for `mesos join`.");
         }
-        let principal = ticket.kind.name();
+        let principal = ticket.member.as_deref().unwrap_or(ticket.kind.name());
         // A password is reset because it has leaked, and so may its tokens have.
         if (self.roster().logins.get(principal)).is_some_and(|it| ticket.issued < it.seconds()) {
             return refuse(
                 403,
                 format!(
-                    "The password was reset after this token was made. `mesos token {principal}` makes a new one."
+                    "The password was reset or removed after this token was made. `{}` makes a new one.",
+                    ticket.maker()
                 ),
             );
         }

@@ -7,6 +7,7 @@
 //! | part | job |
 //! | --- | --- |
 //! | `token`, `authority`, `roster` | the data: invitations, the cluster's keys, and its machines and logins |
+//! | [`teams`] | the rules, roles and users that follow from a team |
 //! | [`protocol`], `desk` | the calls that servers take, and the decisions about them |
 //! | [`api`] | the client for these calls |
 //! | [`membership`] | the daemon |
@@ -27,6 +28,7 @@ pub mod protocol;
 mod roster;
 mod secret;
 mod services;
+pub mod teams;
 mod token;
 mod zookeeper;
 

@@ -20,6 +20,11 @@ use crate::secret::Secret;
 
 /// Version of both files.
 const VERSION: u32 = 1;
+/// Version of a cluster's file that has teams. Earlier releases would drop them.
+const VERSION_WITH_TEAMS: u32 = 2;
+
+/// Number of machines for each second between the calls of one, so that the servers get about as many in a second.
+const REFRESHES_PER_SECOND: usize = 50;
 
 /// The folder of all files that `init`, `join` and `mesos-membership` keep up to date.
 pub(crate) const FOLDER: &str = "/etc/mesos/cluster";
@@ -146,6 +151,14 @@ impl Cluster {
         Ok(read(path)?.ok_or_else(|| format!("There is no file {}.", path.display()))?)
     }
 
+    /// Adds a change, or the roster of another server. Returns whether that has changed this one.
+    pub(crate) fn merge(&mut self, other: Roster) -> bool {
+        if !other.teams.is_empty() {
+            self.version = VERSION_WITH_TEAMS;
+        }
+        self.roster.merge(other)
+    }
+
     pub(crate) fn save(&self) -> Result<bool> {
         File::secret(CLUSTER_FILE, serde_json::to_string_pretty(self)?).write()
     }
@@ -175,6 +188,8 @@ impl Cluster {
             hashes: hashes.collect(),
             revoked: revoked.map(|(id, _)| id.clone()).collect(),
             certificate: certificate.transpose()?,
+            teams: roster.teams(),
+            refresh_seconds: Some((roster.machines.len() / REFRESHES_PER_SECOND) as u64),
         })
     }
 
@@ -213,7 +228,7 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     let text = daemon::text_file::TextFile::decode(&bytes).json();
     let text = text.map_err(|_| failed("it is not JSON"))?;
     let Versioned { version } = serde_json::from_str(&text).map_err(malformed)?;
-    if version > VERSION {
+    if version > VERSION_WITH_TEAMS {
         return Err(failed("a later release of Mesos has written it").into());
     }
     Ok(Some(serde_json::from_str(&text).map_err(malformed)?))

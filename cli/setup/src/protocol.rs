@@ -13,6 +13,7 @@ pub use crate::authority::PublicKey;
 use crate::machine::Cluster;
 pub use crate::roster::Roster;
 use crate::secret::Secret;
+use crate::teams::{Right, Teams};
 pub use crate::token::Ticket;
 use crate::token::TokenKind;
 
@@ -132,8 +133,26 @@ pub enum Request {
         /// The address and key for a certificate, which replaces any former one.
         certificate: Option<(Ipv4Addr, PublicKey)>,
     },
-    /// Removes the login of a framework, and revokes its certificate. Returns `null`.
+    /// Removes the login of a member or a framework, and revokes its certificate. Returns `null`.
     RemoveLogin(String),
+    /// Adds a team and a member of it, unless they exist. Returns a token for that member as a text.
+    AddMember {
+        /// The name of the team.
+        team: String,
+        /// The name of the member.
+        member: String,
+        /// The password, if the member is new.
+        secret: Secret,
+    },
+    /// Gives a team a further right, or takes it back. Returns `null`.
+    SetRight {
+        /// The name of the team.
+        team: String,
+        /// The right.
+        right: Right,
+        /// Whether the team has it afterwards.
+        is_granted: bool,
+    },
 }
 
 /// The part of the roster that one machine needs.
@@ -149,6 +168,12 @@ pub struct Grant {
     pub revoked: Vec<String>,
     /// A new certificate, if the machine has asked for one.
     pub certificate: Option<String>,
+    /// The teams. Earlier releases send none.
+    #[serde(default)]
+    pub teams: Teams,
+    /// The least time until the machine's next call, which grows with the cluster. Earlier releases send none.
+    #[serde(default)]
+    pub refresh_seconds: Option<u64>,
 }
 
 /// The response to a machine that has joined.
@@ -180,6 +205,9 @@ pub struct Listing {
     pub machines: Vec<ListedMachine>,
     /// The names of the logins, each with the time of its last change in seconds since 1970.
     pub logins: BTreeMap<String, u64>,
+    /// The teams. Earlier releases send none.
+    #[serde(default)]
+    pub teams: Teams,
 }
 
 /// A machine of a cluster.

@@ -4,7 +4,7 @@
 //! is a small roster. Merging rosters in any order gives the same result: for each key the latest entry counts, and
 //! the certificate of an entry that is replaced is revoked for good.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::authority::Member;
 use crate::secret::Secret;
+use crate::teams::{Right, Teams};
 
 /// The login that may do everything.
 pub(crate) const ADMIN: &str = "admin";
@@ -57,6 +58,9 @@ pub struct Roster {
     pub(crate) logins: BTreeMap<String, Entry<Option<Login>>>,
     /// The common names of the certificates that are no longer valid.
     pub(crate) revoked: BTreeMap<String, CertificateRole>,
+    /// The teams with their further rights. None is ever removed, since its services would lose their user.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) teams: BTreeMap<String, Entry<Option<BTreeSet<Right>>>>,
 }
 
 impl Roster {
@@ -88,9 +92,15 @@ impl Roster {
         all.filter_map(|(name, entry)| Some((name.as_str(), entry.value.as_ref()?)))
     }
 
+    pub(crate) fn teams(&self) -> Teams {
+        let all = self.teams.iter();
+        all.filter_map(|(name, it)| Some((name.clone(), it.value.clone()?)))
+            .collect()
+    }
+
     /// Returns the number of entries, including removed and revoked ones.
     pub(crate) fn size(&self) -> usize {
-        self.machines.len() + self.logins.len() + self.revoked.len()
+        self.machines.len() + self.logins.len() + self.revoked.len() + self.teams.len()
     }
 
     /// Returns the change that sets the servers.
@@ -124,6 +134,15 @@ impl Roster {
         }
     }
 
+    /// Returns the change that adds a team, or replaces its further rights.
+    pub(crate) fn with_team(&self, name: &str, rights: BTreeSet<Right>, now: Duration) -> Self {
+        let entry = Entry::after(self.teams.get(name), Some(rights), now);
+        Self {
+            teams: [(name.to_owned(), entry)].into(),
+            ..Self::default()
+        }
+    }
+
     /// Adds what another roster knows. Returns whether that has changed this one.
     pub(crate) fn merge(&mut self, other: Self) -> bool {
         let revoked = self.revoked.len();
@@ -142,6 +161,7 @@ impl Roster {
             |it| it.member.as_ref(),
             &mut self.revoked,
         );
+        has_changed |= merge(&mut self.teams, other.teams, |_| None, &mut self.revoked);
         has_changed || self.revoked.len() > revoked
     }
 }

@@ -1,8 +1,9 @@
 //! Tokens: one line with all that a machine or a person needs to enter a cluster.
 //!
 //! A token is `mesos1-KIND-DATA`. The data has the servers' addresses, the hash of the authority's certificate, a
-//! [`Ticket`] and a checksum. No server stores tokens: each one can check the signature of a ticket.
+//! [`Ticket`] and a checksum. A member's login ends with a zero byte. No server stores tokens: each one can check the signature of a ticket.
 
+use std::ffi::CStr;
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::str::FromStr;
@@ -31,18 +32,28 @@ pub enum TokenKind {
     Admin,
     /// For `mesos login`, with the right to look.
     Reader,
+    /// For `mesos login`, as a member of a team. `mesos teams add` makes these.
+    #[value(skip)]
+    Member,
 }
 
 impl TokenKind {
-    const ALL: [Self; 4] = [Self::Server, Self::Agent, Self::Admin, Self::Reader];
+    const ALL: [Self; 5] = [
+        Self::Server,
+        Self::Agent,
+        Self::Admin,
+        Self::Reader,
+        Self::Member,
+    ];
 
-    /// Returns the word for this kind. For people, it is also the name of their login.
+    /// Returns the word for this kind. For `admin` and `reader`, it is also the name of their login.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Server => "server",
             Self::Agent => "agent",
             Self::Admin => "admin",
             Self::Reader => "reader",
+            Self::Member => "member",
         }
     }
 
@@ -50,7 +61,7 @@ impl TokenKind {
     pub const fn command(self) -> &'static str {
         match self {
             Self::Server | Self::Agent => "mesos join",
-            Self::Admin | Self::Reader => "mesos login",
+            Self::Admin | Self::Reader | Self::Member => "mesos login",
         }
     }
 }
@@ -64,6 +75,19 @@ pub struct Ticket {
     /// The number of seconds for which it is valid.
     pub(crate) seconds: u32,
     pub(crate) signature: [u8; 16],
+    /// The login of a team's member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) member: Option<String>,
+}
+
+impl Ticket {
+    /// Returns the command that makes such a ticket.
+    pub(crate) fn maker(&self) -> String {
+        match self.kind {
+            TokenKind::Member => "mesos teams add TEAM MEMBER".to_owned(),
+            kind => format!("mesos token {}", kind.name()),
+        }
+    }
 }
 
 impl fmt::Debug for Ticket {
@@ -114,6 +138,7 @@ impl fmt::Display for Token {
         data.extend(ticket.issued.to_be_bytes());
         data.extend(ticket.seconds.to_be_bytes());
         data.extend(ticket.signature);
+        data.extend(ticket.member.iter().flat_map(|it| it.bytes().chain([0])));
         data.extend(self.servers.iter().flat_map(Ipv4Addr::octets));
         data.extend(checksum(ticket.kind, &data));
         write!(f, "{PREFIX}-{}-{}", ticket.kind.name(), BASE64.encode(data))
@@ -145,6 +170,13 @@ fn decode(text: &str) -> Option<Token> {
     let (issued, rest) = rest.split_first_chunk()?;
     let (seconds, rest) = rest.split_first_chunk()?;
     let (signature, rest) = rest.split_first_chunk()?;
+    let (member, rest) = match kind {
+        TokenKind::Member => {
+            let name = CStr::from_bytes_until_nul(rest).ok()?.to_str().ok()?;
+            (Some(name.to_owned()), rest.get(name.len() + 1..)?)
+        }
+        _ => (None, rest),
+    };
     let (servers, rest) = rest.as_chunks::<4>();
     let is_whole = *sum == checksum(kind, data) && rest.is_empty() && !servers.is_empty();
     is_whole.then(|| Token {
@@ -155,6 +187,7 @@ fn decode(text: &str) -> Option<Token> {
             issued: u64::from_be_bytes(*issued),
             seconds: u32::from_be_bytes(*seconds),
             signature: *signature,
+            member,
         },
     })
 }
@@ -172,6 +205,7 @@ mod tests {
                 issued: 1_800_000_000,
                 seconds: 60,
                 signature: [9; 16],
+                member: None,
             },
         }
     }
@@ -180,6 +214,14 @@ mod tests {
     fn a_token_is_read_as_it_is_pasted() {
         assert_eq!(format!("\u{feff} {}\r\n", token()).parse(), Ok(token()));
         assert_eq!(format!("mesos join '{}'", token()).parse(), Ok(token()));
+    }
+
+    #[test]
+    fn a_member_has_a_login() {
+        let mut token = token();
+        (token.ticket.kind, token.ticket.member) =
+            (TokenKind::Member, Some("teams/a/b".to_owned()));
+        assert_eq!(token.to_string().parse(), Ok(token));
     }
 
     #[test]

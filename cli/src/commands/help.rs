@@ -51,7 +51,7 @@ const GROUPS: [(&str, &str); 10] = [
     ),
     (
         "Share the cluster",
-        "frameworks teardown roles quota reserve unreserve volumes access",
+        "teams frameworks teardown roles quota reserve unreserve volumes access",
     ),
     (
         "Set a cluster up",

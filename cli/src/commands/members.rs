@@ -176,12 +176,11 @@ impl Logins {
             Some(LoginsCommand::Reset { name }) => reset(name).await,
             Some(LoginsCommand::AddFramework(command)) => command.run().await,
             Some(LoginsCommand::Remove { name }) => {
-                let is_whole =
-                    name.starts_with(FRAMEWORK_PREFIX) || ["admin", "reader"].contains(&&*name);
+                let is_whole = name.contains('/') || ["admin", "reader"].contains(&&*name);
                 let prefix = if is_whole { "" } else { FRAMEWORK_PREFIX };
                 operate::<()>(Request::RemoveLogin(format!("{prefix}{name}"))).await?;
                 print_hint(&format!(
-                    "Removed {prefix}{name}. Its tasks go on until `mesos teardown`.\n"
+                    "Removed {prefix}{name}. Its tasks go on until its failover timeout or `mesos teardown`.\n"
                 ))
             }
         }
@@ -200,7 +199,7 @@ async fn reset(principal: String) -> Result<(), Box<dyn Error>> {
     }
     settings.save()?;
     print_hint(&format!(
-        "{principal} has a new password, which servers take within 10 seconds and agents within a minute. Others need \
+        "{principal} has a new password, which all machines take within seconds. Others need \
          `mesos login` with a new token, and root on the servers needs `mesos init`.\n"
     ))
 }

@@ -19,7 +19,7 @@ use super::{print_json, print_text};
 use crate::table::table;
 
 /// Guarantees or limits, by resource name.
-type Bounds = BTreeMap<String, value::Scalar>;
+pub(super) type Bounds = BTreeMap<String, value::Scalar>;
 
 /// Lists or changes quota.
 #[derive(Debug, Args)]
@@ -93,6 +93,21 @@ impl Set {
     }
 }
 
+/// Sets the limit of a role, and says so.
+pub(super) async fn set_limit(
+    cluster: &Cluster,
+    role: Role,
+    limit: Bounds,
+) -> Result<(), Box<dyn Error>> {
+    let set = Set {
+        role,
+        guarantee: None,
+        limit: Some(limit),
+        force: true,
+    };
+    set.run(cluster).await
+}
+
 async fn remove(cluster: &Cluster, role: &Role) -> Result<(), Box<dyn Error>> {
     if config(cluster, role).await?.is_none() {
         return Err(
@@ -148,7 +163,7 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
 }
 
 /// Parses `cpus:2;gpus:0`. Keeps zeros, because a limit of zero differs from no limit.
-fn parse_bounds(text: &str) -> Result<Bounds, String> {
+pub(super) fn parse_bounds(text: &str) -> Result<Bounds, String> {
     if let Some(advice) = advice(text) {
         return Err(advice);
     }

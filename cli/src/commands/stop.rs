@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use crate::find::{self, TaskArguments};
 use clap::Args;
-use client::cluster::Cluster;
+use client::cluster::{Cluster, ClusterError};
 use messages::v1::master::Call;
 use messages::v1::master::call::{KillTask, Teardown as Removal, Type};
-use messages::v1::{DurationInfo, KillPolicy};
+use messages::v1::{DurationInfo, KillPolicy, Task};
 use model::task_reason;
 use runtime::units::parse_duration;
 use task_names::TaskName;
@@ -18,6 +18,7 @@ use crate::commands::hints::quote;
 use crate::commands::operator::note;
 use crate::commands::print_text;
 use crate::commands::workloads::by_name;
+use crate::commands::workloads::scheduler::Scheduler;
 
 /// Interval for checking whether a task has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -48,17 +49,22 @@ impl Kill {
                 nanoseconds: i64::try_from(grace.as_nanos()).unwrap_or(i64::MAX),
             }),
         });
-        cluster
-            .call(Call {
-                r#type: Some(Type::KillTask.into()),
-                kill_task: Some(KillTask {
-                    framework_id: task.framework_id.clone(),
-                    task_id: task.task_id.clone(),
-                    kill_policy,
-                }),
-                ..Call::default()
-            })
-            .await?;
+        let kill = Call {
+            r#type: Some(Type::KillTask.into()),
+            kill_task: Some(KillTask {
+                framework_id: task.framework_id.clone(),
+                task_id: task.task_id.clone(),
+                kill_policy,
+            }),
+            ..Call::default()
+        };
+        match cluster.call(kill).await {
+            // The master's rule would cover all tasks of the scheduler. The scheduler's own is for one group.
+            Err(ClusterError::Refused { status: 403, .. }) if TaskName::of(&task).is_some() => {
+                self.ask_scheduler(cluster, &task).await?;
+            }
+            result => _ = result?,
+        }
         let mut polls = 0;
         while cluster.is_active(&task).await? {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -87,6 +93,19 @@ impl Kill {
             ));
         }
         Ok(())
+    }
+
+    async fn ask_scheduler(&self, cluster: &Cluster, task: &Task) -> Result<(), Box<dyn Error>> {
+        if self.grace_period.is_some() {
+            return Err("You may kill this task only through its scheduler, which uses the task's own grace period. \
+                        Leave --grace-period out."
+                .into());
+        }
+        let scheduler = match Scheduler::new(cluster) {
+            named if named.is_named_by_url() => named,
+            _ => Scheduler::chosen(cluster, task.framework_id.value.clone()),
+        };
+        Ok(scheduler.kill(&task.task_id.value).await?)
     }
 }
 

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use daemon::CertificateRole;
+use model::acls::TEAM_PREFIX;
 use serde_json::Value;
 use tracing::info;
 
@@ -65,7 +66,7 @@ impl Desk {
                     return refuse(
                         400,
                         format!(
-                            "Only '{ADMIN}' and '{READER}' can be reset. Remove a framework's login, and add it again."
+                            "Only '{ADMIN}' and '{READER}' can be reset. Remove any other login, and add it again."
                         ),
                     );
                 }
@@ -82,16 +83,26 @@ impl Desk {
             } => self.add_framework(&name, secret, certificate, now),
             Request::RemoveLogin(name) => {
                 self.password(&name)?;
-                if !name.starts_with(FRAMEWORK_PREFIX) {
+                if !name.starts_with(FRAMEWORK_PREFIX) && !name.starts_with(TEAM_PREFIX) {
                     return refuse(
                         400,
-                        "Only logins of frameworks can be removed. `mesos logins reset` changes a password.",
+                        "Only logins of frameworks and members can be removed. `mesos logins reset` changes a password.",
                     );
                 }
                 let change = self.roster().with_login(&name, None, now);
                 self.merge(change.clone());
                 Ok(Outcome::Changed(change.into(), Value::Null))
             }
+            Request::AddMember {
+                team,
+                member,
+                secret,
+            } => self.add_member(&team, &member, secret, now),
+            Request::SetRight {
+                team,
+                right,
+                is_granted,
+            } => self.set_right(&team, right, is_granted, now),
         }
     }
 
@@ -115,6 +126,7 @@ impl Desk {
         let logins = roster.logins.iter().filter(|(_, it)| it.value.is_some());
         Listing {
             machines,
+            teams: roster.teams(),
             logins: logins
                 .map(|(name, it)| (name.clone(), it.seconds()))
                 .collect(),
@@ -142,7 +154,7 @@ impl Desk {
     }
 
     /// Stores a login, and returns the change.
-    fn set_login(
+    pub(super) fn set_login(
         &mut self,
         principal: &str,
         secret: Secret,

@@ -263,3 +263,69 @@ fn a_framework_loses_its_certificate_with_its_login() {
         .unwrap();
     assert_eq!(server.desk.roster().revoked.len(), 2);
 }
+
+#[test]
+fn a_member_logs_in_with_its_token_until_it_is_removed() {
+    let mut server = Server::new();
+    let ask = |server: &mut Server, request| {
+        let secret = server.desk.password("admin").unwrap().secret;
+        let principal = "admin".to_owned();
+        server.call::<Option<String>>(
+            1,
+            Call::Operate {
+                principal,
+                secret,
+                request,
+            },
+        )
+    };
+    let add = |team: &str, member: &str| Request::AddMember {
+        team: team.to_owned(),
+        member: member.to_owned(),
+        secret: Secret::random(),
+    };
+    let log_in = |server: &mut Server, ticket: &Ticket| {
+        let ticket = ticket.clone();
+        server
+            .call::<Password>(1, Call::LogIn { ticket })
+            .map(|it| it.principal)
+    };
+    for (team, member) in [
+        ("Shop", "ann"),
+        ("shop", "a b"),
+        ("shop", "%"),
+        ("mesos-proxy", "ann"),
+    ] {
+        assert!(
+            ask(&mut server, add(team, member))
+                .unwrap_err()
+                .contains("name has")
+        );
+    }
+    let token = ask(&mut server, add("shop", "ann")).unwrap().unwrap();
+    let ticket = token.parse::<crate::token::Token>().unwrap().ticket;
+    assert_eq!(log_in(&mut server, &ticket).unwrap(), "teams/shop/ann");
+    let member = Some("admin".to_owned());
+    let forged = log_in(
+        &mut server,
+        &Ticket {
+            member,
+            ..ticket.clone()
+        },
+    );
+    assert!(forged.unwrap_err().contains("did not make"));
+    assert_eq!(json(&server.desk.cluster)["version"], 2);
+
+    server.now += MINUTE;
+    ask(
+        &mut server,
+        Request::RemoveLogin("teams/shop/ann".to_owned()),
+    )
+    .unwrap();
+    ask(&mut server, add("shop", "ann")).unwrap();
+    assert!(
+        log_in(&mut server, &ticket)
+            .unwrap_err()
+            .contains("mesos teams add")
+    );
+}

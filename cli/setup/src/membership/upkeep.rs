@@ -1,7 +1,8 @@
-//! Keeps a machine's files up to date: its certificate, the logins, the revoked certificates and the list of masters.
+//! Keeps a machine's files up to date: its certificate, the logins and teams, the revoked certificates and the list of masters.
 
 use std::convert::Infallible;
 use std::fs;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,12 +16,12 @@ use crate::authority::needs_renewal;
 use crate::machine::{Cluster, Machine};
 use crate::protocol::{Call, Grant};
 use crate::services::{Service, has_systemd, systemctl};
-use crate::{Result, config, now};
+use crate::{Result, config, now, teams};
 
 /// Time between looks at the clock and, on a server, at the roster.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Time between two calls of an agent.
-const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
+/// Limits of the time between two calls of an agent, in seconds. The servers choose it.
+const REFRESH_SECONDS: RangeInclusive<u64> = 2..=30;
 /// Time after which a failed update is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
@@ -38,6 +39,10 @@ pub(crate) fn is_due() -> bool {
 fn write(machine: &mut Machine, grant: &Grant, cluster: Option<&Cluster>) -> Result<()> {
     for file in config::credentials(machine, grant, cluster) {
         file.write()?;
+    }
+    // A server must start even if this fails.
+    if let Err(error) = teams::create_users(&grant.teams) {
+        warn!("{error}. That team's tasks fail on this machine");
     }
     if grant.certificate.is_some() {
         info!("renewed this machine's certificate");
@@ -94,10 +99,19 @@ pub(super) async fn follow_servers(mut machine: Machine, servers: Servers) -> In
             machine: machine.proof(),
             renews: is_due(),
         };
-        let grant = servers.at(&order).call(&call).await.map_err(Into::into);
+        let grant: Result<Grant> = servers.at(&order).call(&call).await.map_err(Into::into);
+        let seconds = grant.as_ref().ok().and_then(|it| it.refresh_seconds);
+        let seconds = seconds
+            .unwrap_or(u64::MAX)
+            .clamp(*REFRESH_SECONDS.start(), *REFRESH_SECONDS.end());
         let is_done = log.note(grant.and_then(|it| write(&mut machine, &it, None)));
-        let next = Instant::now() + REFRESH_INTERVAL;
-        sleep(RETRY_DELAY).await;
+        let next = Instant::now() + Duration::from_secs(seconds);
+        sleep(if is_done && !is_due() {
+            POLL_INTERVAL
+        } else {
+            RETRY_DELAY
+        })
+        .await;
         while is_done && Instant::now() < next && !is_due() {
             sleep(POLL_INTERVAL).await;
         }

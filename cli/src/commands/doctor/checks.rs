@@ -415,6 +415,17 @@ fn disks(facts: &Facts) -> Vec<Finding> {
         });
         check.report(level, "Nearly full", &full, advice);
     }
+    let open_volumes = facts.daemons.iter().flat_map(|daemon| {
+        let folders = daemon.answer.iter().flat_map(|it| &it.open_volumes);
+        folders.map(|folder| format!("{}:{folder}", daemon.hostname))
+    });
+    check.report(
+        Level::Warn,
+        "Volumes that every task on their machine can enter",
+        &Vec::from_iter(open_volumes),
+        "If their tasks run in images or with filesystem/linux, run `chmod 700` on the folder above them. \
+         Otherwise run `chmod 750` on each. The agent's /open-volumes lists all.",
+    );
     // Agents of Apache Mesos tell only this.
     let keeps_none = daemons_at(facts, 0.0, |it| {
         it.sandbox_max_age.filter(|_| it.disk_bytes.is_none())

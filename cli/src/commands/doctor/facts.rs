@@ -196,7 +196,10 @@ impl Daemon {
     }
 
     async fn ask(mut self, node: &Node, client: Client) -> Self {
-        self.answer = probe::ask(client, &self.address).await;
+        self.answer = probe::ask(client.clone(), &self.address).await;
+        if let (Kind::Agent, Ok(answer)) = (self.kind, &mut self.answer) {
+            answer.open_volumes = probe::open_volumes(client, &self.address).await;
+        }
         // Redirects to the leader use its host name.
         if matches!(self.kind, Kind::Leader | Kind::Standby)
             && self.answer.is_ok()

@@ -7,6 +7,7 @@ use client::http_client::{Client, Endpoint};
 use http::header::DATE;
 use http::{Method, StatusCode};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use time::{Date, Month};
 
 use super::zookeeper::Candidate;
@@ -18,8 +19,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum size of a response. A master has some kilobytes of metrics for each framework.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
-/// Maximum size of a list of schedulers.
-const MAX_CANDIDATES_BYTES: usize = 16 << 10;
+/// Maximum size of a list of schedulers or volumes.
+const MAX_LIST_BYTES: usize = 1 << 20;
 
 /// Time by which `Date` can be behind: it has whole seconds, and servers cache it for half a second.
 const DATE_LAG_SECS: f64 = 1.5;
@@ -37,6 +38,8 @@ pub(super) struct Answer {
     pub(super) metrics: Option<Metrics>,
     /// The reason why a master that responds at its address does not respond at its host name.
     pub(super) hostname_fault: Option<String>,
+    /// The folders of an agent's volumes that all users of its machine can enter.
+    pub(super) open_volumes: Vec<String>,
 }
 
 /// Some of `/metrics/snapshot`. Daemons of Apache Mesos lack most of them.
@@ -92,17 +95,26 @@ pub(super) async fn ask(client: Client, address: &str) -> Result<Answer, String>
     Ok(Answer {
         clock,
         metrics,
-        hostname_fault: None,
+        ..Answer::default()
     })
 }
 
-/// Returns the schedulers that stand for election with the one at `host:port`, the leader first. There are none if it
-/// doesn't tell them.
+/// Returns the schedulers that stand for election with the one at `host:port`, the leader first.
 pub(super) async fn candidates(client: Client, address: &str) -> Vec<Candidate> {
+    list(client, address, "/candidates").await
+}
+
+/// Returns the folders of the volumes that all users of an agent's machine can enter.
+pub(super) async fn open_volumes(client: Client, address: &str) -> Vec<String> {
+    list(client, address, "/open-volumes").await
+}
+
+/// Returns the list at a daemon's endpoint. It is empty if the daemon doesn't tell it.
+async fn list<T: DeserializeOwned>(client: Client, address: &str, path: &str) -> Vec<T> {
     let ask = async {
-        let endpoint = Endpoint::at(address, "/candidates").ok()?;
+        let endpoint = Endpoint::at(address, path).ok()?;
         let client = client.with_timeout(RESPONSE_TIMEOUT);
-        let client = client.with_max_response_bytes(MAX_CANDIDATES_BYTES);
+        let client = client.with_max_response_bytes(MAX_LIST_BYTES);
         let response = client.request(Method::GET, &endpoint, Bytes::new()).await;
         serde_json::from_slice(response.ok()?.body()).ok()
     };

@@ -13,7 +13,7 @@ use messages::v1::master::response::get_frameworks::Framework;
 use scheduler_core::Name;
 use scheduler_formats::status::Status;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
 use webui::is_scheduler;
@@ -211,9 +211,12 @@ impl<'a> Scheduler<'a> {
         path: &str,
         body: Bytes,
     ) -> Result<T, SchedulerError> {
-        let deadline = Instant::now() + self.failover_timeout;
+        let (deadline, path) = (
+            Instant::now() + self.failover_timeout,
+            format!("/v1/{path}"),
+        );
         loop {
-            let result = self.call_once(method.clone(), path, body.clone()).await;
+            let result = self.call_once(method.clone(), &path, body.clone()).await;
             let can_repeat = match &result {
                 Err(SchedulerError::Unreachable(FetchError::Unreachable(_))) => true,
                 Err(SchedulerError::Unreachable(_)) => method == Method::GET,
@@ -225,6 +228,13 @@ impl<'a> Scheduler<'a> {
             }
             sleep(RETRY_DELAY).await;
         }
+    }
+
+    /// Kills a task, which the scheduler then replaces.
+    pub(crate) async fn kill(&self, task_id: &str) -> Result<(), SchedulerError> {
+        let body = serde_json::json!({"ids": [task_id]}).to_string();
+        let killed = self.call_once::<IgnoredAny>(Method::POST, "/v2/tasks/delete", body.into());
+        killed.await.map(drop)
     }
 
     async fn call_once<T: DeserializeOwned>(
@@ -239,7 +249,7 @@ impl<'a> Scheduler<'a> {
         };
         let address = url.trim_start_matches("http://").trim_end_matches('/');
         let path = path.replace(' ', "%20").replace('#', "%23"); // The name of a job may have them.
-        let endpoint = Endpoint::at(address, format!("/v1/{path}"))?;
+        let endpoint = Endpoint::at(address, path)?;
         let client = match self.is_named_by_url() {
             true => self.cluster.client(),
             // Any framework can claim to be a scheduler, and must not get the secret for that.

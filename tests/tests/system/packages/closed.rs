@@ -2,6 +2,7 @@
 
 mod guards;
 mod one_server;
+mod teams;
 mod three_servers;
 
 use std::time::Duration;

@@ -18,7 +18,7 @@ apt install ./mesos_*.deb
 cd /etc/mesos-agent
 echo 127.0.0.1:5050 > master
 echo docker > image_providers
-echo cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,filesystem/linux,volume/secret,namespaces/pid,namespaces/ipc > isolation
+echo cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,filesystem/linux,volume/secret,namespaces/pid,namespaces/ipc,docker/confinement > isolation
 echo 4096 > cgroups_pids_limit
 echo true > enforce_container_disk_quota
 systemctl enable --now mesos-master mesos-agent

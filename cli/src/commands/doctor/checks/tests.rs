@@ -15,6 +15,7 @@ fn daemon(kind: Kind, hostname: &str, ip: &str, mut metrics: Value) -> Daemon {
             clock: Some((-1.0, 0.5)),
             metrics: serde_json::from_value(metrics).unwrap(),
             hostname_fault: None,
+            open_volumes: Vec::new(),
         }),
     }
 }

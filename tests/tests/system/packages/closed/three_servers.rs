@@ -25,10 +25,16 @@ fn the_guide_makes_a_cluster_that_lasts() {
     laptop.run("mesos doctor");
     Guide::read(MEMBERSHIP).follow("Browsers and Prometheus", &machines);
     guards::check(&machines);
+    laptop.run("mesos teams add shop");
 
     renew_under_load(&mut machines);
     reboot_after_the_certificates_end(&mut machines);
     replace_the_leading_server(&mut machines);
+    // A team reaches all machines, also those that join later.
+    (1..=4).for_each(|number| _ = machines[number].wait_until("id team-shop"));
+    machines[LAPTOP].run(
+        r#"echo '{"job": "shop/who", "command": "[ $(id -un) = team-shop ]"}' | mesos deploy -; mesos trigger shop/who"#,
+    );
     remove_a_dead_agent(&mut machines);
 }
 

@@ -1,0 +1,115 @@
+//! The administrator's requests about teams.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::{Desk, Outcome, Refusal, refuse};
+use crate::roster::Roster;
+use crate::secret::Secret;
+use crate::teams::{Right, principal};
+
+/// Maximum number of teams. Each has about twenty rules, which daemons go through one by one.
+const MAX_TEAMS: usize = 500;
+/// Maximum number of a team's further rights.
+const MAX_RIGHTS: usize = 100;
+/// Maximum length of a team's name. That of a Unix user has 32 bytes.
+const MAX_TEAM_BYTES: usize = 27;
+/// Maximum length of a member's name.
+const MAX_MEMBER_BYTES: usize = 64;
+
+/// Returns whether a name suits a group, a role and a Unix user.
+fn is_team_name(name: &str) -> bool {
+    let is_plain = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-';
+    let has_plain_ends =
+        name.starts_with(|it: char| it.is_ascii_lowercase()) && !name.ends_with('-');
+    // The group `mesos-proxy` has the key of the proxies.
+    name.len() <= MAX_TEAM_BYTES
+        && name.chars().all(is_plain)
+        && has_plain_ends
+        && name != "mesos-proxy"
+}
+
+impl Desk {
+    pub(super) fn add_member(
+        &mut self,
+        team: &str,
+        member: &str,
+        secret: Secret,
+        now: Duration,
+    ) -> Result<Outcome, Refusal> {
+        if !is_team_name(team) {
+            return refuse(
+                400,
+                format!(
+                    "A team's name has up to {MAX_TEAM_BYTES} small letters, digits and '-', and begins with a letter."
+                ),
+            );
+        }
+        let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_.@".contains(it);
+        if !(1..=MAX_MEMBER_BYTES).contains(&member.len()) || !member.chars().all(is_plain) {
+            return refuse(
+                400,
+                format!(
+                    "A member's name has up to {MAX_MEMBER_BYTES} letters, digits, '-', '_', '.' and '@'."
+                ),
+            );
+        }
+        self.check_room()?;
+        let mut change = Roster::default();
+        if !self.roster().teams.contains_key(team) {
+            if self.roster().teams.len() >= MAX_TEAMS {
+                return refuse(
+                    507,
+                    format!("The cluster has {MAX_TEAMS} teams, which is the limit."),
+                );
+            }
+            change = self.roster().with_team(team, [].into(), now);
+        }
+        let principal = principal(team, member);
+        if self.roster().login(&principal).is_none() {
+            change.merge(self.set_login(&principal, secret, None, now)?);
+        }
+        self.merge(change.clone());
+        let token =
+            (self.cluster.authority).invite_member(&principal, self.roster().servers(), now);
+        Ok(Outcome::Changed(change.into(), token.to_string().into()))
+    }
+
+    pub(super) fn set_right(
+        &mut self,
+        team: &str,
+        right: Right,
+        is_granted: bool,
+        now: Duration,
+    ) -> Result<Outcome, Refusal> {
+        let Some(mut rights) = self.roster().teams().remove(team) else {
+            return refuse(
+                404,
+                format!("There is no team '{team}'. `mesos teams` lists them."),
+            );
+        };
+        if !is_granted {
+            if !rights.remove(&right) {
+                return refuse(
+                    404,
+                    format!(
+                        "'{team}' was not given this right. `mesos teams` lists those that it was given."
+                    ),
+                );
+            }
+        } else if let Some(fault) = right.fault() {
+            return refuse(400, fault);
+        } else if rights.insert(right) && rights.len() > MAX_RIGHTS {
+            return refuse(
+                507,
+                format!(
+                    "A team has at most {MAX_RIGHTS} further rights. Write others to /etc/mesos/acls.json."
+                ),
+            );
+        }
+        let change = self.roster().with_team(team, rights, now);
+        self.merge(change.clone());
+        Ok(Outcome::Changed(change.into(), Value::Null))
+    }
+}

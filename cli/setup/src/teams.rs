@@ -1,0 +1,261 @@
+//! Teams. A team is only a name for settings that the daemons have anyway: a group of the scheduler with a role and a
+//! Unix user, and rules for its members' logins. Each machine derives these from the list of teams.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
+
+use model::acls::{Acls, Action, TEAM_PREFIX};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::Result;
+use crate::config::{TASK_USER, kept};
+use crate::files::{self, File};
+use crate::roster::{ADMIN, SCHEDULER};
+
+/// The teams by their names, each with its further rights.
+pub type Teams = BTreeMap<String, BTreeSet<Right>>;
+
+/// The actions that members may take on the tasks of their team's user.
+const ON_USER: [Action; 11] = [
+    Action::AccessSandboxes,
+    Action::AttachContainersInput,
+    Action::AttachContainersOutput,
+    Action::DeployAsUsers,
+    Action::LaunchNestedContainerSessionsAsUser,
+    Action::LaunchNestedContainerSessionsUnderParentWithUser,
+    Action::ViewContainers,
+    Action::ViewExecutors,
+    Action::ViewFrameworks,
+    Action::ViewTasks,
+    Action::WaitNestedContainers,
+];
+
+/// The actions by which a framework would get at the resources and volumes of a team's role.
+const ON_ROLE: [Action; 4] = [
+    Action::CreateVolumes,
+    Action::RegisterFrameworks,
+    Action::ReserveResources,
+    Action::ResizeVolumes,
+];
+
+/// The options of useradd(8) for IDs that neither images nor the machine's other users have.
+const ID_RANGE: [&str; 4] = [
+    "SYS_UID_MIN=70000",
+    "SYS_UID_MAX=99999",
+    "SYS_GID_MIN=70000",
+    "SYS_GID_MAX=99999",
+];
+
+/// A right that a team has besides those of every team.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Right {
+    /// The action, as `--acls` names it.
+    pub action: String,
+    /// Its object, if the action has named ones.
+    pub object: Option<String>,
+}
+
+impl Right {
+    /// Returns the reason why this right would have no effect, if there is one.
+    pub(crate) fn fault(&self) -> Option<String> {
+        let name = &self.action;
+        let Some(action) = Action::named(name) else {
+            return Some(format!(
+                "There is no action '{name}'. docs/operate/access-control.md lists them."
+            ));
+        };
+        match (&self.object, action.has_named_objects()) {
+            (None, true) => Some(format!("'{name}' needs one of its {}.", action.objects())),
+            (Some(_), false) => Some(format!("'{name}' takes no value.")),
+            _ => {
+                let file = json!({name: [rule(action, listed([ADMIN]), self.objects())]});
+                let acls = serde_json::from_value::<Acls>(file).ok()?;
+                acls.doubts().first().cloned()
+            }
+        }
+    }
+
+    fn objects(&self) -> Value {
+        self.object.as_deref().map_or_else(any, |it| listed([it]))
+    }
+}
+
+/// Returns the Unix user of a team's tasks.
+pub fn user(team: &str) -> String {
+    format!("team-{team}")
+}
+
+/// Returns the role of a team's tasks, which has its quota.
+pub fn role(team: &str) -> String {
+    format!("{TEAM_PREFIX}{team}")
+}
+
+/// Returns the login of a member.
+pub fn principal(team: &str, member: &str) -> String {
+    format!("{TEAM_PREFIX}{team}/{member}")
+}
+
+fn listed<T: Serialize>(values: impl IntoIterator<Item = T>) -> Value {
+    json!({"values": Vec::from_iter(values)})
+}
+
+fn any() -> Value {
+    json!({"type": "ANY"})
+}
+
+fn rule(action: Action, principals: Value, objects: Value) -> Value {
+    Value::from_iter([("principals", principals), (action.objects(), objects)])
+}
+
+/// Returns the content of `--team_acls`.
+fn rules(teams: &Teams) -> Value {
+    let mut all = BTreeMap::<String, Vec<Value>>::new();
+    let mut add = |action: Action, principals, objects| {
+        let rules = all.entry(action.to_string()).or_default();
+        // Some actions restrict only once a file names them.
+        if rules.is_empty() {
+            let is_of_master = ON_ROLE.contains(&action) || action == Action::RunPrivilegedTasks;
+            let trusted = [ADMIN].into_iter().chain(is_of_master.then_some(SCHEDULER));
+            rules.push(rule(action, listed(trusted), any()));
+        }
+        rules.push(rule(action, principals, objects));
+    };
+    for (team, rights) in teams {
+        let members = || listed([principal(team, "%")]);
+        for right in rights {
+            if let Some(action) = Action::named(&right.action) {
+                add(action, members(), right.objects());
+            }
+        }
+        for action in [Action::ViewGroups, Action::ChangeGroups] {
+            add(action, members(), listed([team]));
+        }
+        for action in ON_USER {
+            add(action, members(), listed([user(team)]));
+        }
+        // The scheduler's framework has this user.
+        add(Action::ViewFrameworks, members(), listed([TASK_USER]));
+        for action in [Action::ViewRoles, Action::GetQuotas] {
+            add(action, members(), listed([role(team)]));
+        }
+        for action in ON_ROLE {
+            add(action, json!({"type": "NONE"}), listed([role(team)]));
+        }
+    }
+    json!(all)
+}
+
+/// Returns the files for the daemons' flags. The rules come first, so that they hold once the scheduler has a role.
+pub(crate) fn files(teams: &Teams) -> [File; 3] {
+    let by_group = |value: fn(&str) -> String| {
+        Vec::from_iter(teams.keys().map(|team| format!("{team}={}", value(team)))).join(",")
+    };
+    [
+        File::secret(kept("team_acls"), format!("{:#}", rules(teams))),
+        File::secret(kept("group_users"), by_group(user)),
+        File::secret(kept("group_roles"), by_group(role)),
+    ]
+}
+
+/// Creates the teams' users that this machine lacks.
+pub(crate) fn create_users(teams: &Teams) -> Result<()> {
+    for name in teams
+        .keys()
+        .map(|it| user(it))
+        .filter(|it| files::user(it).is_err())
+    {
+        let failed = |reason: &str| format!("Can't create the user {name} with useradd: {reason}");
+        let output = Command::new("useradd")
+            .args(["--system", "--user-group", "--no-create-home"])
+            .args(["--home-dir=/nonexistent", "--shell=/usr/sbin/nologin"])
+            .args(ID_RANGE.into_iter().flat_map(|it| ["--key", it]))
+            .arg(&name)
+            .output()
+            .map_err(|error| failed(&error.to_string()))?;
+        if !output.status.success() {
+            return Err(failed(String::from_utf8_lossy(&output.stderr).trim()).into());
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn right(action: &str, object: Option<&str>) -> Right {
+        let (action, object) = (action.to_owned(), object.map(str::to_owned));
+        Right { action, object }
+    }
+
+    #[test]
+    fn a_team_has_its_own_and_takes_nothing_from_the_other_logins() {
+        let text = daemon::text_file::TextFile::decode(include_bytes!("acls.json"))
+            .json()
+            .unwrap()
+            .to_string();
+        let mut acls: Acls = serde_json::from_str(&text).unwrap();
+        let shop = [right("use_services", Some("db"))].into();
+        let teams = Teams::from([("shop".to_owned(), shop), ("blog".to_owned(), [].into())]);
+        acls.prepend(serde_json::from_value(rules(&teams)).unwrap());
+        assert!(acls.doubts().is_empty(), "{:?}", acls.doubts());
+        for (principal, action, object, is_allowed) in [
+            ("teams/shop/ann", Action::ChangeGroups, "shop", true),
+            ("teams/shop/ann", Action::ViewGroups, "blog", false),
+            ("teams/shop/ann", Action::AccessSandboxes, "team-shop", true),
+            ("teams/shop/ann", Action::ViewTasks, "nobody", false),
+            ("teams/shop/ann", Action::DeployAsUsers, "root", false),
+            ("teams/shop/ann", Action::UseServices, "db", true),
+            ("teams/blog/bob", Action::UseServices, "db", false),
+            (
+                "teams/shop/ann",
+                Action::RegisterFrameworks,
+                "teams/shop",
+                false,
+            ),
+            (
+                "frameworks/spark",
+                Action::RegisterFrameworks,
+                "teams/shop",
+                false,
+            ),
+            (
+                "frameworks/spark",
+                Action::RegisterFrameworks,
+                "spark",
+                true,
+            ),
+            (
+                "frameworks/spark",
+                Action::RunPrivilegedTasks,
+                "nobody",
+                false,
+            ),
+            ("scheduler", Action::CreateVolumes, "teams/shop", true),
+            ("admin", Action::UseServices, "blog", true),
+            ("reader", Action::ViewTasks, "team-blog", true),
+        ] {
+            let decision = acls.authorize(Some(principal), action, Some(object));
+            assert_eq!(
+                decision.is_ok(),
+                is_allowed,
+                "{principal} {action} {object}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_right_without_effect_is_a_fault() {
+        assert_eq!(right("use_host_paths", Some("/srv/shop/")).fault(), None);
+        assert_eq!(right("view_flags", None).fault(), None);
+        for (action, object, words) in [
+            ("use_host_path", Some("/srv"), "no action"),
+            ("use_host_paths", None, "needs one of its paths"),
+            ("use_host_paths", Some("srv"), "absolute path"),
+            ("view_flags", Some("all"), "no value"),
+        ] {
+            assert!(right(action, object).fault().unwrap().contains(words));
+        }
+    }
+}
