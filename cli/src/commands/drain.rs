@@ -12,7 +12,7 @@ use messages::v1::master::call::{
 };
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{AgentId, DrainState};
-use runtime::units::parse_duration;
+use scheduler_core::spec::units::parse_duration;
 use runtime_core::percent;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};

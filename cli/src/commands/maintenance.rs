@@ -15,7 +15,7 @@ use messages::v1::master::call::{
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{DurationInfo, MachineId, TimeInfo, Unavailability};
 use model::agent_name::AgentNames;
-use runtime::units::parse_duration;
+use scheduler_core::spec::units::parse_duration;
 use webui::format::{ago, utc};
 
 use super::agent_name::{self, id_of, ip_of, names, no_agent};

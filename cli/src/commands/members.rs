@@ -13,7 +13,7 @@ use messages::v1::AgentId;
 use messages::v1::master::Call;
 use messages::v1::master::call::{MarkAgentGone, Type};
 use model::agent_name::address_in_id;
-use runtime::units::parse_duration;
+use scheduler_core::spec::units::parse_duration;
 use setup::api::{operate, selected};
 use setup::commands::AddFramework;
 use setup::protocol::{FRAMEWORK_PREFIX, Listing, Password, Request};

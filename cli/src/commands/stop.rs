@@ -11,7 +11,7 @@ use messages::v1::master::Call;
 use messages::v1::master::call::{KillTask, Teardown as Removal, Type};
 use messages::v1::{DurationInfo, KillPolicy, Task};
 use model::task_reason;
-use runtime::units::parse_duration;
+use scheduler_core::spec::units::parse_duration;
 use task_names::TaskName;
 
 use crate::commands::hints::quote;

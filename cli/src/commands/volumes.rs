@@ -353,10 +353,12 @@ fn parse_path(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Parses a size with a unit, and returns it in megabytes.
+/// Parses a size, and returns it in megabytes.
 fn parse_size(text: &str) -> Result<Scalar, String> {
-    let bytes = text.parse::<Bytes>().map_err(|error| error.to_string())?;
-    let megabytes = bytes.get() as f64 / Bytes::megabytes(1).get() as f64;
+    let of_apache = text.parse::<Bytes>().ok();
+    let megabytes = of_apache.map(|it| it.get() as f64 / Bytes::megabytes(1).get() as f64);
+    let megabytes = megabytes.or_else(|| scheduler_core::spec::units::megabytes(text));
+    let megabytes = megabytes.ok_or("write megabytes, or a size such as 2GB")?;
     if megabytes < 1.0 {
         return Err("expected at least 1MB".to_owned());
     }

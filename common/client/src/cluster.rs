@@ -63,7 +63,7 @@ pub enum ClusterError {
     )]
     Unauthenticated,
     /// The master refused the request.
-    #[error("the master answered {status}: {text}")]
+    #[error("{}", explain(*.status, .text))]
     Refused {
         /// The HTTP status.
         status: u16,
@@ -87,6 +87,11 @@ pub enum ClusterError {
     /// The list of masters, or the file with the address, is invalid.
     #[error("--master: {0}")]
     Locator(String),
+}
+
+/// Describes a refusal. A master gives its reason, except for a missing file.
+fn explain(status: u16, text: &str) -> String {
+    format!("the master answered {status}: {text}")
 }
 
 impl ClusterError {

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use scheduler_core::Name;
+use scheduler_core::spec::units;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -399,15 +400,7 @@ impl<'a> Field<'a> {
 
     /// Reads seconds (`90`), a time with units (`1m 30s`), or one of ISO 8601 (`PT90S`).
     pub(crate) fn duration(&self) -> Option<Duration> {
-        self.parse("a number of seconds, or a time such as 5m", |text| {
-            let seconds = number(text).or_else(|| {
-                let span: jiff::Span = text.trim().parse().ok()?;
-                let days = jiff::SpanRelativeTo::days_are_24_hours();
-                span.total((jiff::Unit::Second, days)).ok()
-            })?;
-            let is_valid = (0.0..=f64::from(u32::MAX)).contains(&seconds);
-            is_valid.then(|| Duration::from_millis((seconds * 1000.0).round() as u64))
-        })
+        self.parse("a number of seconds, or a time such as 5m", units::duration)
     }
 
     /// Reads one of some words, in any case.

@@ -12,7 +12,8 @@ use clap::Args;
 use client::cluster::Cluster;
 use http::Method;
 use runtime::inspect::{NodeView, TraceList, Waterfall};
-use runtime::units::{DurationText, parse_duration};
+use runtime::units::DurationText;
+use scheduler_core::spec::units::parse_duration;
 use runtime::{Node, World};
 use runtime_core::percent;
 use serde::Deserialize;
@@ -71,7 +72,7 @@ pub(crate) struct Trace {
 }
 
 fn parse_timeout(text: &str) -> Result<Duration, String> {
-    let timeout = parse_duration(text).map_err(|error| error.to_string())?;
+    let timeout = parse_duration(text)?;
     (timeout <= MAX_TIMEOUT)
         .then_some(timeout)
         .ok_or_else(|| "a master traces for an hour at most".to_owned())

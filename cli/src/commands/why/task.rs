@@ -19,6 +19,11 @@ const STDERR_LINES: usize = 10;
 /// Number of bytes to read for these lines.
 const STDERR_BYTES: u64 = 4096;
 
+/// The end of a status message if the shell has not found a program.
+const NOT_FOUND: &str = "exited with status 127";
+const MISSING_PROGRAM: &str = "Status 127 means that a program was not found. A task starts in an empty folder on its \
+    agent: install the program there, or bring it along by `files`, `fetch` or an image.\n";
+
 pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<String, Box<dyn Error>> {
     let mut text = match TaskName::of(task) {
         Some(name) => format!("Task '{name}'\n"),
@@ -47,7 +52,11 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
         match last_errors(cluster, task, "stderr").await {
             Ok(lines) if lines.is_empty() => text.push_str("It wrote nothing to standard error.\n"),
             Ok(lines) => write!(text, "\nThe end of its standard error:\n{lines}")?,
+            Err(error) if error.is_missing_file() => text.push_str("It has no standard error: it never started, or its sandbox was removed.\n"),
             Err(error) => writeln!(text, "Its standard error can't be read: {error}")?,
+        }
+        if task.statuses.last().is_some_and(|it| it.message().ends_with(NOT_FOUND)) {
+            text.push_str(MISSING_PROGRAM);
         }
     }
     match task.state() {

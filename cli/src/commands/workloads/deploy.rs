@@ -7,6 +7,7 @@ use http::Method;
 use scheduler_formats::Definitions;
 use scheduler_formats::status::{Receipt, Status};
 
+use super::owners;
 use super::rollout::Watch;
 use super::scheduler::{Scheduler, SchedulerError};
 use super::sources::SourceArguments;
@@ -33,6 +34,7 @@ impl Deploy {
         let found = scheduler_formats::read(&sources.definitions)
             .map_err(|all| refuse(all.iter().map(|it| sources.describe(&it.path, &it.message))))?;
 
+        let scheduler = &owners::for_deployment(scheduler.cluster, &found).await?;
         let path = format!("workloads?force=true&dryRun={}", self.dry_run);
         let body = sources.definitions.to_string().into();
         let receipt: Receipt = match scheduler.call(Method::POST, &path, body).await {

@@ -11,7 +11,7 @@ use client::cluster::Cluster;
 use http::Method;
 use messages::v1::Task;
 use messages::v1::master::response::get_frameworks::Framework;
-use runtime::units::parse_duration;
+use scheduler_core::spec::units::parse_duration;
 use scheduler_formats::status::Evacuation;
 use tokio::time::{Instant, sleep};
 

@@ -6,9 +6,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use scheduler_core::spec::MAX_FILES_BYTES;
+use scheduler_core::spec::{MAX_FILES, MAX_FILES_BYTES};
 use scheduler_formats::{Finding, MAX_DOCUMENT_BYTES};
 use serde_json::{Value, json};
+
+use super::env_file;
 
 /// The keys with which a file has its content in the definition.
 const INLINE_KEYS: [&str; 3] = ["text", "base64", "secret"];
@@ -23,26 +25,102 @@ pub(super) fn named(definition: &Value, folder: &Path) -> Vec<PathBuf> {
         other => other.map_or(&[][..], std::slice::from_ref),
     };
     let paths = items.iter().filter_map(source);
-    paths
-        .flat_map(|it| folder.join(it).canonicalize())
-        .collect()
+    Vec::from_iter(paths.flat_map(|it| folder.join(it).canonicalize()))
 }
 
 /// Gives each file from disk its content, and takes the size of that from `room`. Returns the mistakes,
 /// with paths that start at the definition.
 pub(super) fn embed(definition: &mut Value, folder: &Path, room: &mut usize) -> Vec<Finding> {
-    let is_short = is_short_form(definition);
-    let items = match definition.get_mut("files").filter(|_| is_short) {
-        Some(Value::Array(items)) => &mut items[..],
-        Some(only) => std::slice::from_mut(only),
-        None => return Vec::new(),
+    if !is_short_form(definition) {
+        return Vec::new();
+    }
+    let mut mistakes = env_file::embed(definition, folder);
+    let Some(files) = definition.get_mut("files").filter(|it| !it.is_null()) else {
+        return mistakes;
     };
-    let mistakes = items.iter_mut().enumerate().filter_map(|(index, item)| {
-        let message = embed_one(item, folder, room).err()?;
+    let mut items = match files.take() {
+        Value::Array(items) => items,
+        only => vec![only],
+    };
+    // A folder's first file takes its place, so that the other items keep their lines.
+    let mut further = Vec::new();
+    for (index, item) in items.iter_mut().enumerate() {
+        let embedded = list_folder(item, folder).and_then(|mut listed| {
+            let mut all = listed.iter_mut().chain([&mut *item]);
+            all.try_for_each(|it| embed_one(it, folder, room))?;
+            further.extend(listed);
+            Ok(())
+        });
         let path = format!("/files({index})");
-        Some(Finding { path, message })
+        mistakes.extend(embedded.err().map(|message| Finding { path, message }));
+    }
+    items.extend(further);
+    *files = items.into();
+    mistakes
+}
+
+/// Returns a warning if a command names a file beside its definition that its sandbox will lack.
+pub(super) fn undelivered(definition: &Value, folder: &Path) -> Option<Finding> {
+    let command = definition.get("command").filter(|_| is_short_form(definition))?;
+    let has_other_files = ["image", "fetch", "volumes"].iter().any(|it| definition.get(it).is_some());
+    let words = command.as_array().map_or(std::slice::from_ref(command), Vec::as_slice);
+    let words = Vec::from_iter(words.iter().filter_map(Value::as_str).flat_map(str::split_whitespace));
+    if has_other_files || words.iter().any(|it| *it == "cd" || it.starts_with('>')) {
+        return None;
+    }
+    let delivered = definition.get("files").and_then(Value::as_array);
+    let is_delivered = |path: &str| {
+        let mut paths = delivered.into_iter().flatten().filter_map(|it| it.get("path")?.as_str());
+        paths.any(|it| it.trim_start_matches("./") == path.trim_start_matches("./"))
+    };
+    let is_local = |word: &str| word.contains('.') && !word.starts_with('/') && folder.join(word).is_file();
+    let word = words.into_iter().find(|it| is_local(it) && !is_delivered(it))?;
+    Some(Finding {
+        path: "/command".to_owned(),
+        message: format!("names {word}, but a task starts in an empty folder on an agent: add it to 'files'"),
+    })
+}
+
+/// If an item names a folder, makes it name the first file in there, and returns items for the others.
+fn list_folder(item: &mut Value, folder: &Path) -> Result<Vec<Value>, String> {
+    let Some(source) = source(item).filter(|it| folder.join(it).is_dir()).map(PathBuf::from) else {
+        return Ok(Vec::new());
+    };
+    let (top, mut found) = (folder.join(&source), Vec::new());
+    let unusable = |reason: &str| format!("can't use {}: {reason}", top.display());
+    let listed = top.canonicalize().and_then(|it| list(&it, Path::new(""), &mut found));
+    listed.map_err(|error| unusable(&error.to_string()))?;
+    found.sort();
+    let target = item.get("path").and_then(Value::as_str).map_or(source.clone(), PathBuf::from);
+    let keys = item.as_object().cloned().unwrap_or_default();
+    let mut items = found.iter().map(|name| {
+        let mut keys = keys.clone();
+        for (key, top) in [("from", &source), ("path", &target)] {
+            keys.insert(key.to_owned(), top.join(name).to_string_lossy().into());
+        }
+        Value::Object(keys)
     });
-    mistakes.collect()
+    *item = items.next().ok_or_else(|| unusable("it has no file"))?;
+    Ok(items.collect())
+}
+
+/// Adds the paths of the files below `inner`, which is a folder in `top`.
+fn list(top: &Path, inner: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
+    for entry in fs::read_dir(top.join(inner))? {
+        let entry = entry?;
+        let name = inner.join(entry.file_name());
+        let refuse = |reason: &str| Err(io::Error::other(format!("{} {reason}", name.display())));
+        if entry.file_type()?.is_dir() {
+            list(top, &name, found)?;
+        } else if !entry.path().canonicalize().is_ok_and(|it| it.starts_with(top) && it.is_file()) {
+            return refuse("is no file inside of it, but a link that leads elsewhere, or a special file");
+        } else if found.len() == MAX_FILES {
+            return refuse(&format!("is beyond the limit of {MAX_FILES} files. Use `fetch` or an image"));
+        } else {
+            found.push(name);
+        }
+    }
+    Ok(())
 }
 
 fn is_short_form(definition: &Value) -> bool {
@@ -87,12 +165,12 @@ fn embed_one(item: &mut Value, folder: &Path, room: &mut usize) -> Result<(), St
 }
 
 /// Returns a file's content, and whether its owner may execute it.
-fn read(path: &Path) -> io::Result<(Vec<u8>, bool)> {
+pub(super) fn read(path: &Path) -> io::Result<(Vec<u8>, bool)> {
     // Opening a pipe would block.
     let metadata = fs::metadata(path)?;
     if !metadata.is_file() {
         return Err(io::Error::other(
-            "it is not a file. Name each file of a folder",
+            "it is not a file",
         ));
     }
     let mut content = Vec::new();

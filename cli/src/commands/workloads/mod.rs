@@ -4,6 +4,7 @@ mod addresses;
 pub(super) mod by_name;
 mod change;
 mod deploy;
+mod env_file;
 pub(super) mod evacuate;
 pub(super) mod launches;
 mod local_files;

@@ -1,10 +1,12 @@
 //! Finds out which of a cluster's schedulers has a service, job or group.
 
+use std::collections::BTreeSet;
 use std::error::Error;
 
 use client::cluster::{Cluster, ClusterError};
 use futures_util::future::join_all;
 use scheduler_core::Name;
+use scheduler_formats::Definitions;
 use scheduler_formats::status::Status;
 
 use super::scheduler::{CHOICE, Scheduler, SchedulerError, Selection};
@@ -54,6 +56,30 @@ pub(super) async fn owner<'a>(
         _ => format!("Several schedulers have '{name}'. Set {CHOICE} to one name or ID: {titles}"),
     }
     .into())
+}
+
+/// Returns the scheduler that has some of the definitions, or else their groups.
+pub(super) async fn for_deployment<'a>(cluster: &'a Cluster, found: &Definitions) -> Result<Scheduler<'a>, Box<dyn Error>> {
+    let candidates = candidates(cluster).await?;
+    if candidates.len() < 2 {
+        return Ok(Scheduler::new(cluster));
+    }
+    let lists = join_all(candidates.iter().map(|it| it.get::<Vec<Status>>("workloads"))).await;
+    // A scheduler that is silent may have the same names.
+    let lists = lists.into_iter().collect::<Result<Vec<_>, _>>().unwrap_or_default();
+    let by_name: fn(&str) -> &str = |name| name;
+    let by_group: fn(&str) -> &str = |name| name.split('/').next().unwrap_or(name);
+    for key in [by_name, by_group] {
+        let wanted = BTreeSet::from_iter(found.workloads.iter().map(|it| key(it.name.as_str())));
+        let has_one = |it: &(_, &Vec<Status>)| it.1.iter().any(|it| wanted.contains(key(&it.name)));
+        match Vec::from_iter(candidates.iter().zip(&lists).filter(has_one))[..] {
+            [] => {}
+            [(only, _)] => return Ok(Scheduler::chosen(cluster, only.choice().to_owned())),
+            _ => break,
+        }
+    }
+    // Its first request asks the user to choose.
+    Ok(Scheduler::new(cluster))
 }
 
 impl<'a> Owners<'a> {

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use clap::Args;
 use scheduler_core::DeploymentId;
+use scheduler_core::spec::units::parse_duration;
 use scheduler_core::state::Outcome;
-use scheduler_formats::status::DeploymentStatus;
+use scheduler_formats::status::{DeploymentStatus, VersionStatus};
 use tokio::time::{sleep, timeout};
 
 use super::scheduler::Scheduler;
@@ -24,9 +25,9 @@ pub(crate) struct Watch {
     /// Returns once the change is stored.
     #[arg(long)]
     pub(super) no_wait: bool,
-    /// Seconds after which to stop waiting, and fail. The deployment continues.
-    #[arg(long, default_value_t = 900, conflicts_with = "no_wait")]
-    timeout: u64,
+    /// Time after which to stop waiting, and fail. The deployment continues.
+    #[arg(long, default_value = "15m", value_parser = parse_duration, conflicts_with = "no_wait")]
+    timeout: Duration,
 }
 
 impl Watch {
@@ -40,13 +41,11 @@ impl Watch {
         let Some(id) = id.filter(|_| !self.no_wait) else {
             return Ok(());
         };
-        let seconds = self.timeout;
-        let result = timeout(Duration::from_secs(seconds), conclude(scheduler, &id)).await;
-        let Ok(result) = result else {
-            let name = unfinished_service(scheduler, &id).await;
+        let Ok(result) = timeout(self.timeout, conclude(scheduler, &id)).await else {
+            let (name, seconds) = (unfinished_service(scheduler, &id).await, self.timeout.as_secs_f64());
+            let way_back = way_back(scheduler, &name).await;
             return Err(format!(
-                "The deployment has not ended within {seconds} s, and continues. `mesos why {name}` \
-                 explains it, and `mesos rollback {name}` returns to an earlier version, if one has worked."
+                "The deployment has not ended within {seconds} s, and continues. `mesos why {name}` explains it.{way_back}"
             )
             .into());
         };
@@ -69,6 +68,17 @@ async fn unfinished_service(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Str
     names.next().unwrap_or_else(|| "NAME".to_owned())
 }
 
+/// Returns a further sentence if an earlier version of a service has worked.
+async fn way_back(scheduler: &Scheduler<'_>, name: &str) -> String {
+    let path = format!("history/{name}");
+    let history = timeout(HINT_TIMEOUT, scheduler.get::<Vec<VersionStatus>>(&path)).await;
+    let versions = history.ok().and_then(Result::ok).unwrap_or_default();
+    match versions.iter().skip(1).any(|it| it.outcome.as_deref() == Some("succeeded")) {
+        true => format!(" `mesos rollback {name}` returns to the version that has worked."),
+        false => String::new(),
+    }
+}
+
 async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Box<dyn Error>> {
     let (reason, reverted_by) = match wait(scheduler, id).await? {
         None | Some(Outcome::Succeeded) => return Ok(()),
@@ -83,11 +93,8 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Bo
     note(&format!("The deployment has failed: {reason}"));
     let Some(revert) = reverted_by else {
         let name = unfinished_service(scheduler, id).await;
-        return Err(format!(
-            "It was not reverted: deploy a fix, or use `mesos remove {name}`. If an earlier version has worked, \
-             `mesos rollback {name}` returns to it."
-        )
-        .into());
+        let way_back = way_back(scheduler, &name).await;
+        return Err(format!("It was not reverted: deploy a fix, or use `mesos remove {name}`.{way_back}").into());
     };
     match wait(scheduler, &revert).await? {
         Some(Outcome::Succeeded) => Err("It was reverted.".into()),

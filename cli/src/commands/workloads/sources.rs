@@ -75,6 +75,10 @@ impl SourceArguments {
                             it.path.insert_str(0, &path);
                             mistakes.push(file.describe(&it));
                         }
+                        if let Some(mut it) = local_files::undelivered(&definition, file.folder()) {
+                            it.path.insert_str(0, &path);
+                            warnings.push(file.describe(&it));
+                        }
                         places.push((index, path));
                         definitions.push(definition);
                     }

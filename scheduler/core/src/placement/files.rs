@@ -11,6 +11,7 @@ use model::secrets::value_of;
 use serde::Serialize;
 
 use crate::Name;
+use crate::spec::references::{Piece, pieces};
 use crate::spec::{File, FileContent, MAX_FILES_BYTES};
 use crate::state::Secret;
 
@@ -103,19 +104,12 @@ impl Content {
     }
 
     /// Replaces each `${NAME}` by its value, and each `$${NAME}` by `${NAME}`.
-    fn push_template(&mut self, mut text: &str, variables: &[Variable]) -> Result<(), String> {
-        while let Some((before, rest)) = text.split_once("${") {
-            let is_in_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
-            let (name, after) = rest.split_at(rest.find(|it| !is_in_name(it)).unwrap_or(0));
-            let after = after.strip_prefix('}').filter(|_| !name.is_empty());
-            let escaped = after.and(before.strip_suffix('$'));
-            self.push(escaped.unwrap_or(before).as_bytes())?;
-            text = match after.filter(|_| escaped.is_none()) {
-                Some(after) => self.push_variable(name, variables).map(|()| after)?,
-                None => self.push(b"${").map(|()| rest)?,
-            };
-        }
-        self.push(text.as_bytes())
+    fn push_template(&mut self, text: &str, variables: &[Variable]) -> Result<(), String> {
+        pieces(text).into_iter().try_for_each(|piece| match piece {
+            Piece::Text(text) => self.push(text.as_bytes()),
+            Piece::Reference(name) => self.push_variable(name, variables),
+            Piece::Escaped(name) => self.push(format!("${{{name}}}").as_bytes()),
+        })
     }
 
     fn push_variable(&mut self, name: &str, variables: &[Variable]) -> Result<(), String> {

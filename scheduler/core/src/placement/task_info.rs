@@ -15,6 +15,7 @@ use super::files;
 use crate::Name;
 use crate::access::Identity;
 use crate::request::UsedPort;
+use crate::spec::references::expand;
 use crate::spec::{Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task};
 use crate::state::{Instance, Revision, Run, Secret};
 
@@ -114,11 +115,14 @@ impl TaskParts<'_> {
 
     /// Returns the parts of a `TaskInfo` that a pod's container has as any other task does.
     /// `variables` are the scheduler's, which those of `task` override.
-    pub(super) fn basic_info(&self, task: &Task, id: &TaskId, variables: Variables) -> TaskInfo {
+    pub(super) fn basic_info(&self, task: &Task, id: &TaskId, mut variables: Variables) -> TaskInfo {
         let limit = |(name, limit): (&String, &Option<f64>)| {
             let value = limit.unwrap_or(f64::INFINITY);
             (name.clone(), v1::value::Scalar { value })
         };
+        variables.extend(self.variables.clone());
+        let expanded = task.expands_addresses.then(|| with_addresses(task, &variables));
+        let task = expanded.as_ref().unwrap_or(task);
         let environment = self.environment(task, id, variables);
         TaskInfo {
             task_id: id.to_proto(),
@@ -171,7 +175,6 @@ impl TaskParts<'_> {
     }
 
     fn environment(&self, task: &Task, id: &TaskId, mut texts: Variables) -> v1::Environment {
-        texts.extend(self.variables.clone());
         texts.insert("HOST".to_owned(), self.instance.agent.host.clone());
         texts.insert("MESOS_TASK_ID".to_owned(), id.to_string());
         let mut all: BTreeMap<_, _> = texts
@@ -331,6 +334,31 @@ impl TaskParts<'_> {
             ..DiscoveryInfo::default()
         }
     }
+}
+
+/// Returns a task in whose `env` and list of arguments the variables of `uses` and `ports` are replaced.
+fn with_addresses(task: &Task, given: &Variables) -> Task {
+    // As in a template, a name stands for the value that the task has in the end.
+    let final_value = |(name, value): (&String, &String)| match task.env.get(name) {
+        None => Some((name.clone(), value.clone())),
+        Some(EnvValue::Text(own)) => Some((name.clone(), expand(own, |it| given.get(it)))),
+        Some(EnvValue::Secret(_)) => None,
+    };
+    let addresses = given.iter().filter(|it| task.gives_address(it.0));
+    let addresses = Variables::from_iter(addresses.filter_map(final_value));
+    let fill = |text: &mut String| *text = expand(text, |it| addresses.get(it));
+    let mut task = task.clone();
+    for (name, value) in &mut task.env {
+        match (value, addresses.get(name)) {
+            (EnvValue::Text(text), Some(filled)) => text.clone_from(filled),
+            (EnvValue::Text(text), None) => fill(text),
+            (EnvValue::Secret(_), _) => {}
+        }
+    }
+    if let Command::Arguments(words) | Command::Program { arguments: words, .. } = &mut task.command {
+        words.iter_mut().for_each(fill);
+    }
+    task
 }
 
 pub(super) fn label_variables(

@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Name;
 
+/// Maximum number of files of a definition.
+pub const MAX_FILES: usize = 100;
+
 /// Maximum size of a definition's files together. Each kept version has a copy.
 pub const MAX_FILES_BYTES: usize = 128 << 10;
 

@@ -8,9 +8,11 @@ mod fingerprint;
 mod job;
 mod pod;
 mod publish;
+pub mod references;
 mod schedule;
 mod service;
 mod task;
+pub mod units;
 mod update;
 mod validate;
 
@@ -20,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
 pub use disk::{DiskChoice, DiskKind};
-pub use file::{File, FileContent, MAX_FILES_BYTES};
+pub use file::{File, FileContent, MAX_FILES, MAX_FILES_BYTES};
 pub(crate) use fingerprint::is_fingerprint;
 pub use job::{Job, Trigger};
 pub use model::image_rules::ImageRules;
@@ -89,6 +91,7 @@ impl Spec {
             container.engine = Engine::Any;
         }
         task.take_rules(&self.task);
+        task.expands_addresses = self.task.expands_addresses;
         let (own, others) = (self.health_checks(), other.health_checks());
         self.task.can_keep(&task)
             && own.len() == others.len()

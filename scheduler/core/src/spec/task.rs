@@ -23,6 +23,10 @@ pub struct Task {
     pub limits: BTreeMap<String, Option<f64>>,
     /// Variables. They override those that the scheduler sets.
     pub env: BTreeMap<String, EnvValue>,
+    /// Whether `${NAME}` in `env` and in a list of arguments takes a variable of `uses` or `ports`. Marathon leaves such
+    /// text alone. A change replaces no instance.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub expands_addresses: bool,
     /// Labels of the Mesos task.
     pub labels: BTreeMap<String, String>,
     /// The Unix user. By default that of the framework.

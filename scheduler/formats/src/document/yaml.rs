@@ -1,5 +1,6 @@
 //! Builds a document from YAML.
 
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::HashMap;
 use std::ops::Range;
@@ -22,7 +23,27 @@ const INDICATORS: &str = ",:?-[]{}&*!#%\"'";
 /// between two brackets until it knows whether they are a key.
 const MAX_INDICATORS_AHEAD: usize = 400_000;
 
+/// Maximum number of bytes that are parsed again because of closing brackets.
+const MAX_REPEATED_BYTES: usize = 32 << 20;
+
+/// Parses a text. Like libyaml, and unlike the standard, accepts a closing bracket right below its key.
 pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
+    let (mut text, mut repeated) = (Cow::Borrowed(text), 0);
+    loop {
+        let shallow_line = Cell::new(0);
+        let parsed = parse_strictly(&text, &shallow_line);
+        let lines = text.split_inclusive('\n').take(shallow_line.get());
+        let (start, line) = lines.fold((0, ""), |(start, before), line| (start + before.len(), line));
+        repeated += text.len();
+        if !line.trim_start().starts_with([']', '}']) || repeated > MAX_REPEATED_BYTES {
+            return parsed;
+        }
+        text.to_mut().insert(start, ' ');
+    }
+}
+
+/// Sets `shallow_line` to the number of a line that fails for too little indentation.
+fn parse_strictly(text: &str, shallow_line: &Cell<usize>) -> Result<Document, SyntaxError> {
     let ahead = Cell::new(0);
     let characters = text.chars().take_while(|it| {
         ahead.set(ahead.get() + usize::from(INDICATORS.contains(*it)));
@@ -40,6 +61,9 @@ pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
         match next {
             Ok((event, span)) => Ok((event, line..span.end.line())),
             Err(cause) => {
+                if cause.info() == "invalid indentation" {
+                    shallow_line.set(line);
+                }
                 let (line, advice) = syntax::advice(text, line, cause.info());
                 error(line, advice)
             }

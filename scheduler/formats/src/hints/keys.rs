@@ -10,6 +10,7 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("instances", "replicas count scale"),
     ("env", "environment envs variables environmentvariables"),
     ("command", "cmd args arguments run script exec test"),
+    ("env_file", "envfile envfiles dotenv"),
     ("cpus", "cpu cores"),
     ("mem", "memory ram memreservation"),
     ("limits", "memlimit memorymax"),
@@ -105,15 +106,9 @@ const ADVICE: &[(&str, &str, &str)] = &[
     ),
     (
         "image",
-        "entrypoint",
-        "use 'command'. A text runs in a shell, and a list follows the image's entry point",
-    ),
-    (
-        "image",
         "workingdir workdir",
         "start 'command' with `cd FOLDER &&`",
     ),
-    ("env", "envfile", "write the variables in 'env'"),
     (
         "env",
         "secret secrets",

@@ -96,6 +96,10 @@ fn keep_short_form(spec: &mut Spec, old: &Workload, is_same: impl Fn(&str) -> bo
     };
     new.jobs.clone_from(&before.jobs);
     spec.task.uses.clone_from(&old.spec().task.uses);
+    spec.task.expands_addresses = old.spec().task.expands_addresses;
+    if is_same("cmd") && is_same("args") {
+        spec.task.command.clone_from(&old.spec().task.command);
+    }
     for port in &mut spec.task.ports {
         let mut former = old.spec().task.ports.iter();
         port.publish = (former.find(|it| it.name == port.name)).and_then(|it| it.publish);

@@ -1,5 +1,6 @@
 //! The short form, which docs/reference/short-form.md describes. An unknown key is a mistake here.
 
+mod doubts;
 pub(crate) mod files;
 mod service;
 mod task;
@@ -23,6 +24,8 @@ pub(crate) fn read(field: &Field<'_>, scope: &Scope<'_>, found: &mut Definitions
         let name = name.gives("name").name();
         let mut task = task::read(field, is_service);
         task.uses = scope.uses(name.as_ref(), field);
+        task.expands_addresses = task.refers_to_addresses();
+        doubts::check(field, &task, is_service);
         let kept = name.as_ref().and_then(|it| kept_count(field, it, scope));
         found.kept_counts.extend(name.clone().zip(kept));
         let kind = match is_service {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use scheduler_core::spec::units::megabytes as size;
 use scheduler_core::spec::{
     Command, Constraint, Container, Engine, EnvValue, Fetch, HostPort, ImageRules, Network,
     Operator, Port, Resources, Task, Volume, VolumeSource,
@@ -29,12 +30,9 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
     let network = network(field, &ports);
     let usual = Resources::default();
     let amount = |key| field.get(key).gives(&format!("resources/{key}"));
-    let command = field.get("command").gives("command");
+    field.get("env_file").forbid("names a file on disk, which only `mesos deploy` reads: use 'env'");
     Task {
-        command: match command.value.is_array() {
-            true => Command::Arguments(command.texts()),
-            false => command.text().map_or(Command::OfImage, Command::Shell),
-        },
+        command: command(field),
         container: container(field, &volumes, &network),
         resources: Resources {
             cpus: amount("cpus").number().unwrap_or(usual.cpus),
@@ -64,20 +62,40 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
     }
 }
 
-fn megabytes(field: &Field<'_>) -> Option<f64> {
-    field.parse("megabytes, or a size such as 2GB", size)
+fn command(field: &Field<'_>) -> Command {
+    let (command, entry) = (field.get("command").gives("command"), field.get("entrypoint"));
+    let (text, words) = match command.value.is_array() {
+        true => (None, Some(command.texts())),
+        false => (command.text(), None),
+    };
+    if !entry.is_set() {
+        return (words.map(Command::Arguments).or(text.map(Command::Shell))).unwrap_or_default();
+    }
+    let mut arguments = Vec::from_iter(entry.one_or_more().iter().filter_map(Field::text));
+    // As in Docker, an empty one only removes the image's.
+    if arguments == [""] {
+        arguments.clear();
+    }
+    if !field.has("image") {
+        entry.refuse("needs an 'image'. Without one, 'command' names the program");
+    } else if entry.value.as_str().is_some_and(|it| it.contains(char::is_whitespace)) {
+        entry.refuse("must be one word, or a list such as [sh, -c]");
+    } else if text.is_some() && !arguments.is_empty() {
+        command.refuse("must be a list beside 'entrypoint', since a text runs in a shell instead");
+    }
+    arguments.extend(words.unwrap_or_default());
+    match (text, arguments.first().cloned()) {
+        (Some(text), _) => Command::Shell(text),
+        (None, Some(program)) => Command::Program { program, arguments },
+        (None, None) => {
+            entry.refuse("is empty, so 'command' must name the program");
+            Command::OfImage
+        }
+    }
 }
 
-/// Parses megabytes, or a size with a unit. As everywhere in Mesos, 1 GB is 1024 MB.
-fn size(text: &str) -> Option<f64> {
-    let (amount, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-    let factor = match &*unit.to_lowercase() {
-        "" | "m" | "mb" | "mi" | "mib" => 1.0,
-        "g" | "gb" | "gi" | "gib" => 1024.0,
-        "t" | "tb" | "ti" | "tib" => 1024.0 * 1024.0,
-        _ => return None,
-    };
-    Some(number(amount)? * factor)
+fn megabytes(field: &Field<'_>) -> Option<f64> {
+    field.parse("megabytes, or a size such as 2GB", size)
 }
 
 fn limits(field: &Field<'_>) -> BTreeMap<String, Option<f64>> {

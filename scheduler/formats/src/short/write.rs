@@ -22,6 +22,7 @@ pub(crate) const KEY_ORDER: &[&str] = &[
     "job",
     "description",
     "image",
+    "entrypoint",
     "command",
     "schedule",
     "timezone",
@@ -67,13 +68,19 @@ fn task(task: &Task) -> Value {
         let words = words.as_array().into_iter().flatten();
         Vec::from_iter(words.filter_map(Value::as_str)).join(" ")
     });
+    let entrypoint = match &task.command {
+        Command::Program { program, .. } => task.image().map(|_| [program]),
+        _ => None,
+    };
     json!({
         "image": task.image(),
         "command": match &task.command {
             Command::Shell(text) => json!(text),
             Command::Arguments(words) => json!(words),
+            Command::Program { arguments, .. } if entrypoint.is_some() => json!(arguments.get(1..)),
             Command::OfImage | Command::Program { .. } => Value::Null,
         },
+        "entrypoint": entrypoint,
         "containerizer": container.and_then(|it| match it.engine {
             Engine::Docker => Some("docker"),
             Engine::Mesos => Some("mesos"),

@@ -2,7 +2,7 @@
 
 use scheduler_core::spec::{Job, Service, Task, Trigger};
 use scheduler_core::state::{
-    Goal, Instance, Obstacle, Phase, Shortage, Stage, State, Waiting, Workload,
+    Goal, Instance, Obstacle, Outcome, Phase, Shortage, Stage, State, Waiting, Workload,
 };
 use scheduler_core::{Name, Timestamp, proxy};
 use serde::{Deserialize, Serialize};
@@ -105,6 +105,7 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
     if let Some(job) = workload.spec().job() {
         reasons.extend(runs(workload, job, now));
     }
+    reasons.extend(failed_version(workload));
     let instances = workload.tasks().filter_map(|it| {
         let reason = instance(workload, it, workload.spec_of(it).service()?, now)?;
         let name = shown_in(workload.name.as_str(), it.id.as_str());
@@ -112,6 +113,16 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
     });
     reasons.extend(instances.take(MAX_INSTANCES));
     reasons
+}
+
+/// Describes the latest version if it has failed, or the one that the latest has undone.
+fn failed_version(workload: &Workload) -> Option<String> {
+    let (version, reason) = workload.revisions.keys().rev().take(2).find_map(|it| match workload.outcomes.get(it)? {
+        Outcome::Failed { reason, .. } => Some((it, reason.trim_end_matches('.'))),
+        _ => None,
+    })?;
+    let is_fixed = *version != workload.current.version && workload.current.author.is_some();
+    (!is_fixed).then(|| format!("Its version of {version} has failed: {reason}."))
 }
 
 fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {

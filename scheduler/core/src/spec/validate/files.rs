@@ -3,10 +3,7 @@
 use std::path::Path;
 
 use super::Problem;
-use crate::spec::{File, MAX_FILES_BYTES, Task};
-
-/// Maximum number of files of a definition.
-const MAX_FILES: usize = 100;
+use crate::spec::{File, MAX_FILES, MAX_FILES_BYTES, Task};
 
 /// Maximum length of a file's path. Linux allows that much for each name in it.
 const MAX_PATH_BYTES: usize = 255;

@@ -1,0 +1,79 @@
+//! Finds the parts of a definition that are valid by themselves, but can hardly do what was meant.
+
+use scheduler_core::spec::references::references;
+use scheduler_core::spec::{Command, EnvValue, FileContent, HostPort, Network, Task};
+
+use crate::field::Field;
+
+/// The words before the number of the port on which a server listens, beside those with `port`.
+const BEFORE_PORT: [&str; 5] = ["http.server", "runserver", "0.0.0.0", "--listen", "--bind"];
+
+/// The ends of the variables that `uses` gives.
+const ADDRESS_ENDINGS: [&str; 3] = ["_ADDRESS", "_HOST", "_PORT"];
+
+pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
+    check_env(&field.get("env"), task);
+    check_templates(&field.get("files"), task, is_service);
+    let (command, text) = match &task.command {
+        Command::Shell(text) => (field.get("command"), text.clone()),
+        Command::Arguments(words) => (field.get("command"), words.join(" ")),
+        Command::OfImage | Command::Program { .. } => return,
+    };
+    let end = text.trim_end().strip_suffix('&');
+    if matches!(task.command, Command::Shell(_)) && end.is_some_and(|it| !it.ends_with('\\')) {
+        command.warn("ends with '&', so the task ends at once and its program is killed: remove the '&'");
+    }
+    if let Some(number) = fixed_port(&text, task).filter(|_| is_service) {
+        command.warn(format!(
+            "seems to listen on {number}, but checks and clients use the port in $PORT0: write that in its place, \
+             and `ports: [{{publish: {number}}}]` if clients need this number"
+        ));
+    }
+}
+
+fn check_env(env: &Field<'_>, task: &Task) {
+    for (key, value) in env.entries() {
+        let Some(EnvValue::Text(text)) = task.env.get(&key) else {
+            continue;
+        };
+        let seems_ours = |name: &&str| {
+            name.starts_with("PORT") || ADDRESS_ENDINGS.iter().any(|it| name.ends_with(it)) || task.env.contains_key(*name)
+        };
+        if let Some(name) = references(text).filter(seems_ours).find(|it| !task.gives_address(it)) {
+            value.warn(format!(
+                "keeps ${{{name}}} as it is: only the variables that 'uses' and 'ports' give are replaced"
+            ));
+        }
+    }
+}
+
+fn check_templates(files: &Field<'_>, task: &Task, is_service: bool) {
+    for file in &task.files {
+        let FileContent::Template(text) = &file.content else {
+            continue;
+        };
+        let Some(name) = references(text).find(|it| !task.may_have_variable(it)) else {
+            continue;
+        };
+        let path = &file.path;
+        let message = format!("'{path}' needs the variable {name}: add it to 'env', or write $${{{name}}} to keep it");
+        match is_service {
+            true => files.refuse(message),
+            false => files.warn(format!("{message}. Until then, only a run with --env {name}=… starts")),
+        }
+    }
+}
+
+/// Returns the number on which a command seems to listen, although it gets other ports of its agent.
+fn fixed_port(command: &str, task: &Task) -> Option<u16> {
+    let mut ports = task.ports.iter();
+    let has_only_free_ports = ports.len() > 0 && ports.all(|it| it.host == HostPort::Any);
+    if task.network != Network::Host || !has_only_free_ports || command.contains("PORT") {
+        return None;
+    }
+    let words = Vec::from_iter(command.split([' ', '=', ':', '\n']));
+    words.iter().zip(words.iter().skip(1)).find_map(|(before, word)| {
+        let names_port = BEFORE_PORT.contains(before) || before.ends_with("-port");
+        word.parse().ok().filter(|it| names_port && *it > 0)
+    })
+}
