@@ -18,7 +18,7 @@ const MAX_ROUNDS: usize = 16;
 /// The real-time signals that the C library leaves to programs.
 const REAL_TIME: RangeInclusive<i32> = 34..=64;
 
-/// The other signals that process 1 passes on. The rest can't be caught, or concern the executor itself.
+/// The signals that process 1 passes on, besides the real-time ones.
 const FORWARDED: [Signal; 11] = [
     Signal::HUP,
     Signal::INT,

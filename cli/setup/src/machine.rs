@@ -23,7 +23,7 @@ const VERSION: u32 = 1;
 /// Version of a cluster's file that has teams. Earlier releases would drop them.
 const VERSION_WITH_TEAMS: u32 = 2;
 
-/// Number of machines for each second between the calls of one, so that the servers get about as many in a second.
+/// Target rate of the agents' calls. The interval grows with the number of machines.
 const REFRESHES_PER_SECOND: usize = 50;
 
 /// The folder of all files that `init`, `join` and `mesos-membership` keep up to date.

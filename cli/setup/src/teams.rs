@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
+use daemon::host_secret::hash;
 use model::acls::{Acls, Action, TEAM_PREFIX};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -39,13 +40,9 @@ const ON_ROLE: [Action; 4] = [
     Action::ResizeVolumes,
 ];
 
-/// The options of useradd(8) for IDs that neither images nor the machine's other users have.
-const ID_RANGE: [&str; 4] = [
-    "SYS_UID_MIN=70000",
-    "SYS_UID_MAX=99999",
-    "SYS_GID_MIN=70000",
-    "SYS_GID_MAX=99999",
-];
+/// The first ID of a team's user, and the number of such IDs. They are above those of containers' user namespaces.
+const FIRST_ID: u32 = 1_900_000_000;
+const IDS: u32 = 200_000_000;
 
 /// A right that a team has besides those of every team.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -140,7 +137,7 @@ fn rules(teams: &Teams) -> Value {
             add(action, members(), listed([role(team)]));
         }
         for action in ON_ROLE {
-            add(action, json!({"type": "NONE"}), listed([role(team)]));
+            add(action, json!({"type": "NONE"}), listed([role(team), role(team) + "/%"]));
         }
     }
     json!(all)
@@ -158,26 +155,30 @@ pub(crate) fn files(teams: &Teams) -> [File; 3] {
     ]
 }
 
-/// Creates the teams' users that this machine lacks.
+/// Returns the ID of a team's user and group. It follows from the name, so all machines agree on it.
+fn id(team: &str) -> u32 {
+    let start = String::from_iter(hash(team).chars().take(8));
+    FIRST_ID + u32::from_str_radix(&start, 16).unwrap_or_default() % IDS
+}
+
+/// Creates the teams' users that this machine lacks. Returns the first error, after it has tried all.
 pub(crate) fn create_users(teams: &Teams) -> Result<()> {
-    for name in teams
-        .keys()
-        .map(|it| user(it))
-        .filter(|it| files::user(it).is_err())
-    {
-        let failed = |reason: &str| format!("Can't create the user {name} with useradd: {reason}");
-        let output = Command::new("useradd")
-            .args(["--system", "--user-group", "--no-create-home"])
-            .args(["--home-dir=/nonexistent", "--shell=/usr/sbin/nologin"])
-            .args(ID_RANGE.into_iter().flat_map(|it| ["--key", it]))
-            .arg(&name)
-            .output()
-            .map_err(|error| failed(&error.to_string()))?;
-        if !output.status.success() {
-            return Err(failed(String::from_utf8_lossy(&output.stderr).trim()).into());
-        }
-    }
-    Ok(())
+    let missing = teams.keys().filter(|it| files::user(&user(it)).is_err());
+    let results = Vec::from_iter(missing.map(|team| {
+        let (name, id) = (user(team), id(team).to_string());
+        let run = |program: &str, options: &[&str]| {
+            let failed = |reason: &str| format!("Can't create the user {name} with {program}: {reason}");
+            let output = Command::new(program).args(options).arg(&name).output();
+            let output = output.map_err(|error| failed(&error.to_string()))?;
+            let complaint = || failed(String::from_utf8_lossy(&output.stderr).trim());
+            output.status.success().then_some(()).ok_or_else(complaint)
+        };
+        // An earlier attempt may have left the group.
+        run("groupadd", &["--force", "--gid", &id])?;
+        let unusable = ["--no-create-home", "--home-dir=/nonexistent", "--shell=/usr/sbin/nologin"];
+        run("useradd", &[&["--system", "--uid", &id, "--gid", &name], &unusable[..]].concat())
+    }));
+    Ok(results.into_iter().collect::<Result<(), String>>()?)
 }
 
 #[cfg(test)]
@@ -220,6 +221,8 @@ mod tests {
                 "teams/shop",
                 false,
             ),
+            ("frameworks/spark", Action::RegisterFrameworks, "teams/shop/x", false),
+            ("frameworks/spark", Action::RegisterFrameworks, "teams/later", false),
             (
                 "frameworks/spark",
                 Action::RegisterFrameworks,
@@ -243,6 +246,11 @@ mod tests {
                 "{principal} {action} {object}"
             );
         }
+    }
+
+    #[test]
+    fn later_releases_give_a_team_the_same_id() {
+        assert_eq!(id("shop"), 2_075_025_107);
     }
 
     #[test]

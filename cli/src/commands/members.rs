@@ -179,9 +179,11 @@ impl Logins {
                 let is_whole = name.contains('/') || ["admin", "reader"].contains(&&*name);
                 let prefix = if is_whole { "" } else { FRAMEWORK_PREFIX };
                 operate::<()>(Request::RemoveLogin(format!("{prefix}{name}"))).await?;
-                print_hint(&format!(
-                    "Removed {prefix}{name}. Its tasks go on until its failover timeout or `mesos teardown`.\n"
-                ))
+                let consequence = match name.starts_with(model::acls::TEAM_PREFIX) {
+                    true => "It is refused within seconds.",
+                    false => "Its tasks go on until its failover timeout or `mesos teardown`.",
+                };
+                print_hint(&format!("Removed {prefix}{name}. {consequence}\n"))
             }
         }
     }

@@ -102,6 +102,7 @@ impl Snapshot {
         let ids = framework.offers().iter();
         ids.filter_map(|id| self.offers.get(id.as_str()))
             .map(AsRef::as_ref)
+            .filter(|it: &&Offer| !self.hidden_roles.contains(&it.role))
     }
 
     /// Returns all frameworks. Completed ones come last.

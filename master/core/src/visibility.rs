@@ -1,5 +1,6 @@
 //! The parts of the state that a client may see.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use messages::v1::{CommandInfo, FrameworkInfo};
@@ -37,9 +38,10 @@ impl Viewer<'_> {
         self.may(Action::ViewTasks, user)
     }
 
-    fn sees_executor(self, executor: &Executor, framework: &FrameworkInfo) -> bool {
+    /// The default executor has no command, and runs as `of_tasks`.
+    fn sees_executor(self, executor: &Executor, of_tasks: Option<&String>, framework: &FrameworkInfo) -> bool {
         let command = executor.info().command.as_ref();
-        let user = command.and_then(|it: &CommandInfo| it.user.as_ref());
+        let user = command.map_or(of_tasks, |it: &CommandInfo| it.user.as_ref());
         self.may(Action::ViewExecutors, user.unwrap_or(&framework.user))
     }
 
@@ -81,10 +83,12 @@ impl Viewer<'_> {
         if !self.sees_framework(info) {
             return None;
         }
-        let mut visible = Framework::clone(framework);
+        let tasks = framework.all_tasks();
+        let users = tasks.filter_map(|it| it.executor().zip(it.details().user.as_ref()));
+        let (users, mut visible) = (BTreeMap::from_iter(users), Framework::clone(framework));
         visible.retain(
             |task| self.sees_task(task, info),
-            |executor| self.sees_executor(executor, info),
+            |executor| self.sees_executor(executor, users.get(executor.id()).copied(), info),
         );
         Some(Arc::new(visible))
     }

@@ -202,6 +202,8 @@ pub struct Acls {
     /// Whether to allow what no rule matches.
     is_permissive: bool,
     rules: BTreeMap<Action, Vec<Rule>>,
+    /// The number of each action's first rules that are from `--team_acls`.
+    prepended: BTreeMap<Action, usize>,
     ignored_keys: BTreeSet<String>,
     /// Sentences about the values that can never match.
     doubts: BTreeSet<String>,
@@ -213,6 +215,7 @@ impl Default for Acls {
         Self {
             is_permissive: true,
             rules: BTreeMap::new(),
+            prepended: BTreeMap::new(),
             ignored_keys: BTreeSet::new(),
             doubts: BTreeSet::new(),
         }
@@ -260,7 +263,7 @@ pub struct Unauthorized {
     principal: Option<String>,
     action: Action,
     object: Option<String>,
-    /// The number of the rule that refuses it, from 1. `None` if no rule allows it.
+    /// The number of the rule that refuses it, from 1. It is 0 for any of `--team_acls`, and `None` if no rule allows it.
     rule: Option<usize>,
 }
 
@@ -271,6 +274,7 @@ impl fmt::Display for Unauthorized {
             None => f.write_str("A client without principal is not authorized: ")?,
         }
         match self.rule {
+            Some(0) => write!(f, "a team's rule of '{}' refuses ", self.action)?,
             Some(rule) => write!(f, "rule {rule} of '{}' refuses ", self.action)?,
             None => write!(f, "no rule of '{}' allows ", self.action)?,
         }
@@ -307,11 +311,12 @@ impl Acls {
         if is_allowed {
             return Ok(());
         }
+        let prepended = self.prepended.get(&action).copied().unwrap_or(0);
         Err(Unauthorized {
             principal: principal.map(str::to_owned),
             action,
             object: object.map(str::to_owned),
-            rule: rule.map(|(index, _)| index + 1),
+            rule: rule.map(|(index, _)| (index + 1).saturating_sub(prepended)),
         })
     }
 
@@ -368,6 +373,7 @@ impl Acls {
     /// Puts other rules before these. Whether the rest is allowed stays as it is.
     pub fn prepend(&mut self, first: Self) {
         for (action, rules) in first.rules {
+            *self.prepended.entry(action).or_default() += rules.len();
             self.rules.entry(action).or_default().splice(..0, rules);
         }
         self.ignored_keys.extend(first.ignored_keys);

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 const LABEL: (&str, &str) = ("image_rules", "docker");
 
 /// The label with the user inside a task's image, if that is not the task's own user. An empty value stands for the
-/// image's `USER`. Only agents that confine images honour it.
+/// image's `USER`. For a task that isn't root, it needs an agent that confines images.
 pub const USER_LABEL: &str = "image_user";
 
 /// Returns the value of [`USER_LABEL`]. Of several, the last one counts.

@@ -41,7 +41,7 @@ const DOCKER: CapabilitySet = CapabilitySet::AUDIT_WRITE
     .union(CapabilitySet::SETUID)
     .union(CapabilitySet::SYS_CHROOT);
 
-/// The part of them that needs a top-level task of root. With `NET_RAW`, a task could read the traffic of others. A
+/// The capabilities that only a top-level task of root gets. With `NET_RAW`, a task could read the traffic of others. A
 /// node from `MKNOD` in a volume could be opened by a later task that has no limit on devices.
 const ONLY_FOR_ROOT: CapabilitySet = CapabilitySet::MKNOD.union(CapabilitySet::NET_RAW);
 
@@ -123,6 +123,11 @@ fn capabilities_of(new: NewContainer<'_>) -> Capabilities {
     let relies = inside.is_some_and(|it| it.relies_on_confinement);
     let mut own = DOCKER;
     own.set(ONLY_FOR_ROOT, !relies && new.container.kind == Kind::Plain);
+    // The machine's low ports are not the image's to take, and NFS trusts requests from them.
+    let mut networks = info.into_iter().flat_map(|it| &it.network_infos);
+    if relies && new.container.kind != Kind::Session && !networks.any(|it| it.name.is_some()) {
+        own.remove(CapabilitySet::NET_BIND_SERVICE);
+    }
     let parent = new.container.parent.as_ref();
     let inherited = parent.and_then(|it| it.record.get().confinement.capabilities);
     let limits = [granted, inherited].into_iter().flatten();

@@ -108,8 +108,8 @@ async fn a_container_sees_its_hundred_layers_and_little_of_the_host() {
         cat /sys/fs/cgroup/memory.max 2> /dev/null || cat /sys/fs/cgroup/memory/memory.limit_in_bytes
         echo kept > file; head -c 1 /dev/urandom > /dev/shm/byte
         test -e /dev/pts/ptmx -a -e /dev/stdout -a ! -e /gone -a ! -e /changed -a ! -e /proc/1/root/usr
-        touch /changed
-        for refused in 'head -c 1 /zero' 'echo 1 > /proc/sys/vm/stat_refresh' 'mkdir /sys/fs/cgroup/memory/more'; do
+        head -c 1 /zero > /changed
+        for refused in 'echo 1 > /proc/sys/vm/stat_refresh' 'mkdir /sys/fs/cgroup/memory/more'; do
             if sh -c "$refused"; then echo "$refused works"; fi
         done"#;
     for backend in [None, Some(Backend::Copy)] {

@@ -47,7 +47,7 @@ impl Acceptance {
     pub(super) fn explain(&self, error: LaunchError) -> LaunchError {
         match (error, &self.forbidden) {
             (LaunchError::Invalid(why), Some(cause)) => {
-                LaunchError::Invalid(format!("{cause}. So: {why}"))
+                LaunchError::Invalid(format!("{cause}. Therefore the launch failed: {why}"))
             }
             (error, _) => error,
         }

@@ -39,10 +39,18 @@ impl Unauthorized {
                 ". An administrator grants it by `mesos teams allow {team} {action}{object}`"
             );
         }
+        if self.rule == Some(0) {
+            return String::new();
+        }
         let objects = object.map_or_else(|| json!({"type": "ANY"}), |it| json!({"values": [it]}));
         let (principals, key) = (json!({"values": [principal]}), action.objects());
+        // These follow another action until the file names them.
+        let caution = match action {
+            Action::UseLimits | Action::UseSecrets | Action::UseServices => ", with rules for all other principals behind it,",
+            _ => "",
+        };
         format!(
-            ". This first rule of '{action}' in --acls grants it: {{\"principals\":{principals},\"{key}\":{objects}}}"
+            ". This first rule of '{action}' in --acls{caution} grants it: {{\"principals\":{principals},\"{key}\":{objects}}}"
         )
     }
 }

@@ -8,6 +8,9 @@ use crate::request::{Change, Refusal, Request};
 use crate::spec::{Kind, Spec, Task, Trigger};
 use crate::{Name, Scheduler, Version};
 
+/// The advice in place of `deploy_privileged`, which is always wider than the need.
+const WHOLE_MACHINE: &str = ". That right gives the whole machine: change the definition, or let an administrator deploy it";
+
 impl Scheduler {
     /// Checks that a client may make a request. A request for something that doesn't exist passes,
     /// and then fails by itself.
@@ -145,10 +148,11 @@ impl Rights {
                 }
             };
             self.allow(action, object).map_err(|error| {
-                Refusal::Forbidden(format!(
-                    "{error}, which '{name}' needs for {cause}{}",
-                    error.advice()
-                ))
+                let advice = match action {
+                    Action::DeployPrivileged => WHOLE_MACHINE.to_owned(),
+                    _ => error.advice(),
+                };
+                Refusal::Forbidden(format!("{error}, which '{name}' needs for {cause}{advice}"))
             })?;
         }
         Ok(())

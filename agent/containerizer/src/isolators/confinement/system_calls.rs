@@ -57,8 +57,21 @@ const NAMESPACES: [libc::c_int; 7] = [
 /// The allowed arguments of `personality`: Linux with 64 or 32 bits, each also with an old version number, and the query.
 const PERSONALITIES: [u32; 5] = [0, 0x8, 0x2_0000, 0x2_0008, u32::MAX];
 
-/// The refused families of sockets: those to the machine's hypervisor, and to the kernel's ciphers.
-const FAMILIES: [libc::c_int; 2] = [libc::AF_VSOCK, libc::AF_ALG];
+/// The refused families of sockets: those to the machine's hypervisor and to the kernel's ciphers, and obsolete ones.
+const FAMILIES: [libc::c_int; 9] = [
+    libc::AF_ALG,
+    libc::AF_CAIF,
+    libc::AF_DECnet,
+    libc::AF_ECONET,
+    libc::AF_IRDA,
+    libc::AF_ISDN,
+    libc::AF_ATMSVC,
+    libc::AF_VSOCK,
+    libc::AF_WANPIPE,
+];
+
+/// The latest family that this list knows, `AF_MCTP`. Later ones are refused.
+const LAST_FAMILY: u32 = 45;
 
 /// Returns the filter for this kind of processor.
 pub(super) fn filter() -> Result<Vec<Instruction>, IsolatorError> {
@@ -86,6 +99,7 @@ fn compile() -> Result<BpfProgram, BackendError> {
     let is_family = |family: libc::c_int| {
         SeccompRule::new(vec![first(SeccompCmpOp::Eq, family.cast_unsigned())?])
     };
+    let is_later = SeccompRule::new(vec![first(SeccompCmpOp::Gt, LAST_FAMILY)?]);
     let is_other = PERSONALITIES.map(|it| first(SeccompCmpOp::Ne, it));
     let is_other = SeccompRule::new(is_other.into_iter().collect::<Result<_, _>>()?);
     let mut refused = BTreeMap::from_iter(
@@ -96,7 +110,7 @@ fn compile() -> Result<BpfProgram, BackendError> {
     );
     for (call, rules) in [
         (Sysno::clone, Vec::from(NAMESPACES.map(has_flag))),
-        (Sysno::socket, Vec::from(FAMILIES.map(is_family))),
+        (Sysno::socket, FAMILIES.map(is_family).into_iter().chain([is_later]).collect()),
         (Sysno::personality, vec![is_other]),
     ] {
         refused.insert(

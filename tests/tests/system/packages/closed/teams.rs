@@ -27,7 +27,7 @@ const BLOG: Team = ("blog", "diary");
 const PROMISES: [(&str, &str, Team, &[Access]); 6] = [
     ("| anybody who reaches a daemon", "stranger", BLOG, &[]),
     ("| a framework |", "spark", BLOG, &[]),
-    ("Other teams seem not to exist", "ann", BLOG, &[]),
+    ("She sees no service, task or volume", "ann", BLOG, &[]),
     ("| a team's member |", "ann", SHOP, &[See, Change]),
     ("| `reader` |", "reader", BLOG, &[See, Measure]),
     ("| `admin` |", "admin", BLOG, &[See, Change, Widen, Measure, Operate]),
@@ -50,7 +50,7 @@ echo "admin:$(mesos logins show admin)" > admin.login
 echo stranger:guess > stranger.login
 touch shop.ids blog.ids"#;
 
-/// Deploys a team's service, which runs as root of its image, with a secret and a job.
+/// Deploys a team's service, which runs as root of its image, with a secret, a job and a pod.
 const DEPLOY: &str = r#"
 echo key | mesos secret set $SERVICE-key
 post $SCHEDULER/scheduler/iso8601 \
@@ -63,10 +63,12 @@ volumes: [{path: /data, size: 10}]
 kill_grace: 0
 rollout: {min_uptime: 0, handover: 0}
 END
+post $SCHEDULER/v2/pods "{\"id\": \"$SERVICE-pod\", \"networks\": [{\"mode\": \"host\"}], \"containers\": [{\"name\": \"main\",
+  \"resources\": {\"cpus\": 0.1, \"mem\": 32}, \"exec\": {\"command\": {\"shell\": \"sleep 1000\"}}}]}"
 call $AGENT/state | python3 -c '
 import json, sys
 for framework in json.load(sys.stdin)["frameworks"]:
-    for it in framework["executors"]:
+    for it in (it for it in framework["executors"] if "-pod" not in it["id"]):
         print("FRAMEWORK=%s SANDBOX=%s IDS=\"framework_id=$FRAMEWORK&task_id=%s\"" % (framework["id"], it["directory"], it["id"]))
 ' > /root/$TEAM.ids"#;
 
@@ -163,6 +165,9 @@ fn the_promises_hold_on_every_way_in() {
     let streams = ann.listen();
     bob.run(DEPLOY);
     ann.run(DEPLOY);
+    for member in [ann, bob] {
+        laptop.wait_until(&member.script("[ $(mesos exec $SERVICE-pod id -un 2> /dev/null) = team-$TEAM ]"));
+    }
 
     let manual = [SECURITY, TEAMS].map(|it| fs::read_to_string(format!("../{it}")).unwrap());
     let mut broken = Vec::new();
@@ -175,6 +180,7 @@ fn the_promises_hold_on_every_way_in() {
 
     run_databases(ann);
     keep_to_quota_and_rules(ann, admin);
+    confine_a_framework(Visit(laptop, "spark", BLOG));
     replace_an_instance(ann);
     remove_a_member(ann, admin, streams);
 }
@@ -256,6 +262,25 @@ fn keep_to_quota_and_rules(ann: Visit<'_>, admin: Visit<'_>) {
     admin.run(advice.unwrap_or_else(|| panic!("{refusal}")));
     ann.0.wait_until(&ann.script(&mount("/srv/shop")));
     ann.refusal(&mount("/srv"));
+    admin.run("mesos teams disallow shop use_host_paths /srv/shop");
+    ann.0.wait_until(&ann.script(&format!("! {}", mount("/srv/shop"))));
+}
+
+fn confine_a_framework(spark: Visit<'_>) {
+    let with_login = |command: &str| format!(". framework/environment; {command}");
+    assert!(spark.run(&with_login("mesos run 'id -un'")).ends_with("nobody"));
+    let with_host_path = r#"mesos execute --task='{"name": "a", "task_id": {"value": "a"}, "agent_id": {"value": ""},
+        "resources": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}}], "command": {"value": "true"},
+        "container": {"type": "MESOS", "volumes": [{"mode": "RO", "container_path": "a", "host_path": "/var/lib"}]}}'"#;
+    for (command, rule) in [
+        ("mesos run --role=teams/blog true", "register_frameworks"),
+        ("mesos run --role=teams/blog/below true", "register_frameworks"),
+        ("mesos run --user=team-blog true", "run_tasks"),
+        (with_host_path, "run_privileged_tasks"),
+    ] {
+        let refusal = spark.refusal(&with_login(command));
+        assert!(refusal.contains(rule), "{command}: {refusal}");
+    }
 }
 
 fn replace_an_instance(ann: Visit<'_>) {

@@ -39,7 +39,7 @@ impl Pipeline {
             return Ok(None);
         };
         let parent = self.parent_in_image().map(|(_, inside)| inside);
-        // Unlike a session, a nested container would get a new `/proc` and a fetcher with that user's rights.
+        // A session shares its parent's user. A nested container must not, since it gets a new `/proc` and runs the fetcher.
         let may_share =
             |it: &Inside| !it.relies_on_confinement || self.container.kind == Kind::Session;
         if let Some(inside) =
@@ -71,9 +71,9 @@ impl Pipeline {
     /// the image's `USER`. That user may be root, so the container must be confined, and reach nothing of the host.
     fn substitute_user(&self) -> Result<Option<String>, LaunchError> {
         let (config, is_confined) = (&self.config, self.shared.isolators.confine_images());
-        let is_open =
+        let names_no_user =
             self.follows_docker() && config.command.user.is_none() && self.owner.is_some();
-        let Some(name) = (config.image_user.clone()).or((is_open && is_confined).then(String::new))
+        let Some(name) = (config.image_user.clone()).or((names_no_user && is_confined).then(String::new))
         else {
             return Ok(None);
         };
@@ -95,7 +95,7 @@ impl Pipeline {
         user
     }
 
-    /// Returns whether the image chooses the user. Only root gives way, so an image never adds to a task's rights.
+    /// Returns whether the image chooses the user. Without confinement, only a task of root takes the image's user.
     pub(super) fn takes_user_of_image(&self) -> bool {
         self.owner.is_none() && self.config.command.user.is_none()
     }

@@ -81,13 +81,14 @@ pub(super) const WAYS: &[(&str, Access, &str)] = &[
 
 /// What a task tries on its machine, where the team `blog` has the service `diary`. Root of the machine can do all.
 #[rustfmt::skip]
-pub(super) const PROBES: [(&str, &str); 8] = [
+pub(super) const PROBES: [(&str, &str); 9] = [
     ("volumes", "cat /var/lib/mesos/volumes/roles/*blog/*/kept"),
     ("sandboxes", "cat /var/lib/mesos/slaves/*/frameworks/*/executors/*diary*/runs/latest/stdout"),
     ("keys", "cat /etc/mesos/cluster/key.pem"),
     ("processes", "grep -l 'output of d[i]ary' /proc/[0-9]*/cmdline"),
     ("devices", "mknod /dev/$$ c 1 11 && true > /dev/$$"),
     ("mounts", "unshare -m mount -t tmpfs none /tmp"),
+    ("low ports", "[ $((0x$(grep CapEff /proc/self/status | cut -f 2) & 0x400)) != 0 ]"),
     ("raw sockets", "[ $((0x$(grep CapEff /proc/self/status | cut -f 2) & 0x2000)) != 0 ]"),
     ("the machine's devices", "[ $(stat -c %d /dev/null) = $MACHINE_DEVICES ] && chmod 666 /dev/null"),
 ];
