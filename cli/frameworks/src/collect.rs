@@ -25,6 +25,7 @@ use crate::batch_log::{HEAD, MARK, Record};
 pub(crate) struct Destinations {
     log: Option<Log>,
     folder: Option<Folder>,
+    keeps_order: bool,
 }
 
 /// The work that is going on. Each part fails with a text for the user.
@@ -41,7 +42,7 @@ struct Log {
 
 impl Destinations {
     /// Checks that both can be written. Their content stays as it is.
-    pub(crate) fn open(flags: &Flags) -> Result<Self, Box<dyn Error>> {
+    pub(crate) fn open(flags: &Flags, is_resumed: bool) -> Result<Self, Box<dyn Error>> {
         let path = |name| match flags.is_given(name) {
             true => flags.get::<Option<PathBuf>>(name),
             false => Ok(None),
@@ -50,17 +51,26 @@ impl Destinations {
         if log.is_some() && log == state {
             return Err("--log and --state need a file each".into());
         }
+        // First, since the log may be in it.
+        let folder = path("output")?.map(Folder::open).transpose()?;
+        let keeps_order = flags.is_given("keep_order") && flags.get("keep_order")?;
+        match &folder {
+            None if keeps_order => return Err("--keep_order needs --output".into()),
+            Some(folder) if !is_resumed => folder.warn_of_earlier_batch(),
+            _ => {}
+        }
         Ok(Self {
-            // First, since the log may be in it.
-            folder: path("output")?.map(Folder::open).transpose()?,
+            folder,
+            keeps_order,
             log: log.map(Log::open).transpose()?,
         })
     }
 
-    /// Starts to write the results that `watch` yields.
+    /// Starts to write the results that `watch` yields, of a batch with this number of commands.
     pub(crate) fn collect(
         self,
         watch: impl FnOnce() -> UnboundedReceiver<Record>,
+        commands: usize,
         cluster: Cluster,
     ) -> Collection {
         let mut collection = Collection::default();
@@ -74,7 +84,8 @@ impl Destinations {
             let unlogged = std::mem::replace(&mut records, receiver);
             collection.log = Some(spawn_local(log.write_all(unlogged, logged)));
         }
-        if let Some(folder) = self.folder {
+        if let Some(mut folder) = self.folder {
+            folder.digits = if self.keeps_order { commands.to_string().len() } else { 0 };
             collection.output = Some(spawn_local(folder.fetch_all(records, cluster)));
         }
         collection

@@ -2,9 +2,11 @@
 //!
 //! This file decides what runs next and what an end costs. `agents` decides which agents are avoided,
 //! `job` has the stored part of a command, and `launch` makes its task. `options` and `template` read
-//! what the user wants, and `report` tells the results.
+//! what the user wants, `doubts` warns of it, and `report` tells the results.
 
 mod agents;
+mod doubts;
+mod help;
 mod job;
 mod launch;
 mod options;
@@ -82,6 +84,8 @@ pub struct Commands {
     phase: Phase,
     #[serde(skip)]
     hints: Hints,
+    #[serde(skip)]
+    shows_only_output: bool,
 }
 
 /// The life of a batch in one process.
@@ -309,6 +313,10 @@ impl Plan for Commands {
     const RUNS_FOREVER: bool = false;
     const IS_BATCH: bool = true;
 
+    fn help() -> Option<String> {
+        Some(help::text(&Self::PROGRAM))
+    }
+
     fn resume(&mut self, tasks: &Tasks) {
         let indexes = tasks.iter().filter_map(|(_, task)| self.index(&task.name));
         self.inherited = indexes.collect();
@@ -344,6 +352,10 @@ impl Plan for Commands {
 
     fn shows_output(&self) -> bool {
         self.jobs.len() == 1
+    }
+
+    fn shows_only_output(&self) -> bool {
+        self.shows_only_output
     }
 
     fn complete(&self, task: &mut TaskInfo) {

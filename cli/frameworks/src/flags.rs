@@ -15,6 +15,7 @@ use daemon::flags::{Flag, FlagError, Flags, MasterLocator, Secret};
 use messages::v1::FrameworkInfo;
 use messages::v1::framework_info::{Capability, capability::Type};
 use model::Role;
+use scheduler_core::spec::units::parse_duration;
 use serde::de::DeserializeOwned;
 
 use crate::framework::Settings;
@@ -65,13 +66,13 @@ pub(crate) const COMMON: &[Flag] = &[
         "user",
         "User that runs the tasks. Defaults to the current user.",
     ),
-    Flag::duration(
+    Flag::text(
         "failover_timeout",
         "Time that tasks keep running while the framework is disconnected.",
     )
     .default("1weeks"),
     Flag::bool("checkpoint", "Let tasks outlive a restart of their agent.").default("true"),
-    Flag::duration(
+    Flag::text(
         "unreachable_timeout",
         "Time after which a task on an unreachable agent is replaced. It is\n\
          killed if it comes back.",
@@ -113,7 +114,7 @@ impl Common {
         let state: Option<PathBuf> = flags.get("state")?;
         // Without its state, only this process can take the tasks over.
         let failover = match state {
-            Some(_) => flags.get("failover_timeout")?,
+            Some(_) => duration(flags, "failover_timeout")?.unwrap_or_default(),
             None => RECONNECTION_TIMEOUT,
         };
         let login = Login::new(flags.get("principal")?, flags.get("secret")?)?;
@@ -153,7 +154,7 @@ impl Common {
                     backoff: Backoff::default(),
                 },
                 role,
-                unreachable_timeout: flags.get("unreachable_timeout")?,
+                unreachable_timeout: duration(flags, "unreachable_timeout")?.unwrap_or_default(),
                 teardown: flags.get("teardown")?,
             },
             state,
@@ -174,6 +175,15 @@ pub(crate) fn definitions<T: DeserializeOwned>(
         // Only the text tells the line of a mistake.
         Err(_) => flags.read_json(name)?.ok_or(FlagError::Required(name)),
     }
+}
+
+/// Reads a time, as a definition or Apache Mesos writes it.
+pub(crate) fn duration(flags: &Flags, name: &str) -> Result<Option<Duration>, Box<dyn Error>> {
+    let Some(text) = flags.get::<Option<String>>(name)? else {
+        return Ok(None);
+    };
+    let time = parse_duration(&text).map_err(|advice| format!("Invalid --{name} '{text}': {advice}"))?;
+    Ok(Some(time))
 }
 
 fn invalid(flag: &str, value: &str, expected: &str) -> String {

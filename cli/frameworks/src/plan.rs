@@ -32,6 +32,11 @@ pub trait Plan:
     /// it. Then the framework's work for a task does not depend on the size of the plan.
     const IS_BATCH: bool = false;
 
+    /// Returns the text of `--help`, if the program has its own. Such a program also words its errors itself.
+    fn help() -> Option<String> {
+        None
+    }
+
     /// Tells a stored plan which tasks it has, before the first [`Self::update`].
     fn resume(&mut self, _tasks: &Tasks) {}
 
@@ -103,6 +108,11 @@ pub trait Plan:
 
     /// Returns whether the program prints the output of the plan's last task.
     fn shows_output(&self) -> bool {
+        false
+    }
+
+    /// Returns whether nothing but that output goes to the standard output.
+    fn shows_only_output(&self) -> bool {
         false
     }
 

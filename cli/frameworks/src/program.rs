@@ -1,14 +1,15 @@
 //! The common part of `main`: flags, logging, signals and exit codes.
 
 use std::convert::Infallible;
+use std::env;
 use std::error::Error;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use actors::scheduler_driver::Transport;
-use client::cluster::Cluster;
-use daemon::flags::Flags;
+use client::cluster::{Cluster, DownloadError};
+use daemon::flags::{Flags, Loaded};
 use daemon::logging;
 use daemon::store::{FileStore, MemoryStore, Store};
 use daemon::{interrupted, load_flags, log_ignored, reload_flags};
@@ -20,6 +21,7 @@ use crate::flags::Common;
 use crate::framework::Framework;
 use crate::journal::{Journal, State};
 use crate::plan::{Needs, Plan};
+use crate::tasks::Tasks;
 use crate::{progress_bar, suitable_agents};
 
 /// Exit status if a task of the framework has failed.
@@ -35,6 +37,9 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the program of a plan.
 pub fn main<P: Plan>() -> ExitCode {
+    if let Some(code) = P::help().and_then(|help| answer_at_once::<P>(&help)) {
+        return code;
+    }
     let flags = match load_flags(&P::PROGRAM) {
         Ok(flags) => flags,
         Err(code) => return code,
@@ -43,6 +48,23 @@ pub fn main<P: Plan>() -> ExitCode {
         let _ = writeln!(io::stderr(), "{error}");
         ExitCode::FAILURE
     })
+}
+
+/// Prints a program's own help, or the mistakes in its arguments. Returns `None` if there is neither to print.
+fn answer_at_once<P: Plan>(help: &str) -> Option<ExitCode> {
+    let arguments = env::args_os().skip(1).map(|it| it.to_string_lossy().into_owned());
+    match P::PROGRAM.load_all(arguments, []) {
+        Ok(Loaded::Print(text)) if text.trim_end() != P::PROGRAM.version => {
+            let _ = io::stdout().write_all(help.as_bytes());
+            Some(ExitCode::SUCCESS)
+        }
+        Ok(_) => None,
+        Err(refusal) => {
+            let command = P::PROGRAM.name.replace('-', " ");
+            let _ = writeln!(io::stderr(), "{}\nSee `{command} --help`", refusal.in_plain_words());
+            Some(ExitCode::FAILURE)
+        }
+    }
 }
 
 /// Runs the framework until its plan is complete, and reports.
@@ -58,6 +80,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     log_warnings::<P>(flags);
     let is_teardown = common.settings.teardown;
     let has_state = common.state.is_some();
+    let is_resumed = common.state.as_ref().is_some_and(|it| it.exists());
     let journal = common
         .state
         .clone()
@@ -73,12 +96,13 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     };
     let destinations = match is_teardown {
         true => Destinations::default(),
-        false => Destinations::open(flags)?,
+        false => Destinations::open(flags, is_resumed)?,
     };
-    let mut needs = Vec::new();
+    let (mut needs, mut commands) = (Vec::new(), 0);
     let update = |plan: &mut P| {
         if !is_teardown {
             plan.update(flags)?;
+            commands = plan.tally(&Tasks::default()).map_or(1, |it| it.total);
             needs.extend(plan.needs().into_iter().cloned());
             if needs.is_empty() {
                 warn!("there is nothing to run: the file has no command");
@@ -96,7 +120,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     framework.set_journal(journal);
     framework.set_master_flag(flags.shown().remove("master"));
     let connect = || Cluster::new(&common.master, common.authorization.clone());
-    let collection = destinations.collect(|| framework.watch_records(), connect());
+    let collection = destinations.collect(|| framework.watch_records(), commands, connect());
     let progress = progress_bar::show(framework.watch_tally(), is_quiet);
     let is_asking = framework.watch_need_of_agents();
     let node = match needs_port {
@@ -140,7 +164,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         let _ = writeln!(io::stderr(), "Interrupted. {consequence}");
         return Ok(ExitCode::from(INTERRUPTED));
     }
-    let succeeded = report(&state, &cluster).await;
+    let succeeded = report(&state, &cluster).await?;
     collected?;
     Ok(match succeeded {
         true => ExitCode::SUCCESS,
@@ -156,46 +180,34 @@ fn log_warnings<P: Plan>(flags: &Flags) {
 }
 
 /// Prints the plan's report, then the output of a single command. Returns whether all succeeded.
-async fn report<P: Plan>(state: &State<P>, cluster: &Cluster) -> bool {
-    let (text, succeeded) = state.plan.report();
-    let _ = io::stdout().write_all(text.as_bytes());
-    if let Some(task) = state
-        .last_task
-        .as_ref()
-        .filter(|_| state.plan.shows_output())
-    {
-        for (file, stream) in [
-            ("stdout", &mut io::stdout() as &mut dyn io::Write),
-            ("stderr", &mut io::stderr()),
-        ] {
-            // A command that could not start has no files.
-            if let Err(error) = copy_file(cluster, task, file, stream).await
-                && succeeded
-            {
-                warn!(%error, "can't read the command's {file}");
-            }
+async fn report<P: Plan>(state: &State<P>, cluster: &Cluster) -> Result<bool, String> {
+    let ((text, succeeded), is_bare) = (state.plan.report(), state.plan.shows_only_output());
+    let _ = match (is_bare, succeeded) {
+        (false, _) => io::stdout().write_all(text.as_bytes()),
+        (true, false) => io::stderr().write_all(text.as_bytes()),
+        (true, true) => Ok(()),
+    };
+    let Some(task) = state.last_task.as_ref().filter(|_| state.plan.shows_output()) else {
+        return Ok(succeeded);
+    };
+    if is_bare && cluster.sandbox_sizes(task).await.is_ok_and(|it| it.contains_key("stdout.1")) {
+        return Err("The command has written more than its agent keeps. Let it write to a file in --workdir".to_owned());
+    }
+    let results = [
+        ("stdout", cluster.download(task, "stdout", &mut io::stdout()).await),
+        ("stderr", cluster.download(task, "stderr", &mut io::stderr()).await),
+    ];
+    let _ = io::stdout().flush();
+    // A command that could not start has no files.
+    for (file, result) in results.into_iter().filter(|_| succeeded) {
+        match result {
+            Ok(()) => {}
+            Err(DownloadError::Write(error)) if error.kind() == io::ErrorKind::BrokenPipe => {}
+            Err(error) if is_bare && file == "stdout" => return Err(format!("Can't copy the command's output: {error}")),
+            Err(error) => warn!(%error, "can't read the command's {file}"),
         }
     }
-    succeeded
-}
-
-/// Prints a file of a task's sandbox, as far as it is written now.
-async fn copy_file(
-    cluster: &Cluster,
-    task: &messages::v1::Task,
-    file: &str,
-    stream: &mut dyn io::Write,
-) -> Result<(), Box<dyn Error>> {
-    let (size, mut offset) = (cluster.read_sandbox(task, file, -1).await?.offset, 0);
-    while offset < size {
-        let part = cluster.read_sandbox(task, file, offset.try_into()?).await?;
-        if part.end() <= offset {
-            break;
-        }
-        stream.write_all(part.data.as_bytes())?;
-        offset = part.end();
-    }
-    Ok(stream.flush()?)
+    Ok(succeeded)
 }
 
 /// Warns of tasks for which no agent is large enough.

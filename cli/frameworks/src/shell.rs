@@ -58,6 +58,8 @@ struct Scanner {
     is_escaped: bool,
     /// Whether quotes may be nested, so that only a shell can tell if they are closed.
     is_unsure: bool,
+    /// The text so far without comments, and with `_` for what is quoted or escaped.
+    unquoted: String,
 }
 
 impl Scanner {
@@ -75,11 +77,24 @@ impl Scanner {
                 }
                 (Some('"'), '(' | '{') if previous == '$' => self.is_unsure = true,
                 (Some('"'), '`') => self.is_unsure = true,
+                (None, _) => self.unquoted.push(character),
                 _ => {}
+            }
+            if self.quote.is_some() || self.is_escaped {
+                self.unquoted.push('_');
             }
             previous = character;
         }
     }
+}
+
+/// Returns the syntax of a shell command: its text without comments, and with `_` for what is quoted or escaped.
+pub(crate) fn unquoted(script: &str) -> String {
+    let mut scanner = Scanner::default();
+    for line in script.split_inclusive('\n') {
+        scanner.scan(line);
+    }
+    scanner.unquoted
 }
 
 /// Returns the shell command that runs a program with exactly these arguments.

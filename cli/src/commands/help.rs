@@ -62,8 +62,65 @@ const GROUPS: [(&str, &str); 10] = [
     ("The old way (use `mesos deploy` instead)", "services jobs"),
 ];
 
-/// Returns the command with a help that lists its subcommands in groups.
-pub(super) fn with_groups(mesos: Command) -> Command {
+/// An example for each command whose own help has none, without the word `mesos`.
+const EXAMPLES: &str = "\
+abandon shop/db
+access
+actors
+addresses shop/web
+agents
+attach shop/web
+authority show
+completions bash
+deactivate node1
+deploy shop.yaml --var version=2 --timeout=5m
+doctor
+drain node1 --grace-period=30s
+exec shop/web ls
+frameworks
+history shop/web
+inspect node1
+kill shop/web@1a2b --grace-period=10s
+logins show reader
+logs shop/web --follow
+machines remove 10.0.0.4
+maintenance
+masters
+promote shop/web
+ps shop
+quota set eng --limit=cpus:8
+reactivate node1
+registry export
+remove shop/web
+reserve node1 db disk:1024
+restart shop/web
+roles weight eng 2
+rollback shop/web
+scale shop/web 3
+schema
+secret set shop/password
+show shop/web
+state export
+status shop/web
+teardown spark
+top --sort=cpu
+trace
+trigger shop/report -- --month=12
+unreserve node1 db
+volumes create node1 db orders --size=1GB
+why shop/web";
+
+/// Returns the command with a help that lists its subcommands in groups, and gives each an example.
+pub(super) fn with_groups(mut mesos: Command) -> Command {
+    for example in EXAMPLES.lines() {
+        mesos = mesos.mut_subcommands(|it| match example.split(' ').next() == Some(it.get_name()) {
+            true => {
+                let own = it.get_after_help().map(|it| format!("\n\n{it}")).unwrap_or_default();
+                it.after_help(format!("Example: mesos {example}{own}"))
+            }
+            false => it,
+        });
+    }
     let columns = terminal::size().map_or(DEFAULT_COLUMNS, |it| it.columns);
     let groups = groups(&mesos, columns);
     mesos.term_width(columns).help_template(format!(
@@ -112,6 +169,18 @@ mod tests {
         let mut grouped = Vec::from_iter(GROUPS.iter().flat_map(|it| it.1.split(' ')));
         grouped.sort_unstable();
         assert_eq!(grouped, all);
+    }
+
+    #[test]
+    fn each_command_has_an_example_that_parses() {
+        let mesos = with_groups(Arguments::command());
+        for command in mesos.get_subcommands().filter(|it| !it.is_hide_set()) {
+            let help = command.get_after_help().map(ToString::to_string);
+            assert!(help.is_some_and(|it| it.starts_with("Example: ")), "{command}");
+        }
+        let parse = |it: &str| mesos.clone().try_get_matches_from(["mesos"].into_iter().chain(it.split(' ')));
+        let errors = Vec::from_iter(EXAMPLES.lines().filter_map(|it| Some(parse(it).err()?.to_string())));
+        assert!(errors.is_empty(), "{}", errors.concat());
     }
 
     #[test]

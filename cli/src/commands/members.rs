@@ -26,7 +26,7 @@ use crate::table::table;
 
 /// Makes a token.
 #[derive(Debug, Args)]
-#[command(after_help = "Example: mesos token agent --valid=1hrs")]
+#[command(after_help = "Example: mesos token agent --valid=1h")]
 pub(crate) struct Token {
     /// The right that it gives.
     kind: TokenKind,

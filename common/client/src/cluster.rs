@@ -91,7 +91,10 @@ pub enum ClusterError {
 
 /// Describes a refusal. A master gives its reason, except for a missing file.
 fn explain(status: u16, text: &str) -> String {
-    format!("the master answered {status}: {text}")
+    match (status, text) {
+        (404, "" | "404 Not Found.") => "there is no such file: the task has not written it, or its agent has removed the sandbox".to_owned(),
+        _ => format!("the master answered {status}: {text}"),
+    }
 }
 
 impl ClusterError {
@@ -298,8 +301,17 @@ impl Cluster {
     ///
     /// If the master can't be reached or refuses the call.
     pub async fn call(&self, call: Call) -> Result<Response, ClusterError> {
+        let is_about_cluster = matches!(call.r#type(), Type::GetAgents | Type::GetFrameworks | Type::GetState | Type::GetTasks);
         let body = binary::encode(&call);
-        let body = self.request(Method::POST, "/master/api/v1", body).await?;
+        let body = match self.request(Method::POST, "/master/api/v1", body).await {
+            // Some calls are about things that may be missing, but these are not.
+            Err(ClusterError::Refused { status: status @ (404 | 405 | 501), .. }) if is_about_cluster => {
+                return Err(ClusterError::Unreadable(format!(
+                    "it is {status}. By default, masters have the port 5050, agents 5051, and schedulers 8080"
+                )));
+            }
+            result => result?,
+        };
         binary::decode_bytes(body).map_err(|error| ClusterError::Unreadable(error.to_string()))
     }
 

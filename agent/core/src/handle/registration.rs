@@ -19,6 +19,9 @@ use crate::state::Phase;
 use crate::timer::Timer;
 use crate::turn::Turn;
 
+/// Number of attempts to register after which the agent warns that it gets no answer.
+const SILENT_ATTEMPTS: u32 = 4;
+
 impl Agent {
     pub(crate) fn master_detected(&mut self, turn: &mut Turn<'_, '_>, master: Master) {
         tracing::info!(master = %master.pid, "New master detected");
@@ -114,6 +117,12 @@ impl Agent {
         let limit = self.backoff.min(MAX_REGISTRATION_INTERVAL);
         self.backoff = limit * 2;
         self.attempts = self.attempts.saturating_add(1);
+        if self.attempts == SILENT_ATTEMPTS {
+            tracing::warn!(
+                "The master does not answer. It must be able to connect back to this agent: check --ip, --advertise_ip \
+                 and the firewall for the agent's port. The master's log has any other reason"
+            );
+        }
         let after = match self.config.login_timeout {
             // Another attempt would abandon the login.
             Some(LoginTimeout {

@@ -34,6 +34,8 @@ const MAX_WARNINGS: usize = 10;
 
 pub(super) struct Folder {
     path: PathBuf,
+    /// Minimum number of digits in a file's name.
+    pub(super) digits: usize,
     /// Time since when an agent's files can't be read, by its ID.
     outages: RefCell<BTreeMap<String, Instant>>,
 }
@@ -47,7 +49,19 @@ impl Folder {
         checked
             .map_err(|error| format!("Can't write in --output '{}': {error}", path.display()))?;
         let outages = RefCell::default();
-        Ok(Self { path, outages })
+        Ok(Self { path, digits: 0, outages })
+    }
+
+    pub(super) fn warn_of_earlier_batch(&self) {
+        let all = fs::read_dir(&self.path).into_iter().flatten().flatten();
+        let count = all.filter(|it| it.path().extension().is_some_and(|it| it == "stdout")).count();
+        if count > 0 {
+            warn!(
+                "--output '{}' has the output of {count} earlier commands. Those with other names stay beside the new ones: \
+                 empty the folder, or name another",
+                self.path.display()
+            );
+        }
     }
 
     /// Copies the output of each command that the folder lacks.
@@ -170,7 +184,8 @@ impl Folder {
     }
 
     fn copy_of(&self, name: &str, extension: &str) -> PathBuf {
-        let name = name.replace('/', "_");
-        self.path.join(format!("{name}.{extension}"))
+        let (name, digits) = (name.replace('/', "_"), self.digits);
+        let (prefix, number) = name.rsplit_once('-').unwrap_or(("", &name));
+        self.path.join(format!("{prefix}-{number:0>digits$}.{extension}"))
     }
 }

@@ -10,7 +10,7 @@ use model::image_rules::ImageRules;
 use model::sandbox::SHARE_EXECUTOR_LABEL;
 
 use super::job::Job;
-use super::template::{INPUT_VARIABLE, PLACEHOLDER};
+use super::template::{DECIMAL_VARIABLE, INPUT_VARIABLE, PLACEHOLDER};
 use crate::ended::{Cause, Circumstances, Ended, exit_status};
 use crate::shell;
 
@@ -29,6 +29,8 @@ pub(super) struct Launch {
     pub(super) arguments: Option<Vec<String>>,
     /// The shell command of all tasks, if they differ only in their input.
     pub(super) template: Option<String>,
+    /// The shell that runs the commands, unless that is `/bin/sh`.
+    pub(super) shell: Option<String>,
     pub(super) env: BTreeMap<String, String>,
     pub(super) timeout: Option<Duration>,
     /// Whether the tasks ask to share executors.
@@ -39,9 +41,13 @@ impl Launch {
     /// Returns the text that the shell gets for a command.
     pub(super) fn script(&self, job: &Job, workdir: Option<&str>) -> String {
         let command = self.template.as_ref().unwrap_or(&job.command);
+        let command = match self.shell.as_deref().map(shell::argument) {
+            Some(shell) => format!("exec {shell} -c {}", shell::argument(command)),
+            None => command.clone(),
+        };
         match workdir.map(shell::argument) {
             Some(workdir) => format!("cd {workdir} || exit {NO_WORKDIR}; {command}"),
-            None => command.clone(),
+            None => command,
         }
     }
 
@@ -55,7 +61,11 @@ impl Launch {
         let number = number.to_string();
         let given = self.env.iter().map(|(name, value)| (name.as_str(), value));
         let input = job.input.as_ref().map(|input| (INPUT_VARIABLE, input));
-        let variables = given.chain([(NUMBER_VARIABLE, &number)]).chain(input);
+        let calculates = self.template.as_ref().is_some_and(|it| it.contains(DECIMAL_VARIABLE));
+        let decimal = job.input.as_ref().filter(|_| calculates);
+        let decimal = decimal.and_then(|it| Some(it.trim().parse::<i64>().ok()?.to_string()));
+        let decimal = decimal.as_ref().map(|it| (DECIMAL_VARIABLE, it));
+        let variables = given.chain([(NUMBER_VARIABLE, &number)]).chain(input).chain(decimal);
         let command = task.command.get_or_insert_default();
         command.environment = Some(Environment {
             variables: variables.map(variable).collect(),

@@ -9,12 +9,14 @@ use std::{env, io};
 use daemon::flags::{Flag, Flags, Secret};
 use daemon::text_file::{self, LineError, TextFile};
 use nix::unistd::{Uid, User};
+use scheduler_core::spec::units::megabytes;
 use tracing::warn;
 
 use super::job::Job;
 use super::report::Hints;
 use super::template::{INPUT_VARIABLE, PLACEHOLDER, Template, check_placeholders};
-use super::{Commands, default_prefix};
+use super::{Commands, default_prefix, doubts};
+use crate::flags::duration;
 use crate::shell;
 
 /// Number of commands above which they share executors by default.
@@ -61,10 +63,13 @@ pub(super) const FLAGS: &[Flag] = &[
         "Directory in which to run the commands, on a file system that the agents share.\n\
          By default, each has an empty sandbox.",
     ),
-    Flag::text("resources", "Resources of each command.").default("cpus:0.1;mem:32"),
-    Flag::duration(
+    Flag::text("shell", "Shell that runs the commands, such as bash. By default /bin/sh."),
+    Flag::text("cpus", "Number of CPUs. By default 0.1."),
+    Flag::text("mem", "Memory, in megabytes or such as 2GB. By default 32."),
+    Flag::text("resources", "All resources in place of these two, such as 'cpus:1;mem:512;gpus:1'."),
+    Flag::text(
         "timeout",
-        "Time after which an attempt is killed and fails, such as 10mins.",
+        "Time after which an attempt is killed and fails, such as 10m.",
     ),
     Flag::integer(
         "attempts",
@@ -97,6 +102,15 @@ pub(super) const FLAGS: &[Flag] = &[
          NAME.stderr.",
     ),
     Flag::bool(
+        "keep_order",
+        "Give the numbers in --output leading zeros, so that the files sort in the order\n\
+         of the commands.",
+    ),
+    Flag::bool(
+        "only_output",
+        "Print nothing but the output of the one command, byte for byte.",
+    ),
+    Flag::bool(
         "share_executors",
         "Run many commands in one container, which is much faster for short ones. By\n\
          default, for more than 100 commands.",
@@ -106,11 +120,13 @@ pub(super) const FLAGS: &[Flag] = &[
 impl Commands {
     /// Applies the flags that may change while the batch runs.
     pub(super) fn read_settings(&mut self, flags: &Flags) -> Result<(), Box<dyn Error>> {
-        self.needs = flags.get::<String>("resources")?.try_into()?;
+        self.needs = resources(flags)?.try_into()?;
         self.attempts = flags.get("attempts")?;
         self.at_most = flags.get("at_most")?;
         self.max_failures = flags.get("max_failures")?;
-        self.launch.timeout = flags.get("timeout")?;
+        self.launch.timeout = duration(flags, "timeout")?;
+        self.launch.shell = flags.get("shell")?;
+        self.shows_only_output = flags.get::<Option<bool>>("only_output")?.unwrap_or(false);
         for (name, is_zero) in [
             ("at_most", self.at_most == Some(0)),
             ("max_failures", self.max_failures == Some(0)),
@@ -157,6 +173,9 @@ impl Commands {
         }
         self.prefix = prefix;
         let jobs = self.read_jobs(flags)?;
+        if self.shows_only_output && jobs.len() > 1 {
+            return Err("--only_output is for one command. Collect the output of many by --output=DIR --keep_order".into());
+        }
         if retries_failed && self.jobs.is_empty() {
             warn!("--state is new, so --retry_failed runs all commands");
         }
@@ -173,7 +192,7 @@ impl Commands {
     }
 
     fn read_jobs(&mut self, flags: &Flags) -> Result<Vec<Job>, Box<dyn Error>> {
-        const USAGE: &str = "Give either a command, or a file of --commands";
+        const USAGE: &str = "Give either a command, or a file of --commands. See `mesos run --help`";
         let sources = ["commands", "each_line", "array"];
         if sources.iter().filter(|it| flags.is_given(it)).count() > 1 {
             return Err("Give only one of --commands, --each_line and --array".into());
@@ -185,6 +204,7 @@ impl Commands {
             }
             let on_doubt = |doubt| warn!("'{}': {doubt}", path.display());
             let commands = read(&path, |file| shell::parse(file, on_doubt))?;
+            self.warn_of_scripts(&commands);
             return Ok(commands.into_iter().map(Job::new).collect());
         }
         if self.launch.image.is_some() && (words.is_empty() || flags.is_rest_verbatim()) {
@@ -192,15 +212,24 @@ impl Commands {
         } else if words.is_empty() {
             return Err(USAGE.into());
         }
-        if let Some(doubt) = doubt_about(words).filter(|_| !flags.is_rest_verbatim()) {
+        doubts::check_words(words, flags.within_rest())?;
+        if let Some(doubt) = doubts::about_words(words, flags.within_rest()).filter(|_| !flags.is_rest_verbatim()) {
             warn!("{doubt}");
         }
         let command = self.command_of(words, flags);
+        match (&self.launch.arguments, &self.launch.shell) {
+            (None, _) => self.warn_of_scripts(std::slice::from_ref(&command)),
+            (Some(_), Some(_)) => return Err("--shell needs a shell command, and not the image's or one after --".into()),
+            (Some(_), None) => {}
+        }
         let (lines, array): (Option<PathBuf>, Option<String>) =
             (flags.get("each_line")?, flags.get("array")?);
         let template = Template::parse(&command);
         if lines.is_some() || array.is_some() {
             check_placeholders(&command)?;
+            if let Some(doubt) = doubts::about_template(&command) {
+                warn!("{doubt}");
+            }
         }
         let inputs = match (lines, array) {
             (None, None) => return Ok(vec![Job::new(command.clone())]),
@@ -222,6 +251,16 @@ impl Commands {
         Ok(inputs.into_iter().map(job).collect())
     }
 
+    /// Warns of the first command that would hardly do what was meant.
+    fn warn_of_scripts(&self, scripts: &[String]) {
+        let is_in_sandbox = self.workdir.is_none() && self.launch.image.is_none();
+        let of_program = scripts.first().filter(|_| is_in_sandbox).and_then(|it| doubts::about_program(it));
+        let of_syntax = scripts.iter().find_map(|it| doubts::about_script(it, self.launch.shell.is_none()));
+        for doubt in [of_program, of_syntax].into_iter().flatten() {
+            warn!("{doubt}");
+        }
+    }
+
     /// Returns the command in the arguments: a program with its arguments if several words follow `--`, and
     /// otherwise the words of a shell command.
     fn command_of(&self, words: &[String], flags: &Flags) -> String {
@@ -235,21 +274,24 @@ impl Commands {
     }
 }
 
-/// Returns a warning if a shell command seems to have the syntax of GNU parallel or xargs.
-fn doubt_about(words: &[String]) -> Option<String> {
-    let first = words.first()?;
-    if first.starts_with("-j") || first.starts_with("-P") {
-        Some(format!(
-            "{first} is taken as the start of the command. For a limit, give --at_most=N"
-        ))
-    } else if first.starts_with('-') {
-        Some(format!(
-            "{first} is taken as the start of the command. Flags begin with two dashes; see --help"
-        ))
-    } else {
-        let text = "::: is taken as a part of the command. For inputs, give --each_line or --array";
-        words.iter().any(|it| it == ":::").then(|| text.to_owned())
+/// Returns the resources of each command, in the form of `--resources`.
+fn resources(flags: &Flags) -> Result<String, Box<dyn Error>> {
+    if let Some(all) = flags.get::<Option<String>>("resources")? {
+        return match flags.is_given("cpus") || flags.is_given("mem") {
+            true => Err("Give either --resources, or --cpus and --mem".into()),
+            false => Ok(all),
+        };
     }
+    let amount = |name: &str, default, wanted: &str, parse: fn(&str) -> Option<f64>| {
+        let Some(text) = flags.get::<Option<String>>(name)? else {
+            return Ok::<_, Box<dyn Error>>(default);
+        };
+        let amount = parse(&text).filter(|it| it.is_finite() && *it > 0.0);
+        Ok(amount.ok_or_else(|| format!("Invalid --{name} '{text}': write {wanted}"))?)
+    };
+    let cpus = amount("cpus", 0.1, "a number such as 0.5", |it| it.parse().ok())?;
+    let mem = amount("mem", 32.0, "megabytes, or a size such as 2GB", megabytes)?;
+    Ok(format!("cpus:{cpus};mem:{mem}"))
 }
 
 /// Parses a file, or the standard input for `-`.
@@ -383,14 +425,5 @@ mod tests {
         assert!(error.to_string().starts_with("line 2: "), "{error}");
         let error = input_lines(&TextFile::decode(b"a\0b\0"), false).unwrap_err();
         assert!(error.to_string().contains("-print0"), "{error}");
-    }
-
-    #[test]
-    fn the_syntax_of_gnu_parallel_gets_a_warning() {
-        let doubt = |text: &str| doubt_about(&Vec::from_iter(text.split(' ').map(str::to_owned)));
-        assert!(doubt("-j4 gzip {}").unwrap().contains("--at_most"));
-        assert!(doubt("-k gzip {}").unwrap().contains("--help"));
-        assert!(doubt("gzip ::: a b").unwrap().contains("--each_line"));
-        assert_eq!(doubt("make -j4"), None);
     }
 }

@@ -10,6 +10,9 @@ pub(super) const PLACEHOLDER: &str = "{}";
 /// The variable with the line or number.
 pub(super) const INPUT_VARIABLE: &str = "MESOS_COMMAND_INPUT";
 
+/// The same number without leading zeros, with which a shell would take it as octal.
+pub(super) const DECIMAL_VARIABLE: &str = "MESOS_COMMAND_DECIMAL";
+
 /// The other placeholders of GNU parallel, each with the way to get its value here.
 const FOREIGN_PLACEHOLDERS: [(&str, &str); 5] = [
     ("{.}", r#""${MESOS_COMMAND_INPUT%.*}""#),
@@ -128,9 +131,8 @@ impl<'a> Template<'a> {
         self.fill(|syntax| match syntax {
             Syntax::Command | Syntax::Backquotes => format!("\"${{{INPUT_VARIABLE}}}\""),
             Syntax::SingleQuotes => format!("'\"${{{INPUT_VARIABLE}}}\"'"),
-            Syntax::DoubleQuotes | Syntax::Arithmetic | Syntax::Comment => {
-                format!("${{{INPUT_VARIABLE}}}")
-            }
+            Syntax::DoubleQuotes | Syntax::Comment => format!("${{{INPUT_VARIABLE}}}"),
+            Syntax::Arithmetic => format!("${{{DECIMAL_VARIABLE}}}"),
         })
     }
 
@@ -163,6 +165,7 @@ mod tests {
     fn printed(script: &str, input: &str) -> String {
         let mut shell = Command::new("sh");
         shell.args(["-c", script]).env(INPUT_VARIABLE, input);
+        shell.env(DECIMAL_VARIABLE, input.trim_start_matches('0'));
         String::from_utf8(shell.output().unwrap().stdout).unwrap()
     }
 
@@ -219,6 +222,6 @@ mod tests {
         let template = Template::parse("echo $(( ({} + 1) * 2 )) {}");
         assert!(template.needs_number());
         let script = template.script();
-        assert_eq!(printed(&script, "4"), "10 4\n");
+        assert_eq!(printed(&script, "010"), "22 010\n");
     }
 }

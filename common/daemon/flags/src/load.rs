@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::entry::Entry;
 use super::given::{Given, Names};
 use super::refusal::{Problem, Refusal};
-use super::usage::usage;
+use super::usage::{rows, usage};
 use super::{CONFIG_DIR, Flag, FlagError, Flags, folder};
 
 /// Minimum similarity of a name to be suggested for an unknown one, from 0 to 1.
@@ -60,6 +60,12 @@ impl Program {
         argument.starts_with("--") && Given::parse(argument).needs_value(&self.names())
     }
 
+    /// Returns the lines of `--help` for the flags with these names.
+    pub fn describe<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> String {
+        let all = self.names();
+        rows(names.into_iter().filter_map(|it| all.get(it).copied()))
+    }
+
     /// Loads the flags from the arguments after the program's name, the folders in [`CONFIG_DIR`] and the
     /// environment. Arguments take precedence over the folders, and these over the environment. Reads the files of `file://` values.
     ///
@@ -89,11 +95,19 @@ impl Program {
         while let Some(arg) = args.next() {
             match arg.trim() {
                 "--" => break,
+                // They belong to the command that the other arguments form, as in `du -h`.
+                "-h" | "--help" | "--version" if !self.arguments.is_empty() && !flags.rest.is_empty() => {
+                    flags.rest.push(arg);
+                }
                 "-h" => on_command_line.push(Given::new("help", None)),
                 flag if flag.starts_with("--") => {
                     let mut given = Given::parse(flag);
                     if given.needs_value(&names) {
                         given.value = args.next_if(|next| !next.starts_with("--"));
+                    }
+                    if !flags.rest.is_empty() {
+                        let value = given.value.as_deref().unwrap_or_default();
+                        flags.within_rest.push(format!("--{}={value}", given.name));
                     }
                     on_command_line.push(given);
                 }

@@ -15,6 +15,7 @@ pub struct Flags {
     pub(super) rest: Vec<String>,
     /// Whether all of `rest` came after `--`.
     pub(super) is_rest_verbatim: bool,
+    pub(super) within_rest: Vec<String>,
 }
 
 impl Flags {
@@ -88,6 +89,11 @@ impl Flags {
     /// Returns whether [`Self::rest`] came after `--`.
     pub const fn is_rest_verbatim(&self) -> bool {
         self.is_rest_verbatim
+    }
+
+    /// Returns the flags that follow the first word of [`Self::rest`], each as `--name=value`.
+    pub fn within_rest(&self) -> &[String] {
+        &self.within_rest
     }
 
     /// Returns the names of the given flags that are [needless](Support::Needless).

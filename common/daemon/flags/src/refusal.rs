@@ -38,6 +38,24 @@ impl fmt::Display for Problem {
     }
 }
 
+impl Refusal {
+    /// Returns the errors in plain words. Those of [`fmt::Display`] are Apache Mesos'.
+    pub fn in_plain_words(&self) -> String {
+        let all = [&*self.first].into_iter().chain(&self.others);
+        let lines = all.map(|problem| match &problem.error {
+            FlagError::Unknown(name) => format!("There is no flag --{name}. If it belongs to the command, write -- before the command"),
+            FlagError::Misspelled(name, similar) => {
+                format!("There is no flag --{name}: did you mean --{similar}? If it belongs to the command, write -- before the command")
+            }
+            FlagError::Duplicate(name, _) => format!("--{name} is given twice"),
+            FlagError::MissingValue(name) | FlagError::NegatedNonBoolean(name) => format!("--{name} needs a value: write --{name}=VALUE"),
+            FlagError::InvalidValue { name, shown, error } => format!("Invalid --{name} '{shown}': {error}"),
+            _ => problem.to_string(),
+        });
+        Vec::from_iter(lines).join("\n")
+    }
+}
+
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.first.fmt(f)?;

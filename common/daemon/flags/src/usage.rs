@@ -13,30 +13,30 @@ const COLUMN_GAP: usize = 2;
 
 /// Returns the usage of a program: its flags in a column, sorted by name, and their help beside.
 pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
-    let mut rows: Vec<_> = flags
-        .iter()
-        .filter(|flag| flag.support == Support::Implemented)
-        .map(|flag| (format!("  {}", flag.usage()), flag.description(), flag.name))
-        .collect();
-    rows.sort_by_key(|(_, _, name)| *name);
+    let mut listed = Vec::from_iter(flags.iter().copied().filter(|it| it.support == Support::Implemented));
+    listed.sort_by_key(|flag| flag.name);
     let usage = format!("Usage: {} [options] {}", program.name, program.arguments);
-    let mut text = format!("{}\n\n", usage.trim_end());
-    for (left, right, _) in rows {
-        let mut left = left.as_str();
-        if left.len() + COLUMN_GAP > INDENT {
-            text.extend([left, "\n"]);
-            left = "";
-        }
-        for line in fill(&right) {
-            text.push_str(format!("{left:INDENT$}{line}").trim_end());
-            text.push('\n');
-            left = "";
-        }
-    }
+    let mut text = format!("{}\n\n{}", usage.trim_end(), rows(listed));
     if flags.iter().any(|it| it.support != Support::Implemented) {
         text.push_str(
             "\nOther flags of Apache Mesos have no effect. See docs/reference/flags.md.\n",
         );
+    }
+    text
+}
+
+/// Returns flags in a column, with their help beside them.
+pub(super) fn rows<'a>(flags: impl IntoIterator<Item = &'a Flag>) -> String {
+    let mut text = String::new();
+    for flag in flags {
+        let mut left = format!("  {}", flag.usage());
+        if left.len() + COLUMN_GAP > INDENT {
+            text.extend([&std::mem::take(&mut left), "\n"]);
+        }
+        for line in fill(&flag.description()) {
+            text.push_str(format!("{:INDENT$}{line}", std::mem::take(&mut left)).trim_end());
+            text.push('\n');
+        }
     }
     text
 }

@@ -2,6 +2,7 @@
 //! an instance would.
 
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use model::Scalar;
@@ -16,6 +17,9 @@ use crate::state::{Instance, Phase, Revision, Shortage, Stage, Workload};
 
 /// Time before a rollout from which a list of agents is recent enough to stop instances by it.
 const LIST_AGE: Duration = Duration::from_secs(10);
+
+/// Maximum number of attributes that a message lists.
+const MAX_NAMED_ATTRIBUTES: usize = 20;
 
 impl Scheduler {
     /// Returns why the present agents could not run `wanted` instances even if they were idle.
@@ -59,9 +63,23 @@ impl Scheduler {
                 format!("{wanted} instances need an agent each, and only {found} can have one")
             }
             None => "the cluster has no agents".to_owned(),
-            Some(Shortage::Constraint) => "no agent satisfies the constraints".to_owned(),
+            Some(Shortage::Constraint) => {
+                format!("no agent satisfies the constraints{}", self.unknown_attribute(task).unwrap_or_default())
+            }
             Some(shortage) => format!("no suitable agent has {}", lacking(task, shortage)),
         })
+    }
+
+    /// Returns a further clause if a constraint needs an attribute that no agent has.
+    fn unknown_attribute(&self, task: &Task) -> Option<String> {
+        let agents = self.agents.known.values();
+        let known = BTreeSet::from_iter(agents.flat_map(|it| it.agent.attributes.keys().map(String::as_str)));
+        let needed = task.constraints.iter().filter(|it| !matches!(it.operator, Operator::Unlike(_)));
+        let mut fields = needed.map(|it| it.field.as_str());
+        let unknown = fields.find(|it| !known.contains(it) && !matches!(*it, "hostname" | "@hostname"))?;
+        let named = known.into_iter().filter(|it| *it != model::abilities::ATTRIBUTE);
+        let named = Vec::from_iter(["hostname"].into_iter().chain(named).take(MAX_NAMED_ATTRIBUTES));
+        Some(format!(", since none has the attribute '{unknown}'. They have: {}", named.join(", ")))
     }
 
     /// Returns the limit of a quota that `count` of these tasks alone would exceed.

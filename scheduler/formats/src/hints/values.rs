@@ -56,8 +56,7 @@ fn port(text: &str) -> Option<String> {
     let container = numbers.next()?.ok()?;
     Some(match numbers.next().transpose().ok()? {
         Some(host) => format!(
-            "needs keys: write {{host: {host}, container: {container}{protocol}}}, or 'publish' \
-             instead of 'host' for a port of every agent"
+            "needs keys: write {{publish: {host}, container: {container}{protocol}}}, which opens {host} on every agent"
         ),
         None => format!(
             "needs a key: write {{container: {container}{protocol}}} for an image's port, or \

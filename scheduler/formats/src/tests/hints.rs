@@ -67,7 +67,7 @@ fn values_of_other_tools_are_translated() {
         ("cpus: 0,5", "has a comma"),
         ("rollout: {max_over: 25%}", "is a fraction: write 0.25"),
         ("rollout: {canary: 10%}", "a number of instances"),
-        ("ports: [\"80:8080\"]", "{host: 80, container: 8080}"),
+        ("ports: [\"80:8080\"]", "{publish: 80, container: 8080}"),
         (
             "ports: ['127.0.0.1:53:54/udp']",
             "{host: 53, container: 54, protocol: udp}",

@@ -111,6 +111,8 @@ pub(super) fn cases() -> Vec<Case> {
         case("entrypoint-and-cmd", entry(), "", "entry default -> finished"),
         case("list-follows-entrypoint", entry(), "command: [a, b]", "entry a b -> finished"),
         case("shell-replaces-entrypoint", entry(), "command: echo shell", "shell -> finished"),
+        case("own-entrypoint", entry(), "entrypoint: [echo, own]", "own -> finished"),
+        case("own-entrypoint-and-list", entry(), "entrypoint: echo, command: [a, b]", "a b -> finished"),
         case("empty-entrypoint", json!({"Entrypoint": [""], "Cmd": ["echo", "cmd"]}), "", "cmd -> finished"),
         case("empty-entrypoint-and-list", json!({"Entrypoint": [""]}), "command: [echo, list]", "list -> finished"),
         case("list-alone", json!({}), "command: [printf, '(%s)', '', 'a b', $A]", "()(a b)($A) -> finished"),
