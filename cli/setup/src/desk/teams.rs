@@ -42,7 +42,7 @@ impl Desk {
             return refuse(
                 400,
                 format!(
-                    "A team's name has up to {MAX_TEAM_BYTES} small letters, digits and '-', and begins with a letter."
+                    "A team's name has up to {MAX_TEAM_BYTES} small letters, digits and '-', begins with a letter, and is not mesos-proxy."
                 ),
             );
         }

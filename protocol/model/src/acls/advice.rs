@@ -35,8 +35,18 @@ impl Unauthorized {
             let object = object
                 .map(|it| format!(" {}", quote(it)))
                 .unwrap_or_default();
+            let usual_way = match action {
+                // They need further rights, on all groups or on the tasks of others.
+                Action::OperateSchedulers => return ". Ask an administrator".to_owned(),
+                Action::RegisterFrameworks | Action::RunTasks => return ". Deploy a job, and `mesos trigger` it".to_owned(),
+                Action::DeployAsUsers => {
+                    return ". Leave 'user' out, or name a user of an image that has no path of the host".to_owned();
+                }
+                Action::ChangeGroups | Action::ViewGroups => format!(". The names of your team begin with '{team}/'"),
+                _ => String::new(),
+            };
             return format!(
-                ". An administrator grants it by `mesos teams allow {team} {action}{object}`"
+                "{usual_way}. An administrator grants it by `mesos teams allow {team} {action}{object}`"
             );
         }
         if self.rule == Some(0) {

@@ -8,6 +8,9 @@ use crate::request::{Change, Refusal, Request};
 use crate::spec::{Kind, Spec, Task, Trigger};
 use crate::{Name, Scheduler, Version};
 
+/// The least memory that agents allow a container.
+const MIN_MEGABYTES: f64 = 32.0;
+
 /// The advice in place of `deploy_privileged`, which is always wider than the need.
 const WHOLE_MACHINE: &str = ". That right gives the whole machine: change the definition, or let an administrator deploy it";
 
@@ -81,6 +84,12 @@ impl Rights {
     }
 
     fn apply(&self, change: &Change, core: &Scheduler) -> Result<(), Refusal> {
+        if let Change::Put { name, .. } | Change::Scale(name, _) = change
+            && core.is_outside_team_role(name)
+        {
+            self.change(name)?;
+            self.exceed_quota(name, "its volumes from before its team, which the quota doesn't count")?;
+        }
         match change {
             Change::Put { name, spec, .. } => {
                 self.change(name)?;
@@ -134,7 +143,7 @@ impl Rights {
         self.refer(name, Action::UseSecrets, spec.task.secrets())?;
         self.refer(name, Action::UseServices, used_services(spec))?;
         if core.has_own_role(name) {
-            self.keep_to_quota(name, &spec.task)?;
+            self.keep_to_quota(name, &spec.task, core)?;
         }
         let identity = Identity::of(&spec.task, core.group_user(name));
         for access in host_access(&spec.task, identity, &self.default_user) {
@@ -158,26 +167,24 @@ impl Rights {
         Ok(())
     }
 
-    /// Checks `limits` above a task's requests, which are all that quota counts.
-    fn keep_to_quota(&self, name: &Name, task: &Task) -> Result<(), Refusal> {
+    /// Checks the use of more than a task's requests, which are all that quota counts.
+    fn keep_to_quota(&self, name: &Name, task: &Task, core: &Scheduler) -> Result<(), Refusal> {
         let exceeds = |task: &Task| {
             let requests = [("cpus", task.resources.cpus), ("mem", task.resources.mem)];
-            let is_above = |(name, request)| {
-                task.limits
-                    .get(name)
-                    .is_some_and(|it| it.is_none_or(|it| it > request))
-            };
+            let is_above = |(name, request)| task.limits.get(name).is_some_and(|it| it.is_none_or(|it| it > request));
             requests.into_iter().any(is_above)
         };
-        if !task
-            .containers()
-            .iter()
-            .map(|it| &it.task)
-            .chain([task])
-            .any(exceeds)
-        {
-            return Ok(());
+        let mut tasks = task.containers().iter().map(|it| &it.task).chain([task]);
+        if tasks.any(exceeds) {
+            self.exceed_quota(name, "limits above its requests")
+        } else if core.group_user(name).is_some() && task.total_resources().mem < MIN_MEGABYTES {
+            self.exceed_quota(name, "a 'mem' below the 32 MB that an agent gives it anyway")
+        } else {
+            Ok(())
         }
+    }
+
+    fn exceed_quota(&self, name: &Name, cause: &str) -> Result<(), Refusal> {
         let action = match self.acls.names(Action::UseLimits) {
             true => Action::UseLimits,
             false => Action::DeployPrivileged,
@@ -186,7 +193,7 @@ impl Rights {
             let error = error.for_want_of(Action::UseLimits);
             let advice = error.advice();
             Refusal::Forbidden(format!(
-                "{error}, which '{name}' needs for limits above its requests{advice}"
+                "{error}, which '{name}' needs for {cause}{advice}"
             ))
         })
     }

@@ -63,6 +63,12 @@ impl Scheduler {
             .map(String::as_str)
     }
 
+    /// Returns whether a team's service has volumes in another role, which keep it out of the team's quota.
+    pub(crate) fn is_outside_team_role(&self, name: &Name) -> bool {
+        let of_group = self.config.groups.roles.get(name.top_group());
+        self.group_user(name).is_some() && of_group.is_some_and(|it| *it != self.role_of(name))
+    }
+
     pub(crate) fn has_own_role(&self, name: &Name) -> bool {
         self.config.groups.roles.contains_key(name.top_group())
     }
