@@ -216,7 +216,8 @@ impl HelperProgram {
     fn seal(&self) -> io::Result<File> {
         let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
         // Linux knows `EXEC` since 6.3, and may then be set to need it.
-        let created = memfd_create(HELPER, flags | MemfdFlags::EXEC).or_else(|_| memfd_create(HELPER, flags));
+        let created =
+            memfd_create(HELPER, flags | MemfdFlags::EXEC).or_else(|_| memfd_create(HELPER, flags));
         let mut copy = File::from(created?);
         io::copy(&mut File::open(&self.path)?, &mut copy)?;
         let seals = SealFlags::WRITE | SealFlags::GROW | SealFlags::SHRINK | SealFlags::SEAL;

@@ -85,7 +85,11 @@ impl Destinations {
             collection.log = Some(spawn_local(log.write_all(unlogged, logged)));
         }
         if let Some(mut folder) = self.folder {
-            folder.digits = if self.keeps_order { commands.to_string().len() } else { 0 };
+            folder.digits = if self.keeps_order {
+                commands.to_string().len()
+            } else {
+                0
+            };
             collection.output = Some(spawn_local(folder.fetch_all(records, cluster)));
         }
         collection

@@ -182,7 +182,8 @@ pub(crate) fn duration(flags: &Flags, name: &str) -> Result<Option<Duration>, Bo
     let Some(text) = flags.get::<Option<String>>(name)? else {
         return Ok(None);
     };
-    let time = parse_duration(&text).map_err(|advice| format!("Invalid --{name} '{text}': {advice}"))?;
+    let time =
+        parse_duration(&text).map_err(|advice| format!("Invalid --{name} '{text}': {advice}"))?;
     Ok(Some(time))
 }
 

@@ -52,7 +52,9 @@ pub fn main<P: Plan>() -> ExitCode {
 
 /// Prints a program's own help, or the mistakes in its arguments. Returns `None` if there is neither to print.
 fn answer_at_once<P: Plan>(help: &str) -> Option<ExitCode> {
-    let arguments = env::args_os().skip(1).map(|it| it.to_string_lossy().into_owned());
+    let arguments = env::args_os()
+        .skip(1)
+        .map(|it| it.to_string_lossy().into_owned());
     match P::PROGRAM.load_all(arguments, []) {
         Ok(Loaded::Print(text)) if text.trim_end() != P::PROGRAM.version => {
             let _ = io::stdout().write_all(help.as_bytes());
@@ -61,7 +63,11 @@ fn answer_at_once<P: Plan>(help: &str) -> Option<ExitCode> {
         Ok(_) => None,
         Err(refusal) => {
             let command = P::PROGRAM.name.replace('-', " ");
-            let _ = writeln!(io::stderr(), "{}\nSee `{command} --help`", refusal.in_plain_words());
+            let _ = writeln!(
+                io::stderr(),
+                "{}\nSee `{command} --help`",
+                refusal.in_plain_words()
+            );
             Some(ExitCode::FAILURE)
         }
     }
@@ -187,15 +193,30 @@ async fn report<P: Plan>(state: &State<P>, cluster: &Cluster) -> Result<bool, St
         (true, false) => io::stderr().write_all(text.as_bytes()),
         (true, true) => Ok(()),
     };
-    let Some(task) = state.last_task.as_ref().filter(|_| state.plan.shows_output()) else {
+    let Some(task) = state
+        .last_task
+        .as_ref()
+        .filter(|_| state.plan.shows_output())
+    else {
         return Ok(succeeded);
     };
-    if is_bare && cluster.sandbox_sizes(task).await.is_ok_and(|it| it.contains_key("stdout.1")) {
+    if is_bare
+        && cluster
+            .sandbox_sizes(task)
+            .await
+            .is_ok_and(|it| it.contains_key("stdout.1"))
+    {
         return Err("The command has written more than its agent keeps. Let it write to a file in --workdir".to_owned());
     }
     let results = [
-        ("stdout", cluster.download(task, "stdout", &mut io::stdout()).await),
-        ("stderr", cluster.download(task, "stderr", &mut io::stderr()).await),
+        (
+            "stdout",
+            cluster.download(task, "stdout", &mut io::stdout()).await,
+        ),
+        (
+            "stderr",
+            cluster.download(task, "stderr", &mut io::stderr()).await,
+        ),
     ];
     let _ = io::stdout().flush();
     // A command that could not start has no files.
@@ -203,7 +224,9 @@ async fn report<P: Plan>(state: &State<P>, cluster: &Cluster) -> Result<bool, St
         match result {
             Ok(()) => {}
             Err(DownloadError::Write(error)) if error.kind() == io::ErrorKind::BrokenPipe => {}
-            Err(error) if is_bare && file == "stdout" => return Err(format!("Can't copy the command's output: {error}")),
+            Err(error) if is_bare && file == "stdout" => {
+                return Err(format!("Can't copy the command's output: {error}"));
+            }
             Err(error) => warn!(%error, "can't read the command's {file}"),
         }
     }

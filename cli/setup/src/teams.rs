@@ -137,7 +137,11 @@ fn rules(teams: &Teams) -> Value {
             add(action, members(), listed([role(team)]));
         }
         for action in ON_ROLE {
-            add(action, json!({"type": "NONE"}), listed([role(team), role(team) + "/%"]));
+            add(
+                action,
+                json!({"type": "NONE"}),
+                listed([role(team), role(team) + "/%"]),
+            );
         }
     }
     json!(all)
@@ -167,7 +171,8 @@ pub(crate) fn create_users(teams: &Teams) -> Result<()> {
     let results = Vec::from_iter(missing.map(|team| {
         let (name, id) = (user(team), id(team).to_string());
         let run = |program: &str, options: &[&str]| {
-            let failed = |reason: &str| format!("Can't create the user {name} with {program}: {reason}");
+            let failed =
+                |reason: &str| format!("Can't create the user {name} with {program}: {reason}");
             let output = Command::new(program).args(options).arg(&name).output();
             let output = output.map_err(|error| failed(&error.to_string()))?;
             let complaint = || failed(String::from_utf8_lossy(&output.stderr).trim());
@@ -175,8 +180,15 @@ pub(crate) fn create_users(teams: &Teams) -> Result<()> {
         };
         // An earlier attempt may have left the group.
         run("groupadd", &["--force", "--gid", &id])?;
-        let unusable = ["--no-create-home", "--home-dir=/nonexistent", "--shell=/usr/sbin/nologin"];
-        run("useradd", &[&["--system", "--uid", &id, "--gid", &name], &unusable[..]].concat())
+        let unusable = [
+            "--no-create-home",
+            "--home-dir=/nonexistent",
+            "--shell=/usr/sbin/nologin",
+        ];
+        run(
+            "useradd",
+            &[&["--system", "--uid", &id, "--gid", &name], &unusable[..]].concat(),
+        )
     }));
     Ok(results.into_iter().collect::<Result<(), String>>()?)
 }
@@ -221,8 +233,18 @@ mod tests {
                 "teams/shop",
                 false,
             ),
-            ("frameworks/spark", Action::RegisterFrameworks, "teams/shop/x", false),
-            ("frameworks/spark", Action::RegisterFrameworks, "teams/later", false),
+            (
+                "frameworks/spark",
+                Action::RegisterFrameworks,
+                "teams/shop/x",
+                false,
+            ),
+            (
+                "frameworks/spark",
+                Action::RegisterFrameworks,
+                "teams/later",
+                false,
+            ),
             (
                 "frameworks/spark",
                 Action::RegisterFrameworks,

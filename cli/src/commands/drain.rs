@@ -12,8 +12,8 @@ use messages::v1::master::call::{
 };
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{AgentId, DrainState};
-use scheduler_core::spec::units::parse_duration;
 use runtime_core::percent;
+use scheduler_core::spec::units::parse_duration;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

@@ -113,13 +113,19 @@ why shop/web";
 /// Returns the command with a help that lists its subcommands in groups, and gives each an example.
 pub(super) fn with_groups(mut mesos: Command) -> Command {
     for example in EXAMPLES.lines() {
-        mesos = mesos.mut_subcommands(|it| match example.split(' ').next() == Some(it.get_name()) {
-            true => {
-                let own = it.get_after_help().map(|it| format!("\n\n{it}")).unwrap_or_default();
-                it.after_help(format!("Example: mesos {example}{own}"))
-            }
-            false => it,
-        });
+        mesos =
+            mesos.mut_subcommands(
+                |it| match example.split(' ').next() == Some(it.get_name()) {
+                    true => {
+                        let own = it
+                            .get_after_help()
+                            .map(|it| format!("\n\n{it}"))
+                            .unwrap_or_default();
+                        it.after_help(format!("Example: mesos {example}{own}"))
+                    }
+                    false => it,
+                },
+            );
     }
     let columns = terminal::size().map_or(DEFAULT_COLUMNS, |it| it.columns);
     let groups = groups(&mesos, columns);
@@ -176,10 +182,21 @@ mod tests {
         let mesos = with_groups(Arguments::command());
         for command in mesos.get_subcommands().filter(|it| !it.is_hide_set()) {
             let help = command.get_after_help().map(ToString::to_string);
-            assert!(help.is_some_and(|it| it.starts_with("Example: ")), "{command}");
+            assert!(
+                help.is_some_and(|it| it.starts_with("Example: ")),
+                "{command}"
+            );
         }
-        let parse = |it: &str| mesos.clone().try_get_matches_from(["mesos"].into_iter().chain(it.split(' ')));
-        let errors = Vec::from_iter(EXAMPLES.lines().filter_map(|it| Some(parse(it).err()?.to_string())));
+        let parse = |it: &str| {
+            mesos
+                .clone()
+                .try_get_matches_from(["mesos"].into_iter().chain(it.split(' ')))
+        };
+        let errors = Vec::from_iter(
+            EXAMPLES
+                .lines()
+                .filter_map(|it| Some(parse(it).err()?.to_string())),
+        );
         assert!(errors.is_empty(), "{}", errors.concat());
     }
 

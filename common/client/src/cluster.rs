@@ -301,11 +301,17 @@ impl Cluster {
     ///
     /// If the master can't be reached or refuses the call.
     pub async fn call(&self, call: Call) -> Result<Response, ClusterError> {
-        let is_about_cluster = matches!(call.r#type(), Type::GetAgents | Type::GetFrameworks | Type::GetState | Type::GetTasks);
+        let is_about_cluster = matches!(
+            call.r#type(),
+            Type::GetAgents | Type::GetFrameworks | Type::GetState | Type::GetTasks
+        );
         let body = binary::encode(&call);
         let body = match self.request(Method::POST, "/master/api/v1", body).await {
             // Some calls are about things that may be missing, but these are not.
-            Err(ClusterError::Refused { status: status @ (404 | 405 | 501), .. }) if is_about_cluster => {
+            Err(ClusterError::Refused {
+                status: status @ (404 | 405 | 501),
+                ..
+            }) if is_about_cluster => {
                 return Err(ClusterError::Unreadable(format!(
                     "it is {status}. By default, masters have the port 5050, agents 5051, and schedulers 8080"
                 )));

@@ -214,7 +214,11 @@ impl Description {
             let text = command.value.clone();
             self.add("entrypoint", "/bin/sh");
             vec!["-c".into(), text.ok_or(DescriptionError::NoShellCommand)?]
-        } else if let Some(program) = command.value.as_ref().filter(|_| self.rules == ImageRules::Docker) {
+        } else if let Some(program) = command
+            .value
+            .as_ref()
+            .filter(|_| self.rules == ImageRules::Docker)
+        {
             // As without Docker, the program replaces the entry point, and is the first of the arguments.
             self.add("entrypoint", program);
             command.arguments.iter().skip(1).cloned().collect()

@@ -39,7 +39,12 @@ impl Viewer<'_> {
     }
 
     /// The default executor has no command, and runs as `of_tasks`.
-    fn sees_executor(self, executor: &Executor, of_tasks: Option<&String>, framework: &FrameworkInfo) -> bool {
+    fn sees_executor(
+        self,
+        executor: &Executor,
+        of_tasks: Option<&String>,
+        framework: &FrameworkInfo,
+    ) -> bool {
         let command = executor.info().command.as_ref();
         let user = command.map_or(of_tasks, |it: &CommandInfo| it.user.as_ref());
         self.may(Action::ViewExecutors, user.unwrap_or(&framework.user))

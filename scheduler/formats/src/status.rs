@@ -304,7 +304,11 @@ fn failure(workload: &Workload) -> Option<FailureStatus> {
         task_id: failure.task_id.clone(),
         version: failure.version.to_string(),
         time: failure.time.to_string(),
-        message: format!("on {}: {}", failure.host, failure.message.replace('\n', " ")),
+        message: format!(
+            "on {}: {}",
+            failure.host,
+            failure.message.replace('\n', " ")
+        ),
     })
 }
 

@@ -1,5 +1,6 @@
 mod applications;
 mod apps;
+mod doubts;
 mod files;
 mod hints;
 mod jobs;

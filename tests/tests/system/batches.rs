@@ -284,3 +284,65 @@ fn no_command_is_repeated_or_lost_if_client_agent_and_master_are_killed() {
     let expected = (1..=COMMANDS).map(|number| format!("command-{number} finished 0"));
     assert_eq!(logged(&cluster), Vec::from_iter(expected));
 }
+
+#[test]
+fn the_habits_of_bash_and_gnu_parallel_work_or_are_reported() {
+    let cluster = Cluster::start();
+    let folder = cluster.folder.path();
+    let run = |arguments: &[&str]| printed(&cluster, &[&["run"], arguments].concat());
+    let in_bash = [
+        "--shell=bash",
+        "--workdir=.",
+        "--cpus=0.2",
+        "--mem=64MB",
+        "--timeout=5m",
+    ];
+    run(&[
+        &in_bash[..],
+        &["--array=010", "echo {} $(({} + 1)) &> both"],
+    ]
+    .concat());
+    assert_eq!(fs::read_to_string(folder.join("both")).unwrap(), "010 11\n");
+    assert!(run(&["ls", "-h"]).contains("stdout"));
+
+    run(&["--array=1-10", "--output=out", "--keep_order", "echo {}"]);
+    assert!(
+        folder.join("out/command-01.stdout").exists()
+            && folder.join("out/command-10.stdout").exists()
+    );
+    for (arguments, words) in [
+        (&["true &> log"][..], "--shell=bash"),
+        (&["echo", "a", "--name=b"], "echo doesn't get it"),
+        (&["--array=1", "echo {} {1}"], "{1} stays as it is"),
+        (
+            &["--output=out", "true"],
+            "the output of 10 earlier commands",
+        ),
+    ] {
+        assert!(run(arguments).contains(words), "{arguments:?}");
+    }
+    fs::write(folder.join("web.yaml"), "").unwrap();
+    let agent = format!("--master={}", cluster.agents[0].1);
+    for (arguments, words) in [
+        (&["run", "web.yaml"][..], "`mesos deploy web.yaml`"),
+        (&["run", "--cpu=1", "true"], "did you mean --cpus?"),
+        (&["run", "--mem=much", "true"], "a size such as 2GB"),
+        (
+            &["run", "--array=1", "work", "{}", "--output={}.json"],
+            "write -- before",
+        ),
+        (&[&agent, "ps"], "masters have the port 5050"),
+    ] {
+        let mut refused = mesos(&cluster, arguments);
+        assert_eq!(refused.wait().code(), Some(1));
+        assert!(refused.printed().contains(words), "{}", refused.printed());
+    }
+
+    let mut command = Command::new(program("mesos-run"));
+    command.arg(format!("--master={}", cluster.address));
+    let output = command
+        .args(["--only_output", r"printf '\377\0a'"])
+        .output()
+        .unwrap();
+    assert_eq!(output.stdout, b"\xff\0a");
+}

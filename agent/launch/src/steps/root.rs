@@ -97,8 +97,11 @@ pub(super) fn create<S: System>(
     }
     // A link could lead elsewhere after these mounts, and `protect_kernel` would miss them.
     for name in ["proc", "sys"] {
-        let folder = system.open_in_sandbox(&root.mount_point, Path::new(name), Missing::CreateFolder);
-        folder.map_err(failed(format!("use /{name} of the image, which must be a folder")))?;
+        let folder =
+            system.open_in_sandbox(&root.mount_point, Path::new(name), Missing::CreateFolder);
+        folder.map_err(failed(format!(
+            "use /{name} of the image, which must be a folder"
+        )))?;
     }
     let size = info.namespaces.shm_bytes;
     let size = size.map_or(String::new(), |bytes| format!("size={bytes}"));

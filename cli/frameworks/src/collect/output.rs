@@ -49,12 +49,18 @@ impl Folder {
         checked
             .map_err(|error| format!("Can't write in --output '{}': {error}", path.display()))?;
         let outages = RefCell::default();
-        Ok(Self { path, digits: 0, outages })
+        Ok(Self {
+            path,
+            digits: 0,
+            outages,
+        })
     }
 
     pub(super) fn warn_of_earlier_batch(&self) {
         let all = fs::read_dir(&self.path).into_iter().flatten().flatten();
-        let count = all.filter(|it| it.path().extension().is_some_and(|it| it == "stdout")).count();
+        let count = all
+            .filter(|it| it.path().extension().is_some_and(|it| it == "stdout"))
+            .count();
         if count > 0 {
             warn!(
                 "--output '{}' has the output of {count} earlier commands. Those with other names stay beside the new ones: \
@@ -186,6 +192,7 @@ impl Folder {
     fn copy_of(&self, name: &str, extension: &str) -> PathBuf {
         let (name, digits) = (name.replace('/', "_"), self.digits);
         let (prefix, number) = name.rsplit_once('-').unwrap_or(("", &name));
-        self.path.join(format!("{prefix}-{number:0>digits$}.{extension}"))
+        self.path
+            .join(format!("{prefix}-{number:0>digits$}.{extension}"))
     }
 }

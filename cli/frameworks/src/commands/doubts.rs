@@ -8,7 +8,10 @@ use crate::shell;
 
 /// Syntax of bash that dash, the `/bin/sh` of Debian and Ubuntu, misreads without failing, and the result there.
 const BASH_ONLY: [(&str, &str); 3] = [
-    ("&>", "starts the program in the background, and the command ends without it"),
+    (
+        "&>",
+        "starts the program in the background, and the command ends without it",
+    ),
     ("[[ ", "is always false"),
     ("source ", "reads nothing"),
 ];
@@ -20,9 +23,13 @@ const DEFINITION_ENDINGS: [&str; 3] = [".yaml", ".yml", ".json"];
 pub(super) fn check_words(words: &[String], late_flags: &[String]) -> Result<(), String> {
     if let [only] = words
         && DEFINITION_ENDINGS.iter().any(|it| only.ends_with(it))
-        && Path::new(only).metadata().is_ok_and(|it| it.permissions().mode() & 0o111 == 0)
+        && Path::new(only)
+            .metadata()
+            .is_ok_and(|it| it.permissions().mode() & 0o111 == 0)
     {
-        return Err(format!("{only} is no command. `mesos deploy {only}` runs the services and jobs in it"));
+        return Err(format!(
+            "{only} is no command. `mesos deploy {only}` runs the services and jobs in it"
+        ));
     }
     match late_flags.iter().find(|it| it.contains(PLACEHOLDER)) {
         Some(flag) => Err(format!(
@@ -38,9 +45,13 @@ pub(super) fn about_words(words: &[String], late_flags: &[String]) -> Option<Str
     let first = words.first()?;
     let is_quoted = words.len() == 1 && first.contains(' ');
     if first.starts_with("-j") || first.starts_with("-P") {
-        Some(format!("{first} is taken as the start of the command. For a limit, give --at_most=N"))
+        Some(format!(
+            "{first} is taken as the start of the command. For a limit, give --at_most=N"
+        ))
     } else if first.starts_with('-') {
-        Some(format!("{first} is taken as the start of the command. Flags begin with two dashes; see --help"))
+        Some(format!(
+            "{first} is taken as the start of the command. Flags begin with two dashes; see --help"
+        ))
     } else if let Some(flag) = late_flags.first().filter(|_| !is_quoted) {
         let name = flag.split('=').next().unwrap_or(flag);
         Some(format!(
@@ -57,12 +68,19 @@ pub(super) fn about_words(words: &[String], late_flags: &[String]) -> Option<Str
 pub(super) fn about_script(script: &str, is_default_shell: bool) -> Option<String> {
     let syntax = shell::unquoted(script);
     let has = |words: &str| {
-        let mut befores = syntax.match_indices(words).filter_map(|it| syntax.get(..it.0));
+        let mut befores = syntax
+            .match_indices(words)
+            .filter_map(|it| syntax.get(..it.0));
         befores.any(|it| words == "&>" || begins_command(it))
     };
-    if let Some((words, result)) = BASH_ONLY.into_iter().find(|it| is_default_shell && has(it.0)) {
+    if let Some((words, result)) = BASH_ONLY
+        .into_iter()
+        .find(|it| is_default_shell && has(it.0))
+    {
         let words = words.trim();
-        return Some(format!("commands run in /bin/sh. On Debian and Ubuntu, '{words}' there {result}. Give --shell=bash"));
+        return Some(format!(
+            "commands run in /bin/sh. On Debian and Ubuntu, '{words}' there {result}. Give --shell=bash"
+        ));
     }
     let text = "the command ends with '&', so it finishes at once, and its program is killed. Remove the '&'";
     syntax.trim_end().ends_with('&').then(|| text.to_owned())
@@ -70,8 +88,14 @@ pub(super) fn about_script(script: &str, is_default_shell: bool) -> Option<Strin
 
 /// Returns whether the next word after this text names a program.
 fn begins_command(before: &str) -> bool {
-    let last = before.rsplit([';', '&', '|', '(', '\n']).next().unwrap_or(before);
-    matches!(last.trim(), "" | "!" | "do" | "elif" | "else" | "if" | "then" | "until" | "while")
+    let last = before
+        .rsplit([';', '&', '|', '(', '\n'])
+        .next()
+        .unwrap_or(before);
+    matches!(
+        last.trim(),
+        "" | "!" | "do" | "elif" | "else" | "if" | "then" | "until" | "while"
+    )
 }
 
 /// Returns a warning if a template has a numbered placeholder of GNU parallel. After other text, it may be a regular expression.
@@ -81,14 +105,20 @@ pub(super) fn about_template(template: &str) -> Option<String> {
         let (inner, _) = rest.strip_prefix('{')?.split_once('}')?;
         let number = inner.trim_end_matches(['.', '/']);
         let is_foreign = number == "%" || number.parse::<u8>().is_ok();
-        let begins_word = before.is_empty() || before.ends_with([' ', '"', '\'', '/', '=', '_', '-', '>']);
-        (is_foreign && begins_word).then(|| format!("{{{inner}}} stays as it is. Only {PLACEHOLDER} stands for the line or number"))
+        let begins_word =
+            before.is_empty() || before.ends_with([' ', '"', '\'', '/', '=', '_', '-', '>']);
+        (is_foreign && begins_word).then(|| {
+            format!("{{{inner}}} stays as it is. Only {PLACEHOLDER} stands for the line or number")
+        })
     })
 }
 
 /// Returns a warning if a command in an empty sandbox starts a program of the current folder.
 pub(super) fn about_program(script: &str) -> Option<String> {
-    let program = script.split(' ').next().filter(|it| it.starts_with("./") && Path::new(it).is_file())?;
+    let program = script
+        .split(' ')
+        .next()
+        .filter(|it| it.starts_with("./") && Path::new(it).is_file())?;
     Some(format!(
         "{program} is in this folder, but commands start in an empty one. If the agents share this folder, give --workdir=."
     ))
@@ -108,22 +138,45 @@ mod tests {
         assert!(doubt("-j4 gzip {}", "").unwrap().contains("--at_most"));
         assert!(doubt("-k gzip {}", "").unwrap().contains("--help"));
         assert!(doubt("gzip ::: a b", "").unwrap().contains("--each_line"));
-        assert!(doubt("./work {}", "--log=a").unwrap().starts_with("--log is taken"));
+        assert!(
+            doubt("./work {}", "--log=a")
+                .unwrap()
+                .starts_with("--log is taken")
+        );
         assert_eq!(doubt("make -j4", ""), None);
-        assert_eq!(about_words(&["make all".to_owned()], &words("--log=a")), None);
+        assert_eq!(
+            about_words(&["make all".to_owned()], &words("--log=a")),
+            None
+        );
         assert!(check_words(&words("./work"), &words("--output={}.json")).is_err());
         assert!(about_template("cp {} {1}.bak").unwrap().starts_with("{1}"));
-        assert_eq!(about_template("grep -E 'a{1}' ${1} {} | awk '{print}'"), None);
+        assert_eq!(
+            about_template("grep -E 'a{1}' ${1} {} | awk '{print}'"),
+            None
+        );
     }
 
     #[test]
     fn syntax_that_ends_a_command_early_gets_a_warning() {
-        for script in ["work &> log", "if [[ -e a ]]; then b; fi", "cd a && source b; c"] {
-            assert!(about_script(script, true).unwrap().contains("--shell=bash"), "{script}");
+        for script in [
+            "work &> log",
+            "if [[ -e a ]]; then b; fi",
+            "cd a && source b; c",
+        ] {
+            assert!(
+                about_script(script, true).unwrap().contains("--shell=bash"),
+                "{script}"
+            );
             assert_eq!(about_script(script, false), None);
         }
         assert!(about_script("work & ", false).unwrap().contains("Remove"));
-        for script in ["bash -c 'work &> log'", "a > log 2>&1 && b", "cp source target", r"echo \&", "a & wait # &"] {
+        for script in [
+            "bash -c 'work &> log'",
+            "a > log 2>&1 && b",
+            "cp source target",
+            r"echo \&",
+            "a & wait # &",
+        ] {
             assert_eq!(about_script(script, true), None, "{script}");
         }
     }

@@ -16,7 +16,10 @@ const GROUPS: [(&str, &str); 7] = [
     ("Many commands", "commands each_line array at_most"),
     ("Resources of each command", "cpus mem resources role"),
     ("Surroundings", "env image workdir shell user"),
-    ("Failures", "attempts timeout max_failures state retry_failed teardown"),
+    (
+        "Failures",
+        "attempts timeout max_failures state retry_failed teardown",
+    ),
     ("Output", "only_output output keep_order log name quiet"),
     ("The cluster", "master principal secret"),
     (
@@ -52,7 +55,10 @@ mod tests {
     #[test]
     fn each_flag_is_in_one_group() {
         let (program, count) = (Commands::PROGRAM, |it: &&[_]| it.len());
-        let rows = text(&program).lines().filter(|it| it.starts_with("  --")).count();
+        let rows = text(&program)
+            .lines()
+            .filter(|it| it.starts_with("  --"))
+            .count();
         // With `help` and `version`.
         assert_eq!(rows, program.flags.iter().map(count).sum::<usize>() + 2);
     }

@@ -61,11 +61,17 @@ impl Launch {
         let number = number.to_string();
         let given = self.env.iter().map(|(name, value)| (name.as_str(), value));
         let input = job.input.as_ref().map(|input| (INPUT_VARIABLE, input));
-        let calculates = self.template.as_ref().is_some_and(|it| it.contains(DECIMAL_VARIABLE));
+        let calculates = self
+            .template
+            .as_ref()
+            .is_some_and(|it| it.contains(DECIMAL_VARIABLE));
         let decimal = job.input.as_ref().filter(|_| calculates);
         let decimal = decimal.and_then(|it| Some(it.trim().parse::<i64>().ok()?.to_string()));
         let decimal = decimal.as_ref().map(|it| (DECIMAL_VARIABLE, it));
-        let variables = given.chain([(NUMBER_VARIABLE, &number)]).chain(input).chain(decimal);
+        let variables = given
+            .chain([(NUMBER_VARIABLE, &number)])
+            .chain(input)
+            .chain(decimal);
         let command = task.command.get_or_insert_default();
         command.environment = Some(Environment {
             variables: variables.map(variable).collect(),

@@ -63,10 +63,16 @@ pub(super) const FLAGS: &[Flag] = &[
         "Directory in which to run the commands, on a file system that the agents share.\n\
          By default, each has an empty sandbox.",
     ),
-    Flag::text("shell", "Shell that runs the commands, such as bash. By default /bin/sh."),
+    Flag::text(
+        "shell",
+        "Shell that runs the commands, such as bash. By default /bin/sh.",
+    ),
     Flag::text("cpus", "Number of CPUs. By default 0.1."),
     Flag::text("mem", "Memory, in megabytes or such as 2GB. By default 32."),
-    Flag::text("resources", "All resources in place of these two, such as 'cpus:1;mem:512;gpus:1'."),
+    Flag::text(
+        "resources",
+        "All resources in place of these two, such as 'cpus:1;mem:512;gpus:1'.",
+    ),
     Flag::text(
         "timeout",
         "Time after which an attempt is killed and fails, such as 10m.",
@@ -192,7 +198,8 @@ impl Commands {
     }
 
     fn read_jobs(&mut self, flags: &Flags) -> Result<Vec<Job>, Box<dyn Error>> {
-        const USAGE: &str = "Give either a command, or a file of --commands. See `mesos run --help`";
+        const USAGE: &str =
+            "Give either a command, or a file of --commands. See `mesos run --help`";
         let sources = ["commands", "each_line", "array"];
         if sources.iter().filter(|it| flags.is_given(it)).count() > 1 {
             return Err("Give only one of --commands, --each_line and --array".into());
@@ -213,13 +220,19 @@ impl Commands {
             return Err(USAGE.into());
         }
         doubts::check_words(words, flags.within_rest())?;
-        if let Some(doubt) = doubts::about_words(words, flags.within_rest()).filter(|_| !flags.is_rest_verbatim()) {
+        if let Some(doubt) =
+            doubts::about_words(words, flags.within_rest()).filter(|_| !flags.is_rest_verbatim())
+        {
             warn!("{doubt}");
         }
         let command = self.command_of(words, flags);
         match (&self.launch.arguments, &self.launch.shell) {
             (None, _) => self.warn_of_scripts(std::slice::from_ref(&command)),
-            (Some(_), Some(_)) => return Err("--shell needs a shell command, and not the image's or one after --".into()),
+            (Some(_), Some(_)) => {
+                return Err(
+                    "--shell needs a shell command, and not the image's or one after --".into(),
+                );
+            }
             (Some(_), None) => {}
         }
         let (lines, array): (Option<PathBuf>, Option<String>) =
@@ -254,8 +267,13 @@ impl Commands {
     /// Warns of the first command that would hardly do what was meant.
     fn warn_of_scripts(&self, scripts: &[String]) {
         let is_in_sandbox = self.workdir.is_none() && self.launch.image.is_none();
-        let of_program = scripts.first().filter(|_| is_in_sandbox).and_then(|it| doubts::about_program(it));
-        let of_syntax = scripts.iter().find_map(|it| doubts::about_script(it, self.launch.shell.is_none()));
+        let of_program = scripts
+            .first()
+            .filter(|_| is_in_sandbox)
+            .and_then(|it| doubts::about_program(it));
+        let of_syntax = scripts
+            .iter()
+            .find_map(|it| doubts::about_script(it, self.launch.shell.is_none()));
         for doubt in [of_program, of_syntax].into_iter().flatten() {
             warn!("{doubt}");
         }

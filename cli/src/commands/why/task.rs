@@ -52,10 +52,16 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
         match last_errors(cluster, task, "stderr").await {
             Ok(lines) if lines.is_empty() => text.push_str("It wrote nothing to standard error.\n"),
             Ok(lines) => write!(text, "\nThe end of its standard error:\n{lines}")?,
-            Err(error) if error.is_missing_file() => text.push_str("It has no standard error: it never started, or its sandbox was removed.\n"),
+            Err(error) if error.is_missing_file() => text.push_str(
+                "It has no standard error: it never started, or its sandbox was removed.\n",
+            ),
             Err(error) => writeln!(text, "Its standard error can't be read: {error}")?,
         }
-        if task.statuses.last().is_some_and(|it| it.message().ends_with(NOT_FOUND)) {
+        if task
+            .statuses
+            .last()
+            .is_some_and(|it| it.message().ends_with(NOT_FOUND))
+        {
             text.push_str(MISSING_PROGRAM);
         }
     }

@@ -58,16 +58,24 @@ fn parse(file: &TextFile) -> Result<BTreeMap<String, String>, LineError> {
             continue;
         }
         line.check_encoding()?;
-        let text = text.strip_prefix("export").filter(|it| it.starts_with([' ', '\t'])).unwrap_or(text);
+        let text = text
+            .strip_prefix("export")
+            .filter(|it| it.starts_with([' ', '\t']))
+            .unwrap_or(text);
         let (name, written) = text.split_once('=').unwrap_or(("", ""));
-        let (name, is_in_name) = (name.trim(), |it: char| it.is_ascii_alphanumeric() || "_.-".contains(it));
+        let (name, is_in_name) = (name.trim(), |it: char| {
+            it.is_ascii_alphanumeric() || "_.-".contains(it)
+        });
         if name.is_empty() || !name.chars().all(is_in_name) {
             return Err(line.error("write NAME=VALUE, or begin a comment with '#'"));
         }
         let value = match written.trim_start().split_at_checked(1) {
             Some(("'", rest)) => quoted('\'', Line { text: rest, ..line }, &mut lines)?,
             Some(("\"", rest)) => quoted('"', Line { text: rest, ..line }, &mut lines)?,
-            _ => unquoted(Line { text: written, ..line })?,
+            _ => unquoted(Line {
+                text: written,
+                ..line
+            })?,
         };
         if variables.insert(name.to_owned(), value).is_some() {
             return Err(line.error(format!("{name} is set twice: remove one of the lines")));
@@ -77,8 +85,15 @@ fn parse(file: &TextFile) -> Result<BTreeMap<String, String>, LineError> {
 }
 
 fn unquoted(value: Line<'_>) -> Result<String, LineError> {
-    let comment = [" #", "\t#"].into_iter().filter_map(|it| value.text.find(it)).min();
-    let text = value.text.split_at(comment.unwrap_or(value.text.len())).0.trim();
+    let comment = [" #", "\t#"]
+        .into_iter()
+        .filter_map(|it| value.text.find(it))
+        .min();
+    let text = value
+        .text
+        .split_at(comment.unwrap_or(value.text.len()))
+        .0
+        .trim();
     let is_invisible = |it: char| matches!(it, '\u{a0}' | '\u{200b}'..='\u{200f}' | '\u{feff}');
     if text.starts_with(['“', '‘', '„']) || text.contains(is_invisible) {
         return Err(value.error("it has a curly quote or an invisible character: type the line again, or put the value in quotes"));
@@ -87,7 +102,11 @@ fn unquoted(value: Line<'_>) -> Result<String, LineError> {
 }
 
 /// Returns a value up to its closing quote, which may be on a later line. `first` begins after the opening one.
-fn quoted<'a>(quote: char, first: Line<'a>, later: &mut impl Iterator<Item = Line<'a>>) -> Result<String, LineError> {
+fn quoted<'a>(
+    quote: char,
+    first: Line<'a>,
+    later: &mut impl Iterator<Item = Line<'a>>,
+) -> Result<String, LineError> {
     let mut value = String::new();
     for line in [first].into_iter().chain(later) {
         line.check_encoding()?;
@@ -97,14 +116,19 @@ fn quoted<'a>(quote: char, first: Line<'a>, later: &mut impl Iterator<Item = Lin
             if next == quote {
                 return match rest.trim_start().chars().next() {
                     None | Some('#') => Ok(value),
-                    Some(_) => Err(line.error("text follows the closing quote: put the whole value in quotes")),
+                    Some(_) => {
+                        Err(line
+                            .error("text follows the closing quote: put the whole value in quotes"))
+                    }
                 };
             }
             let escaped = match (next, quote, rest.chars().next()) {
                 ('\\', '"', Some('n')) => Some('\n'),
                 ('\\', '"', Some('r')) => Some('\r'),
                 ('\\', '"', Some('t')) => Some('\t'),
-                ('\\', '"', Some(it @ ('\\' | '"' | '$'))) | ('\\', '\'', Some(it @ '\'')) => Some(it),
+                ('\\', '"', Some(it @ ('\\' | '"' | '$'))) | ('\\', '\'', Some(it @ '\'')) => {
+                    Some(it)
+                }
                 _ => None,
             };
             value.push(escaped.inspect(|_| _ = characters.next()).unwrap_or(next));
@@ -120,16 +144,27 @@ mod tests {
 
     fn parsed(text: &str) -> Result<String, String> {
         let variables = parse(&TextFile::decode(text.as_bytes())).map_err(|it| it.to_string())?;
-        Ok(variables.iter().fold(String::new(), |all, (name, value)| all + name + "<" + value + ">"))
+        Ok(variables.iter().fold(String::new(), |all, (name, value)| {
+            all + name + "<" + value + ">"
+        }))
     }
 
     #[test]
     fn values_are_read_as_compose_reads_them() {
         for (text, expected) in [
-            ("\u{feff}# note\r\n\r\n  A = b c \r\nexport B=\r\nexported=1", "A<b c>B<>exported<1>"),
-            ("A=b#c=d # note\nB= # note\nC=it's \\n", "A<b#c=d>B<>C<it's \\n>"),
+            (
+                "\u{feff}# note\r\n\r\n  A = b c \r\nexport B=\r\nexported=1",
+                "A<b c>B<>exported<1>",
+            ),
+            (
+                "A=b#c=d # note\nB= # note\nC=it's \\n",
+                "A<b#c=d>B<>C<it's \\n>",
+            ),
             (r#"A="a # \"b\"\n\\ \d" # note"#, "A<a # \"b\"\n\\ \\d>"),
-            ("A=' $B \\n \\' '\nB=\"one\n# two\n\"", "A< $B \\n ' >B<one\n# two\n>"),
+            (
+                "A=' $B \\n \\' '\nB=\"one\n# two\n\"",
+                "A< $B \\n ' >B<one\n# two\n>",
+            ),
         ] {
             assert_eq!(parsed(text).unwrap(), expected);
         }
@@ -137,7 +172,17 @@ mod tests {
 
     #[test]
     fn a_doubtful_line_is_refused_with_its_number() {
-        for line in ["B", "B: c", "set B=c", "=c", "B='c", "B=\"c\"d", "A=2", "B=“c”", "B=c\0"] {
+        for line in [
+            "B",
+            "B: c",
+            "set B=c",
+            "=c",
+            "B='c",
+            "B=\"c\"d",
+            "A=2",
+            "B=“c”",
+            "B=c\0",
+        ] {
             let error = parsed(&format!("A=1\n{line}\n")).unwrap_err();
             assert!(error.starts_with("line 2: "), "{line}: {error}");
         }

@@ -46,8 +46,9 @@ pub(super) fn embed(definition: &mut Value, folder: &Path, room: &mut usize) -> 
     let mut further = Vec::new();
     for (index, item) in items.iter_mut().enumerate() {
         let embedded = list_folder(item, folder).and_then(|mut listed| {
-            let mut all = listed.iter_mut().chain([&mut *item]);
-            all.try_for_each(|it| embed_one(it, folder, room))?;
+            for it in listed.iter_mut().chain([&mut *item]) {
+                embed_one(it, folder, room)?;
+            }
             further.extend(listed);
             Ok(())
         });
@@ -61,37 +62,64 @@ pub(super) fn embed(definition: &mut Value, folder: &Path, room: &mut usize) -> 
 
 /// Returns a warning if a command names a file beside its definition that its sandbox will lack.
 pub(super) fn undelivered(definition: &Value, folder: &Path) -> Option<Finding> {
-    let command = definition.get("command").filter(|_| is_short_form(definition))?;
-    let has_other_files = ["image", "fetch", "volumes"].iter().any(|it| definition.get(it).is_some());
-    let words = command.as_array().map_or(std::slice::from_ref(command), Vec::as_slice);
-    let words = Vec::from_iter(words.iter().filter_map(Value::as_str).flat_map(str::split_whitespace));
+    let command = definition
+        .get("command")
+        .filter(|_| is_short_form(definition))?;
+    let has_other_files = ["image", "fetch", "volumes"]
+        .iter()
+        .any(|it| definition.get(it).is_some());
+    let words = command
+        .as_array()
+        .map_or(std::slice::from_ref(command), Vec::as_slice);
+    let words = Vec::from_iter(
+        words
+            .iter()
+            .filter_map(Value::as_str)
+            .flat_map(str::split_whitespace),
+    );
     if has_other_files || words.iter().any(|it| *it == "cd" || it.starts_with('>')) {
         return None;
     }
     let delivered = definition.get("files").and_then(Value::as_array);
     let is_delivered = |path: &str| {
-        let mut paths = delivered.into_iter().flatten().filter_map(|it| it.get("path")?.as_str());
+        let mut paths = delivered
+            .into_iter()
+            .flatten()
+            .filter_map(|it| it.get("path")?.as_str());
         paths.any(|it| it.trim_start_matches("./") == path.trim_start_matches("./"))
     };
-    let is_local = |word: &str| word.contains('.') && !word.starts_with('/') && folder.join(word).is_file();
-    let word = words.into_iter().find(|it| is_local(it) && !is_delivered(it))?;
+    let is_local =
+        |word: &str| word.contains('.') && !word.starts_with('/') && folder.join(word).is_file();
+    let word = words
+        .into_iter()
+        .find(|it| is_local(it) && !is_delivered(it))?;
     Some(Finding {
         path: "/command".to_owned(),
-        message: format!("names {word}, but a task starts in an empty folder on an agent: add it to 'files'"),
+        message: format!(
+            "names {word}, but a task starts in an empty folder on an agent: add it to 'files'"
+        ),
     })
 }
 
 /// If an item names a folder, makes it name the first file in there, and returns items for the others.
 fn list_folder(item: &mut Value, folder: &Path) -> Result<Vec<Value>, String> {
-    let Some(source) = source(item).filter(|it| folder.join(it).is_dir()).map(PathBuf::from) else {
+    let Some(source) = source(item)
+        .filter(|it| folder.join(it).is_dir())
+        .map(PathBuf::from)
+    else {
         return Ok(Vec::new());
     };
     let (top, mut found) = (folder.join(&source), Vec::new());
     let unusable = |reason: &str| format!("can't use {}: {reason}", top.display());
-    let listed = top.canonicalize().and_then(|it| list(&it, Path::new(""), &mut found));
+    let listed = top
+        .canonicalize()
+        .and_then(|it| list(&it, Path::new(""), &mut found));
     listed.map_err(|error| unusable(&error.to_string()))?;
     found.sort();
-    let target = item.get("path").and_then(Value::as_str).map_or(source.clone(), PathBuf::from);
+    let target = item
+        .get("path")
+        .and_then(Value::as_str)
+        .map_or(source.clone(), PathBuf::from);
     let keys = item.as_object().cloned().unwrap_or_default();
     let mut items = found.iter().map(|name| {
         let mut keys = keys.clone();
@@ -112,10 +140,18 @@ fn list(top: &Path, inner: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
         let refuse = |reason: &str| Err(io::Error::other(format!("{} {reason}", name.display())));
         if entry.file_type()?.is_dir() {
             list(top, &name, found)?;
-        } else if !entry.path().canonicalize().is_ok_and(|it| it.starts_with(top) && it.is_file()) {
-            return refuse("is no file inside of it, but a link that leads elsewhere, or a special file");
+        } else if !entry
+            .path()
+            .canonicalize()
+            .is_ok_and(|it| it.starts_with(top) && it.is_file())
+        {
+            return refuse(
+                "is no file inside of it, but a link that leads elsewhere, or a special file",
+            );
         } else if found.len() == MAX_FILES {
-            return refuse(&format!("is beyond the limit of {MAX_FILES} files. Use `fetch` or an image"));
+            return refuse(&format!(
+                "is beyond the limit of {MAX_FILES} files. Use `fetch` or an image"
+            ));
         } else {
             found.push(name);
         }
@@ -169,9 +205,7 @@ pub(super) fn read(path: &Path) -> io::Result<(Vec<u8>, bool)> {
     // Opening a pipe would block.
     let metadata = fs::metadata(path)?;
     if !metadata.is_file() {
-        return Err(io::Error::other(
-            "it is not a file",
-        ));
+        return Err(io::Error::other("it is not a file"));
     }
     let mut content = Vec::new();
     let mut limited = File::open(path)?.take(MAX_FILES_BYTES as u64 + 1);

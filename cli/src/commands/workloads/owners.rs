@@ -59,14 +59,25 @@ pub(super) async fn owner<'a>(
 }
 
 /// Returns the scheduler that has some of the definitions, or else their groups.
-pub(super) async fn for_deployment<'a>(cluster: &'a Cluster, found: &Definitions) -> Result<Scheduler<'a>, Box<dyn Error>> {
+pub(super) async fn for_deployment<'a>(
+    cluster: &'a Cluster,
+    found: &Definitions,
+) -> Result<Scheduler<'a>, Box<dyn Error>> {
     let candidates = candidates(cluster).await?;
     if candidates.len() < 2 {
         return Ok(Scheduler::new(cluster));
     }
-    let lists = join_all(candidates.iter().map(|it| it.get::<Vec<Status>>("workloads"))).await;
+    let lists = join_all(
+        candidates
+            .iter()
+            .map(|it| it.get::<Vec<Status>>("workloads")),
+    )
+    .await;
     // A scheduler that is silent may have the same names.
-    let lists = lists.into_iter().collect::<Result<Vec<_>, _>>().unwrap_or_default();
+    let lists = lists
+        .into_iter()
+        .collect::<Result<Vec<_>, _>>()
+        .unwrap_or_default();
     let by_name: fn(&str) -> &str = |name| name;
     let by_group: fn(&str) -> &str = |name| name.split('/').next().unwrap_or(name);
     for key in [by_name, by_group] {

@@ -42,7 +42,10 @@ impl Watch {
             return Ok(());
         };
         let Ok(result) = timeout(self.timeout, conclude(scheduler, &id)).await else {
-            let (name, seconds) = (unfinished_service(scheduler, &id).await, self.timeout.as_secs_f64());
+            let (name, seconds) = (
+                unfinished_service(scheduler, &id).await,
+                self.timeout.as_secs_f64(),
+            );
             let way_back = way_back(scheduler, &name).await;
             return Err(format!(
                 "The deployment has not ended within {seconds} s, and continues. `mesos why {name}` explains it.{way_back}"
@@ -73,7 +76,11 @@ async fn way_back(scheduler: &Scheduler<'_>, name: &str) -> String {
     let path = format!("history/{name}");
     let history = timeout(HINT_TIMEOUT, scheduler.get::<Vec<VersionStatus>>(&path)).await;
     let versions = history.ok().and_then(Result::ok).unwrap_or_default();
-    match versions.iter().skip(1).any(|it| it.outcome.as_deref() == Some("succeeded")) {
+    match versions
+        .iter()
+        .skip(1)
+        .any(|it| it.outcome.as_deref() == Some("succeeded"))
+    {
         true => format!(" `mesos rollback {name}` returns to the version that has worked."),
         false => String::new(),
     }
@@ -94,7 +101,10 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Bo
     let Some(revert) = reverted_by else {
         let name = unfinished_service(scheduler, id).await;
         let way_back = way_back(scheduler, &name).await;
-        return Err(format!("It was not reverted: deploy a fix, or use `mesos remove {name}`.{way_back}").into());
+        return Err(format!(
+            "It was not reverted: deploy a fix, or use `mesos remove {name}`.{way_back}"
+        )
+        .into());
     };
     match wait(scheduler, &revert).await? {
         Some(Outcome::Succeeded) => Err("It was reverted.".into()),

@@ -96,7 +96,9 @@ impl Program {
             match arg.trim() {
                 "--" => break,
                 // They belong to the command that the other arguments form, as in `du -h`.
-                "-h" | "--help" | "--version" if !self.arguments.is_empty() && !flags.rest.is_empty() => {
+                "-h" | "--help" | "--version"
+                    if !self.arguments.is_empty() && !flags.rest.is_empty() =>
+                {
                     flags.rest.push(arg);
                 }
                 "-h" => on_command_line.push(Given::new("help", None)),

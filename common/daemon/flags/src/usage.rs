@@ -13,7 +13,12 @@ const COLUMN_GAP: usize = 2;
 
 /// Returns the usage of a program: its flags in a column, sorted by name, and their help beside.
 pub(super) fn usage(program: &Program, flags: &[&Flag]) -> String {
-    let mut listed = Vec::from_iter(flags.iter().copied().filter(|it| it.support == Support::Implemented));
+    let mut listed = Vec::from_iter(
+        flags
+            .iter()
+            .copied()
+            .filter(|it| it.support == Support::Implemented),
+    );
     listed.sort_by_key(|flag| flag.name);
     let usage = format!("Usage: {} [options] {}", program.name, program.arguments);
     let mut text = format!("{}\n\n{}", usage.trim_end(), rows(listed));

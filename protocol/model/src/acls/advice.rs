@@ -38,11 +38,15 @@ impl Unauthorized {
             let usual_way = match action {
                 // They need further rights, on all groups or on the tasks of others.
                 Action::OperateSchedulers => return ". Ask an administrator".to_owned(),
-                Action::RegisterFrameworks | Action::RunTasks => return ". Deploy a job, and `mesos trigger` it".to_owned(),
+                Action::RegisterFrameworks | Action::RunTasks => {
+                    return ". Deploy a job, and `mesos trigger` it".to_owned();
+                }
                 Action::DeployAsUsers => {
                     return ". Leave 'user' out, or name a user of an image that has no path of the host".to_owned();
                 }
-                Action::ChangeGroups | Action::ViewGroups => format!(". The names of your team begin with '{team}/'"),
+                Action::ChangeGroups | Action::ViewGroups => {
+                    format!(". The names of your team begin with '{team}/'")
+                }
                 _ => String::new(),
             };
             return format!(
@@ -56,7 +60,9 @@ impl Unauthorized {
         let (principals, key) = (json!({"values": [principal]}), action.objects());
         // These follow another action until the file names them.
         let caution = match action {
-            Action::UseLimits | Action::UseSecrets | Action::UseServices => ", with rules for all other principals behind it,",
+            Action::UseLimits | Action::UseSecrets | Action::UseServices => {
+                ", with rules for all other principals behind it,"
+            }
             _ => "",
         };
         format!(

@@ -88,7 +88,10 @@ impl Rights {
             && core.is_outside_team_role(name)
         {
             self.change(name)?;
-            self.exceed_quota(name, "its volumes from before its team, which the quota doesn't count")?;
+            self.exceed_quota(
+                name,
+                "its volumes from before its team, which the quota doesn't count",
+            )?;
         }
         match change {
             Change::Put { name, spec, .. } => {
@@ -171,14 +174,21 @@ impl Rights {
     fn keep_to_quota(&self, name: &Name, task: &Task, core: &Scheduler) -> Result<(), Refusal> {
         let exceeds = |task: &Task| {
             let requests = [("cpus", task.resources.cpus), ("mem", task.resources.mem)];
-            let is_above = |(name, request)| task.limits.get(name).is_some_and(|it| it.is_none_or(|it| it > request));
+            let is_above = |(name, request)| {
+                task.limits
+                    .get(name)
+                    .is_some_and(|it| it.is_none_or(|it| it > request))
+            };
             requests.into_iter().any(is_above)
         };
         let mut tasks = task.containers().iter().map(|it| &it.task).chain([task]);
         if tasks.any(exceeds) {
             self.exceed_quota(name, "limits above its requests")
         } else if core.group_user(name).is_some() && task.total_resources().mem < MIN_MEGABYTES {
-            self.exceed_quota(name, "a 'mem' below the 32 MB that an agent gives it anyway")
+            self.exceed_quota(
+                name,
+                "a 'mem' below the 32 MB that an agent gives it anyway",
+            )
         } else {
             Ok(())
         }
@@ -192,9 +202,7 @@ impl Rights {
         self.allow(action, name.top_group()).map_err(|error| {
             let error = error.for_want_of(Action::UseLimits);
             let advice = error.advice();
-            Refusal::Forbidden(format!(
-                "{error}, which '{name}' needs for {cause}{advice}"
-            ))
+            Refusal::Forbidden(format!("{error}, which '{name}' needs for {cause}{advice}"))
         })
     }
 

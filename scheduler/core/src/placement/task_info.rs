@@ -115,13 +115,20 @@ impl TaskParts<'_> {
 
     /// Returns the parts of a `TaskInfo` that a pod's container has as any other task does.
     /// `variables` are the scheduler's, which those of `task` override.
-    pub(super) fn basic_info(&self, task: &Task, id: &TaskId, mut variables: Variables) -> TaskInfo {
+    pub(super) fn basic_info(
+        &self,
+        task: &Task,
+        id: &TaskId,
+        mut variables: Variables,
+    ) -> TaskInfo {
         let limit = |(name, limit): (&String, &Option<f64>)| {
             let value = limit.unwrap_or(f64::INFINITY);
             (name.clone(), v1::value::Scalar { value })
         };
         variables.extend(self.variables.clone());
-        let expanded = task.expands_addresses.then(|| with_addresses(task, &variables));
+        let expanded = task
+            .expands_addresses
+            .then(|| with_addresses(task, &variables));
         let task = expanded.as_ref().unwrap_or(task);
         let environment = self.environment(task, id, variables);
         TaskInfo {
@@ -355,7 +362,11 @@ fn with_addresses(task: &Task, given: &Variables) -> Task {
             (EnvValue::Secret(_), _) => {}
         }
     }
-    if let Command::Arguments(words) | Command::Program { arguments: words, .. } = &mut task.command {
+    if let Command::Arguments(words)
+    | Command::Program {
+        arguments: words, ..
+    } = &mut task.command
+    {
         words.iter_mut().for_each(fill);
     }
     task

@@ -64,7 +64,10 @@ impl Scheduler {
             }
             None => "the cluster has no agents".to_owned(),
             Some(Shortage::Constraint) => {
-                format!("no agent satisfies the constraints{}", self.unknown_attribute(task).unwrap_or_default())
+                format!(
+                    "no agent satisfies the constraints{}",
+                    self.unknown_attribute(task).unwrap_or_default()
+                )
             }
             Some(shortage) => format!("no suitable agent has {}", lacking(task, shortage)),
         })
@@ -73,13 +76,29 @@ impl Scheduler {
     /// Returns a further clause if a constraint needs an attribute that no agent has.
     fn unknown_attribute(&self, task: &Task) -> Option<String> {
         let agents = self.agents.known.values();
-        let known = BTreeSet::from_iter(agents.flat_map(|it| it.agent.attributes.keys().map(String::as_str)));
-        let needed = task.constraints.iter().filter(|it| !matches!(it.operator, Operator::Unlike(_)));
+        let known = BTreeSet::from_iter(
+            agents.flat_map(|it| it.agent.attributes.keys().map(String::as_str)),
+        );
+        let needed = task
+            .constraints
+            .iter()
+            .filter(|it| !matches!(it.operator, Operator::Unlike(_)));
         let mut fields = needed.map(|it| it.field.as_str());
-        let unknown = fields.find(|it| !known.contains(it) && !matches!(*it, "hostname" | "@hostname"))?;
-        let named = known.into_iter().filter(|it| *it != model::abilities::ATTRIBUTE);
-        let named = Vec::from_iter(["hostname"].into_iter().chain(named).take(MAX_NAMED_ATTRIBUTES));
-        Some(format!(", since none has the attribute '{unknown}'. They have: {}", named.join(", ")))
+        let unknown =
+            fields.find(|it| !known.contains(it) && !matches!(*it, "hostname" | "@hostname"))?;
+        let named = known
+            .into_iter()
+            .filter(|it| *it != model::abilities::ATTRIBUTE);
+        let named = Vec::from_iter(
+            ["hostname"]
+                .into_iter()
+                .chain(named)
+                .take(MAX_NAMED_ATTRIBUTES),
+        );
+        Some(format!(
+            ", since none has the attribute '{unknown}'. They have: {}",
+            named.join(", ")
+        ))
     }
 
     /// Returns the limit of a quota that `count` of these tasks alone would exceed.

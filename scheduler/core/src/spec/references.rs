@@ -49,7 +49,9 @@ pub fn references(text: &str) -> impl Iterator<Item = &str> {
 pub(crate) fn expand<'a>(text: &str, value: impl Fn(&str) -> Option<&'a String>) -> String {
     let expanded = pieces(text).into_iter().map(|piece| match piece {
         Piece::Text(text) => text.to_owned(),
-        Piece::Reference(name) => value(name).cloned().unwrap_or_else(|| format!("${{{name}}}")),
+        Piece::Reference(name) => value(name)
+            .cloned()
+            .unwrap_or_else(|| format!("${{{name}}}")),
         Piece::Escaped(name) if value(name).is_some() => format!("${{{name}}}"),
         Piece::Escaped(name) => format!("$${{{name}}}"),
     });
@@ -61,17 +63,25 @@ impl Task {
     pub fn gives_address(&self, variable: &str) -> bool {
         let is_used = self.uses.iter().any(|used| {
             let rest = variable.strip_prefix(&variable_prefix(used));
-            rest.is_some_and(|it| matches!(it, "_HOST" | "_PORT" | "_ADDRESS") || it.starts_with("_PORT_"))
+            rest.is_some_and(|it| {
+                matches!(it, "_HOST" | "_PORT" | "_ADDRESS") || it.starts_with("_PORT_")
+            })
         });
-        let Some(rest) = variable.strip_prefix("PORT").filter(|_| !self.ports.is_empty()) else {
+        let Some(rest) = variable
+            .strip_prefix("PORT")
+            .filter(|_| !self.ports.is_empty())
+        else {
             return is_used;
         };
         let mut names = self.ports.iter().filter_map(|it| it.name.as_deref());
         is_used
             || matches!(rest, "" | "S")
-            || rest.parse().is_ok_and(|index: usize| index < self.ports.len())
-            || (rest.strip_prefix('_'))
-                .is_some_and(|it| it.parse::<u16>().is_ok() || names.any(|name| variable_name(name) == it))
+            || rest
+                .parse()
+                .is_ok_and(|index: usize| index < self.ports.len())
+            || (rest.strip_prefix('_')).is_some_and(|it| {
+                it.parse::<u16>().is_ok() || names.any(|name| variable_name(name) == it)
+            })
     }
 
     /// Returns whether its templates can have a variable, apart from those of a job's run.
@@ -89,7 +99,10 @@ impl Task {
             EnvValue::Secret(_) => None,
         });
         let arguments = match &self.command {
-            Command::Arguments(words) | Command::Program { arguments: words, .. } => &words[..],
+            Command::Arguments(words)
+            | Command::Program {
+                arguments: words, ..
+            } => &words[..],
             Command::OfImage | Command::Shell(_) => &[],
         };
         let mut names = values.chain(arguments).flat_map(|it| references(it));
@@ -116,7 +129,10 @@ mod tests {
         let name = Some("http".to_owned());
         let task = Task {
             uses: vec!["shop/my-db".parse().unwrap()],
-            ports: vec![Port { name, ..Port::default() }],
+            ports: vec![Port {
+                name,
+                ..Port::default()
+            }],
             ..Task::default()
         };
         let given = "MY_DB_HOST MY_DB_ADDRESS MY_DB_PORT_SQL PORT PORT0 PORT_HTTP PORT_80";

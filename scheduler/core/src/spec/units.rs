@@ -20,7 +20,8 @@ pub fn duration(text: &str) -> Option<Duration> {
 /// Parses the value of a command's flag: a [`duration`], or one of Apache Mesos, such as `1.5days`.
 pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     let of_apache = runtime_core::units::parse_duration(text).ok();
-    (of_apache.or_else(|| duration(text))).ok_or("write seconds, or a time such as 30s, 5m or 1h 30m")
+    (of_apache.or_else(|| duration(text)))
+        .ok_or("write seconds, or a time such as 30s, 5m or 1h 30m")
 }
 
 /// Parses megabytes, or a size with a unit. As everywhere in Mesos, 1 GB is 1024 MB.

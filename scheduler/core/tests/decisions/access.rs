@@ -341,4 +341,24 @@ fn limits_need_a_rule_in_a_group_with_its_own_role() {
     for limit in [None, Some(1024.0)] {
         assert_forbidden(&mut cluster, limited(limit), "use_limits");
     }
+    let tiny = deploy(put("shop/web", web(|it| it.resources.mem = 1.0)));
+    assert_forbidden(&mut cluster, tiny, "below the 32 MB");
+}
+
+#[test]
+fn a_service_whose_volumes_are_outside_the_quota_needs_that_rule_too() {
+    let mut cluster = Cluster::new(1);
+    let mut store =
+        web(|it| it.volumes = volume("data", VolumeSource::Persistent { megabytes: 10 }));
+    store.task.volumes[0].read_only = false;
+    cluster.deploy(put("shop/db", store.clone()));
+    cluster.feed(Input::Groups(Groups {
+        roles: [("shop".to_owned(), "teams/shop".parse().unwrap())].into(),
+        users: [("shop".to_owned(), "shop".to_owned())].into(),
+    }));
+    assert_forbidden(
+        &mut cluster,
+        deploy(put("shop/db", store)),
+        "from before its team",
+    );
 }

@@ -4,7 +4,7 @@ use messages::v1::TaskState;
 use scheduler_core::Input;
 use scheduler_core::proxy::Report;
 use scheduler_core::request::{Change, Request};
-use scheduler_core::spec::{Constraint, Job, Kind, Operator, Port, Spec};
+use scheduler_core::spec::{Constraint, EnvValue, Job, Kind, Operator, Port, Spec};
 use scheduler_core::state::{Obstacle, Outcome, PortFault};
 
 use crate::cluster::{Cluster, command, job, name, put, service};
@@ -390,4 +390,25 @@ fn a_proxy_that_crashes_gets_its_place_on_a_full_agent_back() {
             (1, workers)
         );
     }
+}
+
+#[test]
+fn references_take_the_addresses_and_leave_other_text() {
+    let mut cluster = Cluster::new(1);
+    let mut web = server("web", None, &["db"]);
+    let env = [
+        ("URL", "${DB_PORT} ${PORT} ${HOST} $${PORT}"),
+        ("PORT", "1${DB_PORT}"),
+    ];
+    web.task.env = env
+        .map(|it| (it.0.to_owned(), EnvValue::Text(it.1.to_owned())))
+        .into();
+    web.task.expands_addresses = true;
+    let all = vec![put("db", server("db", Some(5432), &[])), put("web", web)];
+    cluster.change(all).unwrap();
+    serve(&mut cluster, 40, None);
+    assert_eq!(
+        variable(&cluster, "web", "URL"),
+        "5432 15432 ${HOST} ${PORT}"
+    );
 }

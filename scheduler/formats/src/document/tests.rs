@@ -44,3 +44,11 @@ fn a_document_has_at_most_as_many_definitions_as_a_scheduler() {
     let mistakes = crate::read(&groups).map(drop).unwrap_err();
     assert!(mistakes[0].message.contains("20000 services and jobs"));
 }
+
+#[test]
+fn a_bracket_may_close_below_its_key() {
+    let text = "a: [\n  \"b\"\n]\nc:\n  d: {\n    'e': 'f'\n  }\ng: |\n  {\n  }\n";
+    let document = Document::parse(text.as_bytes()).unwrap();
+    let expected = json!({"a": ["b"], "c": {"d": {"e": "f"}}, "g": "{\n}\n"});
+    assert_eq!(document.value, expected);
+}

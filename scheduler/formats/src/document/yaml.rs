@@ -33,7 +33,9 @@ pub(super) fn parse(text: &str) -> Result<Document, SyntaxError> {
         let shallow_line = Cell::new(0);
         let parsed = parse_strictly(&text, &shallow_line);
         let lines = text.split_inclusive('\n').take(shallow_line.get());
-        let (start, line) = lines.fold((0, ""), |(start, before), line| (start + before.len(), line));
+        let (start, line) = lines.fold((0, ""), |(start, before), line| {
+            (start + before.len(), line)
+        });
         repeated += text.len();
         if !line.trim_start().starts_with([']', '}']) || repeated > MAX_REPEATED_BYTES {
             return parsed;

@@ -21,7 +21,9 @@ pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
     };
     let end = text.trim_end().strip_suffix('&');
     if matches!(task.command, Command::Shell(_)) && end.is_some_and(|it| !it.ends_with('\\')) {
-        command.warn("ends with '&', so the task ends at once and its program is killed: remove the '&'");
+        command.warn(
+            "ends with '&', so the task ends at once and its program is killed: remove the '&'",
+        );
     }
     if let Some(number) = fixed_port(&text, task).filter(|_| is_service) {
         command.warn(format!(
@@ -37,9 +39,14 @@ fn check_env(env: &Field<'_>, task: &Task) {
             continue;
         };
         let seems_ours = |name: &&str| {
-            name.starts_with("PORT") || ADDRESS_ENDINGS.iter().any(|it| name.ends_with(it)) || task.env.contains_key(*name)
+            name.starts_with("PORT")
+                || ADDRESS_ENDINGS.iter().any(|it| name.ends_with(it))
+                || task.env.contains_key(*name)
         };
-        if let Some(name) = references(text).filter(seems_ours).find(|it| !task.gives_address(it)) {
+        if let Some(name) = references(text)
+            .filter(seems_ours)
+            .find(|it| !task.gives_address(it))
+        {
             value.warn(format!(
                 "keeps ${{{name}}} as it is: only the variables that 'uses' and 'ports' give are replaced"
             ));
@@ -56,10 +63,14 @@ fn check_templates(files: &Field<'_>, task: &Task, is_service: bool) {
             continue;
         };
         let path = &file.path;
-        let message = format!("'{path}' needs the variable {name}: add it to 'env', or write $${{{name}}} to keep it");
+        let message = format!(
+            "'{path}' needs the variable {name}: add it to 'env', or write $${{{name}}} to keep it"
+        );
         match is_service {
             true => files.refuse(message),
-            false => files.warn(format!("{message}. Until then, only a run with --env {name}=… starts")),
+            false => files.warn(format!(
+                "{message}. Until then, only a run with --env {name}=… starts"
+            )),
         }
     }
 }
@@ -72,8 +83,11 @@ fn fixed_port(command: &str, task: &Task) -> Option<u16> {
         return None;
     }
     let words = Vec::from_iter(command.split([' ', '=', ':', '\n']));
-    words.iter().zip(words.iter().skip(1)).find_map(|(before, word)| {
-        let names_port = BEFORE_PORT.contains(before) || before.ends_with("-port");
-        word.parse().ok().filter(|it| names_port && *it > 0)
-    })
+    words
+        .iter()
+        .zip(words.iter().skip(1))
+        .find_map(|(before, word)| {
+            let names_port = BEFORE_PORT.contains(before) || before.ends_with("-port");
+            word.parse().ok().filter(|it| names_port && *it > 0)
+        })
 }

@@ -30,7 +30,9 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
     let network = network(field, &ports);
     let usual = Resources::default();
     let amount = |key| field.get(key).gives(&format!("resources/{key}"));
-    field.get("env_file").forbid("names a file on disk, which only `mesos deploy` reads: use 'env'");
+    field
+        .get("env_file")
+        .forbid("names a file on disk, which only `mesos deploy` reads: use 'env'");
     Task {
         command: command(field),
         container: container(field, &volumes, &network),
@@ -63,7 +65,10 @@ pub(super) fn read(field: &Field<'_>, is_service: bool) -> Task {
 }
 
 fn command(field: &Field<'_>) -> Command {
-    let (command, entry) = (field.get("command").gives("command"), field.get("entrypoint"));
+    let (command, entry) = (
+        field.get("command").gives("command"),
+        field.get("entrypoint"),
+    );
     let (text, words) = match command.value.is_array() {
         true => (None, Some(command.texts())),
         false => (command.text(), None),
@@ -78,7 +83,11 @@ fn command(field: &Field<'_>) -> Command {
     }
     if !field.has("image") {
         entry.refuse("needs an 'image'. Without one, 'command' names the program");
-    } else if entry.value.as_str().is_some_and(|it| it.contains(char::is_whitespace)) {
+    } else if entry
+        .value
+        .as_str()
+        .is_some_and(|it| it.contains(char::is_whitespace))
+    {
         entry.refuse("must be one word, or a list such as [sh, -c]");
     } else if text.is_some() && !arguments.is_empty() {
         command.refuse("must be a list beside 'entrypoint', since a text runs in a shell instead");

@@ -117,10 +117,13 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
 
 /// Describes the latest version if it has failed, or the one that the latest has undone.
 fn failed_version(workload: &Workload) -> Option<String> {
-    let (version, reason) = workload.revisions.keys().rev().take(2).find_map(|it| match workload.outcomes.get(it)? {
-        Outcome::Failed { reason, .. } => Some((it, reason.trim_end_matches('.'))),
-        _ => None,
-    })?;
+    let (version, reason) =
+        workload.revisions.keys().rev().take(2).find_map(|it| {
+            match workload.outcomes.get(it)? {
+                Outcome::Failed { reason, .. } => Some((it, reason.trim_end_matches('.'))),
+                _ => None,
+            }
+        })?;
     let is_fixed = *version != workload.current.version && workload.current.author.is_some();
     (!is_fixed).then(|| format!("Its version of {version} has failed: {reason}."))
 }

@@ -17,7 +17,7 @@ fn files_are_shown_as_they_were_and_survive_an_update_by_marathon() {
 - {path: empty, text: ''}
 - {path: blob, base64: AP8=}
 - {path: key, secret: key, mode: 600}
-- {path: conf, text: "${A}\e\n", template: true}"#,
+- {path: conf, text: "${HOST}\e\n", template: true}"#,
     ));
     assert_eq!(
         json!(Vec::from_iter(old.spec().task.secrets())),

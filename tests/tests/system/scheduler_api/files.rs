@@ -116,3 +116,46 @@ fn a_changed_file_or_secret_is_a_rollout() {
     assert_has(&metrics, "service_instances_available{name=\"web\"} 1\n");
     assert_has(&metrics, "service_restarts_total{name=\"web\"} 0\n");
 }
+
+#[test]
+fn folders_and_files_of_variables_come_along_or_are_refused_with_their_place() {
+    let (site, folder) = (Site::start(24_400), tempfile::tempdir().unwrap());
+    let path = |name: &str| folder.path().join(name);
+    let write = |name: &str, content: &str| fs::write(path(name), content).unwrap();
+    let deploy = format!("deploy {}", path("job.yaml").display());
+    fs::create_dir_all(path("app/inner")).unwrap();
+    write("app/main.sh", "cat app/inner/text; echo $A $B $C\n");
+    write("app/inner/text", "inner ");
+    write("first.env", "A=first\r\nB=first\r\nC=first\r\n");
+    write("second.env", "export B='second' # note\n");
+    let job =
+        "job: reader\ncommand: sh app/main.sh\nenv: {C: own}\nenv_file: [first.env, second.env]\n";
+    write("job.yaml", job);
+    assert_has(
+        &site.mesos(0, &deploy, ""),
+        "job.yaml:2: command names app/main.sh",
+    );
+    assert_has(&site.mesos(1, "trigger reader", ""), "failed");
+    write("job.yaml", &format!("{job}files: app"));
+    site.mesos(0, &deploy, "");
+    site.mesos(0, "trigger reader", "");
+    assert_has(&site.mesos(0, "logs reader", ""), "inner first second own");
+
+    let shown = site.mesos(0, "show reader", "");
+    fs::remove_file(path("first.env")).unwrap();
+    write("second.env", "B=1\nC\n");
+    std::os::unix::fs::symlink("../../job.yaml", path("app/inner/link")).unwrap();
+    let refused = site.mesos(1, &deploy, "");
+    for words in [
+        "job.yaml:4: env_file(0) can't use ",
+        "second.env: line 2: write NAME=VALUE",
+        "job.yaml:5: files(0) can't use ",
+        "inner/link is no file inside of it",
+    ] {
+        assert_has(&refused, words);
+    }
+    fs::remove_file(path("app/inner/link")).unwrap();
+    (0..100).for_each(|number| write(&format!("app/{number}"), ""));
+    assert_has(&site.mesos(1, &deploy, ""), "beyond the limit of 100 files");
+    assert_eq!(site.mesos(0, "show reader", ""), shown);
+}

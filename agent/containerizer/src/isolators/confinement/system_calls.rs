@@ -110,7 +110,14 @@ fn compile() -> Result<BpfProgram, BackendError> {
     );
     for (call, rules) in [
         (Sysno::clone, Vec::from(NAMESPACES.map(has_flag))),
-        (Sysno::socket, FAMILIES.map(is_family).into_iter().chain([is_later]).collect()),
+        (
+            Sysno::socket,
+            FAMILIES
+                .map(is_family)
+                .into_iter()
+                .chain([is_later])
+                .collect(),
+        ),
         (Sysno::personality, vec![is_other]),
     ] {
         refused.insert(

@@ -166,7 +166,9 @@ fn the_promises_hold_on_every_way_in() {
     bob.run(DEPLOY);
     ann.run(DEPLOY);
     for member in [ann, bob] {
-        laptop.wait_until(&member.script("[ $(mesos exec $SERVICE-pod id -un 2> /dev/null) = team-$TEAM ]"));
+        laptop.wait_until(
+            &member.script("[ $(mesos exec $SERVICE-pod id -un 2> /dev/null) = team-$TEAM ]"),
+        );
     }
 
     let manual = [SECURITY, TEAMS].map(|it| fs::read_to_string(format!("../{it}")).unwrap());
@@ -263,18 +265,26 @@ fn keep_to_quota_and_rules(ann: Visit<'_>, admin: Visit<'_>) {
     ann.0.wait_until(&ann.script(&mount("/srv/shop")));
     ann.refusal(&mount("/srv"));
     admin.run("mesos teams disallow shop use_host_paths /srv/shop");
-    ann.0.wait_until(&ann.script(&format!("! {}", mount("/srv/shop"))));
+    ann.0
+        .wait_until(&ann.script(&format!("! {}", mount("/srv/shop"))));
 }
 
 fn confine_a_framework(spark: Visit<'_>) {
     let with_login = |command: &str| format!(". framework/environment; {command}");
-    assert!(spark.run(&with_login("mesos run 'id -un'")).ends_with("nobody"));
+    assert!(
+        spark
+            .run(&with_login("mesos run 'id -un'"))
+            .ends_with("nobody")
+    );
     let with_host_path = r#"mesos execute --task='{"name": "a", "task_id": {"value": "a"}, "agent_id": {"value": ""},
         "resources": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}}], "command": {"value": "true"},
         "container": {"type": "MESOS", "volumes": [{"mode": "RO", "container_path": "a", "host_path": "/var/lib"}]}}'"#;
     for (command, rule) in [
         ("mesos run --role=teams/blog true", "register_frameworks"),
-        ("mesos run --role=teams/blog/below true", "register_frameworks"),
+        (
+            "mesos run --role=teams/blog/below true",
+            "register_frameworks",
+        ),
         ("mesos run --user=team-blog true", "run_tasks"),
         (with_host_path, "run_privileged_tasks"),
     ] {

@@ -23,7 +23,9 @@ fn translate(keys: &str) -> (Vec<String>, Vec<String>) {
                 arguments.extend(["-c".to_owned(), text(value)]);
             }
             ("entrypoint", _) => {
-                let words = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+                let words = value
+                    .as_array()
+                    .map_or(std::slice::from_ref(value), Vec::as_slice);
                 options.push(format!("--entrypoint={}", text(&words[0])));
                 arguments.splice(..0, words[1..].iter().map(text));
             }

@@ -73,7 +73,8 @@ impl Pipeline {
         let (config, is_confined) = (&self.config, self.shared.isolators.confine_images());
         let names_no_user =
             self.follows_docker() && config.command.user.is_none() && self.owner.is_some();
-        let Some(name) = (config.image_user.clone()).or((names_no_user && is_confined).then(String::new))
+        let Some(name) =
+            (config.image_user.clone()).or((names_no_user && is_confined).then(String::new))
         else {
             return Ok(None);
         };
