@@ -2,6 +2,7 @@
 
 mod layer;
 mod registry;
+pub mod servers;
 
 use std::fs;
 use std::path::{Path, PathBuf};

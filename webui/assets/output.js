@@ -50,11 +50,26 @@ export function follow(section, findTask) {
     await read(file);
   }
 
+  /**
+   * Returns the file that the user probably looks for. The reason of a failure is usually in the standard error.
+   * @param {{address: string, hasFailed: boolean}} task
+   */
+  async function likelyFile({ address, hasFailed }) {
+    const names = hasFailed ? ["stderr", "stdout"] : ["stdout", "stderr"];
+    for (const name of names) {
+      if (shown.url === address + name && shown.position) return name;
+      const { offset } = await ask(`${address}${name}&offset=-1`).catch(() => ({ offset: 0 }));
+      if (offset > 0) return name;
+    }
+    return names[0];
+  }
+
   async function renew() {
     const task = findTask();
     if (!task || document.hidden) return;
-    // The reason of a failure is usually in the standard error.
-    const name = chosen ?? (task.hasFailed ? "stderr" : "stdout");
+    const name = chosen ?? (await likelyFile(task));
+    // The user may have chosen something else meanwhile.
+    if (findTask()?.address !== task.address || (chosen ?? name) !== name) return;
     if (shown.url !== task.address + name) {
       shown = { url: task.address + name };
       output.clear();

@@ -14,6 +14,7 @@ mod maintenance;
 mod pages;
 mod roles;
 mod services;
+mod summary;
 mod table;
 mod tasks;
 
@@ -30,6 +31,7 @@ pub use pages::{
 };
 pub use roles::{Amounts, RoleRow, RolesPage};
 pub use services::{InstanceView, SchedulerView, SchedulersView};
+pub use summary::{FrontView, PUBLIC_URL_LABEL, SUMMARY_LABEL, Summary, SummaryItem, SummaryView};
 pub use table::{Column, Frame, Group, Key, Listing, Query, Table, any_contains};
 pub use tasks::{ListedTask, task_table};
 

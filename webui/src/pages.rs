@@ -74,7 +74,7 @@ pub struct Tasks {
 
 impl Tasks {
     /// Returns the states other than running, each with its count and whether that is a sign of trouble.
-    fn others(&self) -> [(&'static str, u64, bool); 8] {
+    pub(crate) fn others(&self) -> [(&'static str, u64, bool); 8] {
         [
             ("staging", self.staging, false),
             ("starting", self.starting, false),
@@ -102,7 +102,7 @@ pub struct ResourceRow {
 }
 
 impl ResourceRow {
-    fn percent(&self, part: f64) -> f64 {
+    pub(crate) fn percent(&self, part: f64) -> f64 {
         if self.total > 0.0 {
             (part / self.total * 100.0).clamp(0.0, 100.0)
         } else {
@@ -110,14 +110,14 @@ impl ResourceRow {
         }
     }
 
-    fn show(&self, value: f64) -> String {
+    pub(crate) fn show(&self, value: f64) -> String {
         match self.name.as_str() {
             "mem" | "disk" => megabytes(value),
             _ => amount(value),
         }
     }
 
-    fn idle(&self) -> f64 {
+    pub(crate) fn idle(&self) -> f64 {
         (self.total - self.used - self.offered).max(0.0)
     }
 }

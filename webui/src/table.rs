@@ -40,6 +40,11 @@ impl Query {
         Self::parse_section(base, None, parameter)
     }
 
+    /// Returns the state or group of states that the client has chosen, if any.
+    pub(crate) fn state(&self) -> Option<&str> {
+        self.state.as_deref().filter(|it| *it != ALL)
+    }
+
     /// Reads the parameters of a further table on a page, such as `schedule_sort`. Its links lead to
     /// the element whose ID is `section`.
     pub fn parse_section<'a>(

@@ -11,6 +11,12 @@ use crate::cell::Cell;
 use crate::format::{bytes, cpus, percent};
 use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 
+/// The columns that say nothing about an ended task.
+const USAGE_COLUMNS: [&str; 4] = ["cpu", "mem", "disk", "throttled"];
+
+/// Maximum number of characters that a table shows of the reason of an end.
+const MAX_REASON_CHARS: usize = 160;
+
 /// A task in a table. Sorting calls one method for all tasks, and the others only for those that are
 /// shown.
 pub trait ListedTask {
@@ -49,15 +55,44 @@ pub fn task_table<T: ListedTask>(
     query: &Query,
     frame: &Frame<'_>,
 ) -> Table {
+    let mut columns = columns();
+    if query
+        .state()
+        .is_some_and(|it| it != "active" && !is_active(it))
+    {
+        columns.retain(|it| !USAGE_COLUMNS.contains(&it.name));
+        columns.insert(2, reason_column());
+    }
     let listing: Listing<T> = Listing {
         noun: "tasks",
-        columns: columns(),
+        columns,
         default_sort: "since",
         state: |it| word(it.state()),
         groups: &[("active", is_active), ("completed", |it| !is_active(it))],
         is_found,
     };
     listing.table(tasks, query, frame)
+}
+
+/// Returns the column that a table of ended tasks has in place of their usage.
+fn reason_column<T: ListedTask>() -> Column<T> {
+    Column {
+        name: "reason",
+        title: "Reason",
+        class: "wrap",
+        key: |it| Key::Derived(reason(it).into()),
+        cell: |it, _| Cell::text(reason(it)),
+    }
+}
+
+fn reason<T: ListedTask>(task: &T) -> String {
+    let whole = task.status().map(|it| task_reason::describe(&it));
+    let reason = whole.as_ref().and_then(|it| it.split_once(": "));
+    reason
+        .map_or("", |it| it.1)
+        .chars()
+        .take(MAX_REASON_CHARS)
+        .collect()
 }
 
 fn columns<T: ListedTask>() -> Vec<Column<T>> {

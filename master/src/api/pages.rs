@@ -6,6 +6,7 @@ mod maintenance;
 pub(crate) mod masters;
 mod roles;
 mod services;
+mod summaries;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use std::time::Duration;
 use model::usage::History;
 use runtime::http::{Access, Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Node};
-use webui::{Frame, Query, UnknownView, links};
+use webui::{Frame, Query, SummaryView, UnknownView, links};
 
 use super::About;
 use super::seen::Seen;
@@ -81,6 +82,8 @@ struct Visit<'a> {
     seen: Seen,
     /// The last minutes of the page's agent or task, if the agent has sent them.
     history: Option<History>,
+    /// The frameworks' summaries, on the front page.
+    summaries: Vec<SummaryView>,
     root: String,
     now: f64,
 }
@@ -129,6 +132,10 @@ impl Site {
         {
             return responder.answer(redirect);
         }
+        let summaries = match kind.is_empty() && request.query("q").is_none_or(str::is_empty) {
+            true => summaries::all(&super::visible(&self.published, &request), &self.node).await,
+            false => Vec::new(),
+        };
         let reports = self.usage.reports(REPORTS_TIMEOUT).await;
         // The page decides whether the client may see the history.
         let mut history = None;
@@ -147,6 +154,7 @@ impl Site {
                 request: &request,
                 seen: Seen::new(&self.published, reports, &request),
                 history,
+                summaries,
                 root: links::root(request.target(), request.header("x-forwarded-prefix")),
                 now: self.node.world().wall_time().as_secs_f64(),
             };

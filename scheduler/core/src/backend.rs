@@ -32,6 +32,8 @@ pub struct Info {
     pub master: String,
     /// The URL of the master that it is subscribed to, while it is.
     pub master_url: Option<String>,
+    /// The address of the master's pages for browsers, with a final slash, if that is another one.
+    pub master_public_url: Option<String>,
     /// The value of `--zk`, without credentials.
     pub zk: Option<String>,
     /// The failover timeout in seconds.

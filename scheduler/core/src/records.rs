@@ -35,7 +35,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// has added a rollout's stage, spare and abandoned instances, and volumes that outlive their service.
 /// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, files,
 /// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, former ports, the time
-/// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses.
+/// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses, and the authors of deployments.
 const FORMAT: u32 = 6;
 
 /// The key of the record with the format.

@@ -247,9 +247,11 @@ impl Status {
     pub fn full(workload: &Workload, state: &State, now: Timestamp) -> Self {
         let later = reasons::awaited_later(workload, state);
         let mut brief = Self::brief(workload, now);
-        brief
-            .waits_for
-            .extend(later.iter().map(ToString::to_string));
+        let causes = later
+            .iter()
+            .copied()
+            .chain(reasons::failed_jobs(workload, state));
+        brief.waits_for.extend(causes.map(ToString::to_string));
         Self {
             instances: workload
                 .instances

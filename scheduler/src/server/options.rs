@@ -76,6 +76,16 @@ const FLAGS: &[Flag] = &[
         "Users that top-level groups have instead of --user, such as shop=team-shop. Their\n\
          images need agents with docker/confinement. May be file://PATH, too.",
     ),
+    Flag::text(
+        "public_url",
+        "Address at which browsers reach the scheduler's pages behind a proxy, such as\n\
+         https://example.com/services/. The master's pages link to it.",
+    ),
+    Flag::text(
+        "master_public_url",
+        "Address at which browsers reach the master's pages behind a proxy. The\n\
+         scheduler's pages link to it.",
+    ),
     Flag::path(
         "http_credentials",
         "File with the principals and secrets of HTTP clients.",
@@ -150,6 +160,8 @@ pub struct Options {
     pub(super) common: Common,
     pub(super) core: Config,
     pub(super) login: Login,
+    public_url: Option<String>,
+    master_public_url: Option<String>,
     pub(super) work_dir: Option<PathBuf>,
     pub(super) zk: Option<ZkUrl>,
     pub(super) zk_session_timeout: Duration,
@@ -228,6 +240,8 @@ impl Options {
             keys,
             is_fresh_start: flags.get("fresh_start")?,
             master,
+            public_url: page_url(flags, "public_url")?,
+            master_public_url: page_url(flags, "master_public_url")?,
             detector: None,
             name: flags.get("name")?,
             user: match flags.get("user")? {
@@ -260,6 +274,7 @@ impl Options {
             leader: authority(&self.common.address.hostname, port),
             master: self.master.to_string(),
             master_url: None,
+            master_public_url: self.master_public_url.clone(),
             zk: self
                 .zk
                 .as_ref()
@@ -277,14 +292,18 @@ impl Options {
             Type::TaskKillingState,
             Type::GpuResources,
         ];
-        let label = Label {
-            key: LABEL.to_owned(),
-            value: Some(PROGRAM.name.to_owned()),
-        };
-        let abilities = Label {
-            key: model::abilities::LABEL.to_owned(),
-            value: Some("true".to_owned()),
-        };
+        let labels = [
+            (LABEL, Some(PROGRAM.name)),
+            (model::abilities::LABEL, Some("true")),
+            (webui::SUMMARY_LABEL, Some("/summary")),
+            (webui::PUBLIC_URL_LABEL, self.public_url.as_deref()),
+        ];
+        let labels = labels.into_iter().filter_map(|(key, value)| {
+            Some(Label {
+                key: key.to_owned(),
+                value: Some(value?.to_owned()),
+            })
+        });
         let mut framework_info = FrameworkInfo {
             id: state.framework_id.as_ref().map(FrameworkId::to_proto),
             name: self.name.clone(),
@@ -301,7 +320,7 @@ impl Options {
                 })
                 .collect(),
             labels: Some(Labels {
-                labels: vec![label, abilities],
+                labels: labels.collect(),
             }),
             ..FrameworkInfo::default()
         };
@@ -318,6 +337,16 @@ impl Options {
             acknowledgements: Acknowledgements::Explicit,
             ..SchedulerConfig::new(self.detector(), framework_info)
         }
+    }
+}
+
+/// Reads the address of pages, and gives it a final slash.
+fn page_url(flags: &Flags, name: &str) -> Result<Option<String>, Box<dyn Error>> {
+    match flags.get::<Option<String>>(name)? {
+        Some(url) if !url.starts_with("http://") && !url.starts_with("https://") => {
+            Err(format!("Invalid --{name} '{url}': it must begin with http:// or https://").into())
+        }
+        url => Ok(url.map(|it| format!("{}/", it.trim_end_matches('/')))),
     }
 }
 

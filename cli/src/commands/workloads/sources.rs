@@ -17,7 +17,7 @@ const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
 /// The arguments that name definitions.
 #[derive(Debug, Args)]
 pub(crate) struct SourceArguments {
-    /// Files in the short form (YAML or JSON), or with Marathon's or Chronos' JSON, or folders of
+    /// Service files (YAML or JSON), or files with Marathon's or Chronos' JSON, or folders of
     /// them. `-` is standard input.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,

@@ -2,11 +2,11 @@
 
 use master_core::Snapshot;
 use master_core::frameworks::Framework;
-use messages::v1::TaskState;
+use messages::v1::{FrameworkInfo, TaskState};
 use model::Resources;
 use webui::{
-    ClusterView, FrameworkRow, ListView, Query, Table, Tasks, agent_table, facts, framework_table,
-    task_table,
+    ClusterView, FrameworkRow, FrontView, ListView, PUBLIC_URL_LABEL, Query, Table, Tasks,
+    agent_table, facts, framework_table, task_table,
 };
 
 use super::Visit;
@@ -25,7 +25,7 @@ pub(super) fn overview(visit: &Visit<'_>) -> Option<String> {
     }
     let known = agents.registered().len() + agents.recovered().len() + agents.unreachable().len();
     let frameworks = preview("frameworks", "registered", "tasks");
-    Some(webui::render(&ClusterView {
+    let overview = ClusterView {
         cluster: about.cluster.clone(),
         is_open: about.is_open,
         leader: visit.site.node.address().to_string(),
@@ -49,6 +49,11 @@ pub(super) fn overview(visit: &Visit<'_>) -> Option<String> {
         search: search.to_owned(),
         now: visit.now,
         root: visit.root.clone(),
+    };
+    let summaries = visit.summaries.clone();
+    Some(webui::render(&FrontView {
+        overview,
+        summaries,
     }))
 }
 
@@ -113,7 +118,9 @@ pub(super) fn framework_row(snapshot: &Snapshot, framework: &Framework) -> Frame
     FrameworkRow {
         id: framework.id().to_string(),
         name: info.name.clone(),
-        url: info.webui_url.clone().filter(|url| !url.is_empty()),
+        url: (label(info, PUBLIC_URL_LABEL).or(info.webui_url.as_deref()))
+            .filter(|url| !url.is_empty())
+            .map(str::to_owned),
         user: info.user.clone(),
         roles: roles.join(", "),
         state: match (framework.is_connected(), framework.is_active()) {
@@ -127,4 +134,10 @@ pub(super) fn framework_row(snapshot: &Snapshot, framework: &Framework) -> Frame
         mem: framework.used().scalar("mem").to_f64(),
         registered: framework.registered().seconds(),
     }
+}
+
+/// Returns the value of a framework's label.
+pub(super) fn label<'a>(info: &'a FrameworkInfo, key: &str) -> Option<&'a str> {
+    let mut labels = info.labels.iter().flat_map(|it| &it.labels);
+    labels.find(|it| it.key == key)?.value.as_deref()
 }

@@ -1,6 +1,6 @@
 //! The table of deployments. Those in progress come first, and then the latest.
 
-use scheduler_core::state::{Deployment, Outcome};
+use scheduler_core::state::{ActionKind, Deployment, Outcome};
 use webui::{Button, Cell, Column, Key, Listing, Query, Table, any_contains};
 
 use super::{Visit, ago, seconds};
@@ -40,6 +40,13 @@ impl Row<'_> {
             }
             Some((_, Outcome::Failed { reason, .. })) => reason.clone(),
             _ if self.deployment.reverts.is_some() => "undoes an earlier one".to_owned(),
+            _ if self
+                .deployment
+                .actions()
+                .all(|it| it.kind == ActionKind::Stop) =>
+            {
+                "a removal".to_owned()
+            }
             _ => String::new(),
         })
     }
@@ -59,7 +66,7 @@ impl Row<'_> {
         }
     }
 
-    /// Returns the author of its versions, while one of them is kept.
+    /// Returns its author. A deployment from an earlier release has that of its versions, while one of them is kept.
     fn author(&self) -> &str {
         let workloads = &self.visit.call.state.workloads;
         let author = self.deployment.actions().find_map(|it| {
@@ -67,6 +74,7 @@ impl Row<'_> {
             revisions.get(&self.deployment.version)?.author.as_deref()
         });
         let reverts = self.deployment.reverts.as_ref();
+        let author = self.deployment.author.as_deref().or(author);
         author.or(reverts.map(|_| "the scheduler")).unwrap_or("–")
     }
 

@@ -29,7 +29,7 @@ use crate::{DETAILS, Route, audit, with_call};
 type Page = fn(&Visit<'_>, &[&str]) -> Result<Response, Error>;
 
 /// The path, function and summary of each page. All below `ui` are names of services and jobs.
-const PAGES: [(&str, Page, &str); 6] = [
+const PAGES: [(&str, Page, &str); 7] = [
     (
         "",
         overview::overview,
@@ -41,6 +41,11 @@ const PAGES: [(&str, Page, &str); 6] = [
         "deployments",
         overview::deployments,
         "Shows the latest deployments.",
+    ),
+    (
+        "summary",
+        overview::summary,
+        "Lists the most urgent services and jobs, for the master's front page.",
     ),
     ("ui", workload::page, "Shows a service or job."),
     (
@@ -105,10 +110,11 @@ async fn serve(
             if call.method() != "GET" {
                 return call.unsupported().response(Dialect::Marathon);
             }
+            let info = backend.info();
             let visit = Visit {
                 call,
                 root: links::root(request.target(), request.header("x-forwarded-prefix")),
-                master_url: backend.info().master_url,
+                master_url: info.master_public_url.or(info.master_url),
                 usage,
             };
             page(&visit, segments).unwrap_or_else(|error| visit.problem(&error))

@@ -6,7 +6,7 @@ use runtime_core::percent;
 use scheduler_core::backend::Info;
 use scheduler_core::state::Workload;
 use webui::links::workload_path;
-use webui::{Query, Table};
+use webui::{Query, Summary, SummaryItem, Table};
 
 use super::workloads::{self, Condition, Row};
 use super::{Visit, deployments, respond, workload};
@@ -100,6 +100,29 @@ pub(super) fn overview(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Err
         deployments: deployments::table(&preview("deployments", "state"), visit),
     };
     Ok(respond(&visit.view("Services and jobs", "", &page)))
+}
+
+pub(super) fn summary(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> {
+    refuse_more(visit, path)?;
+    let mut rows = Vec::from_iter(
+        [false, true]
+            .into_iter()
+            .flat_map(|it| workloads::rows(visit, it)),
+    );
+    rows.sort_by_key(|it| it.condition as u8);
+    let item = |Row {
+                    status, condition, ..
+                }: &Row<'_>| SummaryItem {
+        name: status.name.clone(),
+        text: status.summary.clone(),
+        is_troubled: condition.is_bad(),
+        path: format!("ui/{}", status.name),
+    };
+    Ok(Response::json(&Summary {
+        title: "Services and jobs".to_owned(),
+        total: rows.len(),
+        items: rows.iter().take(Summary::MAX_ITEMS).map(item).collect(),
+    }))
 }
 
 pub(super) fn services(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> {

@@ -68,6 +68,7 @@ impl Scheduler {
             step: 0,
             step_started: turn.now,
             reverts: None,
+            author: turn.author.clone(),
             end: None,
         }))
     }

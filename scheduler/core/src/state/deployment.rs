@@ -22,6 +22,9 @@ pub struct Deployment {
     pub step_started: Timestamp,
     /// The deployment that this one undoes.
     pub reverts: Option<DeploymentId>,
+    /// The user who has asked for it, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
     /// Time and kind of its end. `None` while it is in progress.
     pub end: Option<(Timestamp, Outcome)>,
 }

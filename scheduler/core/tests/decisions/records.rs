@@ -51,6 +51,6 @@ fn the_first_format_opens_whole() {
 #[test]
 fn a_later_format_is_refused() {
     let mut stored = first_format();
-    stored.insert("scheduler".to_owned(), br#"{"format": 6}"#.to_vec());
-    assert_eq!(records::load(&stored), Err(RecordError::Newer(6)));
+    stored.insert("scheduler".to_owned(), br#"{"format": 7}"#.to_vec());
+    assert_eq!(records::load(&stored), Err(RecordError::Newer(7)));
 }

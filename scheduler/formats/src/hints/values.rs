@@ -55,6 +55,10 @@ fn port(text: &str) -> Option<String> {
     let mut numbers = numbers.rsplit(':').map(str::parse::<u16>);
     let container = numbers.next()?.ok()?;
     Some(match numbers.next().transpose().ok()? {
+        // Only TCP can be published.
+        Some(host) if text.ends_with("/udp") => {
+            format!("needs keys: write {{host: {host}, container: {container}{protocol}}}")
+        }
         Some(host) => format!(
             "needs keys: write {{publish: {host}, container: {container}{protocol}}}, which opens {host} on every agent"
         ),

@@ -2,7 +2,7 @@
 
 use scheduler_core::spec::{Job, Service, Task, Trigger};
 use scheduler_core::state::{
-    Goal, Instance, Obstacle, Outcome, Phase, Shortage, Stage, State, Waiting, Workload,
+    Goal, Instance, Obstacle, Outcome, Phase, Revision, Shortage, Stage, State, Waiting, Workload,
 };
 use scheduler_core::{Name, Timestamp, proxy};
 use serde::{Deserialize, Serialize};
@@ -105,7 +105,10 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
     if let Some(job) = workload.spec().job() {
         reasons.extend(runs(workload, job, now));
     }
-    reasons.extend(failed_version(workload));
+    let failed = failed_version(workload);
+    reasons.extend(
+        failed.map(|(it, reason)| format!("Its version of {} has failed: {reason}.", it.version)),
+    );
     let instances = workload.tasks().filter_map(|it| {
         let reason = instance(workload, it, workload.spec_of(it).service()?, now)?;
         let name = shown_in(workload.name.as_str(), it.id.as_str());
@@ -115,17 +118,35 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
     reasons
 }
 
-/// Describes the latest version if it has failed, or the one that the latest has undone.
-fn failed_version(workload: &Workload) -> Option<String> {
-    let (version, reason) =
-        workload.revisions.keys().rev().take(2).find_map(|it| {
-            match workload.outcomes.get(it)? {
-                Outcome::Failed { reason, .. } => Some((it, reason.trim_end_matches('.'))),
-                _ => None,
-            }
-        })?;
-    let is_fixed = *version != workload.current.version && workload.current.author.is_some();
-    (!is_fixed).then(|| format!("Its version of {version} has failed: {reason}."))
+/// Returns the latest version if it has failed, or the one that the scheduler has just undone, with the reason.
+fn failed_version(workload: &Workload) -> Option<(&Revision, &str)> {
+    let is_undone = workload.current.author.is_none();
+    let mut latest = workload
+        .revisions
+        .values()
+        .rev()
+        .take(1 + usize::from(is_undone));
+    latest.find_map(|it| match workload.outcomes.get(&it.version)? {
+        Outcome::Failed { reason, .. } => Some((&**it, reason.trim_end_matches('.'))),
+        _ => None,
+    })
+}
+
+/// Returns the jobs before a failed rollout whose last run has failed.
+pub(super) fn failed_jobs<'a>(
+    workload: &'a Workload,
+    state: &'a State,
+) -> impl Iterator<Item = &'a Name> {
+    let service = failed_version(workload).and_then(|it| it.0.spec.service());
+    let has_failed = |job: &&Name| {
+        state
+            .workload(job)
+            .is_some_and(|it| it.runs.errors_since_success > 0)
+    };
+    service
+        .into_iter()
+        .flat_map(|it| &it.jobs)
+        .filter(has_failed)
 }
 
 fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {

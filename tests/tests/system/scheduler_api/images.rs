@@ -1,5 +1,7 @@
 //! Images and networks on an agent without Docker.
 
+mod compose;
+
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};

@@ -11,6 +11,7 @@ mod failover;
 mod files;
 mod groups;
 mod images;
+mod mistakes;
 mod names;
 mod pages;
 mod pods;

@@ -28,6 +28,12 @@ fn the_pages_lead_to_trouble_and_output_and_their_buttons_work() {
     let (master, home) = (site.cluster.address, format!("http://{}/", site.address));
 
     browser.open(&format!("http://{master}/"));
+    browser.wait_until("document.querySelector('.offered tr:first-child .in_trouble')");
+    browser.wait_until("completed.innerText.includes('exited with status 3')");
+    browser.check_looks("front-page-with-services");
+    browser.click(".offered a", "shop/worker");
+    browser.wait_until("output.innerText.includes('<b>cause 8')");
+    browser.open(&format!("http://{master}/"));
     browser.click("nav a", "Services");
     browser.wait_until("document.querySelector('#services tbody tr:first-child .in_trouble')");
     browser.check_looks("scheduler-overview");
@@ -159,4 +165,32 @@ fn searches_take_names_and_trouble_comes_first_among_many() {
         let list = master("/ui/services").text();
         list.contains(&format!("\"{home}/\"")) && list.contains(&format!("\"{second_home}/\""))
     });
+}
+
+#[test]
+fn links_between_master_and_scheduler_follow_their_public_addresses() {
+    let cluster = tests::cluster::Cluster::start();
+    let flags = [
+        "--public_url=https://example.com/services",
+        "--master_public_url=https://example.com/mesos/",
+    ];
+    let scheduler = start_scheduler(&cluster, "scheduler", &flags);
+    let (master, address) = (cluster.address, subscribed(&scheduler));
+    let mesos = |arguments, input| super::run(&mut super::mesos_at(master), 0, arguments, input);
+    mesos(
+        "deploy -",
+        "service: web\ncommand: exec sleep 600\nrollout: {min_uptime: 0}",
+    );
+    assert_has(
+        &http::get(master, "/").text(),
+        "https://example.com/services/ui/web",
+    );
+    let page = http::get(address, "/ui/web").text();
+    assert_has(&page, "https://example.com/mesos/task/");
+    assert!(!page.contains(&master.to_string()), "{page}");
+
+    mesos("remove web", "");
+    let page = http::get(address, "/deployments").text();
+    assert_has(&page, "a removal");
+    assert_eq!(page.matches(">127.0.0.1<").count(), 2, "{page}");
 }

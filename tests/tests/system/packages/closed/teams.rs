@@ -1,11 +1,11 @@
 //! The promises of `security.md` and `teams.md`, on a cluster with all its guards: a server, an agent and a laptop.
 
-mod images;
 mod ways;
 
 use std::fs;
 
 use tests::guide::Guide;
+use tests::images::{TestImage, servers};
 use tests::machines::Machine;
 use tests::process::Process;
 
@@ -144,7 +144,14 @@ fn the_promises_hold_on_every_way_in() {
     }
     server.run("mesos init --servers 10.0.0.1 --no-agent");
     crate::packages::run(ADD_BRIDGE, &agent.path(""));
-    images::save(&agent.path("/images"));
+    for (name, image) in [
+        ("busybox", TestImage::busybox()),
+        ("nginx", servers::nginx()),
+        ("postgres", servers::postgres()),
+        ("redis", servers::redis()),
+    ] {
+        image.save(&agent.path("/images"), name);
+    }
     let [of_agent, of_admin] =
         ["agent", "admin"].map(|it| server.run(&format!("mesos token {it}")));
     agent.run(&format!(

@@ -79,7 +79,7 @@ pub(super) const WAYS: &[(&str, Access, &str)] = &[
     ("metrics", Access::Measure, "call $AGENT/metrics/snapshot"),
 ];
 
-/// What a task tries on its machine, where the team `blog` has the service `diary`. Root of the machine can do all.
+/// The attempts of a task on its machine, where the team `blog` has the service `diary`. Root of the machine can do all.
 #[rustfmt::skip]
 pub(super) const PROBES: [(&str, &str); 9] = [
     ("volumes", "cat /var/lib/mesos/volumes/roles/*blog/*/kept"),

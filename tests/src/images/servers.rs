@@ -5,11 +5,13 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::json;
-use tests::images::{Layer, TestImage};
+
+use super::{Layer, TestImage};
 
 const SETPRIV: &str = "/usr/bin/setpriv";
+const REDIS_CLIENT: &str = "/usr/bin/redis-cli";
 
-/// Returns an image that has a further user, and starts a script.
+/// Returns an image that has a further user, and whose entry point is a script. `AS_USER` there switches to that user.
 fn image(files: Layer, user: &str, script: &str) -> TestImage {
     let accounts = Layer::new()
         .file(
@@ -21,22 +23,27 @@ fn image(files: Layer, user: &str, script: &str) -> TestImage {
         "AS_USER",
         &format!("{SETPRIV} --reuid {user} --regid {user} --init-groups"),
     );
-    let config = json!({"Cmd": ["sh", "-ec", script]});
+    let config = json!({"Entrypoint": ["sh", "-ec", script, "entry"]});
     TestImage::busybox()
         .layer(files)
         .layer(accounts)
         .config(config)
 }
 
-fn postgres() -> TestImage {
+fn postgres_home() -> String {
     let mut versions = fs::read_dir("/usr/lib/postgresql").expect("PostgreSQL is installed");
-    let home = versions
+    versions
         .next()
         .unwrap()
         .unwrap()
         .path()
         .display()
-        .to_string();
+        .to_string()
+}
+
+/// Returns PostgreSQL with its data in `/data`. Clients in other containers need `POSTGRES_USER` and `POSTGRES_PASSWORD`.
+pub fn postgres() -> TestImage {
+    let home = postgres_home();
     let own = [
         "bin/initdb",
         "bin/postgres",
@@ -54,43 +61,53 @@ fn postgres() -> TestImage {
     let script = format!(
         "mkdir -p /var/run/postgresql; chown postgres /var/run/postgresql; chmod 3775 /var/run/postgresql
          chown -R postgres /data; chmod 700 /data
-         [ -e /data/PG_VERSION ] || AS_USER {home}/bin/initdb --no-sync -D /data
-         exec AS_USER {home}/bin/postgres -D /data -h '*'"
+         if [ ! -e /data/PG_VERSION ]; then
+           cat ${{POSTGRES_PASSWORD_FILE:-}} > /tmp/password <<END
+${{POSTGRES_PASSWORD:-none}}
+END
+           AS_USER {home}/bin/initdb --no-sync -U ${{POSTGRES_USER:-postgres}} --pwfile=/tmp/password /data
+           echo host all all all scram-sha-256 >> /data/pg_hba.conf
+         fi
+         exec AS_USER {home}/bin/postgres -D /data -h '*' \"$@\""
     );
     image(files, "postgres", &script)
 }
 
-fn nginx() -> TestImage {
+/// Returns nginx, which answers `nginx` at port 80.
+pub fn nginx() -> TestImage {
     let config =
         "daemon off; user nginx; pid /tmp/pid; error_log /var/log/nginx/error.log; events {}
-        http { access_log /var/log/nginx/access.log; server { listen 80; return 200 nginx; } }";
+        http { access_log /var/log/nginx/access.log; include conf.d/*.conf; }";
     let files = Layer::programs(&["/usr/sbin/nginx"])
         .file("etc/nginx/nginx.conf", config)
+        .file(
+            "etc/nginx/conf.d/default.conf",
+            "server { listen 80; return 200 nginx; }",
+        )
         .folder("var/lib/nginx")
         .symlink("var/log/nginx/access.log", "/dev/stdout")
         .symlink("var/log/nginx/error.log", "/dev/stderr");
-    image(files, "nginx", "exec nginx")
+    image(files, "nginx", "exec nginx \"$@\"")
 }
 
-fn redis() -> TestImage {
-    let files = Layer::programs(&["/usr/bin/redis-check-rdb", "/usr/bin/redis-cli", SETPRIV])
-        .symlink("usr/bin/redis-server", "redis-check-rdb");
+/// Returns Redis with its data in `/data`.
+pub fn redis() -> TestImage {
+    let files = Layer::programs(&["/usr/bin/redis-check-rdb", REDIS_CLIENT, SETPRIV])
+        .symlink("usr/bin/redis-server", "redis-check-rdb")
+        .folder("data");
     image(
         files,
         "redis",
-        "cd /data; chown -R redis .; exec AS_USER redis-server",
+        "cd /data; chown -R redis .; exec AS_USER redis-server --protected-mode no \"$@\"",
     )
 }
 
-/// Writes these images and `busybox` to a folder.
-pub(super) fn save(folder: &Path) {
-    let all = [
-        ("busybox", TestImage::busybox()),
-        ("nginx", nginx()),
-        ("postgres", postgres()),
-        ("redis", redis()),
-    ];
-    for (name, image) in all {
-        image.save(folder, name);
-    }
+/// Returns an image with `psql` and `redis-cli`, whose entry point is a script.
+pub fn client(script: &str) -> TestImage {
+    let psql = format!("{}/bin/psql", postgres_home());
+    image(
+        Layer::programs(&[&psql, REDIS_CLIENT]).symlink("bin/psql", &psql),
+        "app",
+        script,
+    )
 }
