@@ -26,6 +26,8 @@ pub(crate) struct Destinations {
     log: Option<Log>,
     folder: Option<Folder>,
     keeps_order: bool,
+    /// Whether an earlier process has worked on this batch.
+    is_resumed: bool,
 }
 
 /// The work that is going on. Each part fails with a text for the user.
@@ -54,14 +56,13 @@ impl Destinations {
         // First, since the log may be in it.
         let folder = path("output")?.map(Folder::open).transpose()?;
         let keeps_order = flags.is_given("keep_order") && flags.get("keep_order")?;
-        match &folder {
-            None if keeps_order => return Err("--keep_order needs --output".into()),
-            Some(folder) if !is_resumed => folder.warn_of_earlier_batch(),
-            _ => {}
+        if keeps_order && folder.is_none() {
+            return Err("--keep_order needs --output".into());
         }
         Ok(Self {
             folder,
             keeps_order,
+            is_resumed,
             log: log.map(Log::open).transpose()?,
         })
     }
@@ -90,6 +91,7 @@ impl Destinations {
             } else {
                 0
             };
+            folder.warn_of_earlier_files(self.is_resumed);
             collection.output = Some(spawn_local(folder.fetch_all(records, cluster)));
         }
         collection

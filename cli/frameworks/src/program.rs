@@ -1,7 +1,6 @@
 //! The common part of `main`: flags, logging, signals and exit codes.
 
 use std::convert::Infallible;
-use std::env;
 use std::error::Error;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -9,10 +8,10 @@ use std::time::Duration;
 
 use actors::scheduler_driver::Transport;
 use client::cluster::{Cluster, DownloadError};
-use daemon::flags::{Flags, Loaded};
+use daemon::flags::Flags;
 use daemon::logging;
 use daemon::store::{FileStore, MemoryStore, Store};
-use daemon::{interrupted, load_flags, log_ignored, reload_flags};
+use daemon::{interrupted, load_flags_with_help, log_ignored, reload_flags};
 use runtime::{Handle, Node, NodeConfig, Placement, World};
 use tracing::{Level, warn};
 
@@ -37,10 +36,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the program of a plan.
 pub fn main<P: Plan>() -> ExitCode {
-    if let Some(code) = P::help().and_then(|help| answer_at_once::<P>(&help)) {
-        return code;
-    }
-    let flags = match load_flags(&P::PROGRAM) {
+    let flags = match load_flags_with_help(&P::PROGRAM, P::help().as_deref()) {
         Ok(flags) => flags,
         Err(code) => return code,
     };
@@ -50,27 +46,9 @@ pub fn main<P: Plan>() -> ExitCode {
     })
 }
 
-/// Prints a program's own help, or the mistakes in its arguments. Returns `None` if there is neither to print.
-fn answer_at_once<P: Plan>(help: &str) -> Option<ExitCode> {
-    let arguments = env::args_os()
-        .skip(1)
-        .map(|it| it.to_string_lossy().into_owned());
-    match P::PROGRAM.load_all(arguments, []) {
-        Ok(Loaded::Print(text)) if text.trim_end() != P::PROGRAM.version => {
-            let _ = io::stdout().write_all(help.as_bytes());
-            Some(ExitCode::SUCCESS)
-        }
-        Ok(_) => None,
-        Err(refusal) => {
-            let command = P::PROGRAM.name.replace('-', " ");
-            let _ = writeln!(
-                io::stderr(),
-                "{}\nSee `{command} --help`",
-                refusal.in_plain_words()
-            );
-            Some(ExitCode::FAILURE)
-        }
-    }
+/// Warns of a command line, as the commands of `mesos` do.
+pub(crate) fn caution(text: &str) {
+    let _ = writeln!(io::stderr(), "warning: {text}");
 }
 
 /// Runs the framework until its plan is complete, and reports.

@@ -48,6 +48,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Maximum number of redirects to follow to the leading master.
 const MAX_REDIRECTS: usize = 5;
 
+/// The advice if a server doesn't know a request to a master.
+const NO_MASTER: &str = "Is this the address of a master? By default, masters have the port 5050, agents 5051, and schedulers 8080";
+
 /// The reason why a request to the master failed.
 #[derive(Debug, Error)]
 pub enum ClusterError {
@@ -93,8 +96,15 @@ pub enum ClusterError {
 fn explain(status: u16, text: &str) -> String {
     match (status, text) {
         (404, "" | "404 Not Found.") => "there is no such file: the task has not written it, or its agent has removed the sandbox".to_owned(),
+        (_, NO_MASTER) => format!("the answer is {status}. {NO_MASTER}"),
         _ => format!("the master answered {status}: {text}"),
     }
+}
+
+/// Returns whether a refusal is that of a server which doesn't know the request.
+fn is_of_no_master(status: StatusCode, path: &str, body: &[u8]) -> bool {
+    let is_bare = matches!(body.trim_ascii(), b"" | b"404 Not Found." | [b'<', ..]);
+    is_bare && matches!(status.as_u16(), 404 | 405 | 501) && !path.contains("/files/")
 }
 
 impl ClusterError {
@@ -289,6 +299,9 @@ impl Cluster {
                     endpoint = endpoint.redirected(location)?;
                 }
                 (status, _) if status.is_success() => return Ok(response.into_body()),
+                (status, _) if is_of_no_master(status, path, response.body()) => {
+                    return Err(ClusterError::refused(status, NO_MASTER.as_bytes()));
+                }
                 (status, _) => return Err(ClusterError::refused(status, response.body())),
             }
         }
@@ -301,23 +314,8 @@ impl Cluster {
     ///
     /// If the master can't be reached or refuses the call.
     pub async fn call(&self, call: Call) -> Result<Response, ClusterError> {
-        let is_about_cluster = matches!(
-            call.r#type(),
-            Type::GetAgents | Type::GetFrameworks | Type::GetState | Type::GetTasks
-        );
         let body = binary::encode(&call);
-        let body = match self.request(Method::POST, "/master/api/v1", body).await {
-            // Some calls are about things that may be missing, but these are not.
-            Err(ClusterError::Refused {
-                status: status @ (404 | 405 | 501),
-                ..
-            }) if is_about_cluster => {
-                return Err(ClusterError::Unreadable(format!(
-                    "it is {status}. By default, masters have the port 5050, agents 5051, and schedulers 8080"
-                )));
-            }
-            result => result?,
-        };
+        let body = self.request(Method::POST, "/master/api/v1", body).await?;
         binary::decode_bytes(body).map_err(|error| ClusterError::Unreadable(error.to_string()))
     }
 

@@ -50,6 +50,15 @@ pub async fn serve(node: &Node, ended: impl Future<Output = ExitReason>) -> Exit
 /// Loads a daemon's flags from the process's arguments and environment. Returns an exit code if the
 /// process must end: help was printed, or a flag is invalid.
 pub fn load_flags(program: &Program) -> Result<Flags, ExitCode> {
+    load_flags_with_help(program, None)
+}
+
+/// Does the same for a program that may have its own `help`. Its errors are then in plain words, not Apache Mesos'.
+///
+/// # Errors
+///
+/// The same as for [`load_flags`].
+pub fn load_flags_with_help(program: &Program, help: Option<&str>) -> Result<Flags, ExitCode> {
     if let Some(argument) = std::env::args_os().find(|it| it.to_str().is_none()) {
         complain(&format!("'{}' is not UTF-8", argument.display()));
         return Err(ExitCode::FAILURE);
@@ -70,10 +79,12 @@ pub fn load_flags(program: &Program) -> Result<Flags, ExitCode> {
         }
         Ok(Loaded::Print(text)) => {
             use std::io::Write as _;
-            let _ = std::io::stdout().write_all(text.as_bytes());
+            let own = help.filter(|_| text.trim_end() != program.version);
+            let _ = std::io::stdout().write_all(own.unwrap_or(&text).as_bytes());
             Err(ExitCode::SUCCESS)
         }
         Err(error) => {
+            let error = help.map_or_else(|| error.to_string(), |_| error.in_plain_words());
             complain(&format!("{error}\nSee `{} --help`", program.name));
             Err(ExitCode::FAILURE)
         }

@@ -46,7 +46,8 @@ pub use daemon_logging as logging;
 #[doc(hidden)]
 pub use former_paths::*;
 pub use launch::{
-    ExitReason, interrupted, load_flags, log_ignored, main, notify_ready, reload_flags, run, serve,
+    ExitReason, interrupted, load_flags, load_flags_with_help, log_ignored, main, notify_ready,
+    reload_flags, run, serve,
 };
 pub use modules::{MODULES, Module, Modules};
 pub use reload::reload;

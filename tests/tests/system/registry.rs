@@ -39,7 +39,7 @@ fn the_registry_of_a_single_master_moves_to_zookeeper() {
     let (_, shown) = registry("show", None, &[zk]);
     assert!(shown.contains("1 (0 unreachable, 0 gone)"), "{shown}");
 
-    let registry_in = |path, flags| {
+    let registry_in = |path: Option<&Path>, flags: &[&str]| {
         let (is_successful, printed) = registry("export", path, flags);
         assert!(is_successful, "{printed}");
         serde_json::from_str::<Value>(&printed).unwrap()["registry"].take()
@@ -48,6 +48,29 @@ fn the_registry_of_a_single_master_moves_to_zookeeper() {
 
     let (is_successful, error) = registry("restore", Some(&work_dir), &[zk]);
     assert!(!is_successful && error.contains("--force"), "{error}");
+    assert!(registry("restore", Some(&work_dir), &[zk, "--force"]).0);
+
+    let (export, other) = (
+        work_dir.with_file_name("export"),
+        work_dir.with_file_name("other"),
+    );
+    assert!(
+        registry(
+            "export",
+            None,
+            &[zk, &format!("--output={}", export.display())]
+        )
+        .0
+    );
+    assert!(
+        registry(
+            "restore",
+            Some(&export),
+            &[&format!("--work_dir={}", other.display())]
+        )
+        .0
+    );
+    assert_eq!(registry_in(Some(&*other), &[]), registry_in(None, &[zk]));
 }
 
 #[test]
@@ -61,6 +84,9 @@ fn a_masters_copy_replaces_a_registry_that_zookeeper_has_lost() {
     cluster.restart_master();
     cluster.master.wait_for_line("the registry is copied");
     cluster.kill_master();
+    let copy = cluster.folder.path().join("master/registry_copy");
+    let (_, shown) = registry("show", Some(&copy), &[]);
+    assert!(shown.contains("1 (0 unreachable, 0 gone)"), "{shown}");
 
     // A new server has no data, like one that has lost its disk.
     let zookeeper = ZooKeeperServer::start().unwrap();

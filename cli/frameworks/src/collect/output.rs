@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use crate::batch_log::Record;
+use crate::program::caution;
 
 /// The files of a sandbox, which are also the extensions of their copies.
 const STREAMS: [&str; 2] = ["stdout", "stderr"];
@@ -56,17 +57,25 @@ impl Folder {
         })
     }
 
-    pub(super) fn warn_of_earlier_batch(&self) {
+    /// Warns of the output of another batch, or of a resumed one's under other names.
+    pub(super) fn warn_of_earlier_files(&self, is_resumed: bool) {
+        let is_earlier = |name: &str| {
+            let (_, number) = name.strip_suffix(".stdout")?.rsplit_once('-')?;
+            Some(
+                !is_resumed
+                    || number.len() != number.trim_start_matches('0').len().max(self.digits),
+            )
+        };
         let all = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let count = all
-            .filter(|it| it.path().extension().is_some_and(|it| it == "stdout"))
+            .filter(|it| is_earlier(&it.file_name().to_string_lossy()) == Some(true))
             .count();
         if count > 0 {
-            warn!(
+            caution(&format!(
                 "--output '{}' has the output of {count} earlier commands. Those with other names stay beside the new ones: \
                  empty the folder, or name another",
                 self.path.display()
-            );
+            ));
         }
     }
 

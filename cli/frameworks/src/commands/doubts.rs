@@ -20,7 +20,11 @@ const BASH_ONLY: [(&str, &str); 3] = [
 const DEFINITION_ENDINGS: [&str; 3] = [".yaml", ".yml", ".json"];
 
 /// Refuses a command line that can't have been meant. `late_flags` follow the command's first word.
-pub(super) fn check_words(words: &[String], late_flags: &[String]) -> Result<(), String> {
+pub(super) fn check_words(
+    words: &[String],
+    late_flags: &[String],
+    has_inputs: bool,
+) -> Result<(), String> {
     if let [only] = words
         && DEFINITION_ENDINGS.iter().any(|it| only.ends_with(it))
         && Path::new(only)
@@ -31,7 +35,10 @@ pub(super) fn check_words(words: &[String], late_flags: &[String]) -> Result<(),
             "{only} is no command. `mesos deploy {only}` runs the services and jobs in it"
         ));
     }
-    match late_flags.iter().find(|it| it.contains(PLACEHOLDER)) {
+    let mut lost = late_flags
+        .iter()
+        .filter(|_| has_inputs && !is_quoted(words));
+    match lost.find(|it| it.contains(PLACEHOLDER)) {
         Some(flag) => Err(format!(
             "{flag} is a flag of `mesos run`, which replaces {PLACEHOLDER} only in the command. To give it to the command, \
              write -- before the command"
@@ -40,10 +47,14 @@ pub(super) fn check_words(words: &[String], late_flags: &[String]) -> Result<(),
     }
 }
 
+/// Returns whether the user has put the whole command in quotes.
+fn is_quoted(words: &[String]) -> bool {
+    matches!(words, [only] if only.contains(' '))
+}
+
 /// Returns a warning if the words of a shell command have the syntax of GNU parallel or xargs, or have lost a flag.
 pub(super) fn about_words(words: &[String], late_flags: &[String]) -> Option<String> {
     let first = words.first()?;
-    let is_quoted = words.len() == 1 && first.contains(' ');
     if first.starts_with("-j") || first.starts_with("-P") {
         Some(format!(
             "{first} is taken as the start of the command. For a limit, give --at_most=N"
@@ -52,7 +63,7 @@ pub(super) fn about_words(words: &[String], late_flags: &[String]) -> Option<Str
         Some(format!(
             "{first} is taken as the start of the command. Flags begin with two dashes; see --help"
         ))
-    } else if let Some(flag) = late_flags.first().filter(|_| !is_quoted) {
+    } else if let Some(flag) = late_flags.first().filter(|_| !is_quoted(words)) {
         let name = flag.split('=').next().unwrap_or(flag);
         Some(format!(
             "{name} is taken as a flag of `mesos run`, and {first} doesn't get it. Write it before the command, or write -- \
@@ -82,8 +93,21 @@ pub(super) fn about_script(script: &str, is_default_shell: bool) -> Option<Strin
             "commands run in /bin/sh. On Debian and Ubuntu, '{words}' there {result}. Give --shell=bash"
         ));
     }
-    let text = "the command ends with '&', so it finishes at once, and its program is killed. Remove the '&'";
-    syntax.trim_end().ends_with('&').then(|| text.to_owned())
+    let is_range = |it: &str| {
+        it.split_once("..")
+            .is_some_and(|it| it.0.parse::<u32>().is_ok())
+    };
+    if is_default_shell && syntax.split('{').skip(1).any(is_range) {
+        return Some("commands run in /bin/sh. On Debian and Ubuntu, {1..3} there stays as it is. Give --shell=bash".to_owned());
+    }
+    let others = ["&&", "&>", ">&", "<&", "|&"].into_iter();
+    let rest = others.fold(syntax.clone(), |text, it| text.replace(it, " "));
+    let is_left_behind = rest.rsplit_once('&').is_some_and(|(_, after)| {
+        let words = Vec::from_iter(after.split_whitespace());
+        matches!(words[..], [] | ["echo" | "done", ..]) && !after.contains("wait")
+    });
+    let text = "the command doesn't wait for the program before its '&', which is killed at the end. Remove the '&', or add `wait`";
+    is_left_behind.then(|| text.to_owned())
 }
 
 /// Returns whether the next word after this text names a program.
@@ -148,7 +172,7 @@ mod tests {
             about_words(&["make all".to_owned()], &words("--log=a")),
             None
         );
-        assert!(check_words(&words("./work"), &words("--output={}.json")).is_err());
+        assert!(check_words(&words("./work"), &words("--output={}.json"), true).is_err());
         assert!(about_template("cp {} {1}.bak").unwrap().starts_with("{1}"));
         assert_eq!(
             about_template("grep -E 'a{1}' ${1} {} | awk '{print}'"),
@@ -162,6 +186,7 @@ mod tests {
             "work &> log",
             "if [[ -e a ]]; then b; fi",
             "cd a && source b; c",
+            "echo {1..3}",
         ] {
             assert!(
                 about_script(script, true).unwrap().contains("--shell=bash"),

@@ -32,7 +32,7 @@ const TAIL: &str = "
 Examples:
   mesos run --cpus=2 --mem=1GB 'make test'
   mesos run --only_output 'tar -c /etc/mesos' > settings.tar
-  ls *.csv | mesos run --each_line=- --workdir=. --output=out 'wc -l {}'
+  mesos run --each_line=list --workdir=. --output=out --keep_order 'wc -l {}'
   mesos run --array=1-1000 --state=batch.state --attempts=3 'simulate {}'
 
 The exit status is 0 if all commands have finished, and 2 if one has not.

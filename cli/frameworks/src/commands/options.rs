@@ -10,13 +10,13 @@ use daemon::flags::{Flag, Flags, Secret};
 use daemon::text_file::{self, LineError, TextFile};
 use nix::unistd::{Uid, User};
 use scheduler_core::spec::units::megabytes;
-use tracing::warn;
 
 use super::job::Job;
 use super::report::Hints;
 use super::template::{INPUT_VARIABLE, PLACEHOLDER, Template, check_placeholders};
 use super::{Commands, default_prefix, doubts};
 use crate::flags::duration;
+use crate::program::caution;
 use crate::shell;
 
 /// Number of commands above which they share executors by default.
@@ -183,7 +183,7 @@ impl Commands {
             return Err("--only_output is for one command. Collect the output of many by --output=DIR --keep_order".into());
         }
         if retries_failed && self.jobs.is_empty() {
-            warn!("--state is new, so --retry_failed runs all commands");
+            caution("--state is new, so --retry_failed runs all commands");
         }
         let pairs = self.jobs.iter().zip(&jobs);
         let outdated = pairs.filter(|(job, new)| job.has_finished() && job.command != new.command);
@@ -192,7 +192,9 @@ impl Commands {
         self.launch.shares_executors = jobs.len() > 1 && shares.unwrap_or(jobs.len() > LARGE_BATCH);
         self.set_jobs(jobs, retries_failed)?;
         if outdated > 0 {
-            warn!("{outdated} commands have finished with another template, and don't run again");
+            caution(&format!(
+                "{outdated} commands have finished with another template, and don't run again"
+            ));
         }
         Ok(())
     }
@@ -209,7 +211,7 @@ impl Commands {
             if !words.is_empty() {
                 return Err(USAGE.into());
             }
-            let on_doubt = |doubt| warn!("'{}': {doubt}", path.display());
+            let on_doubt = |doubt| caution(&format!("'{}': {doubt}", path.display()));
             let commands = read(&path, |file| shell::parse(file, on_doubt))?;
             self.warn_of_scripts(&commands);
             return Ok(commands.into_iter().map(Job::new).collect());
@@ -219,11 +221,12 @@ impl Commands {
         } else if words.is_empty() {
             return Err(USAGE.into());
         }
-        doubts::check_words(words, flags.within_rest())?;
+        let has_inputs = flags.is_given("each_line") || flags.is_given("array");
+        doubts::check_words(words, flags.within_rest(), has_inputs)?;
         if let Some(doubt) =
             doubts::about_words(words, flags.within_rest()).filter(|_| !flags.is_rest_verbatim())
         {
-            warn!("{doubt}");
+            caution(&doubt);
         }
         let command = self.command_of(words, flags);
         match (&self.launch.arguments, &self.launch.shell) {
@@ -241,7 +244,7 @@ impl Commands {
         if lines.is_some() || array.is_some() {
             check_placeholders(&command)?;
             if let Some(doubt) = doubts::about_template(&command) {
-                warn!("{doubt}");
+                caution(&doubt);
             }
         }
         let inputs = match (lines, array) {
@@ -257,7 +260,9 @@ impl Commands {
             (None, Some(array)) => numbers(&array)?,
         };
         if template.may_be_in_here_document() {
-            warn!("in a here-document, {PLACEHOLDER} gets quotes. Write ${INPUT_VARIABLE} there");
+            caution(&format!(
+                "in a here-document, {PLACEHOLDER} gets quotes. Write ${INPUT_VARIABLE} there"
+            ));
         }
         self.launch.template = Some(template.script());
         let job = |input: String| Job::new(template.shown(&input)).with_input(input);
@@ -271,11 +276,14 @@ impl Commands {
             .first()
             .filter(|_| is_in_sandbox)
             .and_then(|it| doubts::about_program(it));
-        let of_syntax = scripts
-            .iter()
-            .find_map(|it| doubts::about_script(it, self.launch.shell.is_none()));
+        let of_syntax = scripts.iter().find_map(|it| {
+            doubts::about_script(
+                it,
+                matches!(self.launch.shell.as_deref(), None | Some("sh" | "/bin/sh")),
+            )
+        });
         for doubt in [of_program, of_syntax].into_iter().flatten() {
-            warn!("{doubt}");
+            caution(&doubt);
         }
     }
 
@@ -346,7 +354,9 @@ fn input_lines(file: &TextFile, needs_number: bool) -> Result<Vec<String>, LineE
     });
     let inputs: Vec<String> = checked.collect::<Result<_, _>>()?;
     if let Some(padded) = inputs.iter().find(|input| input.trim() != input.as_str()) {
-        warn!("the spaces around a line are part of its argument, as in {padded:?}");
+        caution(&format!(
+            "the spaces around a line are part of its argument, as in {padded:?}"
+        ));
     }
     Ok(inputs)
 }

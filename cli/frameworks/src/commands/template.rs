@@ -55,6 +55,8 @@ enum Syntax {
     DoubleQuotes,
     /// One pair of parentheses in `$(( ))`.
     Arithmetic,
+    /// The end of a number or a name there, as in `1{}`, for which leading zeros count.
+    Digits,
     /// The rest of a line after `#`, in which quotes mean nothing.
     Comment,
 }
@@ -69,7 +71,10 @@ impl<'a> Template<'a> {
             let mut length = 1;
             match (syntax, rest) {
                 (_, [b'{', b'}', ..]) => {
-                    parts.push((text.get(start..at).unwrap_or_default(), syntax));
+                    let before = text.get(start..at).unwrap_or_default();
+                    let continues = syntax == Arithmetic
+                        && before.ends_with(|it: char| it.is_alphanumeric() || it == '_');
+                    parts.push((before, if continues { Syntax::Digits } else { syntax }));
                     (start, length) = (at + PLACEHOLDER.len(), PLACEHOLDER.len());
                 }
                 (SingleQuotes, [b'\'', ..])
@@ -115,7 +120,9 @@ impl<'a> Template<'a> {
 
     /// Returns whether the shell calculates with the input, and so would evaluate any other than a number.
     pub(super) fn needs_number(&self) -> bool {
-        self.parts.iter().any(|it| it.1 == Syntax::Arithmetic)
+        self.parts
+            .iter()
+            .any(|it| matches!(it.1, Syntax::Arithmetic | Syntax::Digits))
     }
 
     /// Returns whether a placeholder may be in a here-document, where the quotes around the input would stay.
@@ -131,7 +138,9 @@ impl<'a> Template<'a> {
         self.fill(|syntax| match syntax {
             Syntax::Command | Syntax::Backquotes => format!("\"${{{INPUT_VARIABLE}}}\""),
             Syntax::SingleQuotes => format!("'\"${{{INPUT_VARIABLE}}}\"'"),
-            Syntax::DoubleQuotes | Syntax::Comment => format!("${{{INPUT_VARIABLE}}}"),
+            Syntax::DoubleQuotes | Syntax::Digits | Syntax::Comment => {
+                format!("${{{INPUT_VARIABLE}}}")
+            }
             Syntax::Arithmetic => format!("${{{DECIMAL_VARIABLE}}}"),
         })
     }
@@ -219,9 +228,9 @@ mod tests {
 
     #[test]
     fn the_shell_can_calculate_with_a_number() {
-        let template = Template::parse("echo $(( ({} + 1) * 2 )) {}");
+        let template = Template::parse("echo $(( ({} + 1) * 2 )) {} $((1{}))");
         assert!(template.needs_number());
         let script = template.script();
-        assert_eq!(printed(&script, "010"), "22 010\n");
+        assert_eq!(printed(&script, "010"), "22 010 1010\n");
     }
 }

@@ -48,7 +48,7 @@ impl<P: Plan> SchedulerActor for Framework<P> {
         if !std::mem::replace(&mut self.has_reported_no_master, true) {
             warn!(
                 reason,
-                "not connected to a master; trying again. --master or MESOS_MASTER sets its address"
+                "not connected to a master; trying again. --master or MESOS_MASTER sets its address, usually with the port 5050"
             );
         }
     }

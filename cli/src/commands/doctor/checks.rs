@@ -217,7 +217,8 @@ fn agents(facts: &Facts) -> Vec<Finding> {
         Level::Warn,
         "Not connected",
         &missing(&[Absence::Disconnected, Absence::Recovering]),
-        "That is normal during a restart. If it lasts, read the log of mesos-agent there.",
+        "That is normal during a restart. If it lasts, read the log of mesos-agent there, and check that the master \
+         can connect back to its address and port.",
     );
     if facts.agents == 0 && facts.missing.is_empty() {
         let advice = "Start mesos-agent with --master. Its log says why it can't register.";

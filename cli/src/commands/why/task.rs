@@ -19,10 +19,28 @@ const STDERR_LINES: usize = 10;
 /// Number of bytes to read for these lines.
 const STDERR_BYTES: u64 = 4096;
 
-/// The end of a status message if the shell has not found a program.
-const NOT_FOUND: &str = "exited with status 127";
-const MISSING_PROGRAM: &str = "Status 127 means that a program was not found. A task starts in an empty folder on its \
-    agent: install the program there, or bring it along by `files`, `fetch` or an image.\n";
+/// Words in the message of a failure, each with the advice for it.
+const ADVICE: [(&str, &str); 3] = [
+    (
+        "exited with status 127",
+        "Status 127 means that a program was not found. A task starts in an empty folder on its agent: install the \
+         program there, or bring it along by `files`, `fetch` or an image.\n",
+    ),
+    (
+        "exited with status 0",
+        "A service must stay in the foreground. For a command that ends, write `job:`.\n",
+    ),
+    (
+        "Connection refused",
+        "The program must listen on the port in $PORT0, or in a container on its `container` port.\n",
+    ),
+];
+
+/// Returns a line of advice for the message of a failure, or nothing.
+pub(super) fn advice(message: &str) -> &'static str {
+    let found = ADVICE.iter().find(|it| message.contains(it.0));
+    found.map_or("", |it| it.1)
+}
 
 pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<String, Box<dyn Error>> {
     let mut text = match TaskName::of(task) {
@@ -57,13 +75,7 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
             ),
             Err(error) => writeln!(text, "Its standard error can't be read: {error}")?,
         }
-        if task
-            .statuses
-            .last()
-            .is_some_and(|it| it.message().ends_with(NOT_FOUND))
-        {
-            text.push_str(MISSING_PROGRAM);
-        }
+        text.extend(task.statuses.last().map(|it| advice(it.message())));
     }
     match task.state() {
         TaskState::TaskStaging | TaskState::TaskStarting if agent.is_none() => {
@@ -94,7 +106,7 @@ pub(crate) async fn explain_failure(cluster: &Cluster, failure: &FailureStatus) 
         Some(TaskState::TaskKilled) => "was killed",
         _ => "has failed",
     };
-    format!("Task '{name}' {verb} {message}\n")
+    format!("Task '{name}' {verb} {message}\n{}", advice(&message))
 }
 
 /// Returns what an agent does for a task that does not run yet.

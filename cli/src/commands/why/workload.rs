@@ -8,7 +8,7 @@ use messages::v1::TaskState;
 use scheduler_formats::status::{Demand, Status};
 
 use super::offers::explain_offers;
-use super::task::{explain_failure, explain_task};
+use super::task::{advice, explain_failure, explain_task};
 use crate::commands::hints::polish;
 use crate::commands::workloads::owners::Owners;
 use crate::commands::workloads::scheduler::Scheduler;
@@ -87,6 +87,8 @@ async fn causes(scheduler: &Scheduler<'_>, status: &Status) -> String {
     if !status.reasons.is_empty() {
         let _ = writeln!(text, "\n{}", polish(&status.reasons.join("\n")));
     }
+    let problem = status.instances.iter().find_map(|it| it.problem.as_deref());
+    text.extend(problem.map(advice));
     if let Some(demand) = &status.demand {
         text += &explain_demand(scheduler, demand).await;
     }

@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 
 use super::local_files;
 
-/// Replaces `env_file`. A later file overrides an earlier one, and `env` all of them. Returns the mistakes.
-pub(super) fn embed(definition: &mut Value, folder: &Path) -> Vec<Finding> {
+/// Replaces `env_file`. A later file overrides an earlier one, and `env` all of them. Takes their size from
+/// `room`, and returns the mistakes.
+pub(super) fn embed(definition: &mut Value, folder: &Path, room: &mut usize) -> Vec<Finding> {
     let Some(keys) = definition.as_object_mut() else {
         return Vec::new();
     };
@@ -21,7 +22,7 @@ pub(super) fn embed(definition: &mut Value, folder: &Path) -> Vec<Finding> {
     };
     let (mut variables, mut mistakes) = (BTreeMap::new(), Vec::new());
     for (index, item) in items.iter().enumerate() {
-        match read(item, folder) {
+        match read(item, folder, room) {
             Ok(found) => variables.extend(found),
             Err(message) => mistakes.push(Finding {
                 path: format!("/env_file({index})"),
@@ -42,10 +43,11 @@ pub(super) fn embed(definition: &mut Value, folder: &Path) -> Vec<Finding> {
     mistakes
 }
 
-fn read(item: &Value, folder: &Path) -> Result<BTreeMap<String, String>, String> {
+fn read(item: &Value, folder: &Path, room: &mut usize) -> Result<BTreeMap<String, String>, String> {
     let path = folder.join(item.as_str().ok_or("must be the path of a file")?);
     let unusable = |reason: String| format!("can't use {}: {reason}", path.display());
     let (bytes, _) = local_files::read(&path).map_err(|it| unusable(it.to_string()))?;
+    local_files::take_room(room, bytes.len())?;
     parse(&TextFile::decode(&bytes)).map_err(|it| unusable(it.to_string()))
 }
 
@@ -94,11 +96,27 @@ fn unquoted(value: Line<'_>) -> Result<String, LineError> {
         .split_at(comment.unwrap_or(value.text.len()))
         .0
         .trim();
-    let is_invisible = |it: char| matches!(it, '\u{a0}' | '\u{200b}'..='\u{200f}' | '\u{feff}');
+    let is_invisible = |it: char| matches!(it, '\u{a0}' | '\u{200b}' | '\u{feff}');
     if text.starts_with(['“', '‘', '„']) || text.contains(is_invisible) {
         return Err(value.error("it has a curly quote or an invisible character: type the line again, or put the value in quotes"));
     }
+    for (start, _) in text.match_indices('$') {
+        check_dollar(text.split_at(start + 1).1, value)?;
+    }
     Ok(text.to_owned())
+}
+
+/// Refuses a `$` that Compose would replace, except in `${NAME}`, of which the reader warns. `rest` follows it.
+fn check_dollar(rest: &str, line: Line<'_>) -> Result<(), LineError> {
+    let is_in_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    let is_plain = rest
+        .strip_prefix('{')
+        .is_some_and(|it| it.trim_start_matches(is_in_name).starts_with('}'));
+    match !is_plain && rest.starts_with(|it: char| it.is_ascii_alphabetic() || "_${".contains(it)) {
+        true => Err(line
+            .error("'$' is not replaced here: write the value itself, or put it in single quotes")),
+        false => Ok(()),
+    }
 }
 
 /// Returns a value up to its closing quote, which may be on a later line. `first` begins after the opening one.
@@ -121,6 +139,9 @@ fn quoted<'a>(
                             .error("text follows the closing quote: put the whole value in quotes"))
                     }
                 };
+            }
+            if (next, quote) == ('$', '"') {
+                check_dollar(rest, line)?;
             }
             let escaped = match (next, quote, rest.chars().next()) {
                 ('\\', '"', Some('n')) => Some('\n'),
@@ -182,6 +203,9 @@ mod tests {
             "A=2",
             "B=“c”",
             "B=c\0",
+            "B=$A",
+            "B=\"${A:-c}\"",
+            "B=c$$",
         ] {
             let error = parsed(&format!("A=1\n{line}\n")).unwrap_err();
             assert!(error.starts_with("line 2: "), "{line}: {error}");

@@ -34,7 +34,7 @@ pub(super) fn embed(definition: &mut Value, folder: &Path, room: &mut usize) -> 
     if !is_short_form(definition) {
         return Vec::new();
     }
-    let mut mistakes = env_file::embed(definition, folder);
+    let mut mistakes = env_file::embed(definition, folder, room);
     let Some(files) = definition.get_mut("files").filter(|it| !it.is_null()) else {
         return mistakes;
     };
@@ -77,7 +77,7 @@ pub(super) fn undelivered(definition: &Value, folder: &Path) -> Option<Finding> 
             .filter_map(Value::as_str)
             .flat_map(str::split_whitespace),
     );
-    if has_other_files || words.iter().any(|it| *it == "cd" || it.starts_with('>')) {
+    if has_other_files || words.contains(&"cd") {
         return None;
     }
     let delivered = definition.get("files").and_then(Value::as_array);
@@ -90,8 +90,10 @@ pub(super) fn undelivered(definition: &Value, folder: &Path) -> Option<Finding> 
     };
     let is_local =
         |word: &str| word.contains('.') && !word.starts_with('/') && folder.join(word).is_file();
+    // The command may write the files that follow.
     let word = words
         .into_iter()
+        .take_while(|it| !it.contains('>'))
         .find(|it| is_local(it) && !is_delivered(it))?;
     Some(Finding {
         path: "/command".to_owned(),
@@ -137,7 +139,7 @@ fn list(top: &Path, inner: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(top.join(inner))? {
         let entry = entry?;
         let name = inner.join(entry.file_name());
-        let refuse = |reason: &str| Err(io::Error::other(format!("{} {reason}", name.display())));
+        let refuse = |reason: &str| Err(io::Error::other(format!("'{}' {reason}", name.display())));
         if entry.file_type()?.is_dir() {
             list(top, &name, found)?;
         } else if !entry
@@ -146,7 +148,7 @@ fn list(top: &Path, inner: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
             .is_ok_and(|it| it.starts_with(top) && it.is_file())
         {
             return refuse(
-                "is no file inside of it, but a link that leads elsewhere, or a special file",
+                "is no file inside of it, but a link out of it or to a folder, or a special file",
             );
         } else if found.len() == MAX_FILES {
             return refuse(&format!(
@@ -181,11 +183,7 @@ fn embed_one(item: &mut Value, folder: &Path, room: &mut usize) -> Result<(), St
     let (content, is_executable) =
         read(&path).map_err(|error| format!("can't use {}: {error}", path.display()))?;
     let content = BASE64_STANDARD.encode(content);
-    *room = room.checked_sub(content.len()).ok_or_else(|| {
-        format!(
-            "makes the definitions larger than {MAX_DOCUMENT_BYTES} bytes: deploy fewer at a time"
-        )
-    })?;
+    take_room(room, content.len())?;
     if item.is_string() {
         *item = json!({"path": source});
     }
@@ -197,6 +195,16 @@ fn embed_one(item: &mut Value, folder: &Path, room: &mut usize) -> Result<(), St
             keys.entry("mode").or_insert(json!("755"));
         }
     }
+    Ok(())
+}
+
+pub(super) fn take_room(room: &mut usize, bytes: usize) -> Result<(), String> {
+    let too_large = || {
+        format!(
+            "makes the definitions larger than {MAX_DOCUMENT_BYTES} bytes: deploy fewer at a time"
+        )
+    };
+    *room = room.checked_sub(bytes).ok_or_else(too_large)?;
     Ok(())
 }
 

@@ -266,7 +266,7 @@ impl<'a> Scheduler<'a> {
             _ => {
                 let body = serde_json::from_slice(&body).unwrap_or_else(|_| Refusal {
                     message: format!(
-                        "The scheduler answers {}. {}",
+                        "The scheduler at {url} answers {}. {}",
                         head.status,
                         String::from_utf8_lossy(&body)
                     ),

@@ -95,9 +95,10 @@ impl Program {
         while let Some(arg) = args.next() {
             match arg.trim() {
                 "--" => break,
-                // They belong to the command that the other arguments form, as in `du -h`.
+                // They belong to the command that the other arguments form, as in `du -h`, unless that is in quotes.
                 "-h" | "--help" | "--version"
-                    if !self.arguments.is_empty() && !flags.rest.is_empty() =>
+                    if !self.arguments.is_empty()
+                        && flags.rest.first().is_some_and(|it| !it.contains(' ')) =>
                 {
                     flags.rest.push(arg);
                 }

@@ -14,17 +14,24 @@ const ADDRESS_ENDINGS: [&str; 3] = ["_ADDRESS", "_HOST", "_PORT"];
 pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
     check_env(&field.get("env"), task);
     check_templates(&field.get("files"), task, is_service);
-    let (command, text) = match &task.command {
-        Command::Shell(text) => (field.get("command"), text.clone()),
-        Command::Arguments(words) => (field.get("command"), words.join(" ")),
-        Command::OfImage | Command::Program { .. } => return,
+    let command = field.get("command");
+    let text = match &task.command {
+        Command::Shell(text) => {
+            check_background(&command, text);
+            text.clone()
+        }
+        Command::Arguments(words)
+        | Command::Program {
+            arguments: words, ..
+        } => {
+            // A word with a space may be a script, whose shell replaces its variables.
+            for word in words.iter().filter(|it| !it.contains(' ')) {
+                check_references(&command, word, task);
+            }
+            words.join(" ")
+        }
+        Command::OfImage => return,
     };
-    let end = text.trim_end().strip_suffix('&');
-    if matches!(task.command, Command::Shell(_)) && end.is_some_and(|it| !it.ends_with('\\')) {
-        command.warn(
-            "ends with '&', so the task ends at once and its program is killed: remove the '&'",
-        );
-    }
     if let Some(number) = fixed_port(&text, task).filter(|_| is_service) {
         command.warn(format!(
             "seems to listen on {number}, but checks and clients use the port in $PORT0: write that in its place, \
@@ -33,24 +40,52 @@ pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
     }
 }
 
+fn check_background(command: &Field<'_>, script: &str) {
+    if script
+        .trim_end()
+        .strip_suffix('&')
+        .is_some_and(|it| !it.ends_with('\\'))
+    {
+        command.warn(
+            "ends with '&', so the task ends at once and its program is killed: remove the '&'",
+        );
+    } else if script.contains(" &>") && !script.contains("bash") {
+        command.warn(
+            "has '&>', with which /bin/sh on Debian and Ubuntu ends at once: write `> FILE 2>&1`",
+        );
+    }
+}
+
 fn check_env(env: &Field<'_>, task: &Task) {
     for (key, value) in env.entries() {
-        let Some(EnvValue::Text(text)) = task.env.get(&key) else {
-            continue;
-        };
-        let seems_ours = |name: &&str| {
-            name.starts_with("PORT")
-                || ADDRESS_ENDINGS.iter().any(|it| name.ends_with(it))
-                || task.env.contains_key(*name)
-        };
-        if let Some(name) = references(text)
-            .filter(seems_ours)
-            .find(|it| !task.gives_address(it))
-        {
-            value.warn(format!(
-                "keeps ${{{name}}} as it is: only the variables that 'uses' and 'ports' give are replaced"
-            ));
+        if let Some(EnvValue::Text(text)) = task.env.get(&key) {
+            check_references(&value, text, task);
         }
+    }
+}
+
+/// Warns of a variable that stays in a text, although it looks like one that is replaced.
+fn check_references(field: &Field<'_>, text: &str, task: &Task) {
+    let seems_ours = |name: &&str| {
+        let is_of_used = name
+            .rsplit_once('_')
+            .is_some_and(|it| task.gives_address(&format!("{}_HOST", it.0)));
+        is_of_used
+            || name.starts_with("PORT")
+            || ADDRESS_ENDINGS.iter().any(|it| name.ends_with(it))
+            || task.env.contains_key(*name)
+    };
+    let mut bare = (text.split('$').skip(1)).filter_map(|it| {
+        it.split(|it: char| !it.is_ascii_alphanumeric() && it != '_')
+            .next()
+    });
+    if let Some(name) = references(text)
+        .filter(seems_ours)
+        .find(|it| !task.gives_address(it))
+    {
+        field.warn(format!("keeps ${{{name}}} as it is: only the variables that 'uses' and 'ports' give are replaced"));
+    } else if let Some(name) = bare.find(|it| task.gives_address(it)) {
+        field.warn(format!("keeps ${name} as it is: write ${{{name}}}"));
     }
 }
 

@@ -39,6 +39,8 @@ fn only_the_short_form_replaces_references_and_that_replaces_no_instance() {
 fn usual_mistakes_are_named_with_their_remedy() {
     for (keys, words) in [
         ("command: serve &", "remove the '&'"),
+        ("command: serve &> log", "2>&1"),
+        ("command: [serve, $PORT0]", "write ${PORT0}"),
         (
             "command: python3 -m http.server 8000",
             "`ports: [{publish: 8000}]`",

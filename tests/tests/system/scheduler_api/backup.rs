@@ -156,3 +156,43 @@ fn a_state_moves_to_zookeeper_and_returns_from_its_local_copy() {
     });
     assert_eq!(site.all_tasks(), tasks);
 }
+
+#[test]
+fn a_restore_without_the_key_lists_the_secrets_and_a_newer_volume_is_adopted() {
+    let mut site = Site::start(24_800);
+    let (folder, export) = (site.path("scheduler"), site.path("state.json"));
+    let [lost, new] = ["a", "b"].map(|name| {
+        fs::write(site.path(name), name.repeat(64)).unwrap();
+        format!("--secrets_key={}", site.path(name))
+    });
+    site.stop_scheduler();
+    site.replace_scheduler("scheduler", &[&lost]);
+    site.mesos(0, "secret set shop/password", "text");
+    site.mesos(0, &format!("state export {folder} --output={export}"), "");
+    site.deploy(0, &database(10));
+    site.mesos(0, "scale shop/db 0", "");
+    let volume = site.get("/v1/volumes")[0]["id"].take();
+
+    site.stop_scheduler();
+    let restore = format!("state restore {export} --work_dir={folder} {new} --force");
+    site.mesos(1, &restore, "");
+    assert_has(
+        &site.mesos(0, &format!("{restore} --drop_lost_secrets"), ""),
+        "shop/password",
+    );
+    site.replace_scheduler("scheduler", &[&new]);
+    site.mesos(0, "deploy --no-wait -", &database(10));
+    let adopt = format!("state adopt shop/db --volume={}", volume.as_str().unwrap());
+    eventually("the status names the volume", || {
+        site.get("/v1/workloads/shop/db")
+            .to_string()
+            .contains(&adopt)
+    });
+    site.mesos(0, &adopt, "");
+    site.wait_for_deployments();
+    let volumes = site.get("/v1/volumes");
+    assert!(
+        volumes[0]["id"] == volume && volumes[1].is_null(),
+        "{volumes}"
+    );
+}

@@ -150,7 +150,7 @@ fn folders_and_files_of_variables_come_along_or_are_refused_with_their_place() {
         "job.yaml:4: env_file(0) can't use ",
         "second.env: line 2: write NAME=VALUE",
         "job.yaml:5: files(0) can't use ",
-        "inner/link is no file inside of it",
+        "inner/link' is no file inside of it",
     ] {
         assert_has(&refused, words);
     }

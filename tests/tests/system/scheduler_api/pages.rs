@@ -28,10 +28,10 @@ fn the_pages_lead_to_trouble_and_output_and_their_buttons_work() {
     let (master, home) = (site.cluster.address, format!("http://{}/", site.address));
 
     browser.open(&format!("http://{master}/"));
-    browser.wait_until("document.querySelector('.offered tr:first-child .in_trouble')");
+    browser.wait_until("document.querySelector('.brief tr:first-child .in_trouble')");
     browser.wait_until("completed.innerText.includes('exited with status 3')");
     browser.check_looks("front-page-with-services");
-    browser.click(".offered a", "shop/worker");
+    browser.click(".brief a", "shop/worker");
     browser.wait_until("output.innerText.includes('<b>cause 8')");
     browser.open(&format!("http://{master}/"));
     browser.click("nav a", "Services");
