@@ -90,7 +90,7 @@ promote shop/web
 ps shop
 quota set eng --limit=cpus:8
 reactivate node1
-registry export --zk=file:///etc/mesos/zk --output=registry.json
+registry export /var/lib/mesos --output=registry.json
 remove shop/web
 reserve node1 db disk:1024
 restart shop/web
@@ -100,7 +100,7 @@ scale shop/web 3
 schema
 secret set shop/password
 show shop/web
-state export --zk=file:///etc/mesos/zk --output=state.json
+state export /var/lib/mesos/scheduler --output=state.json
 status shop/web
 teardown spark
 top --sort=cpu
