@@ -160,21 +160,14 @@ impl Narrowing<'_> {
 
 /// Returns a cell as one line that a terminal only prints. Users choose names and messages.
 fn printable(cell: &str) -> String {
-    let mut text = String::with_capacity(cell.len());
-    for letter in cell.chars() {
-        match letter {
-            '\n' | '\t' => text.push(' '),
-            // The others change the direction of the text.
-            '\0'..='\x1f'
-            | '\x7f'..='\u{9f}'
-            | '\u{202a}'..='\u{202e}'
-            | '\u{2066}'..='\u{2069}' => {
-                text.extend(letter.escape_default());
-            }
-            _ => text.push(letter),
-        }
-    }
-    text
+    let shown = cell.chars().map(|letter| match letter {
+        '\n' | '\t' => ' ',
+        // These change the direction of the text.
+        '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => char::REPLACEMENT_CHARACTER,
+        _ if letter.is_control() => char::REPLACEMENT_CHARACTER,
+        _ => letter,
+    });
+    shown.collect()
 }
 
 /// Narrows the widest columns until all fit. Returns `false`, and changes nothing, if they can't.

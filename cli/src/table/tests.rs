@@ -84,5 +84,5 @@ fn ids_stay_if_a_name_repeats() {
 fn a_cell_stays_one_line_of_plain_text() {
     let rows = [["a\nb\x1b[2J\r".to_owned(), "ü".to_owned()]];
     let text = Narrowing::default().format(["NAME", "STATE"], &rows, None);
-    assert_eq!(text, "NAME            STATE\na b\\u{1b}[2J\\r  ü\n");
+    assert_eq!(text, "NAME      STATE\na b\u{fffd}[2J\u{fffd}  ü\n");
 }

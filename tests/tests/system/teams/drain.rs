@@ -79,7 +79,7 @@ fn an_agent_can_be_drained_for_good() {
             ("drain node", "`mesos agents` lists them"),
             ("deactivate node2", "`mesos agents` lists them"),
             ("drain", "<HOST>"),
-            ("drain S0 --grace-period=30", "a unit must follow"),
+            ("drain S0 --grace-period=soon", "a time such as"),
         ],
     );
     for kind in ["DRAIN_AGENT", "DEACTIVATE_AGENT", "REACTIVATE_AGENT"] {

@@ -83,7 +83,7 @@ fn invalid_maintenance_changes_nothing() {
         &[
             ("maintenance schedule node2 node3", "'node3'"),
             ("maintenance schedule node2 --at=tomorrow", "--at"),
-            ("maintenance schedule node2 --in=2d", "supported units"),
+            ("maintenance schedule node2 --in=soon", "a time such as"),
             ("maintenance schedule node2 --in=15000weeks", "too far away"),
             (
                 "maintenance down node1 node2",

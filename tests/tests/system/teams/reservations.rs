@@ -87,7 +87,7 @@ fn data_is_deleted_only_when_it_is_unused_and_on_confirmation() {
                 "volumes create node1 db a --size=1MB --path=/var/a",
                 "without '/'",
             ),
-            ("volumes create node1 db a --size=100", "unit"),
+            ("volumes create node1 db a --size=big", "a size such as"),
             (
                 "volumes create node1 db a --disk=/mnt/a",
                 "Available: 1 GB disk",
