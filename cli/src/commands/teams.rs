@@ -173,7 +173,10 @@ async fn add(
             member: member.clone(),
             secret: Secret::random(),
         };
-        let token: String = operate(request).await?;
+        // The members before this one are stored already.
+        let token: String = operate(request)
+            .await
+            .inspect_err(|_| drop(print_text(&tokens)))?;
         tokens += &format!("\nFor {member}, valid for a day:\n  mesos login {token}\n");
     }
     if is_new {

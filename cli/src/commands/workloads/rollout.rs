@@ -1,6 +1,6 @@
 //! Follows a deployment until it ends.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::error::Error;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use clap::Args;
 use scheduler_core::DeploymentId;
 use scheduler_core::spec::units::parse_duration;
 use scheduler_core::state::Outcome;
-use scheduler_formats::status::{DeploymentStatus, VersionStatus};
+use scheduler_formats::status::{DeploymentStatus, Status, VersionStatus};
 use tokio::time::{sleep, timeout};
 
 use super::scheduler::Scheduler;
@@ -86,6 +86,27 @@ async fn way_back(scheduler: &Scheduler<'_>, name: &str) -> String {
     }
 }
 
+/// Returns a further sentence if a reverted deployment had new services. `mesos why` doesn't find them any more.
+async fn removed(scheduler: &Scheduler<'_>, id: &DeploymentId) -> String {
+    let deployment = scheduler
+        .get::<DeploymentStatus>(&format!("deployments/{id}"))
+        .await;
+    let (Ok(mut deployment), Ok(all)) =
+        (deployment, scheduler.get::<Vec<Status>>("workloads").await)
+    else {
+        return String::new();
+    };
+    let present = HashSet::<&String>::from_iter(all.iter().map(|it| &it.name));
+    deployment.names.retain(|it| !present.contains(it));
+    match deployment.names.is_empty() {
+        true => String::new(),
+        false => format!(
+            " New services are removed again: {}.",
+            deployment.names.join(", ")
+        ),
+    }
+}
+
 async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Box<dyn Error>> {
     let (reason, reverted_by) = match wait(scheduler, id).await? {
         None | Some(Outcome::Succeeded) => return Ok(()),
@@ -107,7 +128,9 @@ async fn conclude(scheduler: &Scheduler<'_>, id: &DeploymentId) -> Result<(), Bo
         .into());
     };
     match wait(scheduler, &revert).await? {
-        Some(Outcome::Succeeded) => Err("It was reverted.".into()),
+        Some(Outcome::Succeeded) => {
+            Err(format!("It was reverted.{}", removed(scheduler, id).await).into())
+        }
         _ => Err("Reverting it has not succeeded either. See `mesos status`.".into()),
     }
 }

@@ -41,6 +41,7 @@ fn why_names_a_failed_migration() {
              rollout: {{min_uptime: 0, handover: 0}}"
         )
     };
+    assert_has(&site.deploy(1, &files("exit 2")), "removed again: shop/web");
     site.deploy(0, &files("exit 0"));
     site.deploy(1, &files("echo no such table >&2; exit 1"));
     let why = site.mesos(0, "why shop/web", "");
