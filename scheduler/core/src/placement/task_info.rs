@@ -19,6 +19,9 @@ use crate::spec::references::expand;
 use crate::spec::{Command, EnvValue, Fetch, HealthCheck, Network, Port, PortRef, Probe, Task};
 use crate::state::{Instance, Revision, Run, Secret};
 
+/// Maximum length of a value that replaces a reference. `env` could otherwise multiply a long text of its own.
+const MAX_ADDRESS_BYTES: usize = 300;
+
 /// The variables that the scheduler sets, by their names.
 pub(crate) type Variables = BTreeMap<String, String>;
 
@@ -352,7 +355,8 @@ fn with_addresses(task: &Task, given: &Variables) -> Task {
         Some(EnvValue::Secret(_)) => None,
     };
     let addresses = given.iter().filter(|it| task.gives_address(it.0));
-    let addresses = Variables::from_iter(addresses.filter_map(final_value));
+    let addresses = addresses.filter_map(final_value);
+    let addresses = Variables::from_iter(addresses.filter(|it| it.1.len() <= MAX_ADDRESS_BYTES));
     let fill = |text: &mut String| *text = expand(text, |it| addresses.get(it));
     let mut task = task.clone();
     for (name, value) in &mut task.env {

@@ -393,6 +393,17 @@ fn a_proxy_that_crashes_gets_its_place_on_a_full_agent_back() {
 }
 
 #[test]
+fn a_long_value_of_env_is_not_multiplied() {
+    let mut cluster = Cluster::new(1);
+    let mut web = server("web", None, &[]);
+    let env = [("PORT", "1".repeat(1000)), ("MANY", "${PORT}".repeat(100))];
+    web.task.env = env.map(|it| (it.0.to_owned(), EnvValue::Text(it.1))).into();
+    web.task.expands_addresses = true;
+    cluster.deploy(put("web", web));
+    assert_eq!(variable(&cluster, "web", "MANY"), "${PORT}".repeat(100));
+}
+
+#[test]
 fn references_take_the_addresses_and_leave_other_text() {
     let mut cluster = Cluster::new(1);
     let mut web = server("web", None, &["db"]);
