@@ -2,13 +2,16 @@
 -module(echo).
 -export([main/1, start/0, measure/3]).
 
-%% Prints the round trips per second. The nodes meet at Port, so they need no port mapper.
+%% Prints the number of round trips, and the clock ticks of processor time that the echoing node has used for them.
+%% The nodes meet at Port, so they need no port mapper.
 main([Port, OnTheirWay, Milliseconds]) ->
     {Server, Node} = start_node(server, Port, []),
     {Client, _} = start_node(client, Port, ["-dist_listen", "false"]),
     peer:call(Server, echo, start, []),
     Work = [Node, list_to_integer(OnTheirWay), list_to_integer(Milliseconds)],
-    io:format("~p~n", [peer:call(Client, echo, measure, Work, infinity)]),
+    Before = ticks(Server),
+    Count = peer:call(Client, echo, measure, Work, infinity),
+    io:format("~p ~p~n", [Count, ticks(Server) - Before]),
     halt().
 
 start_node(Name, Port, More) ->
@@ -17,6 +20,10 @@ start_node(Name, Port, More) ->
     {ok, Peer, Node} = peer:start_link(#{name => Name, host => "127.0.0.1", longnames => true,
                                          connection => standard_io, args => Arguments}),
     {Peer, Node}.
+
+ticks(Peer) ->
+    {ok, Stat} = file:read_file("/proc/" ++ peer:call(Peer, os, getpid, []) ++ "/stat"),
+    lists:sum([binary_to_integer(Time) || Time <- lists:sublist(string:lexemes(Stat, " "), 14, 2)]).
 
 start() -> register(echo, spawn(fun echo/0)).
 
@@ -29,7 +36,7 @@ measure(Node, OnTheirWay, Milliseconds) ->
     Text = binary:copy(<<"x">>, 100),
     erlang:send_after(Milliseconds, self(), stop),
     [{echo, Node} ! {self(), Text} || _ <- lists:seq(1, OnTheirWay)],
-    count(Node, Text, 0) * 1000 / Milliseconds.
+    count(Node, Text, 0).
 
 count(Node, Text, Count) ->
     receive

@@ -1,8 +1,9 @@
-"""Runs /bin/true many times with HyperQueue, and prints the seconds that this took.
+"""Runs /bin/true many times with HyperQueue, and prints the seconds and the processor time that this took.
 
 Usage: hyperqueue_batch.py COMMANDS AT_ONCE. The files are created in the current folder.
 """
 
+import os
 import sys
 import time
 from pathlib import Path
@@ -28,15 +29,21 @@ def run(client: Client, commands: int) -> None:
     client.wait_for_jobs(jobs)
 
 
+def processor_seconds() -> float:
+    """Returns the processor time of this process, which has the server and the worker, and of the commands."""
+    return sum(os.times()[:4])
+
+
 def main(commands: int, at_once: int) -> None:
     """Starts a server with one worker, and times the commands."""
     with LocalCluster(str(Path.cwd()), WorkerConfig(cores=at_once)) as cluster:
         client = cluster.client()
         run(client, 1)  # Waits for the worker.
-        started = time.time()
+        started, used_before = time.time(), processor_seconds()
         run(client, commands)
+        used = processor_seconds() - used_before
     # The client learns of the end up to a second late, so the start of the last command counts.
-    print(max(file.stat().st_mtime for file in Path.cwd().glob("*.stdout")) - started)
+    print(max(file.stat().st_mtime for file in Path.cwd().glob("*.stdout")) - started, used)
 
 
 if __name__ == "__main__":

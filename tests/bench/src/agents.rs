@@ -21,8 +21,9 @@ use prost::Message;
 use socket2::{Domain, Socket, Type};
 
 use crate::Result;
-use crate::http::{Connection, PEER_TIMEOUT};
+use crate::http::{Connection, PEER_TIMEOUT, Peer, Stream};
 use crate::master::Master;
+use crate::report::{Figures, processor_time};
 use crate::scheduler::scalar;
 
 /// Resources of each agent.
@@ -43,19 +44,19 @@ pub const ACCEPTED: &[u8] = b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n
 pub const LABEL: &[u8] = b"value-0-of-a-label";
 
 /// Lets `count` agents with `tasks` running tasks each reregister with a master at once, like after
-/// a failover. Returns the time in seconds until the master has accepted all of them.
-pub fn join(master: &Master, count: usize, tasks: usize) -> Result<f64> {
+/// a failover. Returns the time until the master has accepted all of them, and its processor time for each.
+pub fn join(master: &Master, count: usize, tasks: usize) -> Result<Figures> {
     let listener = listen()?;
     let address = listener.local_addr()?;
     let (admit, admitted) = channel();
-    let to = master.address;
+    let (to, peer, process) = (master.address, master.peer(), master.process()?);
     // The master connects anew for each agent. All of them answer on one connection.
-    let answers = Arc::new(Mutex::new(connect(to)?));
+    let answers = Arc::new(Mutex::new(connect(&peer)?));
     // Accept connections until the program ends.
     thread::spawn(move || {
         for socket in listener.incoming().flatten() {
-            let (admit, answers) = (admit.clone(), Arc::clone(&answers));
-            thread::spawn(move || serve(socket, address, to, &answers, &admit).ok());
+            let (admit, answers, peer) = (admit.clone(), Arc::clone(&answers), peer.clone());
+            thread::spawn(move || serve(socket, address, peer, &answers, &admit).ok());
         }
     });
     let messages = |agents: &BTreeSet<usize>| {
@@ -69,8 +70,8 @@ pub fn join(master: &Master, count: usize, tasks: usize) -> Result<f64> {
     };
     let mut waiting = (0..count).collect();
     let first = messages(&waiting);
-    let mut to_master = connect(to)?;
-    let started = Instant::now();
+    let mut to_master = connect(&master.peer())?;
+    let (started, used_before) = (Instant::now(), process.seconds()?);
     to_master.write_all(&first)?;
     while !waiting.is_empty() {
         match admitted.recv_timeout(RETRY_INTERVAL) {
@@ -86,9 +87,10 @@ pub fn join(master: &Master, count: usize, tasks: usize) -> Result<f64> {
         }
     }
     let seconds = started.elapsed().as_secs_f64();
+    let used = processor_time(process.seconds()? - used_before, count, "agent");
     master.wait_for("master/slaves_connected", count)?;
     master.wait_for("master/tasks_running", count * tasks)?;
-    Ok(seconds)
+    Ok(Figures::from([("seconds".to_owned(), seconds), used]))
 }
 
 /// Opens a port where many connections can wait to be accepted.
@@ -100,21 +102,21 @@ pub fn listen() -> io::Result<TcpListener> {
 }
 
 /// Opens a connection for messages. Discards the responses, as libprocess does.
-pub fn connect(master: SocketAddr) -> io::Result<TcpStream> {
-    let socket = TcpStream::connect(master)?;
-    socket.set_nodelay(true)?;
+pub fn connect(master: &Peer) -> io::Result<Box<dyn Stream>> {
+    let socket = TcpStream::connect(master.address)?;
     socket.set_write_timeout(Some(PEER_TIMEOUT))?;
     let mut answers = socket.try_clone()?;
+    let stream = master.secure(socket)?;
     thread::spawn(move || io::copy(&mut answers, &mut io::sink()));
-    Ok(socket)
+    Ok(stream)
 }
 
 /// Responds to the messages of a master until the connection ends.
 fn serve(
     socket: TcpStream,
     address: SocketAddr,
-    master: SocketAddr,
-    answers: &Mutex<TcpStream>,
+    master: Peer,
+    answers: &Mutex<Box<dyn Stream>>,
     admit: &Sender<usize>,
 ) -> Result<()> {
     let mut connection = Connection::accepted(socket, master)?;

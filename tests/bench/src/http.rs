@@ -1,13 +1,52 @@
 //! A blocking HTTP/1.1 connection, for clients and servers.
 
-use std::io::{self, BufRead, BufReader, Read, Write as _};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::Arc;
 use std::time::Duration;
+
+use crate::closed::{AUTHORIZATION, Closed};
 
 /// Maximum time to wait for a peer.
 pub const PEER_TIMEOUT: Duration = Duration::from_secs(60);
 
 const BUFFER_BYTES: usize = 256 << 10;
+
+/// The other side of connections.
+#[derive(Debug, Clone)]
+pub struct Peer {
+    pub address: SocketAddr,
+    /// Set if it belongs to a closed cluster.
+    pub closed: Option<Arc<Closed>>,
+}
+
+/// A socket, with or without TLS.
+pub trait Stream: Read + Write + Send {}
+
+impl<T: Read + Write + Send> Stream for T {}
+
+impl Peer {
+    /// Returns the header with the login, if the peer needs one.
+    pub fn login(&self) -> &'static str {
+        self.closed.as_ref().map_or("", |_| AUTHORIZATION)
+    }
+
+    /// Encrypts a new connection to the peer, if that needs it.
+    pub fn secure(&self, socket: TcpStream) -> io::Result<Box<dyn Stream>> {
+        socket.set_nodelay(true)?;
+        Ok(match &self.closed {
+            Some(closed) => Box::new(closed.connect(socket)?),
+            None => Box::new(socket),
+        })
+    }
+}
+
+impl From<SocketAddr> for Peer {
+    fn from(address: SocketAddr) -> Self {
+        let closed = None;
+        Self { address, closed }
+    }
+}
 
 /// A connection. Reading from it returns the body that belongs to the last [`Head`].
 pub struct Connection {
@@ -27,28 +66,39 @@ pub struct Head {
 
 impl Connection {
     /// Connects to a server. Reads fail if no data arrives for `timeout`.
-    pub fn open(address: SocketAddr, timeout: Duration) -> io::Result<Self> {
+    pub fn open(peer: impl Into<Peer>, timeout: Duration) -> io::Result<Self> {
+        let peer = peer.into();
+        let address = peer.address;
         let explain = |error| io::Error::other(format!("cannot connect to {address}: {error}"));
-        let stream = TcpStream::connect_timeout(&address, timeout).map_err(explain)?;
-        stream.set_read_timeout(Some(timeout))?;
-        stream.set_write_timeout(Some(timeout))?;
-        Self::accepted(stream, address)
+        let socket = TcpStream::connect_timeout(&address, timeout).map_err(explain)?;
+        socket.set_read_timeout(Some(timeout))?;
+        socket.set_write_timeout(Some(timeout))?;
+        Ok(Self::new(peer.secure(socket)?, peer))
     }
 
     /// Wraps a connection that a peer has opened. Reads have no timeout.
-    pub fn accepted(stream: TcpStream, peer: SocketAddr) -> io::Result<Self> {
-        stream.set_nodelay(true)?;
-        Ok(Self {
+    pub fn accepted(socket: TcpStream, peer: impl Into<Peer>) -> io::Result<Self> {
+        let peer = peer.into();
+        socket.set_nodelay(true)?;
+        let stream: Box<dyn Stream> = match &peer.closed {
+            Some(closed) => Box::new(closed.accept(socket)?),
+            None => Box::new(socket),
+        };
+        Ok(Self::new(stream, peer))
+    }
+
+    fn new(stream: Box<dyn Stream>, peer: Peer) -> Self {
+        Self {
             socket: BufReader::with_capacity(BUFFER_BYTES, Socket { stream, peer }),
             unread: 0,
             is_chunked: false,
             line: String::new(),
-        })
+        }
     }
 
     /// Returns the address of the other side.
     pub fn peer(&self) -> SocketAddr {
-        self.socket.get_ref().peer
+        self.socket.get_ref().peer.address
     }
 
     /// Sends requests or responses.
@@ -104,8 +154,8 @@ impl Connection {
 
     /// Gets a page into `body`, replacing its contents.
     pub fn get(&mut self, path: &str, body: &mut Vec<u8>) -> io::Result<()> {
-        let host = self.peer();
-        self.send(format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n\r\n").as_bytes())?;
+        let (host, login) = (self.peer(), self.socket.get_ref().peer.login());
+        self.send(format!("GET {path} HTTP/1.1\r\nHost: {host}\r\n{login}\r\n").as_bytes())?;
         self.response("200", body)
     }
 
@@ -164,13 +214,13 @@ pub fn put_post(out: &mut Vec<u8>, host: SocketAddr, path: &str, headers: &str, 
 
 /// A socket whose errors name the peer.
 struct Socket {
-    stream: TcpStream,
-    peer: SocketAddr,
+    stream: Box<dyn Stream>,
+    peer: Peer,
 }
 
 impl Socket {
     fn explain(&self, error: io::Error) -> io::Error {
-        let peer = self.peer;
+        let peer = self.peer.address;
         io::Error::other(match error.kind() {
             // Sockets report timeouts with this error.
             io::ErrorKind::WouldBlock => format!("{peer} does not answer"),

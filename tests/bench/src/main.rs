@@ -4,13 +4,16 @@
 
 mod agents;
 mod cases;
+mod closed;
 mod http;
 mod master;
+mod process;
 mod report;
 mod scheduler;
 
 use std::error::Error;
 use std::num::NonZeroUsize;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -28,14 +31,15 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const USAGE: &str = "\
 Measures a master and an agent of this project, which lie beside this program.
 
-Usage: bench [--rounds=N] [--reference=COMMAND] [--agents=N] [--seconds=N] [CASE...]
+Usage: bench [--rounds=N] [--reference=COMMAND] [--agents=N] [--seconds=N] [--package=FILE] [CASE...]
 
   --rounds=N           How often to measure each case (default: 3).
   --reference=COMMAND  Measure another master in turns with ours. The shell runs the command,
                        which is to start the master, without agents, at 127.0.0.1:$PORT:
                        --reference='mesos-master --ip=127.0.0.1 --port=$PORT --work_dir=.'
-  --agents=N           Number of agents in cluster.busy (default: 50000).
+  --agents=N           Number of agents in cluster.busy (default: 25000).
   --seconds=N          Time under load in cluster.busy (default: 600).
+  --package=FILE       The .deb from packaging/build, which heal installs.
 
 Cases (default: all):
 ";
@@ -44,6 +48,7 @@ struct Options {
     rounds: usize,
     reference: Option<String>,
     scale: Scale,
+    package: Option<PathBuf>,
     cases: Vec<&'static Case>,
 }
 
@@ -53,9 +58,10 @@ fn options(arguments: impl Iterator<Item = String>) -> Result<Option<Options>> {
         rounds: 3,
         reference: None,
         scale: Scale {
-            agents: 50_000,
+            agents: 25_000,
             time: Duration::from_secs(600),
         },
+        package: None,
         cases: Vec::new(),
     };
     for argument in arguments {
@@ -69,6 +75,8 @@ fn options(arguments: impl Iterator<Item = String>) -> Result<Option<Options>> {
             options.scale.time = Duration::from_secs(number("--seconds", seconds)? as u64);
         } else if let Some(command) = argument.strip_prefix("--reference=") {
             options.reference = Some(command.to_owned());
+        } else if let Some(file) = argument.strip_prefix("--package=") {
+            options.package = Some(file.into());
         } else if let Some(case) = CASES.iter().find(|case| case.name == argument) {
             options.cases.push(case);
         } else {
@@ -92,6 +100,8 @@ fn run(options: &Options) -> Result<()> {
         folder: folder.path(),
         reference: None,
         scale: options.scale,
+        closed: None,
+        package: options.package.as_deref(),
     };
     for case in &options.cases {
         let measure = |side: Side<'_>| {

@@ -4,18 +4,24 @@ use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::Result;
-use crate::http::{Connection, PEER_TIMEOUT};
+use crate::closed::Closed;
+use crate::http::{Connection, PEER_TIMEOUT, Peer};
+use crate::process::Process;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Maximum time for a daemon to stop before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Maximum time for a starting master to respond. Apache Mesos never answers a request that arrives too early.
+const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const OUR_MASTER: &str = "our master";
 const REFERENCE_ATTEMPTS: usize = 3;
@@ -29,6 +35,10 @@ pub struct Side<'a> {
     pub reference: Option<&'a str>,
     /// Size of `cluster.busy`.
     pub scale: Scale,
+    /// Set if our daemons form a closed cluster.
+    pub closed: Option<&'a Arc<Closed>>,
+    /// The Debian package for `heal`.
+    pub package: Option<&'a Path>,
 }
 
 /// The size and duration of `cluster.busy`.
@@ -42,6 +52,7 @@ pub struct Scale {
 /// A running master without agents. Dropping it stops the master.
 pub struct Master {
     pub address: SocketAddr,
+    closed: Option<Arc<Closed>>,
     daemon: Daemon,
 }
 
@@ -60,7 +71,7 @@ impl Master {
 
     fn start_once(side: Side<'_>) -> Result<Self> {
         let address = free_address()?;
-        let (name, command) = match side.reference {
+        let (name, mut command) = match side.reference {
             Some(text) => {
                 let mut command = Command::new("sh");
                 command.args(["-c", text]);
@@ -68,8 +79,14 @@ impl Master {
             }
             None => (OUR_MASTER, program("mesos-master", address.port())?),
         };
-        let daemon = Daemon::start(name, command, side.folder, address.port())?;
-        let mut master = Self { address, daemon };
+        if let Some(closed) = side.closed {
+            closed.close_master(&mut command);
+        }
+        let mut master = Self {
+            address,
+            closed: side.closed.cloned(),
+            daemon: Daemon::start(name, command, side.folder, address.port())?,
+        };
         master.wait_until_leading()?;
         Ok(master)
     }
@@ -79,20 +96,32 @@ impl Master {
         let address = free_address()?;
         let mut command = program("mesos-master", address.port())?;
         command.arg(format!("--zk={zookeeper}")).args(flags);
-        let daemon = Daemon::start(OUR_MASTER, command, folder, address.port())?;
-        Ok(Self { address, daemon })
+        Ok(Self {
+            address,
+            closed: None,
+            daemon: Daemon::start(OUR_MASTER, command, folder, address.port())?,
+        })
+    }
+
+    /// Returns the master as its clients need it.
+    pub fn peer(&self) -> Peer {
+        Peer {
+            address: self.address,
+            closed: self.closed.clone(),
+        }
     }
 
     /// Waits until the master leads.
     pub fn wait_until_leading(&mut self) -> Result<()> {
-        let address = self.address;
+        let peer = self.peer();
         let started = Instant::now();
         let leads = || -> Result<()> {
             // Before its election, Apache Mesos shows its state but ignores agents.
-            if metric(address, "master/elected")? != Some(1.0) {
+            if metric(peer.clone(), "master/elected", FIRST_RESPONSE_TIMEOUT)? != Some(1.0) {
                 return Err("it is not elected".into());
             }
-            Ok(Connection::open(address, PEER_TIMEOUT)?.get("/master/state", &mut Vec::new())?)
+            Ok(Connection::open(peer.clone(), PEER_TIMEOUT)?
+                .get("/master/state", &mut Vec::new())?)
         };
         while let Err(error) = leads() {
             self.daemon.check()?;
@@ -110,32 +139,26 @@ impl Master {
         self.daemon.kill()
     }
 
-    /// Returns the resident memory of the master in bytes.
-    pub fn resident_bytes(&self) -> Result<f64> {
-        resident_bytes_at(self.address.port())
+    /// Returns the master's process.
+    pub fn process(&self) -> Result<Process> {
+        Process::listening_at(self.address.port())
     }
 
-    /// Returns the processor time that the master has used, also in the kernel.
-    pub fn processor_seconds(&self) -> Result<f64> {
-        let stat = fs::read_to_string(self.process()?.join("stat"))?;
-        let (_, after_name) = stat.rsplit_once(')').ok_or("no name in stat")?;
-        // `utime` and `stime`, in hundredths of a second.
-        let times = after_name.split_whitespace().skip(11).take(2);
-        times.map(|it| Ok(it.parse::<f64>()? / 100.0)).sum()
-    }
-
-    /// Returns the master's folder in /proc.
-    fn process(&self) -> Result<PathBuf> {
-        // The other master may be a child process of a script.
-        let port = self.address.port();
-        Ok(listener(port).ok_or_else(|| format!("no process listens at {port}"))?)
+    /// Starts an agent for this master, and waits until it is active.
+    pub fn start_agent(&self, folder: &Path, flags: &[&str]) -> Result<Daemon> {
+        let agent = agent(folder, &self.address.to_string(), |command| {
+            command.args(flags);
+            self.closed.iter().for_each(|it| it.close_agent(command));
+        })?;
+        self.wait_for("master/slaves_active", 1)?;
+        Ok(agent)
     }
 
     /// Waits until a metric has the given value.
     pub fn wait_for(&self, name: &str, wanted: usize) -> Result<()> {
         let started = Instant::now();
         loop {
-            let found = metric(self.address, name)?;
+            let found = metric(self.peer(), name, PEER_TIMEOUT)?;
             if found == Some(wanted as f64) {
                 return Ok(());
             }
@@ -147,40 +170,32 @@ impl Master {
     }
 }
 
-/// Returns the resident memory of the process that listens on a port.
-pub fn resident_bytes_at(port: u16) -> Result<f64> {
-    let process = listener(port).ok_or_else(|| format!("no process listens at {port}"))?;
-    let status = fs::read_to_string(process.join("status"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kilobytes = line.and_then(|line| line.split_whitespace().next());
-    Ok(kilobytes.ok_or("no VmRSS")?.parse::<f64>()? * 1024.0)
-}
-
-fn metric(master: SocketAddr, name: &str) -> Result<Option<f64>> {
+fn metric(master: Peer, name: &str, timeout: Duration) -> Result<Option<f64>> {
     let mut body = Vec::new();
-    Connection::open(master, PEER_TIMEOUT)?.get("/metrics/snapshot", &mut body)?;
+    Connection::open(master, timeout)?.get("/metrics/snapshot", &mut body)?;
     let all: serde_json::Value = serde_json::from_slice(&body)?;
     Ok(all.get(name).and_then(serde_json::Value::as_f64))
 }
 
 /// Starts one of several masters of this project. Returns its address without waiting for anything.
 pub fn start_candidate(folder: &Path, zookeeper: &str) -> Result<(SocketAddr, Daemon)> {
-    let Master { address, daemon } = Master::candidate(folder, zookeeper, &[])?;
+    let Master {
+        address, daemon, ..
+    } = Master::candidate(folder, zookeeper, &[])?;
     Ok((address, daemon))
 }
 
-/// Starts an agent of this project with 64 CPUs. `master` is the address of its master or of
-/// ZooKeeper.
-pub fn start_agent(folder: &Path, master: &str) -> Result<Daemon> {
-    start_agent_with(folder, master, &[])
+/// Starts an agent that finds its master in ZooKeeper, without waiting for anything.
+pub fn start_agent(folder: &Path, zookeeper: &str) -> Result<Daemon> {
+    agent(folder, zookeeper, |_| ())
 }
 
-/// Like [`start_agent`], with further flags.
-pub fn start_agent_with(folder: &Path, master: &str, flags: &[&str]) -> Result<Daemon> {
+/// Starts an agent of this project with 64 CPUs.
+fn agent(folder: &Path, master: &str, configure: impl FnOnce(&mut Command)) -> Result<Daemon> {
     let port = free_address()?.port();
     let mut command = program("mesos-agent", port)?;
+    configure(&mut command);
     command
-        .args(flags)
         .arg(format!("--master={master}"))
         .arg("--resources=cpus:64;mem:65536;disk:65536");
     let mut agent = Daemon::start("the agent", command, folder, port)?;
@@ -280,6 +295,11 @@ impl Daemon {
         Ok(())
     }
 
+    /// Returns the process.
+    pub fn process(&self) -> Process {
+        Process::with_id(self.child.id())
+    }
+
     /// Sends a signal to the daemon.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
@@ -312,29 +332,4 @@ impl Drop for Daemon {
             let _ = self.command.arg("--recover=cleanup").status();
         }
     }
-}
-
-/// Returns the folder in /proc of the process that listens on a port.
-fn listener(port: u16) -> Option<PathBuf> {
-    let sockets = fs::read_to_string("/proc/net/tcp").ok()?;
-    let wanted = format!(":{port:04X}");
-    let inode = sockets.lines().find_map(|line| {
-        let fields: Vec<_> = line.split_whitespace().collect();
-        let is_listening = fields.get(1)?.ends_with(&wanted) && *fields.get(3)? == "0A";
-        is_listening.then(|| fields.get(9).copied())?
-    })?;
-    let socket = PathBuf::from(format!("socket:[{inode}]"));
-    let mut processes = fs::read_dir("/proc")
-        .ok()?
-        .flatten()
-        .map(|entry| entry.path());
-    processes.find(|process| {
-        let files = fs::read_dir(process.join("fd"))
-            .into_iter()
-            .flatten()
-            .flatten();
-        files
-            .into_iter()
-            .any(|file| fs::read_link(file.path()).is_ok_and(|to| to == socket))
-    })
 }

@@ -6,6 +6,21 @@ use std::fmt::Write as _;
 /// Results of a measurement by name and unit.
 pub type Figures = BTreeMap<String, f64>;
 
+/// Returns the figure for the processor time that a daemon has used for `count` units of work.
+pub fn processor_time(seconds: f64, count: usize, unit: &str) -> (String, f64) {
+    (format!("processor µs/{unit}"), seconds * 1e6 / count as f64)
+}
+
+/// Adds the figures of a peer that did the same work, and the ratios of ours to them.
+pub fn add_peer(ours: &mut Figures, peer: &str, theirs: Figures) {
+    for (name, value) in theirs {
+        if let Some(&own) = ours.get(&name) {
+            ours.insert(format!("{name}, ratio to {peer}"), own / value);
+        }
+        ours.insert(format!("{name}, {peer}"), value);
+    }
+}
+
 /// Results of all rounds of a case.
 #[derive(Default)]
 pub struct Report {
@@ -25,7 +40,7 @@ impl Report {
                 |rounds: &[Figures]| rounds.iter().filter_map(|f| f.get(name)).copied().collect();
             let ours: Vec<f64> = column(&self.ours);
             let reference: Vec<f64> = column(&self.reference);
-            let _ = write!(text, "{case:18} {name:40} ours {:24}", summary(&ours));
+            let _ = write!(text, "{case:18} {name:56} ours {:24}", summary(&ours));
             if !reference.is_empty() {
                 let ratios = ours
                     .iter()

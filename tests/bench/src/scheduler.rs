@@ -10,7 +10,8 @@ use model::image_rules::ImageRules;
 use prost::Message as _;
 
 use crate::Result;
-use crate::http::{Connection, PEER_TIMEOUT, put_post};
+use crate::closed::PRINCIPAL;
+use crate::http::{Connection, PEER_TIMEOUT, Peer, put_post};
 
 const API: &str = "/master/api/v1/scheduler";
 const MEDIA: &str = "Content-Type: application/x-protobuf\r\nAccept: application/x-protobuf\r\n";
@@ -39,8 +40,8 @@ pub struct Scheduler {
 
 impl Scheduler {
     /// Subscribes a framework.
-    pub fn subscribe(master: SocketAddr, name: &str) -> Result<Self> {
-        Self::subscribe_without(master, name, &[])
+    pub fn subscribe(master: impl Into<Peer>, name: &str) -> Result<Self> {
+        Self::open(master, subscription(name))
     }
 
     /// Subscribes a framework that gets no offers for some roles.
@@ -57,7 +58,7 @@ impl Scheduler {
         Self::open(master, subscribe)
     }
 
-    fn open(master: SocketAddr, subscribe: call::Subscribe) -> Result<Self> {
+    fn open(master: impl Into<Peer>, subscribe: call::Subscribe) -> Result<Self> {
         let (events, calls) = open(master, subscribe)?;
         Ok(Self {
             events,
@@ -218,7 +219,13 @@ impl Calls {
 }
 
 /// Subscribes a framework. Returns the connections for its events and for its calls.
-pub fn open(master: SocketAddr, subscribe: call::Subscribe) -> Result<(Connection, Calls)> {
+pub fn open(
+    master: impl Into<Peer>,
+    mut subscribe: call::Subscribe,
+) -> Result<(Connection, Calls)> {
+    let peer = master.into();
+    let (master, headers) = (peer.address, format!("{MEDIA}{}", peer.login()));
+    subscribe.framework_info.principal = peer.closed.as_ref().map(|_| PRINCIPAL.to_owned());
     let subscribe = Call {
         r#type: Some(call::Type::Subscribe.into()),
         framework_id: subscribe.framework_info.id.clone(),
@@ -226,8 +233,14 @@ pub fn open(master: SocketAddr, subscribe: call::Subscribe) -> Result<(Connectio
         ..Default::default()
     };
     let mut request = Vec::new();
-    put_post(&mut request, master, API, MEDIA, &subscribe.encode_to_vec());
-    let mut events = Connection::open(master, PEER_TIMEOUT)?;
+    put_post(
+        &mut request,
+        master,
+        API,
+        &headers,
+        &subscribe.encode_to_vec(),
+    );
+    let mut events = Connection::open(peer.clone(), PEER_TIMEOUT)?;
     events.send(&request)?;
     let head = events.head()?;
     let Some(id) = head.stream_id else {
@@ -235,8 +248,8 @@ pub fn open(master: SocketAddr, subscribe: call::Subscribe) -> Result<(Connectio
     };
     let first = read_event(&mut events)?.subscribed;
     let calls = Calls {
-        connection: Connection::open(master, PEER_TIMEOUT)?,
-        headers: format!("{MEDIA}Mesos-Stream-Id: {id}\r\n"),
+        connection: Connection::open(peer, PEER_TIMEOUT)?,
+        headers: format!("{headers}Mesos-Stream-Id: {id}\r\n"),
         framework_id: first
             .ok_or("SUBSCRIBED is not the first event")?
             .framework_id,

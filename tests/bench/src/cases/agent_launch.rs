@@ -8,8 +8,8 @@ use std::time::Instant;
 use messages::v1::TaskState;
 
 use crate::Result;
-use crate::master::{Master, Side, start_agent};
-use crate::report::Figures;
+use crate::master::{Master, Side};
+use crate::report::{Figures, processor_time};
 use crate::scheduler::Scheduler;
 
 const TASKS: usize = 1000;
@@ -17,18 +17,20 @@ const AT_ONCE: usize = 128;
 const SPAWNS: usize = 4000;
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
-    let tasks = tasks_per_second(side)?;
+    let (tasks, used) = launch_tasks(side)?;
     let spawns = spawns_per_second();
     Ok(Figures::from([
         ("tasks/s".to_owned(), tasks),
+        processor_time(used, TASKS, "task"),
         ("posix_spawn/s".to_owned(), spawns),
         ("tasks/posix_spawn".to_owned(), tasks / spawns),
     ]))
 }
 
-fn tasks_per_second(side: Side<'_>) -> Result<f64> {
+/// Returns the tasks per second, and the processor time of the agent with its executors and tasks.
+fn launch_tasks(side: Side<'_>) -> Result<(f64, f64)> {
     let master = Master::start(side)?;
-    let _agent = start_agent(side.folder, &master.address.to_string())?;
+    let agent = master.start_agent(side.folder, &[])?;
     let mut scheduler = Scheduler::subscribe(master.address, "agent.launch")?;
     while scheduler.offers.is_empty() {
         scheduler.event()?;
@@ -46,7 +48,8 @@ fn tasks_per_second(side: Side<'_>) -> Result<f64> {
             finished += 1;
         }
     }
-    Ok(TASKS as f64 / started.elapsed().as_secs_f64())
+    let rate = TASKS as f64 / started.elapsed().as_secs_f64();
+    Ok((rate, agent.process().seconds_of_tree()?))
 }
 
 /// Returns the number of processes per second that two threads can run.

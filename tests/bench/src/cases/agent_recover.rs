@@ -5,15 +5,15 @@ use std::time::Instant;
 use messages::v1::TaskState;
 
 use crate::Result;
-use crate::master::{Master, Side, start_agent};
-use crate::report::Figures;
+use crate::master::{Master, Side};
+use crate::report::{Figures, processor_time};
 use crate::scheduler::Scheduler;
 
 const TASKS: usize = 1000;
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
     let master = Master::start(side)?;
-    let mut agent = start_agent(side.folder, &master.address.to_string())?;
+    let mut agent = master.start_agent(side.folder, &[])?;
     let mut scheduler = Scheduler::subscribe(master.address, "agent.recover")?;
     let (mut launched, mut running) = (0, 0);
     while running < TASKS {
@@ -33,9 +33,8 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
     // It registers when all executors are back.
     master.wait_for("master/slaves_active", 1)?;
     let seconds = started.elapsed().as_secs_f64();
+    let used = processor_time(agent.process().seconds()?, TASKS, "container");
     master.wait_for("master/tasks_running", TASKS)?;
-    Ok(Figures::from([(
-        format!("{TASKS} containers, seconds"),
-        seconds,
-    )]))
+    let time = (format!("{TASKS} containers, seconds"), seconds);
+    Ok(Figures::from([time, used]))
 }

@@ -10,7 +10,7 @@ use crate::Result;
 use crate::agents;
 use crate::http::{Connection, PEER_TIMEOUT, put_post};
 use crate::master::{Master, Side};
-use crate::report::Figures;
+use crate::report::{Figures, processor_time};
 use crate::scheduler::Scheduler;
 
 const AGENTS: usize = 10_000;
@@ -39,12 +39,20 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
             })
         })
         .collect();
+    thread::sleep(start.saturating_duration_since(Instant::now()));
+    let process = master.process()?;
+    let used_before = process.seconds()?;
+    thread::sleep(MEASURED_TIME);
+    let used = process.seconds()? - used_before;
     let mut offers = 0;
     for framework in frameworks {
         offers += framework.join().map_err(|_| "a framework has panicked")??;
     }
     let rate = offers as f64 / MEASURED_TIME.as_secs_f64();
-    Ok(Figures::from([("offers/s".to_owned(), rate)]))
+    Ok(Figures::from([
+        ("offers/s".to_owned(), rate),
+        processor_time(used, offers, "offer"),
+    ]))
 }
 
 fn role(number: usize) -> String {

@@ -8,7 +8,6 @@ use crate::report::Figures;
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
     at_sizes(side, |master, size| {
-        let seconds = agents::join(master, size, TASKS_PER_AGENT)?;
-        Ok(Figures::from([("seconds".to_owned(), seconds)]))
+        agents::join(master, size, TASKS_PER_AGENT)
     })
 }

@@ -11,7 +11,7 @@ use tests::images::TestImage;
 use tests::process::Process;
 
 use crate::Result;
-use crate::master::{Master, Side, start_agent_with};
+use crate::master::{Master, Side};
 use crate::report::{Figures, percentile};
 use crate::scheduler::Scheduler;
 
@@ -45,7 +45,7 @@ fn own(side: Side<'_>, registry: &Path) -> Result<f64> {
         // Docker's containers have these, too.
         "--isolation=cgroups/cpu,cgroups/mem,cgroups/devices,namespaces/pid,namespaces/ipc",
     ];
-    let _agent = start_agent_with(side.folder, &master.address.to_string(), &flags)?;
+    let _agent = master.start_agent(side.folder, &flags)?;
     let mut scheduler = Scheduler::subscribe(master.address, "image.start")?;
     let image = json!({"type": "DOCKER", "docker": {"name": IMAGE}});
     let container = json!({"type": "MESOS", "mesos": {"image": image}});

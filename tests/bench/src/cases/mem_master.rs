@@ -14,10 +14,10 @@ const SETTLE_TIME: Duration = Duration::from_secs(3);
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
     at_sizes(side, |master, size| {
-        let before = master.resident_bytes()?;
+        let before = master.process()?.resident_bytes()?;
         agents::join(master, size, TASKS_PER_AGENT)?;
         sleep(SETTLE_TIME);
-        let megabytes = (master.resident_bytes()? - before) / 1e6;
+        let megabytes = (master.process()?.resident_bytes()? - before) / 1e6;
         Ok(Figures::from([("MB".to_owned(), megabytes)]))
     })
 }

@@ -10,7 +10,8 @@ use tokio::time::sleep;
 
 use crate::Result;
 use crate::master::{Daemon, Side, free_address, wait_for_listener};
-use crate::report::Figures;
+use crate::process::TICKS_PER_SECOND;
+use crate::report::{Figures, add_peer, processor_time};
 
 /// With this argument, `bench` is the process that echoes.
 pub const ECHO_ARGUMENT: &str = "--echo";
@@ -51,19 +52,25 @@ pub fn run_rate(side: Side<'_>) -> Result<Figures> {
 
 fn run(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
     let peer = erlang(side, on_their_way)?;
-    let mut figures = Figures::new();
-    let rate = runtime::run(round_trips(side, on_their_way))?;
-    figures.insert("round trips/s".to_owned(), rate);
-    figures.extend(peer.map(|peer| ("ratio to Erlang".to_owned(), rate / peer)));
-    figures.extend(peer.map(|peer| ("Erlang, round trips/s".to_owned(), peer)));
+    let mut figures = runtime::run(round_trips(side, on_their_way))?;
+    add_peer(&mut figures, "Erlang", peer);
     Ok(figures)
 }
 
-async fn round_trips(side: Side<'_>, on_their_way: usize) -> Result<f64> {
+/// Returns the figures of `count` round trips, for which the echoing process has used this processor time.
+fn describe(count: usize, used: f64) -> Figures {
+    let rate = count as f64 / TIME.as_secs_f64();
+    Figures::from([
+        ("round trips/s".to_owned(), rate),
+        processor_time(used, count, "echo"),
+    ])
+}
+
+async fn round_trips(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
     let address = free_address()?;
     let mut command = Command::new(std::env::current_exe()?);
     command.arg(ECHO_ARGUMENT);
-    let _other = Daemon::start("the echo", command, side.folder, address.port())?;
+    let other = Daemon::start("the echo", command, side.folder, address.port())?;
     wait_for_listener(address)?;
     let (_node, echo) = start(0).await?;
     let start = move |echo: &mut Echo, context: &mut Context<'_, Echo>| {
@@ -75,7 +82,8 @@ async fn round_trips(side: Side<'_>, on_their_way: usize) -> Result<f64> {
     sleep(TIME).await;
     let count = echo.ask(|echo, _| echo.count).await;
     let count = count.filter(|count| *count > on_their_way);
-    Ok(count.ok_or("the texts don't come back")? as f64 / TIME.as_secs_f64())
+    let count = count.ok_or("the texts don't come back")?;
+    Ok(describe(count, other.process().seconds()?))
 }
 
 /// Echoes at `$PORT` until the process is killed.
@@ -94,8 +102,8 @@ async fn start(port: u16) -> Result<(Node, runtime::Handle<Echo>)> {
     Ok((node, echo))
 }
 
-/// Returns Erlang's round trips per second, or `None` if it is not installed.
-fn erlang(side: Side<'_>, on_their_way: usize) -> Result<Option<f64>> {
+/// Measures Erlang. Returns no figures if it is not installed.
+fn erlang(side: Side<'_>, on_their_way: usize) -> Result<Figures> {
     std::fs::write(side.folder.join("echo.erl"), ERLANG)?;
     let mut compile = Command::new("erlc");
     if compile
@@ -105,7 +113,7 @@ fn erlang(side: Side<'_>, on_their_way: usize) -> Result<Option<f64>> {
         .is_err()
     {
         eprintln!("bench: no comparison with Erlang: install erlang-base");
-        return Ok(None);
+        return Ok(Figures::new());
     }
     let output = Command::new("erl")
         .args(["-noshell", "-run", "echo", "main"])
@@ -114,6 +122,9 @@ fn erlang(side: Side<'_>, on_their_way: usize) -> Result<Option<f64>> {
         .current_dir(side.folder)
         .output()?;
     let text = String::from_utf8_lossy(&output.stdout);
-    let fail = |_| format!("Erlang has failed: {text}");
-    Ok(Some(text.trim().parse().map_err(fail)?))
+    let numbers = text.split_whitespace().flat_map(str::parse);
+    match Vec::from_iter(numbers)[..] {
+        [count, ticks] => Ok(describe(count, ticks as f64 / TICKS_PER_SECOND)),
+        _ => Err(format!("Erlang has failed: {text}").into()),
+    }
 }

@@ -3,9 +3,11 @@
 mod agent_launch;
 mod agent_recover;
 mod allocate;
+mod closed;
 mod cluster_busy;
 mod failover;
 mod failover_mttr;
+mod heal;
 mod image_start;
 mod mem_master;
 pub mod messages;
@@ -89,6 +91,12 @@ pub const CASES: &[Case] = &[
         run: run_batch::run_isolated,
     },
     Case {
+        name: "closed",
+        about: "task.rate and run.batch with the TLS, logins and rules of `mesos init`, and without",
+        has_reference: false,
+        run: closed::run,
+    },
+    Case {
         name: "agent.launch",
         about: "processes run to their ends as tasks of one agent, beside the machine's own rate",
         has_reference: false,
@@ -111,6 +119,12 @@ pub const CASES: &[Case] = &[
         about: "time from the end of the leading master to the next offer, with ZooKeeper",
         has_reference: false,
         run: failover_mttr::run,
+    },
+    Case {
+        name: "heal",
+        about: "time from the death of a host until its instance answers elsewhere. Needs root and --package",
+        has_reference: false,
+        run: heal::run,
     },
     Case {
         name: "failover",
@@ -172,7 +186,8 @@ fn at_sizes(side: Side<'_>, measure: fn(&Master, usize) -> Result<Figures>) -> R
         for (size, cost) in &costs {
             figures.insert(format!("{name}, {size} agents"), *cost);
         }
-        if costs.len() > 1 {
+        // Processor times are for one unit of work, and so don't grow.
+        if costs.len() > 1 && !name.contains('µ') {
             figures.insert(format!("{name}, exponent"), exponent(&costs));
         }
     }

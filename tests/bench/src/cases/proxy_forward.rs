@@ -7,16 +7,16 @@ use serde_json::json;
 
 use crate::Result;
 use crate::http::{Connection, PEER_TIMEOUT, put_post};
-use crate::master::{
-    Master, Side, free_address, resident_bytes_at, start_agent, start_scheduler, wait_for_listener,
-};
-use crate::report::Figures;
+use crate::master::{Master, Side, free_address, start_scheduler, wait_for_listener};
+use crate::process::Process;
+use crate::report::{Figures, add_peer, processor_time};
+
+const SECONDS: usize = 5;
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
     let master = Master::start(side)?;
-    let _agent = start_agent(side.folder, &master.address.to_string())?;
+    let _agent = master.start_agent(side.folder, &[])?;
     let (scheduler, _scheduler) = start_scheduler(side.folder, master.address)?;
-    master.wait_for("master/slaves_active", 1)?;
     master.wait_for("master/frameworks_active", 1)?;
 
     let (web, ours, peer) = (free_address()?, free_address()?, free_address()?);
@@ -53,15 +53,22 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
 
     let mut figures = Figures::new();
     for (kind, header) in [("kept", "keep-alive"), ("new", "close")] {
-        let (own, others) = (rate(ours, header)?, rate(peer, header)?);
-        figures.insert(format!("requests/s, {kind} connections"), own);
-        figures.insert(
-            format!("ratio to HAProxy, {kind} connections"),
-            own / others,
-        );
+        let mut own = measure(ours, header)?;
+        add_peer(&mut own, "HAProxy", measure(peer, header)?);
+        let own = own.into_iter();
+        figures.extend(own.map(|(name, value)| (format!("{kind} connections: {name}"), value)));
     }
-    figures.insert("MB".to_owned(), resident_bytes_at(ours.port())? / 1e6);
+    let bytes = Process::listening_at(ours.port())?.resident_bytes()?;
+    figures.insert("MB".to_owned(), bytes / 1e6);
     Ok(figures)
+}
+
+fn measure(proxy: SocketAddr, header: &str) -> Result<Figures> {
+    let (rate, used) = Process::listening_at(proxy.port())?.during(|| rate(proxy, header))?;
+    Ok(Figures::from([
+        ("requests/s".to_owned(), rate),
+        processor_time(used, rate as usize * SECONDS, "request"),
+    ]))
 }
 
 /// Returns the requests per second of 50 clients with this `Connection` header. All must succeed.
@@ -70,7 +77,7 @@ fn rate(address: SocketAddr, header: &str) -> Result<f64> {
         .args([
             "-t1",
             "-c50",
-            "-d5s",
+            &format!("-d{SECONDS}s"),
             "-H",
             &format!("Connection: {header}"),
         ])

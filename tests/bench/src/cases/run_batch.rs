@@ -5,8 +5,10 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use crate::Result;
-use crate::master::{Master, Side, start_agent_with};
-use crate::report::Figures;
+use crate::closed::LOGIN_FLAGS;
+use crate::master::{Master, Side};
+use crate::process::Process;
+use crate::report::{Figures, add_peer, processor_time};
 
 const COMMANDS: usize = 2_000;
 const AT_ONCE: usize = 32;
@@ -22,57 +24,83 @@ pub fn run_large(side: Side<'_>) -> Result<Figures> {
 }
 
 pub fn run_isolated(side: Side<'_>) -> Result<Figures> {
-    let isolated = own(side, COMMANDS, &[ISOLATION], &[])?;
-    let peer = hyperqueue(side.folder, COMMANDS)?;
-    let plain = own(side, COMMANDS, &[], &[])?;
-    let mut figures = Figures::new();
-    figures.insert("commands/s".to_owned(), isolated);
-    figures.insert("times run.batch".to_owned(), isolated / plain);
-    figures.extend(peer.map(|peer| ("times HyperQueue".to_owned(), isolated / peer)));
-    figures.extend(peer.map(|peer| ("commands/s of HyperQueue".to_owned(), peer)));
+    let mut figures = own(side, COMMANDS, &[ISOLATION], &[])?;
+    add_peer(
+        &mut figures,
+        "HyperQueue",
+        hyperqueue(side.folder, COMMANDS)?,
+    );
     Ok(figures)
+}
+
+/// Measures the batch without a peer.
+pub(super) fn run_alone(side: Side<'_>) -> Result<Figures> {
+    own(side, COMMANDS, &[], &[])
 }
 
 fn compare(side: Side<'_>, commands: usize) -> Result<Figures> {
-    let plain = own(side, commands, &[], &[])?;
+    let mut plain = own(side, commands, &[], &[])?;
     let peer = hyperqueue(side.folder, commands)?;
-    let stored = own(side, commands, &[], &["--state=state"])?;
-    let mut figures = Figures::new();
-    for (name, rate) in [("", plain), (" with --state", stored)] {
-        figures.insert(format!("commands/s{name}"), rate);
-        figures.extend(peer.map(|peer| (format!("times HyperQueue{name}"), rate / peer)));
-    }
-    figures.extend(peer.map(|peer| ("commands/s of HyperQueue".to_owned(), peer)));
-    Ok(figures)
+    let mut stored = own(side, commands, &[], &["--state=state"])?;
+    add_peer(&mut plain, "HyperQueue", peer.clone());
+    add_peer(&mut stored, "HyperQueue", peer);
+    let stored = stored.into_iter();
+    plain.extend(stored.map(|(name, value)| (format!("with --state: {name}"), value)));
+    Ok(plain)
 }
 
-/// Returns the commands per second from the start of `mesos run` to its end, on a new cluster.
-fn own(side: Side<'_>, commands: usize, agent_flags: &[&str], flags: &[&str]) -> Result<f64> {
+/// Measures `mesos run` from its start to its end, on a new cluster. The processor time includes the commands.
+fn own(side: Side<'_>, commands: usize, agent_flags: &[&str], flags: &[&str]) -> Result<Figures> {
     let master = Master::start(side)?;
-    let _agent = start_agent_with(side.folder, &master.address.to_string(), agent_flags)?;
-    master.wait_for("master/slaves_active", 1)?;
-    let folder = tempfile::tempdir_in(side.folder)?;
-    let file = folder.path().join("commands");
+    let agent = master.start_agent(side.folder, agent_flags)?;
+    let folder = tempfile::tempdir_in(side.folder)?.keep();
+    let file = folder.join("commands");
     std::fs::write(file, "/bin/true\n".repeat(commands))?;
     let mut command = Command::new(std::env::current_exe()?.with_file_name("mesos"));
     command
-        .current_dir(folder.path())
+        .current_dir(folder)
         .args(["run", "--commands=commands"])
         .arg(format!("--master={}", master.address))
         .arg(format!("--at_most={AT_ONCE}"))
         .args(flags);
-    let started = Instant::now();
+    if let Some(closed) = side.closed {
+        closed.encrypt(&mut command).args(LOGIN_FLAGS);
+    }
+    let (leader, agent) = (master.process()?, agent.process());
+    let bench = Process::with_id(std::process::id());
+    let used = || -> Result<[f64; 4]> {
+        let (own, all) = (agent.seconds()?, agent.seconds_of_tree()?);
+        Ok([bench.seconds_of_ended()?, leader.seconds()?, own, all - own])
+    };
+    let (used_before, started) = (used()?, Instant::now());
     output(&mut command)?;
-    let rate = commands as f64 / started.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     master.wait_for("master/tasks_finished", commands)?;
-    Ok(rate)
+    let parts = Vec::from_iter(used()?.into_iter().zip(used_before).map(|(a, b)| a - b));
+    let mut figures = describe(commands, seconds, parts.iter().sum());
+    let names = ["mesos run", "master", "agent", "executors and commands"];
+    for (name, used) in names.into_iter().zip(parts) {
+        figures.extend([processor_time(
+            used,
+            commands,
+            &format!("command in {name}"),
+        )]);
+    }
+    Ok(figures)
 }
 
-/// Returns the commands per second of HyperQueue, or `None` if `python3` lacks that package.
-fn hyperqueue(folder: &Path, commands: usize) -> Result<Option<f64>> {
+fn describe(commands: usize, seconds: f64, used: f64) -> Figures {
+    Figures::from([
+        ("commands/s".to_owned(), commands as f64 / seconds),
+        processor_time(used, commands, "command"),
+    ])
+}
+
+/// Measures HyperQueue. Returns no figures if `python3` lacks that package.
+fn hyperqueue(folder: &Path, commands: usize) -> Result<Figures> {
     if output(Command::new("python3").args(["-c", "import hyperqueue"])).is_err() {
         eprintln!("bench: no comparison with HyperQueue: run `pip install hyperqueue`");
-        return Ok(None);
+        return Ok(Figures::new());
     }
     // Its server listens on all addresses, so it gets a network that has only loopback.
     let mut command = Command::new("unshare");
@@ -84,8 +112,9 @@ fn hyperqueue(folder: &Path, commands: usize) -> Result<Option<f64>> {
         .args([commands.to_string(), AT_ONCE.to_string()]);
     // The server prints its addresses first.
     let printed = output(&mut command)?;
-    let seconds: f64 = printed.lines().last().unwrap_or_default().parse()?;
-    Ok(Some(commands as f64 / seconds))
+    let last = printed.lines().last().and_then(|it| it.split_once(' '));
+    let (seconds, used) = last.ok_or("HyperQueue has printed no times")?;
+    Ok(describe(commands, seconds.parse()?, used.parse()?))
 }
 
 /// Runs a program to its end, and returns its output if it succeeds.

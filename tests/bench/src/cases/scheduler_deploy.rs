@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use crate::Result;
 use crate::agents;
 use crate::http::{Connection, PEER_TIMEOUT, put_post};
-use crate::master::{Master, Side, start_agent, start_scheduler};
-use crate::report::{Figures, exponent};
+use crate::master::{Master, Side, start_scheduler};
+use crate::report::{Figures, exponent, processor_time};
 
 const REAL_INSTANCES: usize = 100;
 const INSTANCES_PER_SERVICE: usize = 10;
@@ -20,30 +20,37 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
-    let mut figures = Figures::from([(format!("s, {REAL_INSTANCES} real instances"), real(side)?)]);
+    let (seconds, _) = real(side)?;
+    let mut figures = Figures::from([(format!("s, {REAL_INSTANCES} real instances"), seconds)]);
     let mut costs = Vec::new();
     for services in SERVICES {
         let master = Master::start(side)?;
         agents::join(&master, AGENTS, 0)?;
-        let seconds = deploy(side, &master, services, INSTANCES_PER_SERVICE)?;
+        let (seconds, used) = deploy(side, &master, services, INSTANCES_PER_SERVICE)?;
         let instances = services * INSTANCES_PER_SERVICE;
         figures.insert(format!("s, {instances} simulated instances"), seconds);
+        let unit = format!("instance, {instances} simulated");
+        figures.extend([processor_time(used, instances, &unit)]);
         costs.push((instances as f64, seconds));
     }
     figures.insert("exponent".to_owned(), exponent(&costs));
     Ok(figures)
 }
 
-fn real(side: Side<'_>) -> Result<f64> {
+fn real(side: Side<'_>) -> Result<(f64, f64)> {
     let master = Master::start(side)?;
-    let _agent = start_agent(side.folder, &master.address.to_string())?;
-    master.wait_for("master/slaves_active", 1)?;
+    let _agent = master.start_agent(side.folder, &[])?;
     deploy(side, &master, 1, REAL_INSTANCES)
 }
 
-/// Returns the seconds that a new scheduler takes for one deployment.
-fn deploy(side: Side<'_>, master: &Master, services: usize, instances: usize) -> Result<f64> {
-    let (address, _scheduler) = start_scheduler(side.folder, master.address)?;
+/// Returns the seconds that a new scheduler takes for one deployment, and its processor time.
+fn deploy(
+    side: Side<'_>,
+    master: &Master,
+    services: usize,
+    instances: usize,
+) -> Result<(f64, f64)> {
+    let (address, scheduler) = start_scheduler(side.folder, master.address)?;
     master.wait_for("master/frameworks_active", 1)?;
     // Marathon's form, whose deployment ends as soon as all instances run.
     let app = |number| json!({"id": format!("s{number}"), "cmd": "sleep 600", "instances": instances, "cpus": 0.1, "mem": 32, "ports": []});
@@ -60,7 +67,8 @@ fn deploy(side: Side<'_>, master: &Master, services: usize, instances: usize) ->
         }
         sleep(POLL_INTERVAL);
     }
-    Ok(started.elapsed().as_secs_f64())
+    let seconds = started.elapsed().as_secs_f64();
+    Ok((seconds, scheduler.process().seconds()?))
 }
 
 /// Returns whether a deployment is in progress. The metrics tell that at a constant cost.

@@ -11,7 +11,7 @@ use crate::Result;
 use crate::agents::{self, LABEL};
 use crate::http::{Connection, PEER_TIMEOUT, put_post};
 use crate::master::{Master, Side};
-use crate::report::{Figures, median};
+use crate::report::{Figures, median, processor_time};
 use crate::scheduler::Scheduler;
 
 const READS: usize = 5;
@@ -40,22 +40,24 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
             ..Default::default()
         };
         let requests = [
-            ("/state seconds", state.into_bytes()),
+            ("/state", state.into_bytes()),
             (
-                "GET_STATE JSON seconds",
+                "GET_STATE JSON",
                 get_state("application/json", br#"{"type": "GET_STATE"}"#),
             ),
             (
-                "GET_STATE protobuf seconds",
+                "GET_STATE protobuf",
                 get_state("application/x-protobuf", &call.encode_to_vec()),
             ),
         ];
         let mut figures = Figures::new();
         for (name, request) in requests {
-            figures.insert(
-                name.to_owned(),
-                seconds(master, &request, size * TASKS_PER_AGENT)?,
-            );
+            let tasks = size * TASKS_PER_AGENT;
+            let reads = || seconds(master, &request, tasks);
+            let (seconds, used) = master.process()?.during(reads)?;
+            let (unit, micros) = processor_time(used, READS * tasks, "task");
+            figures.insert(format!("{name} seconds"), seconds);
+            figures.insert(format!("{name} {unit}"), micros);
         }
         Ok(figures)
     })

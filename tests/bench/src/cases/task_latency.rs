@@ -7,7 +7,7 @@ use messages::v1::TaskState;
 use crate::Result;
 use crate::agents;
 use crate::master::{Master, Side};
-use crate::report::{Figures, percentile};
+use crate::report::{Figures, percentile, processor_time};
 use crate::scheduler::Scheduler;
 
 const AGENTS: usize = 100;
@@ -15,18 +15,19 @@ const AGENTS: usize = 100;
 pub fn run(side: Side<'_>) -> Result<Figures> {
     let master = Master::start(side)?;
     let (singles, bursts) = if side.reference.is_none() {
-        (2_000, 50)
+        (2_000, 200)
     } else {
-        (100, 5)
+        (100, 10)
     };
     agents::join(&master, AGENTS, 0)?;
     let mut scheduler = Scheduler::subscribe(master.address, "task.latency")?;
     let mut figures = Figures::new();
     for (name, tasks, waves) in [("one", 1, singles), ("100", AGENTS, bursts)] {
         let mut times = Vec::new();
-        for _ in 0..waves {
-            wave(&mut scheduler, tasks, &mut times)?;
-        }
+        let all = || (0..waves).try_for_each(|_| wave(&mut scheduler, tasks, &mut times));
+        let ((), used) = master.process()?.during(all)?;
+        let (unit, micros) = processor_time(used, waves * tasks, "task");
+        figures.insert(format!("{name} {unit}"), micros);
         figures.insert(format!("{name} p50 ms"), percentile(&times, 50.0));
         figures.insert(format!("{name} p99 ms"), percentile(&times, 99.0));
     }

@@ -7,7 +7,7 @@ use messages::v1::TaskState;
 use crate::Result;
 use crate::agents;
 use crate::master::{Master, Side};
-use crate::report::Figures;
+use crate::report::{Figures, processor_time};
 use crate::scheduler::Scheduler;
 
 const AGENTS: usize = 200;
@@ -22,7 +22,7 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
 /// Adds the agents, and returns a scheduler that has its first offers.
 pub(super) fn subscribe(master: &Master) -> Result<Scheduler> {
     agents::join(master, AGENTS, 0)?;
-    let mut scheduler = Scheduler::subscribe(master.address, "task.rate")?;
+    let mut scheduler = Scheduler::subscribe(master.peer(), "task.rate")?;
     while scheduler.offers.is_empty() {
         scheduler.event()?;
     }
@@ -35,8 +35,8 @@ pub(super) fn run_tasks(
     mut scheduler: Scheduler,
     tasks: usize,
 ) -> Result<Figures> {
-    let seconds_before = master.processor_seconds()?;
-    let started = Instant::now();
+    let process = master.process()?;
+    let (started, used_before) = (Instant::now(), process.seconds()?);
     let (mut launched, mut finished) = (0, 0);
     while finished < tasks {
         while launched < tasks
@@ -49,9 +49,8 @@ pub(super) fn run_tasks(
         }
     }
     let rate = tasks as f64 / started.elapsed().as_secs_f64();
-    let seconds = master.processor_seconds()? - seconds_before;
     Ok(Figures::from([
         ("tasks/s".to_owned(), rate),
-        ("processor µs/task".to_owned(), seconds * 1e6 / tasks as f64),
+        processor_time(process.seconds()? - used_before, tasks, "task"),
     ]))
 }

@@ -22,7 +22,7 @@ use super::lock;
 use super::tasks::{FRAMEWORKS, TaskKey, first_tasks, framework_info};
 use crate::Result;
 use crate::agents::{self, ACCEPTED, RETRY_INTERVAL, agent_id, framework_id, put_message};
-use crate::http::{Connection, PEER_TIMEOUT};
+use crate::http::{Connection, PEER_TIMEOUT, Stream};
 
 const SHARED_PORTS: usize = 100;
 /// Number of reregistrations that are written at once.
@@ -35,7 +35,7 @@ pub struct Fleet {
     /// Signals that the master has admitted all agents.
     admitted: Condvar,
     /// The connection on which all agents send to the leader.
-    to_master: Mutex<Option<TcpStream>>,
+    to_master: Mutex<Option<Box<dyn Stream>>>,
 }
 
 #[derive(Default)]
@@ -86,8 +86,8 @@ impl Fleet {
 
     /// Lets all agents reregister at once, and waits until the master has admitted them.
     pub fn reregister(&self, master: SocketAddr) -> Result<()> {
-        *lock(&self.to_master) = Some(agents::connect(master)?);
-        let mut connection = agents::connect(master)?;
+        *lock(&self.to_master) = Some(agents::connect(&master.into())?);
+        let mut connection = agents::connect(&master.into())?;
         let mut state = lock(&self.state);
         state.waiting = (state.left.len()..state.agents.len()).collect();
         drop(state);

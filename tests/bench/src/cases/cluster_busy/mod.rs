@@ -1,6 +1,6 @@
 //! Measures a master while everything goes on at once, with a failover in the middle.
 //!
-//! The cluster has 50,000 agents with a million tasks of 200 frameworks in 20 roles. Each agent has
+//! At its full size, the cluster has 50,000 agents with a million tasks of 200 frameworks in 20 roles. Each agent has
 //! room for more, so all of them are on offer all the time. The rates are those of a site with
 //! both services and batch jobs, and shrink with `--agents`:
 //!
@@ -36,7 +36,7 @@ use self::readers::Readers;
 use self::tasks::FRAMEWORKS;
 use crate::Result;
 use crate::master::{Master, Scale, Side};
-use crate::report::{Figures, median, percentile};
+use crate::report::{Figures, median, percentile, processor_time};
 
 /// Number of agents for which the rates are given.
 const FULL_SIZE: f64 = 50_000.0;
@@ -92,10 +92,14 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
     cluster.work(LAUNCHES_PER_SECOND / 10.0, 0)?;
     sleep(REST_TIME);
     let rest = cluster.frameworks.order(Order::Settle)?;
-    figures.insert("MB at rest".into(), first.resident_bytes()? / 1e6);
+    figures.insert(
+        "MB at rest".into(),
+        first.process()?.resident_bytes()? / 1e6,
+    );
 
     let readers = Readers::start(&cluster.leader);
-    describe_memory(&mut figures, 1, &cluster.keep_busy(&first)?);
+    let (megabytes, first_used) = cluster.keep_busy(&first)?;
+    describe_memory(&mut figures, 1, &megabytes);
     cluster.leader.set(None);
     first.kill()?;
     second.wait_until_leading()?;
@@ -103,8 +107,11 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
     let mut busy = cluster.follow(&second)?;
     let seconds = elected.elapsed().as_secs_f64();
     figures.insert("election to all reconciled, seconds".into(), seconds);
-    describe_memory(&mut figures, 2, &cluster.keep_busy(&second)?);
+    let (megabytes, second_used) = cluster.keep_busy(&second)?;
+    describe_memory(&mut figures, 2, &megabytes);
     busy.add(cluster.frameworks.order(Order::Settle)?);
+    let launches = busy.launch_millis.len();
+    figures.extend([processor_time(first_used + second_used, launches, "launch")]);
     figures.insert("slowest read, seconds".into(), readers.stop()?);
 
     cluster.check(&second)?;
@@ -143,8 +150,10 @@ impl Cluster {
         self.frameworks.order(Order::Work(pace)).map(drop)
     }
 
-    /// Keeps a leader busy for half of the time. Returns samples of its memory in megabytes.
-    fn keep_busy(&self, master: &Master) -> Result<Vec<f64>> {
+    /// Keeps a leader busy for half of the time. Returns samples of its memory in megabytes, and its processor time.
+    fn keep_busy(&self, master: &Master) -> Result<(Vec<f64>, f64)> {
+        let process = master.process()?;
+        let used_before = process.seconds()?;
         self.work(LAUNCHES_PER_SECOND, DECLINES_PER_LAUNCH)?;
         let started = Instant::now();
         let end = started + self.scale.time / 2;
@@ -152,7 +161,7 @@ impl Cluster {
         let mut megabytes = Vec::new();
         while Instant::now() < end {
             if next_sample <= next_agent {
-                megabytes.push(master.resident_bytes()? / 1e6);
+                megabytes.push(process.resident_bytes()? / 1e6);
                 next_sample += SAMPLE_INTERVAL;
             } else {
                 self.fleet.replace_agent()?;
@@ -161,7 +170,7 @@ impl Cluster {
             let next = next_sample.min(next_agent).min(end);
             sleep(next.saturating_duration_since(Instant::now()));
         }
-        Ok(megabytes)
+        Ok((megabytes, process.seconds()? - used_before))
     }
 
     /// Checks that no task is lost or doubled, and that all agents are connected.

@@ -1,0 +1,133 @@
+//! The settings of `mesos init` for TLS, logins and rules, with certificates for the loopback address.
+
+use std::fs;
+use std::io;
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use rustls::pki_types::{PrivateKeyDer, ServerName};
+use rustls::{
+    ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned,
+};
+
+use crate::Result;
+
+/// The login of frameworks, and its flags for `mesos run`.
+pub const PRINCIPAL: &str = "admin";
+pub const LOGIN_FLAGS: [&str; 2] = ["--principal=admin", "--secret=secret"];
+/// The same login as a header.
+pub const AUTHORIZATION: &str = "Authorization: Basic YWRtaW46c2VjcmV0\r\n";
+
+const RULES: &str = include_str!("../../../cli/setup/src/acls.json");
+
+/// The files of a closed cluster, and the TLS settings of the simulated agents and frameworks.
+#[derive(Debug)]
+pub struct Closed {
+    folder: PathBuf,
+    client: Arc<ClientConfig>,
+    server: Arc<ServerConfig>,
+}
+
+impl Closed {
+    /// Creates an authority, a certificate for all parties, a login and the rules, in a new folder below `folder`.
+    pub fn create(folder: &Path) -> Result<Self> {
+        let mut authority = CertificateParams::default();
+        authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
+        let mut machine = CertificateParams::new(["127.0.0.1".to_owned()])?;
+        let name = &mut machine.distinguished_name;
+        name.push(DnType::OrganizationalUnitName, "server");
+        let key = KeyPair::generate()?;
+        let certificate = machine.signed_by(&key, &authority)?;
+
+        let folder = tempfile::tempdir_in(folder)?.keep();
+        for (name, content) in [
+            ("authority.pem", authority.pem().as_str()),
+            ("certificate.pem", &certificate.pem()),
+            ("key.pem", &key.serialize_pem()),
+            ("credentials", "admin secret"),
+            ("executor_key", &"key".repeat(16)),
+            ("acls.json", RULES),
+        ] {
+            fs::write(folder.join(name), content)?;
+        }
+
+        let mut roots = RootCertStore::empty();
+        roots.add(authority.der().clone())?;
+        let chain = vec![certificate.der().clone()];
+        let key = PrivateKeyDer::try_from(key.serialize_der())?;
+        let client = ClientConfig::builder().with_root_certificates(roots);
+        let client = client.with_client_auth_cert(chain.clone(), key.clone_key())?;
+        let server = ServerConfig::builder().with_no_client_auth();
+        Ok(Self {
+            folder,
+            client: Arc::new(client),
+            server: Arc::new(server.with_single_cert(chain, key)?),
+        })
+    }
+
+    /// Gives a master its settings.
+    pub fn close_master(&self, command: &mut Command) {
+        self.close_daemon(command)
+            .arg(format!("--credentials={}", self.path("credentials")))
+            .args(["--authenticate_agents", "--authenticate_frameworks"])
+            .arg("--authenticate_http_frameworks");
+    }
+
+    /// Gives an agent its settings.
+    pub fn close_agent(&self, command: &mut Command) {
+        self.close_daemon(command)
+            .arg(format!("--http_credentials={}", self.path("credentials")))
+            .arg(format!("--jwt_secret_key={}", self.path("executor_key")))
+            .arg("--authenticate_http_executors")
+            .arg("--http_executor_domain_sockets");
+    }
+
+    fn close_daemon<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        self.encrypt(command)
+            .env("LIBPROCESS_SSL_REQUIRE_SENDER_CERT", "true")
+            .arg(format!("--acls=file://{}", self.path("acls.json")))
+            .arg("--authenticate_http_readonly")
+            .arg("--authenticate_http_readwrite")
+            .args(["--certificate_roles", "--hostname_lookup=false"])
+    }
+
+    /// Lets a program show the certificate, and accept only the authority.
+    pub fn encrypt<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        command
+            .env("LIBPROCESS_SSL_ENABLED", "true")
+            .env("LIBPROCESS_SSL_HOSTNAME_VALIDATION_SCHEME", "openssl")
+            .env("LIBPROCESS_SSL_VERIFY_SERVER_CERT", "true")
+            .env("LIBPROCESS_SSL_CA_FILE", self.path("authority.pem"))
+            .env("LIBPROCESS_SSL_CERT_FILE", self.path("certificate.pem"))
+            .env("LIBPROCESS_SSL_KEY_FILE", self.path("key.pem"))
+    }
+
+    /// Makes the handshake on a connection to a daemon.
+    pub fn connect(
+        &self,
+        mut socket: TcpStream,
+    ) -> io::Result<StreamOwned<ClientConnection, TcpStream>> {
+        let name = ServerName::from(socket.peer_addr()?.ip());
+        let session = ClientConnection::new(Arc::clone(&self.client), name);
+        let mut session = session.map_err(io::Error::other)?;
+        session.complete_io(&mut socket)?;
+        Ok(StreamOwned::new(session, socket))
+    }
+
+    /// Encrypts a connection that a daemon has opened.
+    pub fn accept(
+        &self,
+        socket: TcpStream,
+    ) -> io::Result<StreamOwned<ServerConnection, TcpStream>> {
+        let session = ServerConnection::new(Arc::clone(&self.server));
+        Ok(StreamOwned::new(session.map_err(io::Error::other)?, socket))
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.folder.join(name).display().to_string()
+    }
+}
