@@ -354,7 +354,8 @@ fn with_addresses(task: &Task, given: &Variables) -> Task {
         Some(EnvValue::Text(own)) => Some((name.clone(), expand(own, |it| given.get(it)))),
         Some(EnvValue::Secret(_)) => None,
     };
-    let addresses = given.iter().filter(|it| task.gives_address(it.0));
+    let possible = task.variables();
+    let addresses = given.iter().filter(|it| possible.is_address(it.0));
     let addresses = addresses.filter_map(final_value);
     let addresses = Variables::from_iter(addresses.filter(|it| it.1.len() <= MAX_ADDRESS_BYTES));
     let fill = |text: &mut String| *text = expand(text, |it| addresses.get(it));

@@ -1,5 +1,7 @@
 //! References to variables, written `${NAME}`, in templates, in the values of `env` and in lists of arguments.
 
+use std::collections::BTreeSet;
+
 use super::publish::variable_prefix;
 use super::{Command, EnvValue, Task};
 use crate::placement::variable_name;
@@ -58,38 +60,53 @@ pub(crate) fn expand<'a>(text: &str, value: impl Fn(&str) -> Option<&'a String>)
     expanded.collect()
 }
 
-impl Task {
-    /// Returns whether its `uses` or `ports` can give a variable. The ports of used services are not known here.
-    pub fn gives_address(&self, variable: &str) -> bool {
-        let is_used = self.uses.iter().any(|used| {
-            let rest = variable.strip_prefix(&variable_prefix(used));
-            rest.is_some_and(|it| {
-                matches!(it, "_HOST" | "_PORT" | "_ADDRESS") || it.starts_with("_PORT_")
-            })
+/// The variables that a task can have. Indexes `uses` and `ports` for fast lookups.
+#[derive(Debug)]
+pub struct VariableNames<'a> {
+    task: &'a Task,
+    /// The beginnings of the variables of used services.
+    used: BTreeSet<String>,
+    /// The names of ports, as variables spell them.
+    ports: BTreeSet<String>,
+}
+
+impl VariableNames<'_> {
+    /// Returns whether `uses` or `ports` can give a variable. The ports of used services are not known here.
+    pub fn is_address(&self, variable: &str) -> bool {
+        let is_used = variable.match_indices('_').any(|(at, _)| {
+            let (prefix, rest) = variable.split_at(at);
+            (matches!(rest, "_HOST" | "_PORT" | "_ADDRESS") || rest.starts_with("_PORT_"))
+                && self.used.contains(prefix)
         });
-        let Some(rest) = variable
-            .strip_prefix("PORT")
-            .filter(|_| !self.ports.is_empty())
-        else {
+        let count = self.task.ports.len();
+        let Some(rest) = variable.strip_prefix("PORT").filter(|_| count > 0) else {
             return is_used;
         };
-        let mut names = self.ports.iter().filter_map(|it| it.name.as_deref());
+        let is_port = |name: &str| name.parse::<u16>().is_ok() || self.ports.contains(name);
         is_used
             || matches!(rest, "" | "S")
-            || rest
-                .parse()
-                .is_ok_and(|index: usize| index < self.ports.len())
-            || (rest.strip_prefix('_')).is_some_and(|it| {
-                it.parse::<u16>().is_ok() || names.any(|name| variable_name(name) == it)
-            })
+            || rest.parse().is_ok_and(|index: usize| index < count)
+            || rest.strip_prefix('_').is_some_and(is_port)
     }
 
-    /// Returns whether its templates can have a variable, apart from those of a job's run.
-    pub fn may_have_variable(&self, name: &str) -> bool {
-        self.env.contains_key(name)
-            || self.gives_address(name)
+    /// Returns whether templates can have a variable, apart from those of a job's run.
+    pub fn contains(&self, name: &str) -> bool {
+        self.task.env.contains_key(name)
+            || self.is_address(name)
             || OWN_VARIABLES.contains(&name)
             || OWN_PREFIXES.iter().any(|it| name.starts_with(it))
+    }
+}
+
+impl Task {
+    /// Returns the variables that it can have.
+    pub fn variables(&self) -> VariableNames<'_> {
+        let names = self.ports.iter().filter_map(|it| it.name.as_deref());
+        VariableNames {
+            task: self,
+            used: self.uses.iter().map(variable_prefix).collect(),
+            ports: names.map(variable_name).collect(),
+        }
     }
 
     /// Returns whether its `env` or its list of arguments refers to a variable of `uses` or `ports`.
@@ -106,7 +123,8 @@ impl Task {
             Command::OfImage | Command::Shell(_) => &[],
         };
         let mut names = values.chain(arguments).flat_map(|it| references(it));
-        names.any(|it| self.gives_address(it))
+        let variables = self.variables();
+        names.any(|it| variables.is_address(it))
     }
 }
 
@@ -136,8 +154,8 @@ mod tests {
             ..Task::default()
         };
         let given = "MY_DB_HOST MY_DB_ADDRESS MY_DB_PORT_SQL PORT PORT0 PORT_HTTP PORT_80";
-        assert!(given.split(' ').all(|it| task.gives_address(it)));
+        assert!(given.split(' ').all(|it| task.variables().is_address(it)));
         let others = "DB_HOST MY_DB_PASSWORD PORT1 PORT_SQL PORTAL HOME";
-        assert!(!others.split(' ').any(|it| task.gives_address(it)));
+        assert!(!others.split(' ').any(|it| task.variables().is_address(it)));
     }
 }

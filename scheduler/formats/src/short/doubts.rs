@@ -1,6 +1,6 @@
 //! Finds the parts of a definition that are valid by themselves, but can hardly do what was meant.
 
-use scheduler_core::spec::references::references;
+use scheduler_core::spec::references::{VariableNames, references};
 use scheduler_core::spec::{Command, EnvValue, FileContent, HostPort, Network, Task};
 
 use crate::field::Field;
@@ -12,8 +12,9 @@ const BEFORE_PORT: [&str; 5] = ["http.server", "runserver", "0.0.0.0", "--listen
 const ADDRESS_ENDINGS: [&str; 3] = ["_ADDRESS", "_HOST", "_PORT"];
 
 pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
-    check_env(&field.get("env"), task);
-    check_templates(&field.get("files"), task, is_service);
+    let variables = task.variables();
+    check_env(&field.get("env"), task, &variables);
+    check_templates(&field.get("files"), task, &variables, is_service);
     let command = field.get("command");
     let text = match &task.command {
         Command::Shell(text) => {
@@ -26,7 +27,7 @@ pub(super) fn check(field: &Field<'_>, task: &Task, is_service: bool) {
         } => {
             // A word with a space may be a script, whose shell replaces its variables.
             for word in words.iter().filter(|it| !it.contains(' ')) {
-                check_references(&command, word, task);
+                check_references(&command, word, task, &variables);
             }
             words.join(" ")
         }
@@ -56,20 +57,20 @@ fn check_background(command: &Field<'_>, script: &str) {
     }
 }
 
-fn check_env(env: &Field<'_>, task: &Task) {
+fn check_env(env: &Field<'_>, task: &Task, variables: &VariableNames<'_>) {
     for (key, value) in env.entries() {
         if let Some(EnvValue::Text(text)) = task.env.get(&key) {
-            check_references(&value, text, task);
+            check_references(&value, text, task, variables);
         }
     }
 }
 
 /// Warns of a variable that stays in a text, although it looks like one that is replaced.
-fn check_references(field: &Field<'_>, text: &str, task: &Task) {
+fn check_references(field: &Field<'_>, text: &str, task: &Task, variables: &VariableNames<'_>) {
     let seems_ours = |name: &&str| {
         let is_of_used = name
             .rsplit_once('_')
-            .is_some_and(|it| task.gives_address(&format!("{}_HOST", it.0)));
+            .is_some_and(|it| variables.is_address(&format!("{}_HOST", it.0)));
         is_of_used
             || name.starts_with("PORT")
             || ADDRESS_ENDINGS.iter().any(|it| name.ends_with(it))
@@ -81,20 +82,25 @@ fn check_references(field: &Field<'_>, text: &str, task: &Task) {
     });
     if let Some(name) = references(text)
         .filter(seems_ours)
-        .find(|it| !task.gives_address(it))
+        .find(|it| !variables.is_address(it))
     {
         field.warn(format!("keeps ${{{name}}} as it is: only the variables that 'uses' and 'ports' give are replaced"));
-    } else if let Some(name) = bare.find(|it| task.gives_address(it)) {
+    } else if let Some(name) = bare.find(|it| variables.is_address(it)) {
         field.warn(format!("keeps ${name} as it is: write ${{{name}}}"));
     }
 }
 
-fn check_templates(files: &Field<'_>, task: &Task, is_service: bool) {
+fn check_templates(
+    files: &Field<'_>,
+    task: &Task,
+    variables: &VariableNames<'_>,
+    is_service: bool,
+) {
     for file in &task.files {
         let FileContent::Template(text) = &file.content else {
             continue;
         };
-        let Some(name) = references(text).find(|it| !task.may_have_variable(it)) else {
+        let Some(name) = references(text).find(|it| !variables.contains(it)) else {
             continue;
         };
         let path = &file.path;
