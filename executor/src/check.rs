@@ -77,7 +77,7 @@ pub enum Finding {
 
 impl Finding {
     /// Converts the end of a check's command.
-    pub(crate) fn of_exit(exit: Exit) -> ProbeResult {
+    pub fn of_exit(exit: Exit) -> ProbeResult {
         match exit {
             Exit::Status(status) => Ok(Self::Exited(status)),
             Exit::Signal { number, .. } => Ok(Self::Exited(SIGNAL_STATUS + number)),

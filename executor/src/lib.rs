@@ -4,26 +4,25 @@
 //!
 //! [`core`] makes the decisions about a task and [`group`] those about several, without side effects. [`actor`]
 //! connects them to the agent and to a [`machine`], the interface to the place where a task runs. [`processes`],
-//! [`docker`] and, for the tasks of a group, `nested` implement it.
+//! the crate `docker-executor` and, for the tasks of a group, `nested` implement it.
 
 pub mod actor;
 pub mod check;
 mod children;
 pub mod command;
 pub mod core;
-pub mod docker;
 pub mod exit;
 mod folder;
 pub mod group;
 pub mod machine;
 mod nested;
-mod network_probe;
+pub mod network_probe;
 mod output;
 pub mod process_tree;
 pub mod processes;
-mod program;
+pub mod program;
 mod program_search;
 mod shell;
 mod signals;
 
-pub use program::{default_main, docker_main, main};
+pub use program::{default_main, main};

@@ -21,7 +21,7 @@ use crate::machine::Pending;
 const MAX_REDIRECTS: usize = 50;
 
 /// Runs an HTTP or TCP probe in the network of process `pid`, or in that of this process.
-pub(crate) fn run(probe: &Probe, pid: Option<i64>) -> Pending<ProbeResult> {
+pub fn run(probe: &Probe, pid: Option<i64>) -> Pending<ProbeResult> {
     let probe = probe.clone();
     Box::pin(async move {
         let deadline = Instant::now() + probe.timeout;

@@ -29,8 +29,6 @@ pub struct Processes {
     children: Children,
     /// The pipes to the executor's own logs.
     own_output: Arc<Output>,
-    /// Variables of the task, for its checks.
-    variables: Variables,
     /// Set if the executor runs other tasks before and after this one.
     shared: Option<Arc<SharedSandbox>>,
     /// The kind of this machine's shell, from the time when a shared executor first needs it.
@@ -45,6 +43,8 @@ pub struct Processes {
 struct TaskProcesses {
     /// The first process. It leads the task's process group, unless that is the executor's.
     leader: OnceLock<u32>,
+    /// The task's command. Its checks get the same variables.
+    command: OnceLock<Command>,
     /// Set if the executor is shared.
     folder: OnceLock<Folder>,
     /// The shell that the command was started without.
@@ -90,7 +90,6 @@ impl Processes {
             setting: Arc::new(setting),
             children: Children::new()?,
             own_output: Arc::new(Output::of_executor()?),
-            variables: Variables::new(),
             shared: shared.map(Arc::new),
             shell: Arc::default(),
             stop_signal: None,
@@ -110,10 +109,15 @@ impl Processes {
     /// Creates the machine for another task.
     pub fn for_new_task(&self) -> Self {
         Self {
-            variables: Variables::new(),
             task: Arc::default(),
             ..self.clone()
         }
+    }
+
+    /// Returns the variables of the task.
+    fn variables(&self) -> Variables {
+        let command = self.task.command.get();
+        command.map(|it| it.variables.clone()).unwrap_or_default()
     }
 
     /// Returns the pipes to the task's logs.
@@ -139,18 +143,19 @@ impl Processes {
                 Shell::Executes => Purpose::Task,
                 Shell::Forks => Purpose::ShellChild,
             };
-            if let Ok(started) = self.spawn(&direct, purpose) {
+            if let Ok(started) = self.spawn(&direct, &command.variables, purpose) {
                 self.task.bypassed.get_or_init(|| shell);
                 return Ok(started);
             }
         }
-        self.spawn(command, Purpose::Task)
+        self.spawn(command, &command.variables, Purpose::Task)
     }
 
     /// Starts a command, in the folder of its task if that has one.
     fn spawn(
         &self,
         command: &Command,
+        variables: &Variables,
         purpose: Purpose,
     ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
         let folder = self.task.folder.get();
@@ -161,7 +166,7 @@ impl Processes {
             if let [name, arguments @ ..] = arguments {
                 starting.arg0(name).args(arguments);
             }
-            starting.env_clear().envs(&command.variables);
+            starting.env_clear().envs(variables);
             if purpose != Purpose::ShellChild {
                 starting.process_group(0);
             }
@@ -221,7 +226,10 @@ impl Processes {
 
     /// Runs a command beside the task. Kills it if it takes too long.
     fn run(&self, command: Command, probe: &Probe) -> Pending<ProbeResult> {
-        let (started, time) = (self.spawn(&command, Purpose::Check), probe.timeout);
+        let (started, time) = (
+            self.spawn(&command, &command.variables, Purpose::Check),
+            probe.timeout,
+        );
         Box::pin(async move {
             let (pid, exit) = started?;
             match timeout(time, exit).await {
@@ -254,26 +262,28 @@ impl Machine for Processes {
     }
 
     fn start(&mut self, task: &TaskInfo) -> Pending<Result<Running, String>> {
-        let mut command = self.setting.command_of(task);
-        if let Ok(command) = &mut command {
+        let command = self.setting.command_of(task).map(|mut command| {
             // Scripts use this to tell command tasks apart, since their own executors have their IDs.
             if self.shared.is_some() {
                 let id = task.task_id.value.clone();
-                command
-                    .variables
-                    .insert("MESOS_EXECUTOR_ID".into(), id.into());
+                let variables = &mut command.variables;
+                variables.insert("MESOS_EXECUTOR_ID".into(), id.into());
             }
-            self.variables.clone_from(&command.variables);
-        }
+            command
+        });
         let processes = self.clone();
         Box::pin(async move {
             let command = command.map_err(|error| error.to_string())?;
-            // Starting the command blocks this thread for a while, so send the TASK_STARTING update first.
-            tokio::task::yield_now().await;
+            let command = processes.task.command.get_or_init(|| command);
+            // Starting the command blocks this thread for a while, so send the TASK_STARTING update first. A shared
+            // executor sends none.
+            if processes.shared.is_none() {
+                tokio::task::yield_now().await;
+            }
             // The command may signal process 1 at once.
             let is_init = processes.stop_signal.is_some() && rustix::process::getpid().is_init();
             let forwarding = is_init.then(signals::Forwarding::listen);
-            let (pid, exit) = processes.spawn_task(&command).await?;
+            let (pid, exit) = processes.spawn_task(command).await?;
             if let Some(forwarding) = forwarding {
                 forwarding.pass_on_to(pid);
             }
@@ -309,7 +319,7 @@ impl Machine for Processes {
 
     fn probe(&mut self, probe: &Probe) -> Pending<ProbeResult> {
         match &probe.target {
-            Target::Command(info) => match Command::new(info, self.variables.clone()) {
+            Target::Command(info) => match Command::new(info, self.variables()) {
                 Ok(command) => self.run(command, probe),
                 Err(error) => Box::pin(async move { Err(error.to_string()) }),
             },

@@ -1,4 +1,4 @@
-//! Entry points of `mesos-executor`, `mesos-default-executor` and `mesos-docker-executor`.
+//! Entry points of `mesos-executor` and `mesos-default-executor`, and the start that all executors share.
 
 use std::convert::Infallible;
 use std::ffi::OsStr;
@@ -14,8 +14,6 @@ use daemon::flags::{Flag, FlagError, Flags, Loaded, Program};
 use daemon::logging;
 use messages::json::{self, JsonError};
 use messages::table::Described;
-use messages::v1::ExecutorInfo;
-use model::docker_variables;
 use runtime::{Node, Placement, SpawnError, World, tls};
 use rustix::process::{DumpableBehavior, getpid, set_dumpable_behavior};
 use serde_json::Value;
@@ -24,8 +22,6 @@ use tracing::{Level, error};
 
 use crate::actor::{Setup, TaskExecutor};
 use crate::command::{Setting, Variables};
-use crate::docker::{self, Container};
-use crate::exit::Exit;
 use crate::machine::Machine;
 use crate::nested::NestedContainer;
 use crate::output::Output;
@@ -43,7 +39,8 @@ const CONTAINERS_TOKEN: &str = "MESOS_EXECUTOR_CONTAINERS_TOKEN";
 /// Name of the flag that only the command executor has.
 const SHARED: &str = "shared";
 
-const PROGRAM: Program = Program {
+/// The description of `mesos-executor`. The other executors differ in their names and flags.
+pub const PROGRAM: Program = Program {
     name: "mesos-executor",
     version: concat!("mesos ", env!("CARGO_PKG_VERSION")),
     // Agents pass flags on the command line. Environment variables are for the driver.
@@ -94,63 +91,54 @@ const DEFAULT_PROGRAM: Program = Program {
     ..PROGRAM
 };
 
-const DOCKER_PROGRAM: Program = Program {
-    name: "mesos-docker-executor",
-    flags: &[&[
-        Flag::bool(
-            "cgroups_enable_cfs",
-            "Limit the container to the CPU time that the task requested.",
-        )
-        .default("false"),
-        Flag::text("container", "Name of the container.").required(),
-        Flag::path("docker_socket", "Socket of the Docker engine.").required(),
-        Flag::path("mapped_directory", "Path of the sandbox in the container.").required(),
-        Flag::duration(
-            "pull_timeout",
-            "Fail an image pull after this time without progress.",
-        )
-        .default("1mins"),
-        Flag::duration("stop_timeout", "Default time between SIGTERM and SIGKILL."),
-        Flag::path("work_dir", "The agent's work directory.").required(),
-    ]],
-    ..PROGRAM
-};
-
 const SUCCESS: u8 = 0;
-const FAILURE: u8 = 1;
+/// Exit status of an executor that has failed.
+pub const FAILURE: u8 = 1;
 
 /// The reason why the executor cannot run.
 #[derive(Debug, Error)]
-enum Failure {
+pub enum Failure {
+    /// A flag of the named program is wrong.
     #[error("{0}; see `{1} --help`")]
     Flag(FlagError, &'static str),
+    /// A flag or variable does not hold the expected message.
     #[error("Failed to parse the flag '{name}': {error}")]
     BadMessage {
+        /// The flag or variable.
         name: &'static str,
+        /// The cause.
         error: JsonError,
     },
+    /// A variable from the agent is missing or wrong.
     #[error(transparent)]
     Environment(#[from] EnvironmentError),
+    /// The system refuses a signal handler or a pipe.
     #[error("Failed to watch the task's processes: {0}")]
     Machine(io::Error),
+    /// The actor can't start.
     #[error(transparent)]
     Spawn(#[from] SpawnError),
+    /// The container of a framework's own executor has failed.
     #[error("{0}")]
     Container(String),
+    /// The agent is older than this program.
     #[error("{CONTAINERS_TOKEN} is not set: after replacing the programs, restart the agent")]
     FormerAgent,
+    /// The settings for TLS are wrong.
     #[error(
         "The executor can't encrypt its connection to the agent: {0}. Start the agent with --http_executor_domain_sockets, so that executors need no key"
     )]
     Encryption(String),
+    /// The number names no signal.
     #[error("--stop_signal: there is no signal {0}")]
     Signal(u32),
+    /// The actor has ended without an exit status.
     #[error("The executor ended without saying how")]
     Lost,
 }
 
 /// Reads the setup of an executor from its flags and variables.
-type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables, &Node) -> Result<Setup<M>, Failure>;
+pub type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables, &Node) -> Result<Setup<M>, Failure>;
 
 /// Runs `mesos-executor` and returns its exit status.
 pub fn main() -> u8 {
@@ -210,73 +198,8 @@ pub fn default_main() -> u8 {
     })
 }
 
-/// Runs `mesos-docker-executor` and returns its exit status.
-pub fn docker_main() -> u8 {
-    let executor = env::var_os(docker_variables::EXECUTOR);
-    let read: Read<Container> = |flags, environment, variables, _| {
-        let flag = |error| Failure::Flag(error, DOCKER_PROGRAM.name);
-        let path = |name| {
-            flags
-                .get::<PathBuf>(name)
-                .map(|path| path.display().to_string())
-        };
-        let config = variables.get(OsStr::new(docker_variables::REGISTRY_CONFIG));
-        let sandbox = variables.get(OsStr::new("MESOS_SANDBOX"));
-        let options = docker::Options {
-            socket: path("docker_socket").map_err(flag)?,
-            setting: docker::Setting {
-                sandbox: sandbox
-                    .map_or_else(String::new, |path| path.to_string_lossy().into_owned()),
-                mapped_sandbox: path("mapped_directory").map_err(flag)?,
-                name: flags.get("container").map_err(flag)?,
-                work_dir: path("work_dir").map_err(flag)?,
-                limits_cpus: flags.get("cgroups_enable_cfs").map_err(flag)?,
-            },
-            config: config.map(|config| config.to_string_lossy().into_owned()),
-            pull_timeout: flags.get("pull_timeout").map_err(flag)?,
-            variables,
-        };
-        let stop_timeout: Option<Duration> = flags.get("stop_timeout").map_err(flag)?;
-        // As Apache Mesos: Docker tasks have as much time as the executor itself.
-        let kill_grace = stop_timeout.unwrap_or(environment.shutdown_grace_period);
-        Ok(Setup {
-            create: Box::new(move || Container::new(options.clone())),
-            kill_grace,
-            runs_groups: false,
-        })
-    };
-    match executor {
-        Some(text) => host(&text.to_string_lossy(), read),
-        None => start(&DOCKER_PROGRAM, read),
-    }
-}
-
-/// Runs a framework's own executor in a container, and returns its exit status.
-fn host(text: &str, read: Read<Container>) -> u8 {
-    let hosted = || {
-        let info: ExecutorInfo =
-            json::from_json(text.as_bytes()).map_err(|error| Failure::BadMessage {
-                name: docker_variables::EXECUTOR,
-                error,
-            })?;
-        let (flags, variables) = (load(&DOCKER_PROGRAM)?, variables());
-        let environment = read_environment(&variables)?;
-        let task = docker::custom_executor_task(&info, &variables);
-        runtime::run(async {
-            let node = Node::offline(World::Real);
-            let mut container = (read(&flags, &environment, variables, &node)?.create)();
-            let running = container.start(&task).await.map_err(Failure::Container)?;
-            running.exit.await.map_err(Failure::Container)
-        })
-    };
-    match hosted() {
-        Ok(Exit::Status(status)) => u8::try_from(status).unwrap_or(FAILURE),
-        Ok(exit) => fail(&Failure::Container(format!("the executor {exit}"))),
-        Err(failure) => fail(&failure),
-    }
-}
-
-fn start<M: Machine>(program: &'static Program, read: Read<M>) -> u8 {
+/// Runs an executor, and returns its exit status.
+pub fn start<M: Machine>(program: &'static Program, read: Read<M>) -> u8 {
     let tokens = [ExecutorEnvironment::TOKEN, CONTAINERS_TOKEN];
     if tokens.iter().any(|name| env::var_os(name).is_some()) {
         // Otherwise other tasks of the same user could read the token in `/proc`.
@@ -289,7 +212,11 @@ fn start<M: Machine>(program: &'static Program, read: Read<M>) -> u8 {
 }
 
 /// Reads the flags, and exits if the user only wants help.
-fn load(program: &'static Program) -> Result<Flags, Failure> {
+///
+/// # Errors
+///
+/// Fails if a flag is wrong.
+pub fn load(program: &'static Program) -> Result<Flags, Failure> {
     // Standard error may become a pipe that only this process reads, and writing to it could then block forever.
     // Logging fails to start only if the caller has already set it up.
     let _ = match rustix::stdio::stderr().try_clone_to_owned() {
@@ -309,18 +236,25 @@ fn load(program: &'static Program) -> Result<Flags, Failure> {
     }
 }
 
-fn variables() -> Variables {
+/// Returns the variables of this process.
+pub fn variables() -> Variables {
     env::vars_os().collect()
 }
 
-fn read_environment(variables: &Variables) -> Result<ExecutorEnvironment, EnvironmentError> {
+/// Reads the variables from the agent.
+///
+/// # Errors
+///
+/// Fails if one is missing or wrong.
+pub fn read_environment(variables: &Variables) -> Result<ExecutorEnvironment, EnvironmentError> {
     ExecutorEnvironment::read(|name| {
         let value = variables.get(OsStr::new(name))?;
         value.to_str().map(str::to_owned)
     })
 }
 
-fn fail(failure: &Failure) -> u8 {
+/// Logs a failure, and returns the exit status.
+pub fn fail(failure: &Failure) -> u8 {
     error!("{failure}");
     FAILURE
 }

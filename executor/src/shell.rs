@@ -10,7 +10,7 @@ use std::process::Stdio;
 use rustix::process::Signal;
 
 use crate::children::Children;
-use crate::command::{Command, SHELL};
+use crate::command::{Command, SHELL, Variables};
 use crate::exit::Exit;
 
 /// The first bytes of a compiled program.
@@ -55,7 +55,7 @@ impl Shell {
 
 /// Returns a shell command without the shell, if that would only split it into words and start a compiled program.
 /// Scripts keep the shell, since many signal their parent or their process group. So does a program with an argument
-/// that could name a script, as in `/bin/bash job`. `folder` is the working directory.
+/// that could name a script, as in `/bin/bash job`. `folder` is the working directory. The result has no variables.
 pub(crate) fn bypass(command: &Command, folder: &Path) -> Option<Command> {
     let arguments = plain_words(command)?;
     let (program, rest) = arguments.split_first()?;
@@ -64,7 +64,7 @@ pub(crate) fn bypass(command: &Command, folder: &Path) -> Option<Command> {
         || Command {
             program,
             arguments,
-            variables: command.variables.clone(),
+            variables: Variables::new(),
         },
     )
 }
@@ -103,7 +103,6 @@ mod tests {
     use messages::v1::CommandInfo;
 
     use super::*;
-    use crate::command::Variables;
 
     fn command(text: &str) -> Command {
         let info = CommandInfo {

@@ -35,5 +35,5 @@ pub use former_paths::*;
 pub use framework::{Framework, Settings};
 pub use journal::State;
 pub use plan::{Needs, Plan, Run, Tally};
-pub use program::main;
+pub use program::{jobs_main, main, run_main, services_main};
 pub use tasks::{Task, Tasks};

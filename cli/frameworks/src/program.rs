@@ -16,10 +16,13 @@ use runtime::{Handle, Node, NodeConfig, Placement, World};
 use tracing::{Level, warn};
 
 use crate::collect::Destinations;
+use crate::commands::Commands;
 use crate::flags::Common;
 use crate::framework::Framework;
+use crate::jobs::Jobs;
 use crate::journal::{Journal, State};
 use crate::plan::{Needs, Plan};
+use crate::services::Services;
 use crate::tasks::Tasks;
 use crate::{progress_bar, suitable_agents};
 
@@ -44,6 +47,24 @@ pub fn main<P: Plan>() -> ExitCode {
         let _ = writeln!(io::stderr(), "{error}");
         ExitCode::FAILURE
     })
+}
+
+/// Runs `mesos-run`. Unlike a call of [`main`], these functions are compiled once, with this crate's settings.
+#[inline(never)]
+pub fn run_main() -> ExitCode {
+    main::<Commands>()
+}
+
+/// Runs `mesos-services`.
+#[inline(never)]
+pub fn services_main() -> ExitCode {
+    main::<Services>()
+}
+
+/// Runs `mesos-jobs`.
+#[inline(never)]
+pub fn jobs_main() -> ExitCode {
+    main::<Jobs>()
 }
 
 /// Warns of a command line, as the commands of `mesos` do.

@@ -6,10 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::{env, fs, iter};
 
-use frameworks::commands::Commands;
-use frameworks::jobs::Jobs;
-use frameworks::services::Services;
-
 /// Messages are often allocated on one thread and freed on another, which is slow with the C
 /// library's allocator.
 #[global_allocator]
@@ -22,16 +18,16 @@ const PROGRAMS: &[Program] = &[
     ("mesos", cli::commands::main),
     ("mesos-agent", agent::main),
     ("mesos-default-executor", || executor::default_main().into()),
-    ("mesos-docker-executor", || executor::docker_main().into()),
+    ("mesos-docker-executor", || docker_executor::main().into()),
     ("mesos-execute", cli::execute::main),
     ("mesos-fetcher", fetcher::main),
-    ("mesos-jobs", frameworks::main::<Jobs>),
+    ("mesos-jobs", frameworks::jobs_main),
     ("mesos-local", cli::local::main),
     ("mesos-master", master::main),
     ("mesos-proxy", scheduler::proxy::main),
-    ("mesos-run", frameworks::main::<Commands>),
+    ("mesos-run", frameworks::run_main),
     ("mesos-scheduler", scheduler::server::main),
-    ("mesos-services", frameworks::main::<Services>),
+    ("mesos-services", frameworks::services_main),
     ("mesos-slave", agent::main),
 ];
 

@@ -1,6 +1,7 @@
 //! Writing messages.
 
 use std::io::Write as _;
+use std::net::SocketAddr;
 
 use crate::percent::encode_if;
 use crate::{Codec, Pid};
@@ -38,13 +39,11 @@ pub fn encode_traced(
     let sender = start..out.len();
     out.extend_from_slice(b"\r\nLibprocess-From: ");
     out.extend_from_within(sender);
-    // Writing to a vector does not fail.
-    let _ = write!(
-        out,
-        "\r\nConnection: Keep-Alive\r\nHost: {}\r\n",
-        to.address
-    );
+    out.extend_from_slice(b"\r\nConnection: Keep-Alive\r\nHost: ");
+    write_address(to.address, out);
+    out.extend_from_slice(b"\r\n");
     if codec != Codec::Protobuf {
+        // Writing to a vector does not fail.
         let _ = write!(out, "Content-Type: {}\r\n", codec.content_type());
     }
     if let Some(traceparent) = traceparent {
@@ -65,7 +64,21 @@ pub fn encode_traced(
 
 fn write_sender(from: &Pid, out: &mut Vec<u8>) {
     encode_if(from.id.as_str(), breaks_header, out);
-    let _ = write!(out, "@{}", from.address);
+    out.push(b'@');
+    write_address(from.address, out);
+}
+
+/// Writes an address as `Display` does. That would take half of the time for a whole message.
+fn write_address(address: SocketAddr, out: &mut Vec<u8>) {
+    let SocketAddr::V4(address) = address else {
+        return out.extend_from_slice(address.to_string().as_bytes());
+    };
+    let mut digits = itoa::Buffer::new();
+    for (octet, separator) in address.ip().octets().into_iter().zip(*b"...:") {
+        out.extend_from_slice(digits.format(octet).as_bytes());
+        out.push(separator);
+    }
+    out.extend_from_slice(digits.format(address.port()).as_bytes());
 }
 
 fn breaks_path_segment(byte: u8) -> bool {

@@ -22,7 +22,7 @@ use tokio::time::{sleep, timeout};
 use tracing::warn;
 
 use super::description::{Bind, ContainerVariables, Description, is_private};
-use crate::command::Variables;
+use executor::command::Variables;
 
 /// Maximum length of the client's messages that is kept.
 const MAX_MESSAGE_BYTES: u64 = 16 << 10;

@@ -19,7 +19,7 @@ use model::image_rules::ImageRules;
 use thiserror::Error;
 use tracing::warn;
 
-use crate::command::Variables;
+use executor::command::Variables;
 
 pub(super) use variables::{ContainerVariables, is_private, read_settings};
 pub(super) use volumes::Bind;

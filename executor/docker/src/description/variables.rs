@@ -12,7 +12,7 @@ pub(crate) use model::docker_variables::is_private;
 use tracing::warn;
 
 use super::Setting;
-use crate::command::Variables;
+use executor::command::Variables;
 
 /// Reads the agent's settings from the executor's environment.
 pub(crate) fn read_settings(own: &Variables) -> serde_json::Result<ExecutorSettings> {

@@ -10,7 +10,7 @@ use messages::v1::CommandInfo;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::time::{sleep, timeout};
 
-use crate::check::{Finding, ProbeResult};
+use executor::check::{Finding, ProbeResult};
 
 /// Polling interval for the end of a command that has closed its output.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,4 +1,4 @@
-//! Runs a task as a Docker container.
+//! `mesos-docker-executor`, which runs a task as a Docker container.
 //!
 //! The task is translated to the options of `docker create`. Docker's client creates the container from them, or,
 //! on a machine without the client, a request to the engine. All else goes through the engine's API.
@@ -8,6 +8,7 @@ mod client;
 mod credentials;
 mod description;
 mod fill;
+mod program;
 mod pull;
 mod request;
 mod status;
@@ -37,13 +38,14 @@ use tracing::{info, warn};
 
 use self::client::Client;
 use self::description::Description;
-use crate::check::{Probe, ProbeResult, Target};
-use crate::command::Variables;
-use crate::exit::Exit;
-use crate::machine::{KillSignal, Machine, Pending, Running};
-use crate::network_probe;
+use executor::check::{Probe, ProbeResult, Target};
+use executor::command::Variables;
+use executor::exit::Exit;
+use executor::machine::{KillSignal, Machine, Pending, Running};
+use executor::network_probe;
 
 pub use description::{Setting, custom_executor_task};
+pub use program::main;
 
 /// Time for a request that creates or starts a container, in effect unlimited. Volume drivers can take minutes,
 /// and the framework can kill the task meanwhile.

@@ -6,7 +6,7 @@ use engine::models::ContainerInspectResponse;
 use messages::v1::network_info::{IpAddress, Protocol};
 use messages::v1::{Label, Labels, NetworkInfo, TaskInfo};
 
-use crate::machine::Started;
+use executor::machine::Started;
 
 /// Label that old frameworks read the container's address from.
 const ADDRESS_LABEL: &str = "Docker.NetworkSettings.IPAddress";
