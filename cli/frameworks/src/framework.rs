@@ -19,6 +19,7 @@ use daemon::store::{Store, StoreError};
 use messages::v1::scheduler::call::UpdateFramework;
 use messages::v1::{AgentId, FrameworkId, FrameworkInfo, Labels, TaskId, TaskState, TaskStatus};
 use model::Role;
+use model::task_state::TaskStateExt as _;
 use runtime::http::{Help, Request, Responder, Response};
 use runtime::{Actor, Context, Declaration, Timer};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -41,6 +42,9 @@ const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of appended changes after which the state is written anew, so that its file stays small
 /// enough to be read.
 const MAX_APPENDED: usize = 200_000;
+
+/// Maximum time for which the end of a batch's task waits for the next launch, so that one synced write stores both.
+const STORE_DELAY: Duration = Duration::from_millis(25);
 
 /// Settings of a framework.
 #[derive(Debug)]
@@ -72,8 +76,10 @@ pub struct Framework<P: Plan> {
     appended: usize,
     /// Whether a batch had updates since the last flush.
     has_news: bool,
-    /// Updates of a batch. They are acknowledged together, so that one synced write covers them all.
+    /// The ends of a batch's tasks that wait to be stored.
     unacknowledged: Vec<TaskStatus>,
+    /// Stores and acknowledges the waiting ends after [`STORE_DELAY`].
+    store_timer: Option<Timer>,
     /// Time of the last kill of each unwanted task.
     killed: BTreeMap<String, Duration>,
     is_suppressed: bool,
@@ -141,6 +147,7 @@ impl<P: Plan> Framework<P> {
             appended: 0,
             has_news: false,
             unacknowledged: Vec::new(),
+            store_timer: None,
             waiting: BTreeMap::new(),
             killed: BTreeMap::new(),
             is_suppressed: false,
@@ -243,6 +250,7 @@ impl<P: Plan> Framework<P> {
     /// Disconnects. The tasks keep running, and the next start takes them over.
     pub fn leave(&mut self, context: &mut Context<'_, Self>) {
         if self.change(context, |_, _| ()).is_some() {
+            self.store_ends(context);
             self.driver.leave(context);
         }
     }
@@ -287,11 +295,29 @@ impl<P: Plan> Framework<P> {
         self.check_stored(stored, context)
     }
 
-    /// Stores the updates of a batch, and then acknowledges them.
-    fn acknowledge_updates(&mut self, context: &mut Context<'_, Self>) {
+    /// Acknowledges an update of a batch. A terminal one is acknowledged only after it is stored.
+    fn acknowledge(&mut self, status: &TaskStatus, context: &mut Context<'_, Self>) {
+        if !status.state().is_terminal() {
+            // Updates from the master need none, and an agent repeats its own.
+            let _ = self.driver.acknowledge(status);
+            return;
+        }
+        self.unacknowledged.push(status.clone());
+        self.store_soon(context);
+    }
+
+    fn store_soon(&mut self, context: &mut Context<'_, Self>) {
+        let set = || context.after(STORE_DELAY, Self::store_ends);
+        self.store_timer.get_or_insert_with(set);
+    }
+
+    /// Stores the ends of a batch's tasks, and then acknowledges them.
+    fn store_ends(&mut self, context: &mut Context<'_, Self>) {
+        if let Some(timer) = self.store_timer.take() {
+            context.cancel(timer);
+        }
         if self.record(Vec::new(), context).is_some() {
             for status in self.unacknowledged.drain(..) {
-                // Updates from the master need none, and an agent repeats its own.
                 let _ = self.driver.acknowledge(&status);
             }
         }
@@ -357,7 +383,7 @@ impl<P: Plan> Framework<P> {
 
     /// Removes the framework, which has no tasks left. Otherwise, the master would wait for its return.
     fn finish(&mut self, context: &mut Context<'_, Self>) {
-        self.acknowledge_updates(context);
+        self.store_ends(context);
         // Without a connection, the master removes it after the failover timeout.
         let _ = self.driver.teardown();
         self.forget(context);
@@ -474,7 +500,6 @@ impl<P: Plan> Actor for Framework<P> {
     }
 
     fn flush(&mut self, context: &mut Context<'_, Self>) {
-        self.acknowledge_updates(context);
         if std::mem::take(&mut self.has_news) && self.over.is_some() {
             self.proceed(context);
         }

@@ -65,7 +65,7 @@ impl<P: Plan> SchedulerActor for Framework<P> {
             return;
         }
         if P::IS_BATCH {
-            self.unacknowledged.push(status.clone());
+            self.acknowledge(&status, context);
         }
         let id = &status.task_id.value;
         let state = status.state();
@@ -125,7 +125,10 @@ impl<P: Plan> Framework<P> {
         let end = self.state.apply_update(status, context.wall_time());
         if P::IS_BATCH {
             // Only ends are stored: the next process learns the other states by reconciliation.
-            self.unstored.extend(end);
+            if let Some(end) = end {
+                self.unstored.push(end);
+                self.store_soon(context);
+            }
             self.has_news = true;
             return;
         }

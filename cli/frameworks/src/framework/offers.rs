@@ -98,6 +98,8 @@ impl<P: Plan> Framework<P> {
         if let Err(error) = self.driver.decline_held(filters()) {
             warn!(%error, "cannot decline offers");
         }
+        // The ends were stored with the launches. Their acknowledgements come last, since no task waits for them.
+        self.store_ends(context);
         self.proceed(context);
     }
 
