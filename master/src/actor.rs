@@ -8,7 +8,7 @@ use std::sync::Arc;
 use daemon::v1_api::SharedEvent;
 use daemon::{Batch, BatchActor, CredentialsFile};
 use master_core::registry::Registry;
-use master_core::{Effect, Input, Master as Core, Snapshot, Token};
+use master_core::{Effect, Input, Master as Core, Reregistration, Snapshot, Token};
 use messages::internal::FrameworkErrorMessage;
 use messages::protocol::{AgentToMaster, ClientToAuthenticator, FrameworkToMaster};
 use messages::v1;
@@ -191,6 +191,12 @@ impl Master {
         self.batch.collect(admit)
     }
 
+    fn receive_from_agent(&mut self, input: Input, context: &mut Context<'_, Self>) {
+        if let Some(input) = self.admit(input, context) {
+            self.receive(input, context);
+        }
+    }
+
     /// Passes a driver's message to the core, after a delay if the framework sends too many.
     fn receive_from_driver(&mut self, from: &Pid, input: Input, context: &mut Context<'_, Self>) {
         let principal = self.core.principal_of(&input).map(str::to_owned);
@@ -232,14 +238,18 @@ impl Actor for Master {
                 },
             )
             .on_any(|master: &mut Self, from, message: AgentToMaster, context| {
-                let input = Input::Agent {
-                    from: from.clone(),
-                    message: Box::new(message),
-                };
-                if let Some(input) = master.admit(input, context) {
-                    master.receive(input, context);
-                }
+                let (from, message) = (from.clone(), Box::new(message));
+                master.receive_from_agent(Input::Agent { from, message }, context);
             })
+            // Overrides `on_any` for `ReregisterSlaveMessage`, so it must come after it. Agents are always on other
+            // nodes, so the message arrives encoded.
+            .on(
+                "Registers an agent that has an ID, with its tasks and executors.",
+                |master, from, message: Reregistration, context| {
+                    let (from, message) = (from.clone(), Box::new(message));
+                    master.receive_from_agent(Input::Reregistration { from, message }, context);
+                },
+            )
             .on_any(
                 |master: &mut Self, from, message: FrameworkToMaster, context| {
                     let input = crate::driver::input_of(from, message);

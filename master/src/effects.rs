@@ -26,7 +26,7 @@ impl Master {
             Effect::Answer { token, outcome } => self.calls.answer(token, &outcome),
             Effect::OpenStream { token, stream } => self.open_stream(token, stream, context),
             Effect::CloseStream(stream) => self.streams.close(stream),
-            Effect::Framework(event) => self.tell_framework(*event, context),
+            Effect::Framework(event) => self.tell_framework(event, context),
             Effect::Agent { to, message } => context.send_any(&to, *message),
             Effect::Login { to, message } => context.send_any(&to, message),
             Effect::CheckSecret {
@@ -106,7 +106,7 @@ impl Master {
         self.streams.open(stream, writer, call.media);
     }
 
-    fn tell_framework(&mut self, event: ToFramework, context: &mut Context<'_, Self>) {
+    fn tell_framework(&mut self, event: Box<ToFramework>, context: &mut Context<'_, Self>) {
         launch_trace::event(&event.event, &context.trace());
         match &event.to {
             Connection::Http(stream) => {
@@ -121,7 +121,7 @@ impl Master {
                 let update = event.event.update.as_ref();
                 let is_answer =
                     update.is_some_and(|it| it.status.reason() == Reason::Reconciliation);
-                if let Some(message) = crate::driver::message_of(event) {
+                if let Some(message) = crate::driver::message_of(*event) {
                     context.send_any(&pid, message);
                 }
                 // Other events are not worth a look at the peer's queue.

@@ -151,8 +151,10 @@ fn end<A: BatchActor>(actor: &mut A, writes: Option<A::Writes>, context: &mut Co
     if writes.is_none() || A::PUBLISHES_EARLY {
         batch.published.store(Arc::clone(&snapshot));
     }
+    // Reserves room for as many effects as this batch had.
+    let next_effects = Vec::with_capacity(batch.effects.len());
     let ended = EndedBatch {
-        effects: std::mem::take(&mut batch.effects),
+        effects: std::mem::replace(&mut batch.effects, next_effects),
         causes: std::mem::take(&mut batch.causes),
         snapshot,
     };

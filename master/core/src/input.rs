@@ -16,6 +16,7 @@ use crate::allocator::messages::Offers;
 use crate::connection::{StreamId, Token};
 use crate::logins::Login;
 use crate::registry::{Registry, Ticket};
+use crate::report::Reregistration;
 
 /// An event for the master, already decoded. Inputs are handled one by one with
 /// [`Master::handle`](crate::Master::handle).
@@ -88,6 +89,13 @@ pub enum Input {
         from: Pid,
         /// The message.
         message: Box<AgentToMaster>,
+    },
+    /// An agent's reregistration, as it comes from the network.
+    Reregistration {
+        /// The agent.
+        from: Pid,
+        /// The message.
+        message: Box<Reregistration>,
     },
     /// A linked peer that is gone or whose connection broke.
     Exited(Pid),

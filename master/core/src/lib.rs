@@ -60,6 +60,7 @@ pub use logins::Login;
 pub use master::Master;
 pub use metrics::Metrics;
 pub use quotas::Quotas;
+pub use report::Reregistration;
 pub use roles::{RoleUsage, RoleView};
 pub use snapshot::Snapshot;
 pub use task::{Task, TaskDetails};

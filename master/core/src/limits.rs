@@ -104,5 +104,9 @@ pub const FREE_TASK_BYTES: usize = 4 << 10;
 /// Maximum number of addresses for which the master remembers how much their agents have reported.
 pub const MAX_REPORTING_CLIENTS: usize = 100_000;
 
+/// Maximum memory, in bytes, of the resources of reported tasks that are kept so that they need not be decoded again.
+/// Their details have the same limit.
+pub const MAX_INTERNED_BYTES: usize = 16 << 20;
+
 /// Approximate memory, in bytes, of a task or an executor without its description.
 pub(crate) const RECORD_BYTES: usize = 1 << 10;

@@ -28,6 +28,7 @@ use crate::operators::Operators;
 use crate::pings::Pings;
 use crate::quotas::Quotas;
 use crate::removals::Removals;
+use crate::report::TaskDecoder;
 use crate::snapshot::Snapshot;
 use crate::turn::Turn;
 use crate::writes::Writes;
@@ -56,6 +57,7 @@ pub struct Master {
     pub(crate) pings: Pings,
     pub(crate) removals: Removals,
     pub(crate) operators: Operators,
+    pub(crate) task_decoder: TaskDecoder,
     /// The connections of frameworks whose reconciliation pauses, as after [`Input::StreamBusy`].
     pub(crate) busy: BTreeSet<Connection>,
     pub(crate) metrics: Arc<Metrics>,
@@ -94,6 +96,7 @@ impl Master {
             pings: Pings::default(),
             removals: Removals::default(),
             operators: Operators::default(),
+            task_decoder: TaskDecoder::default(),
             busy: BTreeSet::new(),
             metrics: Arc::default(),
             ids: Ids::default(),
@@ -135,7 +138,7 @@ impl Master {
             elected: self.elected,
             agents: self.agents.view().clone(),
             frameworks: self.frameworks.view().clone(),
-            offers: self.offers.clone(),
+            offers: self.offers.view(),
             inverse_offers: self.inverse_offers.clone(),
             operations: self.operations.clone(),
             maintenance: Arc::clone(&self.maintenance),
@@ -147,6 +150,7 @@ impl Master {
             operator_streams: self.operators.len(),
             waiting_changes: self.waiting_changes.len(),
             framework_bytes: self.frameworks.shares().total().bytes,
+            interned_bytes: self.task_decoder.bytes(),
             metrics: Arc::clone(&self.metrics),
             publish_per_framework_metrics: self.config.publish_per_framework_metrics,
         }
@@ -163,11 +167,11 @@ impl Master {
                 principal,
                 call,
             } => {
-                self.scheduler_call(turn, token, stream, principal, *call);
+                self.scheduler_call(turn, token, stream, principal, call);
             }
             Input::StreamClosed(stream) => self.stream_closed(turn, stream),
             Input::DriverCall { from, force, call } => {
-                self.driver_call(turn, &from, force, *call);
+                self.driver_call(turn, &from, force, call);
             }
             Input::DriverDeactivate { from, framework } => {
                 self.driver_deactivate(turn, &from, &framework);
@@ -184,6 +188,7 @@ impl Master {
                 principal,
             } => self.secret_checked(turn, *login, peer, principal),
             Input::Agent { from, message } => self.agent_message(turn, &from, *message),
+            Input::Reregistration { from, message } => self.reregister_agent(turn, &from, *message),
             Input::Exited(pid) => self.exited(turn, &pid),
             Input::HostAnswered { agent, answer } => self.host_answered(turn, &agent, answer),
             Input::Offers(offers) => self.make_offers(turn, offers),
@@ -209,10 +214,9 @@ impl Master {
         message: AgentToMaster,
     ) {
         match message {
-            AgentToMaster::Register(_) | AgentToMaster::Reregister(_)
-                if !self.may_register(from) => {}
+            AgentToMaster::Register(_) if !self.may_register(from) => {}
             AgentToMaster::Register(message) => self.register_agent(turn, from, message),
-            AgentToMaster::Reregister(message) => self.reregister_agent(turn, from, message),
+            AgentToMaster::Reregister(message) => self.reregister_agent(turn, from, message.into()),
             AgentToMaster::Unregister(message) => self.unregister_agent(turn, from, &message),
             AgentToMaster::Update(message) => self.update_agent(turn, message),
             AgentToMaster::StatusUpdate(message) => self.status_update(turn, message),
@@ -251,7 +255,10 @@ impl Master {
             Input::SchedulerCall { token, .. } | Input::OperatorCall { token, .. } => {
                 turn.answer(*token, later());
             }
-            Input::Agent { .. } | Input::DriverCall { .. } | Input::DriverDeactivate { .. } => {
+            Input::Agent { .. }
+            | Input::Reregistration { .. }
+            | Input::DriverCall { .. }
+            | Input::DriverDeactivate { .. } => {
                 self.metrics_mut().dropped_messages += 1;
             }
             Input::Written { .. }

@@ -1,16 +1,23 @@
 //! Parsing and validation of the messages with which agents register and reregister.
 
-use std::collections::BTreeSet;
+mod interner;
+mod message;
+mod tasks;
+
 use std::sync::Arc;
 
 use messages::binary::{encoded_size, size_in_memory};
-use messages::internal::{ReregisterSlaveMessage, archive};
+use messages::internal::archive;
 use messages::v1;
 use model::Resources;
 use model::ids::{AgentId, FrameworkId};
 use model::validation::report::{self, ReportError, Reported};
+use runtime_core::DecodeError;
+use thiserror::Error;
 use uuid::Uuid;
 
+pub use self::message::Reregistration;
+pub(crate) use self::tasks::TaskDecoder;
 use crate::agents::{AgentCapabilities, Arrival};
 use crate::executor::Executor;
 use crate::frameworks::description_bytes;
@@ -27,6 +34,15 @@ pub(crate) struct Report {
     pub(crate) completed: Vec<archive::Framework>,
     /// Approximate memory of the agent's description, with the resources of tasks that have unusually many.
     pub(crate) description_bytes: usize,
+}
+
+/// The reason for ignoring a reregistration.
+#[derive(Debug, Error)]
+pub(crate) enum ReadError {
+    #[error("a task can't be decoded: {0}")]
+    Task(#[from] DecodeError),
+    #[error(transparent)]
+    Invalid(#[from] ReportError),
 }
 
 /// Returns the approximate memory of an agent's description.
@@ -69,12 +85,13 @@ pub(crate) fn read_arrival(
 }
 
 impl Report {
-    pub(crate) fn read(message: ReregisterSlaveMessage) -> Result<Self, ReportError> {
-        let large =
-            |task: &v1::Task| resource_bytes(&task.resources).saturating_sub(FREE_TASK_BYTES);
+    pub(crate) fn read(
+        mut message: Reregistration,
+        decoder: &mut TaskDecoder,
+    ) -> Result<Self, ReadError> {
+        let (message, encoded_tasks) = message.parts();
         let (checkpointed, version) = (&message.checkpointed_resources, message.version.as_deref());
-        let description_bytes = arrival_bytes(&message.slave, checkpointed, version)
-            + message.tasks.iter().map(large).sum::<usize>();
+        let mut description_bytes = arrival_bytes(&message.slave, checkpointed, version);
         let arrival = read_arrival(
             message.slave,
             &message.checkpointed_resources,
@@ -87,13 +104,18 @@ impl Report {
         for info in &message.executor_infos {
             reported.add_executor(info)?;
         }
-        for task in &message.tasks {
-            let (id, agent) = (&task.task_id.value, &task.agent_id.value);
-            reported.add_task(id, agent, &task.framework_id.value)?;
-        }
         let ids = message.frameworks.iter().filter_map(|it| it.id.as_ref());
         let frameworks = ids.map(FrameworkId::from).collect();
-        let tasks = read_tasks(message.tasks, &agent, &frameworks)?;
+        let mut tasks = Vec::new();
+        for encoded in encoded_tasks {
+            let (task, resource_bytes) = decoder.decode(encoded, &agent, &frameworks)?;
+            description_bytes += resource_bytes.saturating_sub(FREE_TASK_BYTES);
+            tasks.push(task);
+        }
+        for task in &tasks {
+            let (id, agent) = (task.id().as_str(), task.agent().as_str());
+            reported.add_task(id, agent, task.framework().as_str())?;
+        }
         let executors = read_executors(message.executor_infos, &agent)?;
         let executors_hold = executors
             .iter()
@@ -146,21 +168,4 @@ fn read_executors(
         executors.extend(framework.map(|framework| (framework, executor)));
     }
     Ok(executors)
-}
-
-fn read_tasks(
-    tasks: Vec<v1::Task>,
-    agent: &AgentId,
-    frameworks: &BTreeSet<FrameworkId>,
-) -> Result<Vec<Task>, ReportError> {
-    let mut read: Vec<Task> = Vec::with_capacity(tasks.len());
-    for task in tasks {
-        // Share one ID between all tasks of a framework.
-        let framework = frameworks.get(task.framework_id.value.as_str()).cloned();
-        let framework = framework.unwrap_or_else(|| task.framework_id.clone().into());
-        let resources = Resources::from_proto(&task.resources)?;
-        let task = Task::reported(task, framework, agent.clone(), resources, read.last());
-        read.push(task);
-    }
-    Ok(read)
 }

@@ -11,14 +11,15 @@ use model::acls::Acls;
 use model::{Resources, Role};
 use runtime_core::Time;
 
-use crate::agents::AgentsView;
+use crate::agents::{Agent, AgentsView};
 use crate::frameworks::{Framework, FrameworksView};
 use crate::inverse_offers::InverseOffers;
 use crate::maintenance::Maintenance;
 use crate::metrics::Metrics;
-use crate::offers::{Offer, Offers};
+use crate::offers::{Offer, OffersView};
 use crate::operations::Operations;
 use crate::quotas::Quotas;
+use crate::visibility::without_roles;
 
 /// The whole state at one moment. Immutable, and cheap to clone and to send to other threads,
 /// because snapshots share unchanged data.
@@ -36,7 +37,7 @@ pub struct Snapshot {
     /// All frameworks, with their tasks and executors.
     pub frameworks: FrameworksView,
     /// All outstanding offers.
-    pub offers: Offers,
+    pub offers: OffersView,
     /// Inverse offers, and the responses of frameworks.
     pub inverse_offers: InverseOffers,
     /// Operations that are unfinished or unacknowledged.
@@ -59,6 +60,8 @@ pub struct Snapshot {
     pub waiting_changes: usize,
     /// Approximate memory of the frameworks that are not completed.
     pub(crate) framework_bytes: usize,
+    /// Approximate memory of the parts of reported tasks that are kept for later reports.
+    pub(crate) interned_bytes: usize,
     /// Counters.
     pub metrics: Arc<Metrics>,
     /// Whether [`Self::metrics`] includes the metrics of each framework.
@@ -99,10 +102,14 @@ impl Snapshot {
 
     /// Returns a framework's outstanding offers.
     pub fn offers_to(&self, framework: &Framework) -> impl Iterator<Item = &Offer> {
-        let ids = framework.offers().iter();
-        ids.filter_map(|id| self.offers.get(id.as_str()))
-            .map(AsRef::as_ref)
-            .filter(|it: &&Offer| !self.hidden_roles.contains(&it.role))
+        let offers = self.offers.to_framework(framework.id());
+        offers.filter(|it| !self.hidden_roles.contains(&it.role))
+    }
+
+    /// Returns the resources in an agent's outstanding offers.
+    pub fn offered_on(&self, agent: &Agent) -> Resources {
+        let offered = self.offers.on_agent(agent.id()).map(Offer::resources);
+        without_roles(&offered.sum(), &self.hidden_roles)
     }
 
     /// Returns all frameworks. Completed ones come last.
@@ -159,6 +166,7 @@ impl Snapshot {
         let active = self.agents.active();
         gauge("slaves_active", active as f64);
         gauge("slaves_inactive", (agents - active) as f64);
+        gauge("interned_bytes", self.interned_bytes as f64);
         gauge("slaves_unreachable", self.agents.unreachable().len() as f64);
     }
 

@@ -1,6 +1,6 @@
 //! Tasks.
 
-mod encoding;
+pub(crate) mod encoding;
 mod statuses;
 
 use std::collections::BTreeMap;
@@ -84,6 +84,42 @@ impl TaskDetails {
     }
 }
 
+/// Details that several tasks can have, with their approximate memory.
+#[derive(Debug, Clone)]
+pub(crate) struct SharedDetails {
+    details: Arc<TaskDetails>,
+    bytes: u32,
+}
+
+impl SharedDetails {
+    /// Takes the details out of a task that an agent reports.
+    pub(crate) fn take_from(task: &mut v1::Task) -> Self {
+        let details = TaskDetails {
+            user: task.user.take(),
+            labels: task.labels.take(),
+            discovery: task.discovery.take().map(Box::new),
+            container: task.container.without_secrets().map(Box::new),
+            health_check: task.health_check.without_secrets().map(Box::new),
+            kill_policy: task.kill_policy,
+            limits: std::mem::take(&mut task.limits),
+        };
+        Self {
+            bytes: details.bytes(),
+            details: Arc::new(details),
+        }
+    }
+
+    /// Returns whether [`Self::take_from`] has left secrets in the task.
+    pub(crate) fn lacks_secrets_of(&self, task: &v1::Task) -> bool {
+        self.details.container.as_deref() != task.container.as_ref()
+            || self.details.health_check.as_deref() != task.health_check.as_ref()
+    }
+
+    pub(crate) const fn bytes(&self) -> usize {
+        self.bytes as usize
+    }
+}
+
 impl Task {
     /// Creates the record of a task that is about to be sent to its agent.
     pub(crate) fn launched(
@@ -129,14 +165,13 @@ impl Task {
         }
     }
 
-    /// Creates the record of a task that an agent reports. Shares equal data with `before`, because
-    /// tasks of one agent are often alike.
+    /// Creates the record of a task that an agent reports. The resources and details in `task` are ignored.
     pub(crate) fn reported(
-        task: v1::Task,
+        task: &v1::Task,
         framework: FrameworkId,
         agent: AgentId,
-        resources: Resources,
-        before: Option<&Self>,
+        resources: Arc<Resources>,
+        SharedDetails { details, bytes }: SharedDetails,
     ) -> Self {
         let state = |state| v1::TaskState::try_from(state).ok();
         let unacknowledged = task
@@ -144,22 +179,6 @@ impl Task {
             .as_deref()
             .and_then(|it| Uuid::from_slice(it).ok())
             .and_then(|uuid| Some((task.status_update_state.and_then(state)?, uuid)));
-        let details = TaskDetails {
-            user: task.user,
-            labels: task.labels,
-            discovery: task.discovery.map(Box::new),
-            container: task.container.without_secrets().map(Box::new),
-            health_check: task.health_check.without_secrets().map(Box::new),
-            kill_policy: task.kill_policy,
-            limits: task.limits,
-        };
-        let (details, detail_bytes) = match before.filter(|it| *it.details == details) {
-            Some(before) => (Arc::clone(&before.details), before.detail_bytes),
-            None => {
-                let bytes = details.bytes();
-                (Arc::new(details), bytes)
-            }
-        };
         let changed = task.statuses.last().and_then(|status| status.timestamp);
         let (id, name) = id_and_name(&task.task_id, &task.name);
         Self {
@@ -169,16 +188,17 @@ impl Task {
             agent,
             executor: task
                 .executor_id
+                .as_ref()
                 .filter(|executor| !executor.value.is_empty())
-                .map(|executor| ExecutorId::from(&executor)),
+                .map(ExecutorId::from),
             state: state(task.state).unwrap_or(v1::TaskState::TaskUnknown),
             unacknowledged,
             passed_on: 0.0,
             is_acknowledged: false,
-            resources: shared(resources, before.map(|task| &task.resources)),
+            resources,
             statuses: Statuses::new(&task.statuses),
             details,
-            detail_bytes,
+            detail_bytes: bytes,
             changed,
             command: None,
         }
@@ -422,14 +442,6 @@ fn share<T: PartialEq>(new: &mut Arc<T>, latest: &mut Arc<T>) {
     match Arc::ptr_eq(new, latest) || new == latest {
         true => *new = Arc::clone(latest),
         false => *latest = Arc::clone(new),
-    }
-}
-
-/// Returns `before` if it equals `value`, to save memory.
-fn shared<T: PartialEq>(value: T, before: Option<&Arc<T>>) -> Arc<T> {
-    match before {
-        Some(before) if **before == value => Arc::clone(before),
-        _ => Arc::new(value),
     }
 }
 

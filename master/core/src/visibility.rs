@@ -1,12 +1,12 @@
 //! The parts of the state that a client may see.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use messages::v1::{CommandInfo, FrameworkInfo};
-use model::Role;
 use model::acls::{Acls, Action};
 use model::operation::Conversion;
+use model::{Resources, Role};
 
 use crate::executor::Executor;
 use crate::frameworks::Framework;
@@ -97,6 +97,17 @@ impl Viewer<'_> {
         );
         Some(Arc::new(visible))
     }
+}
+
+/// Returns the resources that are neither reserved for nor allocated to these roles.
+pub(crate) fn without_roles(resources: &Resources, roles: &BTreeSet<Role>) -> Resources {
+    resources.filter(|resource| {
+        let mut own = resource
+            .allocation()
+            .into_iter()
+            .chain(resource.reservation_role());
+        !own.any(|role| roles.contains(role))
+    })
 }
 
 impl Master {

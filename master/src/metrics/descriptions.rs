@@ -60,6 +60,11 @@ pub(super) const PROCESS: &[Description] = &[
         "master_framework_bytes",
         "Estimated memory of frameworks, with their tasks and executors.",
     ),
+    Description::gauge(
+        "master/interned_bytes",
+        "master_interned_bytes",
+        "Estimated memory of reported resources and labels that are kept for later reports.",
+    ),
     Description::counter(
         "master/launches_refused_{reason}",
         "master_launches_refused_total",

@@ -33,6 +33,15 @@ pub(crate) fn decode_unlimited<T: Described>(body: Bytes) -> Result<T, DecodeErr
     check(T::decode(body.clone()), &body)
 }
 
+/// Checks the limit on the memory of a message that is decoded in parts.
+///
+/// # Errors
+///
+/// The same as [`decoded_size`], except that small messages always pass.
+pub fn check_size<T: Described>(body: &[u8]) -> Result<(), DecodeError> {
+    memory::check(T::table(), body)
+}
+
 /// Returns the approximate size of a message in memory once it is decoded, in bytes.
 ///
 /// # Errors

@@ -6,14 +6,15 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use messages::v1;
 use messages::v1::agent_info::capability::Type;
-use model::ids::{AgentId, ExecutorId, FrameworkId, OfferId, TaskId};
-use model::{Resource, Resources, Role};
+use model::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
+use model::{Resources, Role};
 use runtime_core::{Pid, Time};
 use uuid::Uuid;
 
 use super::{AgentCapabilities, AwaitedTasks, Deactivation};
 use crate::allocator::{self, AgentFacts};
 use crate::description::Description;
+use crate::visibility::without_roles;
 
 /// An agent that has registered with this master, with its resources, tasks and executors.
 #[derive(Debug, Clone)]
@@ -32,13 +33,11 @@ pub struct Agent {
     pub(super) total: Arc<Resources>,
     /// Whether `total` has ever changed.
     pub(super) has_total_changed: bool,
-    offered: Resources,
     used: OrdMap<FrameworkId, Arc<Resources>>,
     tasks: OrdSet<(FrameworkId, TaskId)>,
     executors: OrdSet<(FrameworkId, ExecutorId)>,
     /// Tasks that will show whether some of `executors` still run.
     awaited_tasks: AwaitedTasks,
-    offers: OrdSet<OfferId>,
     killed: OrdSet<(FrameworkId, TaskId)>,
     pub(super) resource_version: Option<Uuid>,
     /// Whether the agent has listed its operations since it last registered.
@@ -128,11 +127,6 @@ impl Agent {
         &self.total
     }
 
-    /// Returns the resources in outstanding offers.
-    pub const fn offered(&self) -> &Resources {
-        &self.offered
-    }
-
     /// Returns the resources that live tasks and executors use, by framework. Frameworks that use
     /// nothing are absent.
     pub const fn used(&self) -> &OrdMap<FrameworkId, Arc<Resources>> {
@@ -180,11 +174,6 @@ impl Agent {
             .map(|(_, executor)| executor)
     }
 
-    /// Returns the outstanding offers of the agent's resources.
-    pub const fn offers(&self) -> &OrdSet<OfferId> {
-        &self.offers
-    }
-
     /// Returns whether the agent expects `reservations` in resources, rather than `role`.
     pub fn reads_reservations(&self) -> bool {
         self.capabilities.has(Type::ReservationRefinement)
@@ -226,18 +215,10 @@ impl Agent {
 
     /// Removes all resources that are reserved for or allocated to these roles.
     pub(crate) fn hide(&mut self, roles: &BTreeSet<Role>) {
-        let is_visible = |resource: &Resource| {
-            let roles_of = [resource.allocation(), resource.reservation_role()];
-            !roles_of
-                .into_iter()
-                .flatten()
-                .any(|role| roles.contains(role))
-        };
-        self.total = Arc::new(self.total.filter(is_visible));
-        self.own = Arc::new(self.own.filter(is_visible));
-        self.offered = self.offered.filter(is_visible);
+        self.total = Arc::new(without_roles(&self.total, roles));
+        self.own = Arc::new(without_roles(&self.own, roles));
         let used = std::mem::take(&mut self.used).into_iter();
-        let used = used.map(|(id, used)| (id, Arc::new(used.filter(is_visible))));
+        let used = used.map(|(id, used)| (id, Arc::new(without_roles(&used, roles))));
         self.used = used.collect();
     }
 
@@ -315,16 +296,6 @@ impl Agent {
     /// Drops the pending tasks of an executor, because it is now known whether it runs.
     pub(crate) fn confirm_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) {
         self.awaited_tasks.remove_executor(framework, executor);
-    }
-
-    pub(crate) fn add_offer(&mut self, offer: &OfferId, resources: &Resources) {
-        self.offers.insert(offer.clone());
-        self.offered += resources;
-    }
-
-    pub(crate) fn remove_offer(&mut self, offer: &OfferId, resources: &Resources) {
-        self.offers.remove(offer);
-        self.offered -= resources;
     }
 
     /// Records a kill that could not be sent, up to
@@ -412,12 +383,10 @@ impl Arrival {
             connection: AgentConnection::Active,
             registered: now,
             reregistered: None,
-            offered: Resources::default(),
             used: OrdMap::new(),
             tasks: OrdSet::new(),
             executors: OrdSet::new(),
             awaited_tasks: AwaitedTasks::default(),
-            offers: OrdSet::new(),
             killed: OrdSet::new(),
             resource_version: self.resource_version,
             has_listed_operations: false,

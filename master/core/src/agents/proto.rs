@@ -6,7 +6,7 @@ use super::Agent;
 use crate::registry::time_info;
 
 impl Agent {
-    /// Returns the agent as in GET_AGENTS and AGENT_ADDED.
+    /// Returns the agent as in AGENT_ADDED. GET_AGENTS adds the offered resources.
     pub fn to_proto(&self) -> get_agents::Agent {
         get_agents::Agent {
             agent_info: self.to_info(),
@@ -18,7 +18,7 @@ impl Agent {
             reregistered_time: self.reregistered.map(time_info),
             total_resources: self.total.to_proto_endpoint(),
             allocated_resources: self.total_used().to_proto_endpoint(),
-            offered_resources: self.offered().to_proto_endpoint(),
+            offered_resources: Vec::new(),
             capabilities: self.capabilities.to_proto(),
             resource_providers: Vec::new(),
             drain_info: self.deactivation.and_then(|it| it.drain),

@@ -6,6 +6,7 @@ use messages::v1::agent_info::capability::Type;
 use model::Resources;
 
 use super::Agent;
+use crate::offers::{Offer, Offers};
 
 impl Agent {
     /// Returns whether the agent applies operations itself. Older ones are sent all their
@@ -27,11 +28,12 @@ impl Agent {
 
     /// Returns whether the agent still has the resources that the allocator chose for an offer. The
     /// total may have changed while they were on their way.
-    pub(crate) fn can_offer(&self, resources: &Resources) -> bool {
+    pub(crate) fn can_offer(&self, resources: &Resources, offers: &Offers) -> bool {
         if !self.has_total_changed {
             return true;
         }
-        let free = self.unused() - self.offered().unallocated().non_shared();
+        let offered: Resources = offers.on_agent(self.id()).map(Offer::resources).sum();
+        let free = self.unused() - offered.unallocated().non_shared();
         free.contains(&resources.unallocated())
     }
 

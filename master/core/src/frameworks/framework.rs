@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-use imbl::{OrdMap, OrdSet, Vector};
+use imbl::{OrdMap, Vector};
 use messages::internal::UpdateFrameworkMessage;
 use messages::{binary, v1};
-use model::ids::{AgentId, ExecutorId, FrameworkId, OfferId, TaskId};
+use model::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
 use model::{Resources, Role};
 use runtime_core::{Pid, Time};
 
@@ -47,7 +47,7 @@ pub struct Framework {
     pub(super) invalid_tasks: Bounded<TaskId, ()>,
     pub(super) executors: OrdMap<(AgentId, ExecutorId), Arc<Executor>>,
     pub(super) presence: OrdMap<AgentId, u32>,
-    pub(super) offers: OrdSet<OfferId>,
+    pub(super) offer_count: usize,
     pub(super) used: Resources,
     /// Number of live tasks and executors whose resources `used` does not show in full.
     pub(super) beyond_amounts: u32,
@@ -123,7 +123,7 @@ impl Framework {
             completed_limit: config.max_completed_tasks_per_framework,
             executors: OrdMap::new(),
             presence: OrdMap::new(),
-            offers: OrdSet::new(),
+            offer_count: 0,
             used: Resources::default(),
             beyond_amounts: 0,
             offered: Resources::default(),
@@ -255,9 +255,9 @@ impl Framework {
         &self.presence
     }
 
-    /// Returns the outstanding offers to the framework.
-    pub const fn offers(&self) -> &OrdSet<OfferId> {
-        &self.offers
+    /// Returns the number of outstanding offers to the framework.
+    pub const fn offer_count(&self) -> usize {
+        self.offer_count
     }
 
     /// Returns the resources that live tasks and executors use. Contains scalars only, because
@@ -522,13 +522,13 @@ impl Framework {
         Some(executor)
     }
 
-    pub(crate) fn add_offer(&mut self, offer: &OfferId, resources: &Resources) {
-        self.offers.insert(offer.clone());
+    pub(crate) fn add_offer(&mut self, resources: &Resources) {
+        self.offer_count += 1;
         self.offered += amounts(resources);
     }
 
-    pub(crate) fn remove_offer(&mut self, offer: &OfferId, resources: &Resources) {
-        self.offers.remove(offer);
+    pub(crate) fn remove_offer(&mut self, resources: &Resources) {
+        self.offer_count = self.offer_count.saturating_sub(1);
         self.offered -= amounts(resources);
     }
 

@@ -110,7 +110,7 @@ impl Framework {
             let suppressed = self.suppressed().contains(role);
             out(&format!("roles/{role}/suppressed"), u64::from(suppressed));
         }
-        out("offers/outstanding", self.offers().len() as u64);
+        out("offers/outstanding", self.offer_count as u64);
         out("offers/sent", metrics.offers_sent);
         out("offers/accepted", metrics.offers_accepted);
         out("offers/declined", metrics.offers_declined);

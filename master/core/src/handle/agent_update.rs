@@ -17,6 +17,7 @@ use super::report_room::operation_bytes;
 use crate::agents::{Arrival, Held};
 use crate::allocator::messages::UpdateAgent;
 use crate::master::Master;
+use crate::offers::offer_ids;
 use crate::operations::{Accounting, Operation, uuid_proto};
 use crate::report::resource_bytes;
 use crate::turn::Turn;
@@ -75,13 +76,8 @@ impl Master {
             return;
         }
         let total = Arc::new(agent.total().non_revocable() + revocable);
-        let stale: Vec<_> = agent
-            .offers()
-            .iter()
-            .filter_map(|id| self.offers.get(id.as_str()))
-            .filter(|offer| !offer.resources().revocable().is_empty())
-            .map(|offer| offer.id().clone())
-            .collect();
+        let offers = self.offers.on_agent(id);
+        let stale = offer_ids(offers.filter(|it| !it.resources().revocable().is_empty()));
         self.agents.set_total(id, Arc::clone(&total));
         // The allocator must know the new total before resources are freed.
         turn.allocator(UpdateAgent {

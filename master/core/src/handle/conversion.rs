@@ -31,6 +31,7 @@ use crate::events;
 use crate::frameworks::Framework;
 use crate::limits::{MAX_CHECKPOINTED_RESOURCES, MAX_OPERATIONS_PER_AGENT};
 use crate::master::Master;
+use crate::offers::offer_ids;
 use crate::operation_checks::{self, Request};
 use crate::operations::{self, Accounting, uuid_proto};
 use crate::status::explanation;
@@ -375,11 +376,12 @@ impl Master {
 
     /// Rescinds the offers of an agent that no longer fit into its total.
     pub(crate) fn rescind_unfit_offers(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
-        let Some(agent) = self.agents.get(id).filter(|it| !it.offers().is_empty()) else {
+        let offers = offer_ids(self.offers.on_agent(id));
+        let Some(agent) = self.agents.get(id).filter(|_| !offers.is_empty()) else {
             return;
         };
         let mut free = agent.unused();
-        for id in agent.offers().clone() {
+        for id in offers {
             let offer = self.offers.get(id.as_str());
             let offered = offer
                 .map(|it| it.resources().unallocated())

@@ -17,6 +17,7 @@ use crate::events;
 use crate::input::Timer;
 use crate::limits::MIN_INVERSE_OFFER_INTERVAL;
 use crate::master::Master;
+use crate::offers::offer_ids;
 use crate::registry::time_info;
 use crate::turn::Turn;
 
@@ -31,8 +32,7 @@ impl Master {
             let Some(unavailability) = agent.unavailability() else {
                 continue;
             };
-            let offers = agent.offers().iter();
-            let offers = offers.filter_map(|it| self.offers.get(it.as_str()));
+            let offers = self.offers.on_agent(id);
             let holders = offers.map(|it| it.framework()).chain(agent.used().keys());
             let due = holders.filter(|it| self.is_due(it, id, turn.env.now));
             for framework in due.cloned().collect::<BTreeSet<_>>() {
@@ -135,8 +135,7 @@ impl Master {
 
     /// Rescinds all offers and inverse offers of an agent.
     pub(crate) fn rescind_all_offers(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
-        let offers = self.agents.get(id).map(|it| it.offers().clone());
-        for offer in offers.into_iter().flatten() {
+        for offer in offer_ids(self.offers.on_agent(id)) {
             self.rescind(turn, &offer);
         }
         let frameworks: Vec<_> = self.inverse_offers.frameworks_asked(id).cloned().collect();

@@ -300,10 +300,7 @@ impl Master {
     pub(crate) fn remove_offer(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
         let offer = self.offers.remove(id)?;
         if let Some(framework) = self.frameworks.get_mut(offer.framework()) {
-            framework.remove_offer(id, offer.resources());
-        }
-        if let Some(agent) = self.agents.get_mut(offer.agent()) {
-            agent.remove_offer(id, offer.resources());
+            framework.remove_offer(offer.resources());
         }
         Some(offer)
     }

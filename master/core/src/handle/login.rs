@@ -140,20 +140,18 @@ impl Master {
         effects: &mut Vec<Effect>,
     ) -> Option<Input> {
         let (from, subscribe) = match &mut input {
-            Input::Agent { from, message } if self.config.certifies_agents => {
-                if !self.speaks_for_itself(from.address.ip(), message) {
-                    warn!(agent = %from, "audit: ignoring an agent that speaks for another one");
-                    return None;
-                }
-                return Some(input);
+            Input::Agent { from, message } => {
+                let is_own_message = |master: &Self, ip| master.speaks_for_itself(ip, message);
+                return self
+                    .admit_agent(from, peer, is_own_message)
+                    .then_some(input);
             }
-            Input::Agent { from, .. } => {
-                let is_known = self.logins.confirms(from, peer, ClientKind::Agent);
-                if !is_known.unwrap_or(!self.config.authenticate_agents) {
-                    warn!(agent = %from, "ignoring an agent that has not logged in");
-                    return None;
-                }
-                return Some(input);
+            Input::Reregistration { from, message } => {
+                let is_own_message =
+                    |master: &Self, ip| master.is_own_reregistration(ip, &message.rest.slave);
+                return self
+                    .admit_agent(from, peer, is_own_message)
+                    .then_some(input);
             }
             Input::DriverCall { from, call, .. } => (&*from, call.subscribe.as_mut()),
             Input::DriverDeactivate { from, .. } => (&*from, None),
@@ -179,15 +177,34 @@ impl Master {
         None
     }
 
+    /// Decides whether an agent's message is taken. With certificates, `is_own_message` must confirm the agent's address.
+    fn admit_agent(
+        &mut self,
+        from: &Pid,
+        peer: Option<IpAddr>,
+        is_own_message: impl FnOnce(&Self, IpAddr) -> bool,
+    ) -> bool {
+        if self.config.certifies_agents {
+            let is_admitted = is_own_message(self, from.address.ip());
+            if !is_admitted {
+                warn!(agent = %from, "audit: ignoring an agent that speaks for another one");
+            }
+            return is_admitted;
+        }
+        let is_known = self.logins.confirms(from, peer, ClientKind::Agent);
+        let is_admitted = is_known.unwrap_or(!self.config.authenticate_agents);
+        if !is_admitted {
+            warn!(agent = %from, "ignoring an agent that has not logged in");
+        }
+        is_admitted
+    }
+
     /// Returns whether a message is about the agent at the address `from`, and no other.
     fn speaks_for_itself(&self, from: IpAddr, message: &AgentToMaster) -> bool {
-        let is_own_host = |info: &AgentInfo| info.hostname.parse().unwrap_or(from) == from;
         let id = match message {
             AgentToMaster::Pong(_) => return true,
-            AgentToMaster::Register(it) => return is_own_host(&it.slave),
-            AgentToMaster::Reregister(it) => {
-                it.slave.id.as_ref().filter(|_| is_own_host(&it.slave))
-            }
+            AgentToMaster::Register(it) => return is_own_host(from, &it.slave),
+            AgentToMaster::Reregister(it) => return self.is_own_reregistration(from, &it.slave),
             AgentToMaster::Unregister(it) => Some(&it.slave_id),
             AgentToMaster::Update(it) => Some(&it.slave_id),
             AgentToMaster::OperationStatus(it) => it.slave_id.as_ref(),
@@ -195,12 +212,20 @@ impl Master {
             AgentToMaster::ExitedExecutor(it) => Some(&it.slave_id),
             AgentToMaster::ExecutorToFramework(it) => Some(&it.slave_id),
         };
-        id.map(AgentId::from).is_some_and(|id| {
-            // An ID from before the certificates has no address.
-            let registered = || self.agents.get(&id).map(|it| it.pid().address.ip());
-            let owner = address_in_id(id.as_str()).or_else(registered);
-            owner.is_none_or(|owner| owner == from)
-        })
+        id.is_some_and(|id| self.is_own_id(from, &id.into()))
+    }
+
+    /// Returns whether a reregistration describes the agent at the address `from`, and no other.
+    fn is_own_reregistration(&self, from: IpAddr, info: &AgentInfo) -> bool {
+        let id = info.id.as_ref();
+        is_own_host(from, info) && id.is_some_and(|id| self.is_own_id(from, &id.into()))
+    }
+
+    fn is_own_id(&self, from: IpAddr, id: &AgentId) -> bool {
+        // An ID from before the certificates has no address.
+        let registered = || self.agents.get(id).map(|it| it.pid().address.ip());
+        let owner = address_in_id(id.as_str()).or_else(registered);
+        owner.is_none_or(|owner| owner == from)
     }
 
     /// Returns the principal whose rate limit applies to a driver's message.
@@ -231,6 +256,10 @@ impl Master {
         let authorized = authorized.inspect_err(|error| warn!(%agent, "audit: {error}"));
         authorized.is_ok()
     }
+}
+
+fn is_own_host(from: IpAddr, info: &AgentInfo) -> bool {
+    info.hostname.parse().unwrap_or(from) == from
 }
 
 fn refusal(reason: &str) -> Answer {

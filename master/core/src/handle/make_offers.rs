@@ -57,7 +57,7 @@ impl Master {
         let agent = self
             .agents
             .get(&agent_id)
-            .filter(|it| it.is_active() && it.can_offer(&resources));
+            .filter(|it| it.is_active() && it.can_offer(&resources, &self.offers));
         let shown = framework
             .zip(agent)
             .and_then(|(framework, _)| shown_resources(framework, &resources));
@@ -68,9 +68,8 @@ impl Master {
         let id = self.next_offer_id();
         let framework = self.frameworks.get_mut(&framework_id)?;
         let multi_role = framework.capabilities().multi_role();
-        framework.add_offer(&id, &resources);
-        let agent = self.agents.get_mut(&agent_id)?;
-        agent.add_offer(&id, &resources);
+        framework.add_offer(&resources);
+        let agent = self.agents.get(&agent_id)?;
         let pid = agent.pid().clone();
         let mut attributes = agent.info().attributes().to_vec();
         let missing = agent.capabilities().missing_abilities();

@@ -278,20 +278,15 @@ impl Cluster {
         while !self.offers.is_empty() {
             self.step(Step::Offer);
         }
-        while !self.world.master.offers.is_empty() {
+        while !self.world.master.offers.all().is_empty() {
             self.step(Step::Accept(Vec::new(), false));
         }
         let effects = self.world.call(&self.framework, call(Type::Revive));
         self.carry_out(&effects);
         self.step(Step::Allocate);
         self.step(Step::Offer);
-        self.world
-            .master
-            .agents
-            .get(&self.agent)
-            .unwrap()
-            .offered()
-            .unallocated()
+        let offers = self.world.master.offers.on_agent(&self.agent);
+        offers.map(|it| it.resources().unallocated()).sum()
     }
 }
 

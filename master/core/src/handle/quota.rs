@@ -177,7 +177,7 @@ impl Master {
         quota: &Quota,
         mut held: Quantities,
     ) {
-        let offers = self.offers.clone();
+        let offers = self.offers.view();
         for offer in offers.all().values() {
             if !quotas::exceeds(&held, &quota.limits) {
                 break;

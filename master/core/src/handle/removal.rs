@@ -11,6 +11,7 @@ use crate::allocator::messages::RemoveAgent;
 use crate::effect::DriverDetail;
 use crate::input::Timer;
 use crate::master::Master;
+use crate::offers::offer_ids;
 use crate::registry::Operation;
 use crate::removals::{Failure, Waiting};
 use crate::status::Verdict;
@@ -183,8 +184,8 @@ impl Master {
         for (framework, executor) in agent.executors() {
             self.remove_executor(turn, framework, agent_id, executor);
         }
-        for offer in agent.offers() {
-            self.rescind(turn, offer);
+        for offer in offer_ids(self.offers.on_agent(agent_id)) {
+            self.rescind(turn, &offer);
         }
         self.forget_inverse_offers_on(turn, agent_id);
         self.lose_operations(turn, agent_id, loss);

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use messages::internal::{
-    KillTaskMessage, ReconcileTasksMessage, ReregisterSlaveMessage, ShutdownFrameworkMessage,
-    ShutdownMessage, SlaveReregisteredMessage,
+    KillTaskMessage, ReconcileTasksMessage, ShutdownFrameworkMessage, ShutdownMessage,
+    SlaveReregisteredMessage,
 };
 use messages::protocol::MasterToAgent;
 use messages::v1;
@@ -27,9 +27,9 @@ use crate::executor::Executor;
 use crate::input::Unanswered;
 use crate::master::Master;
 use crate::registry::Operation;
-use crate::report::Report;
+use crate::report::{Report, Reregistration};
 use crate::status::Verdict;
-use crate::task::Task;
+use crate::task::{SharedDetails, Task};
 use crate::turn::Turn;
 use crate::writes::Stage;
 
@@ -38,10 +38,13 @@ impl Master {
         &mut self,
         turn: &mut Turn<'_, '_>,
         from: &Pid,
-        message: ReregisterSlaveMessage,
+        message: Reregistration,
     ) {
+        if !self.may_register(from) {
+            return;
+        }
         self.metrics_mut().messages_reregister_slave += 1;
-        let mut report = match Report::read(message) {
+        let mut report = match Report::read(message, &mut self.task_decoder) {
             Ok(report) => report,
             Err(error) => {
                 tracing::warn!(%from, %error, "ignoring an agent's re-registration");
@@ -593,10 +596,11 @@ impl Master {
             return;
         };
         if let Some(framework) = self.frameworks.get_mut(&id) {
-            for task in archive.tasks {
+            for mut task in archive.tasks {
                 let resources = Resources::from_proto(&task.resources).unwrap_or_default();
                 let agent = AgentId::from(&task.agent_id);
-                let task = Task::reported(task, id.clone(), agent, resources, None);
+                let details = SharedDetails::take_from(&mut task);
+                let task = Task::reported(&task, id.clone(), agent, resources.into(), details);
                 framework.add_completed(task.into());
             }
         }

@@ -21,14 +21,14 @@ impl Master {
         token: Token,
         stream: Option<String>,
         principal: Option<String>,
-        call: Call,
+        call: Box<Call>,
     ) {
         if call.r#type() == Type::Subscribe {
             if stream.is_some() {
                 let why = "Subscribe calls should not include the 'Mesos-Stream-Id' header";
                 turn.answer(token, Outcome::BadRequest(why.to_owned()));
             } else {
-                self.subscribe_by_http(turn, token, principal, call);
+                self.subscribe_by_http(turn, token, principal, *call);
             }
             return;
         }
@@ -50,10 +50,10 @@ impl Master {
         turn: &mut Turn<'_, '_>,
         from: &Pid,
         force: bool,
-        call: Call,
+        call: Box<Call>,
     ) {
         if call.r#type() == Type::Subscribe {
-            self.subscribe_by_driver(turn, from, force, call);
+            self.subscribe_by_driver(turn, from, force, *call);
             return;
         }
         let id = call.framework_id.as_ref().map(FrameworkId::from);
@@ -95,7 +95,7 @@ impl Master {
         turn: &mut Turn<'_, '_>,
         token: Option<Token>,
         id: &FrameworkId,
-        call: Call,
+        call: Box<Call>,
     ) -> Option<Outcome> {
         if let Some(framework) = self.frameworks.get_mut(id) {
             framework.metrics_mut().called(call.r#type());

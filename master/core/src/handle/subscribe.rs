@@ -20,6 +20,7 @@ use crate::frameworks::{Client, Framework};
 use crate::input::Timer;
 use crate::limits::HEARTBEAT_INTERVAL;
 use crate::master::Master;
+use crate::offers::offer_ids;
 use crate::registry::Operation;
 use crate::turn::Turn;
 use crate::writes::Stage;
@@ -301,14 +302,8 @@ impl Master {
             framework_id: id.clone(),
             facts: facts.clone(),
         });
-        let left: Vec<_> = self.frameworks.get(id).map_or_else(Vec::new, |framework| {
-            let offers = framework
-                .offers()
-                .iter()
-                .filter_map(|id| self.offers.get(id.as_str()));
-            let left = offers.filter(|offer| !facts.roles.contains(offer.role()));
-            left.map(|offer| offer.id().clone()).collect()
-        });
+        let offers = self.offers.to_framework(id);
+        let left = offer_ids(offers.filter(|offer| !facts.roles.contains(offer.role())));
         for offer in &left {
             self.rescind(turn, offer);
         }
@@ -353,10 +348,7 @@ impl Master {
         id: &FrameworkId,
         rescind: bool,
     ) {
-        let offers: Vec<_> = self
-            .frameworks
-            .get(id)
-            .map_or_else(Vec::new, |it| it.offers().iter().cloned().collect());
+        let offers = offer_ids(self.offers.to_framework(id));
         for offer in &offers {
             if rescind {
                 self.rescind(turn, offer);

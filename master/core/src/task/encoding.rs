@@ -17,16 +17,16 @@ const FRAMEWORK_ID: u32 = 3;
 const EXECUTOR_ID: u32 = 4;
 const AGENT_ID: u32 = 5;
 const STATE: u32 = 6;
-const RESOURCES: u32 = 7;
+pub(crate) const RESOURCES: u32 = 7;
 const STATUS_UPDATE_STATE: u32 = 9;
 const STATUS_UPDATE_UUID: u32 = 10;
-const LABELS: u32 = 11;
+pub(crate) const LABELS: u32 = 11;
 const DISCOVERY: u32 = 12;
 const CONTAINER: u32 = 13;
 const USER: u32 = 14;
 const HEALTH_CHECK: u32 = 15;
 const KILL_POLICY: u32 = 16;
-const LIMITS: u32 = 17;
+pub(crate) const LIMITS: u32 = 17;
 
 impl Task {
     /// Appends the name, the IDs and the state.
@@ -101,6 +101,7 @@ mod tests {
     use prost::Message as _;
 
     use super::*;
+    use crate::task::SharedDetails;
 
     #[test]
     fn the_parts_add_up_to_the_message() {
@@ -128,7 +129,8 @@ mod tests {
             user: Some("user".to_owned()),
             limits: [("cpus".to_owned(), v1::value::Scalar { value: 2.0 })].into(),
         };
-        let task = Task::reported(message.clone(), "f".into(), "a".into(), resources, None);
+        let details = SharedDetails::take_from(&mut message.clone());
+        let task = Task::reported(&message, "f".into(), "a".into(), resources.into(), details);
         let mut bytes = Vec::new();
         task.encode_head(&mut bytes);
         task.encode_resources(&mut bytes);

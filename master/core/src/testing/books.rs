@@ -5,6 +5,7 @@ use model::Resources;
 
 use super::World;
 use crate::amounts::amounts;
+use crate::offers::offer_ids;
 
 impl World {
     /// Asserts that the sum of the clients' shares matches the frameworks' records.
@@ -43,7 +44,9 @@ impl World {
                 .filter(|offer| offer.agent() == agent.id())
                 .map(|offer| offer.resources())
                 .sum();
-            assert_eq!(*agent.offered(), offered);
+            assert_eq!(snapshot.offered_on(agent), offered);
+            let indexed = offer_ids(self.master.offers.on_agent(agent.id()));
+            assert_eq!(indexed, offer_ids(snapshot.offers.on_agent(agent.id())));
             let mut used = Resources::default();
             for (framework, task) in agent.tasks() {
                 let task = snapshot
@@ -74,6 +77,9 @@ impl World {
             }
             assert_eq!(*framework.used(), amounts(&used));
             assert_eq!(snapshot.used_by(framework), used);
+            let indexed = offer_ids(self.master.offers.to_framework(framework.id()));
+            assert_eq!(indexed, offer_ids(snapshot.offers_to(framework)));
+            assert_eq!(indexed.len(), framework.offer_count());
             assert_eq!(
                 *framework.offered(),
                 amounts(&snapshot.offered_to(framework))

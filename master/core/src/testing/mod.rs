@@ -53,6 +53,20 @@ pub(crate) struct World {
     masters: u64,
 }
 
+/// Returns the input that the master's actor makes of an agent's message.
+pub(crate) fn agent_input(from: runtime_core::Pid, message: AgentToMaster) -> Input {
+    match message {
+        AgentToMaster::Reregister(message) => {
+            let message = Box::new(message.into());
+            Input::Reregistration { from, message }
+        }
+        other => {
+            let message = Box::new(other);
+            Input::Agent { from, message }
+        }
+    }
+}
+
 impl World {
     /// Lets the ping timeout expire. Hosts give `answer` to the master's probes, or none.
     pub(crate) fn ping_with_hosts(&mut self, answer: Option<crate::HostAnswer>) -> Vec<Effect> {
@@ -225,10 +239,7 @@ impl World {
     }
 
     pub(crate) fn agent_says(&mut self, number: u16, message: AgentToMaster) -> Vec<Effect> {
-        self.handle(Input::Agent {
-            from: agent_pid(number),
-            message: Box::new(message),
-        })
+        self.handle(agent_input(agent_pid(number), message))
     }
 
     /// Subscribes by HTTP. Returns the opened stream and the effects.

@@ -21,7 +21,7 @@ pub async fn agents<W: Output>(snapshot: &Snapshot, only: Option<&str>, out: &mu
     json.begin_object();
     let registered = snapshot.agents.registered().values();
     let registered = registered.filter(|agent| only.is_none_or(|id| agent.id().as_str() == id));
-    let registered = registered.map(|agent| FullAgentView::of(agent));
+    let registered = registered.map(|agent| FullAgentView::of(snapshot, agent));
     json.list("slaves", Box::new(registered)).await;
     json.list("recovered_slaves", recovered_agents(snapshot, only))
         .await;
@@ -68,7 +68,8 @@ pub(super) struct AgentView<'a> {
     resources: V0<'a, Resources>,
     #[serde(serialize_with = "v0")]
     used_resources: Resources,
-    offered_resources: V0<'a, Resources>,
+    #[serde(serialize_with = "v0")]
+    offered_resources: Resources,
     #[serde(serialize_with = "v0")]
     reserved_resources: BTreeMap<Role, Resources>,
     #[serde(serialize_with = "v0")]
@@ -84,7 +85,7 @@ pub(super) struct AgentView<'a> {
 }
 
 impl<'a> AgentView<'a> {
-    pub(super) fn of(agent: &'a Agent) -> Self {
+    pub(super) fn of(snapshot: &Snapshot, agent: &'a Agent) -> Self {
         let (info, total) = (agent.info(), agent.total());
         Self {
             info: AgentInfoView {
@@ -99,7 +100,7 @@ impl<'a> AgentView<'a> {
             reregistered_time: agent.reregistered().map(|time| time.seconds()),
             resources: V0(total),
             used_resources: agent.total_used(),
-            offered_resources: V0(agent.offered()),
+            offered_resources: snapshot.offered_on(agent),
             reserved_resources: total.reserved(),
             unreserved_resources: total.unreserved(),
             active: agent.is_active(),
@@ -125,16 +126,17 @@ struct FullAgentView<'a> {
 }
 
 impl<'a> FullAgentView<'a> {
-    fn of(agent: &'a Agent) -> Self {
+    fn of(snapshot: &Snapshot, agent: &'a Agent) -> Self {
         let reserved = agent.total().reserved().into_iter();
+        let view = AgentView::of(snapshot, agent);
         Self {
-            agent: AgentView::of(agent),
             reserved_resources_full: reserved
                 .map(|(role, resources)| (role, resources.to_proto_endpoint()))
                 .collect(),
             unreserved_resources_full: agent.total().unreserved().to_proto_endpoint(),
             used_resources_full: agent.total_used().to_proto_endpoint(),
-            offered_resources_full: agent.offered().to_proto_endpoint(),
+            offered_resources_full: view.offered_resources.to_proto_endpoint(),
+            agent: view,
         }
     }
 }

@@ -18,8 +18,11 @@ pub async fn state<W: Output>(snapshot: &Snapshot, about: &About, out: &mut W) {
     let mut json = Json::new(out);
     json.begin_object();
     json.members(&MasterView::of(snapshot, about));
-    json.list("slaves", Box::new(agents.map(|agent| AgentView::of(agent))))
-        .await;
+    json.list(
+        "slaves",
+        Box::new(agents.map(|agent| AgentView::of(snapshot, agent))),
+    )
+    .await;
     json.list("recovered_slaves", recovered_agents(snapshot, None))
         .await;
     write_frameworks(snapshot, None, &mut json).await;

@@ -40,7 +40,7 @@ pub async fn state_summary<W: Output>(snapshot: &Snapshot, about: &About, out: &
     let agents = snapshot.agents.registered().values().map(|agent| {
         let tasks = tasks.by_agent.get(agent.id()).unwrap_or(&none);
         AgentSummary {
-            agent: AgentView::of(agent),
+            agent: AgentView::of(snapshot, agent),
             tasks: tasks.by_state(),
             framework_ids: &tasks.peers,
         }

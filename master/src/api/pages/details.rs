@@ -69,7 +69,13 @@ pub(super) fn agent(visit: &Visit<'_>) -> Option<String> {
     let own = own.filter_map(|(name, value)| Some((name.to_owned(), value?)));
     let info = agent.registered.map(Agent::info).into_iter();
     let placement = info.flat_map(|it| facts::placement(it.domain(), it.attributes()));
-    let resources = |it: &Agent| facts::resources(it.total(), &it.total_used(), it.offered());
+    let resources = |it: &Agent| {
+        facts::resources(
+            it.total(),
+            &it.total_used(),
+            &visit.seen.snapshot.offered_on(it),
+        )
+    };
     let visited = visit.request.query("visited").unwrap_or_default();
     let is_due = |it: &&Framework| {
         let is_visited = visited.split(',').any(|id| id == it.id().as_str());
@@ -99,7 +105,7 @@ pub(super) fn framework(visit: &Visit<'_>) -> Option<String> {
     let framework = seen.framework(ids(visit.request))?;
     Some(webui::render(&FrameworkView {
         row: framework_row(&seen.snapshot, framework),
-        offers: framework.offers().len(),
+        offers: framework.offer_count(),
         has_ended: seen.snapshot.frameworks.get(framework.id()).is_none(),
         table: task_table(seen.tasks_of(framework), &visit.query(), &visit.frame()),
         now: visit.now,

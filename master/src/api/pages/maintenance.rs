@@ -17,7 +17,7 @@ pub(super) fn render(visit: &Visit<'_>) -> String {
     let deactivated = snapshot.agents.deactivated().keys();
     let agents = deactivated.filter_map(|id| snapshot.agents.get(id));
     let page = MaintenancePage {
-        agents: agents.map(|it| agent_row(it)).collect(),
+        agents: agents.map(|it| agent_row(snapshot, it)).collect(),
         machines: machine_rows(snapshot, visit.request.principal()),
         cut_agents: 0,
         cut_machines: 0,
@@ -27,13 +27,14 @@ pub(super) fn render(visit: &Visit<'_>) -> String {
     page.render_part(&visit.base(), |name| visit.request.query(name))
 }
 
-fn agent_row(agent: &Agent) -> AgentRow {
+fn agent_row(snapshot: &Snapshot, agent: &Agent) -> AgentRow {
+    let offered = snapshot.offered_on(agent);
     AgentRow {
         id: agent.id().to_string(),
         hostname: agent.hostname().to_owned(),
         address: agent.pid().address.to_string(),
         state: agent_state(agent),
-        resources: facts::resources(agent.total(), &agent.total_used(), agent.offered()),
+        resources: facts::resources(agent.total(), &agent.total_used(), &offered),
         tasks: agent.tasks().len(),
         registered: agent.registered().seconds(),
     }

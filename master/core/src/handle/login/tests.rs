@@ -149,8 +149,7 @@ fn with_certificates_an_agent_speaks_only_for_itself() {
     let mut world = World::unrecovered(config, Registry::default());
     let id = world.master.next_agent_id(at(1).unwrap()).to_proto();
     let mut admits = |sender: &str, message: &AgentToMaster| {
-        let (from, message) = (sender.parse().unwrap(), Box::new(message.clone()));
-        let input = Input::Agent { from, message };
+        let input = agent_input(sender.parse().unwrap(), message.clone());
         world.master.admit(input, at(1), &mut Vec::new()).is_some()
     };
     let mut update = StatusUpdateMessage::default();

@@ -51,7 +51,10 @@ pub(super) fn completed_frameworks(snapshot: &Snapshot) -> Items<'_, get_framewo
 
 pub(super) fn agents(snapshot: &Snapshot) -> Items<'_, get_agents::Agent> {
     let agents = snapshot.agents.registered().values();
-    Box::new(agents.map(|agent| agent.to_proto()))
+    Box::new(agents.map(|agent| get_agents::Agent {
+        offered_resources: snapshot.offered_on(agent).to_proto_endpoint(),
+        ..agent.to_proto()
+    }))
 }
 
 pub(super) fn recovered_agents(snapshot: &Snapshot) -> Items<'_, v1::AgentInfo> {

@@ -51,7 +51,10 @@ fn the_state_is_the_same_in_both_forms() {
     let agents = state.get_agents.unwrap().agents;
     let sample = sample();
     let agent = sample.snapshot.agents.get(&sample.agent).unwrap();
-    assert_eq!(agents, [agent.to_proto()]);
+    let mut expected = agent.to_proto();
+    let offer = sample.snapshot.offers.all().values().next().unwrap();
+    expected.offered_resources = offer.resources().to_proto_endpoint();
+    assert_eq!(agents, [expected]);
     assert!(!agents[0].allocated_resources.is_empty());
 }
 

@@ -35,11 +35,9 @@ impl Invariant for Drains {
             let Some(deactivation) = agent.deactivation() else {
                 continue;
             };
-            if !agent.offered().is_empty() {
-                found.say(format!(
-                    "{id} is deactivated, and offers {}",
-                    agent.offered()
-                ));
+            let offered = snapshot.offered_on(agent);
+            if !offered.is_empty() {
+                found.say(format!("{id} is deactivated, and offers {offered}"));
             }
             let is_drained = deactivation.drain.is_some() && !deactivation.is_draining();
             if is_drained && !agent.tasks().is_empty() {

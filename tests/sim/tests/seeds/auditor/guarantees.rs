@@ -49,7 +49,8 @@ impl Amounts {
         let mut amounts = Self::default();
         let agents = snapshot.agents.registered().values();
         for agent in agents.filter(|it| it.is_active()) {
-            let held = (agent.total_used() + agent.offered()).filter(Resource::is_unreserved);
+            let held =
+                (agent.total_used() + snapshot.offered_on(agent)).filter(Resource::is_unreserved);
             let total = agent.total().filter(Resource::is_unreserved);
             amounts.free += &(total.scalar_quantities() - &held.scalar_quantities());
             amounts.of_others += &held.filter(is_of_others).scalar_quantities();

@@ -56,7 +56,7 @@ pub(super) fn consumption(snapshot: &Snapshot, role: &Role) -> Quantities {
     let mut sum = Quantities::new();
     for agent in snapshot.agents.registered().values() {
         let reserved = agent.total().filter(|it| is_own(it.reservation_role()));
-        let held = agent.total_used() + agent.offered();
+        let held = agent.total_used() + snapshot.offered_on(agent);
         let held = held
             .non_shared()
             .filter(|it| !is_own(it.reservation_role()));

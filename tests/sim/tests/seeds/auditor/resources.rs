@@ -36,7 +36,7 @@ impl Invariant for Resources {
         }
         let used = used(snapshot, found);
         for (id, agent) in snapshot.agents.registered() {
-            let mut all = agent.total_used() + agent.offered();
+            let mut all = agent.total_used() + snapshot.offered_on(agent);
             all.unallocate();
             // A shared volume may be given away many times.
             let has_volume = |volume: &Resource| {
@@ -50,10 +50,10 @@ impl Invariant for Resources {
                 ));
             }
             let sum = offered.remove(id).unwrap_or_default();
-            if sum != *agent.offered() {
+            if sum != snapshot.offered_on(agent) {
                 found.say(format!(
                     "of agent {id} {} are counted as offered; its offers hold {sum}",
-                    agent.offered()
+                    snapshot.offered_on(agent)
                 ));
             }
             let mine = used.get(id).into_iter().flatten();

@@ -52,7 +52,7 @@ pub fn withheld(sight: &Sight<'_>) -> Option<String> {
         return Some("there is no master".to_owned());
     };
     snapshot.agents.registered().values().find_map(|agent| {
-        let mut offered = agent.offered().clone();
+        let mut offered = snapshot.offered_on(agent);
         offered.unallocate();
         // A shared volume may be offered to several frameworks.
         let is_offered =
