@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -51,14 +52,13 @@ pub fn join(master: &Master, count: usize, tasks: usize) -> Result<Figures> {
     let (admit, admitted) = channel();
     let (to, peer, process) = (master.address, master.peer(), master.process()?);
     // The master connects anew for each agent. All of them answer on one connection.
-    let answers = Arc::new(Mutex::new(connect(&peer)?));
-    // Accept connections until the program ends.
-    thread::spawn(move || {
-        for socket in listener.incoming().flatten() {
-            let (admit, answers, peer) = (admit.clone(), Arc::clone(&answers), peer.clone());
-            thread::spawn(move || serve(socket, address, peer, &answers, &admit).ok());
-        }
-    });
+    let answers = Mutex::new(connect(&peer)?);
+    let serve = move |socket| drop(serve(socket, address, peer.clone(), &answers, &admit));
+    Acceptors::start(&Arc::new(Acceptors {
+        listener,
+        serve: Box::new(serve),
+        waiting: AtomicUsize::new(0),
+    }));
     let messages = |agents: &BTreeSet<usize>| {
         let mut messages = Vec::new();
         for &agent in agents {
@@ -91,6 +91,32 @@ pub fn join(master: &Master, count: usize, tasks: usize) -> Result<Figures> {
     master.wait_for("master/slaves_connected", count)?;
     master.wait_for("master/tasks_running", count * tasks)?;
     Ok(Figures::from([("seconds".to_owned(), seconds), used]))
+}
+
+/// Threads that serve one connection after another, until the program ends. A new thread for each would take a third
+/// of the time of `failover`.
+struct Acceptors {
+    listener: TcpListener,
+    serve: Box<dyn Fn(TcpStream) + Send + Sync>,
+    /// Number of threads without a connection.
+    waiting: AtomicUsize,
+}
+
+impl Acceptors {
+    /// Starts a thread. The last one that gets a connection starts another.
+    fn start(this: &Arc<Self>) {
+        let this = Arc::clone(this);
+        this.waiting.fetch_add(1, Ordering::SeqCst);
+        thread::spawn(move || {
+            for socket in this.listener.incoming().flatten() {
+                if this.waiting.fetch_sub(1, Ordering::SeqCst) == 1 {
+                    Self::start(&this);
+                }
+                (this.serve)(socket);
+                this.waiting.fetch_add(1, Ordering::SeqCst);
+            }
+        });
+    }
 }
 
 /// Opens a port where many connections can wait to be accepted.

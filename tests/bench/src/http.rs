@@ -10,7 +10,10 @@ use crate::closed::{AUTHORIZATION, Closed};
 /// Maximum time to wait for a peer.
 pub const PEER_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Size of the buffer for responses.
 const BUFFER_BYTES: usize = 256 << 10;
+/// Size of the buffer for messages. Each buffer is zeroed, and a master connects anew for each agent that returns.
+const ACCEPTED_BUFFER_BYTES: usize = 16 << 10;
 
 /// The other side of connections.
 #[derive(Debug, Clone)]
@@ -73,7 +76,7 @@ impl Connection {
         let socket = TcpStream::connect_timeout(&address, timeout).map_err(explain)?;
         socket.set_read_timeout(Some(timeout))?;
         socket.set_write_timeout(Some(timeout))?;
-        Ok(Self::new(peer.secure(socket)?, peer))
+        Ok(Self::new(peer.secure(socket)?, peer, BUFFER_BYTES))
     }
 
     /// Wraps a connection that a peer has opened. Reads have no timeout.
@@ -84,12 +87,12 @@ impl Connection {
             Some(closed) => Box::new(closed.accept(socket)?),
             None => Box::new(socket),
         };
-        Ok(Self::new(stream, peer))
+        Ok(Self::new(stream, peer, ACCEPTED_BUFFER_BYTES))
     }
 
-    fn new(stream: Box<dyn Stream>, peer: Peer) -> Self {
+    fn new(stream: Box<dyn Stream>, peer: Peer, buffer_bytes: usize) -> Self {
         Self {
-            socket: BufReader::with_capacity(BUFFER_BYTES, Socket { stream, peer }),
+            socket: BufReader::with_capacity(buffer_bytes, Socket { stream, peer }),
             unread: 0,
             is_chunked: false,
             line: String::new(),

@@ -36,7 +36,7 @@ Usage: bench [--rounds=N] [--reference=COMMAND] [--agents=N] [--seconds=N] [--pa
   --rounds=N           How often to measure each case (default: 3).
   --reference=COMMAND  Measure another master in turns with ours. The shell runs the command,
                        which is to start the master, without agents, at 127.0.0.1:$PORT:
-                       --reference='mesos-master --ip=127.0.0.1 --port=$PORT --work_dir=.'
+                       --reference='exec mesos-master --ip=127.0.0.1 --port=$PORT --work_dir=.'
   --agents=N           Number of agents in cluster.busy (default: 25000).
   --seconds=N          Time under load in cluster.busy (default: 600).
   --package=FILE       The .deb from packaging/build, which heal installs.

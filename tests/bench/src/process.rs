@@ -44,6 +44,8 @@ impl Process {
     /// Returns the processor time of the process and all its descendants.
     pub fn seconds_of_tree(&self) -> Result<f64> {
         let (own, ended) = self.times()?;
+        // Kernels without CONFIG_PROC_CHILDREN would seem to have none.
+        fs::metadata("/proc/thread-self/children")?;
         let threads = fs::read_dir(self.0.join("task"))?.flatten();
         let lists = threads.flat_map(|it| fs::read_to_string(it.path().join("children")));
         let children = Vec::from_iter(lists).join(" ");

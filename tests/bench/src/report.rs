@@ -40,7 +40,7 @@ impl Report {
                 |rounds: &[Figures]| rounds.iter().filter_map(|f| f.get(name)).copied().collect();
             let ours: Vec<f64> = column(&self.ours);
             let reference: Vec<f64> = column(&self.reference);
-            let _ = write!(text, "{case:18} {name:56} ours {:24}", summary(&ours));
+            let _ = write!(text, "{case:18} {name:64} {:24}", summary(&ours));
             if !reference.is_empty() {
                 let ratios = ours
                     .iter()
@@ -131,7 +131,7 @@ mod tests {
             .collect();
         assert_eq!(
             words.join(" "),
-            "case ms ours 3.00 (1.00 to 20.0) reference 10.0 (10.0 to 100) ratio 0.200"
+            "case ms 3.00 (1.00 to 20.0) reference 10.0 (10.0 to 100) ratio 0.200"
         );
     }
 }

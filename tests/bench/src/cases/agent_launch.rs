@@ -35,7 +35,7 @@ fn launch_tasks(side: Side<'_>) -> Result<(f64, f64)> {
     while scheduler.offers.is_empty() {
         scheduler.event()?;
     }
-    let started = Instant::now();
+    let (started, used_before) = (Instant::now(), agent.process().seconds_of_tree()?);
     let (mut launched, mut finished) = (0, 0);
     while finished < TASKS {
         let room = |launched: usize| (finished + AT_ONCE).min(TASKS) - launched;
@@ -49,7 +49,7 @@ fn launch_tasks(side: Side<'_>) -> Result<(f64, f64)> {
         }
     }
     let rate = TASKS as f64 / started.elapsed().as_secs_f64();
-    Ok((rate, agent.process().seconds_of_tree()?))
+    Ok((rate, agent.process().seconds_of_tree()? - used_before))
 }
 
 /// Returns the number of processes per second that two threads can run.

@@ -52,11 +52,12 @@ pub fn run(side: Side<'_>) -> Result<Figures> {
 fn seconds_to_heal(machines: &mut Machines, host: u8, survivor: u8) -> f64 {
     // The proxy takes the instances in turns. A request to a dead one must not delay the others.
     let ask = format!(
-        "{{ for _ in 1 2 3 4; do curl -s --max-time 0.2 10.0.0.{survivor}:8000 & done; wait; }}"
+        "{{ for _ in 1 2 3 4; do curl -sf --max-time 0.2 10.0.0.{survivor}:8000 & done; wait; }}"
     );
     machines[LAPTOP].wait_until(&format!(
         "{ask} | sort -u > known; [ $(wc -l < known) = 4 ]"
     ));
+    machines[LAPTOP].run(&format!("mesos ps web | grep -F 10.0.0.{host}"));
     let started = Instant::now();
     machines[host].cut_power();
     machines[LAPTOP].run(&format!(

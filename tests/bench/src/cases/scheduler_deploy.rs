@@ -58,7 +58,7 @@ fn deploy(
     let (mut request, mut body) = (Vec::new(), Vec::new());
     put_post(&mut request, address, "/v1/workloads", "", apps.as_bytes());
     let mut connection = Connection::open(address, PEER_TIMEOUT)?;
-    let started = Instant::now();
+    let (started, used_before) = (Instant::now(), scheduler.process().seconds()?);
     connection.send(&request)?;
     connection.response("200", &mut body)?;
     while is_deploying(&mut connection)? {
@@ -68,7 +68,7 @@ fn deploy(
         sleep(POLL_INTERVAL);
     }
     let seconds = started.elapsed().as_secs_f64();
-    Ok((seconds, scheduler.process().seconds()?))
+    Ok((seconds, scheduler.process().seconds()? - used_before))
 }
 
 /// Returns whether a deployment is in progress. The metrics tell that at a constant cost.
