@@ -150,7 +150,8 @@ fn serve(
     let mut updates = 0;
     loop {
         if connection.is_drained() {
-            connection.send(&accepted)?;
+            // A master that has closed the connection may still have messages on it.
+            let _ = connection.send(&accepted);
             let mut to_master = answers
                 .lock()
                 .map_err(|_| "another connection has failed")?;
