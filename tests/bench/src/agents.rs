@@ -35,6 +35,8 @@ const FRAMEWORKS: usize = 5;
 const LABELS: usize = 10;
 /// Time without an answer after which agents register again.
 pub const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The same for agents that the master has already passed.
+const LOST_ANSWER_TIMEOUT: Duration = Duration::from_millis(50);
 /// Maximum number of connections of the master that wait to be accepted.
 const MAX_WAITING: i32 = 4096;
 
@@ -68,15 +70,20 @@ pub fn join(master: &Master, count: usize, tasks: usize) -> Result<Figures> {
         }
         messages
     };
-    let mut waiting = (0..count).collect();
+    let mut waiting: BTreeSet<_> = (0..count).collect();
     let first = messages(&waiting);
     let mut to_master = connect(&master.peer())?;
     let (started, used_before) = (Instant::now(), process.seconds()?);
     to_master.write_all(&first)?;
     while !waiting.is_empty() {
-        match admitted.recv_timeout(RETRY_INTERVAL) {
+        // Masters admit agents in order. After the last one, the answers to all others are there or lost.
+        let timeout = match waiting.contains(&(count - 1)) {
+            true => RETRY_INTERVAL,
+            false => LOST_ANSWER_TIMEOUT,
+        };
+        match admitted.recv_timeout(timeout) {
             Ok(agent) => drop(waiting.remove(&agent)),
-            // Answers can get lost when the master connects anew.
+            // These agents share an address, so an answer can get lost when the master connects anew for the next.
             Err(_) if started.elapsed() < PEER_TIMEOUT => {
                 to_master.write_all(&messages(&waiting))?;
             }
