@@ -100,7 +100,9 @@ mod tests {
 
     #[test]
     fn a_tree_has_the_time_of_living_and_ended_descendants() {
-        let busy = "(while [ $(cut -d ' ' -f 15 /proc/$BASHPID/stat) -lt 2 ]; do :; done)";
+        // The grandchild ends when its own `utime` and `stime` add up to a few ticks.
+        let busy =
+            "(while read -a stat < /proc/self/stat && ((stat[13] + stat[14] < 3)); do :; done)";
         let script = format!("({busy}; echo; read) <&0; true");
         let mut command = Command::new("bash");
         command.args(["-c", &script]);
