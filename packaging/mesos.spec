@@ -1,11 +1,11 @@
-# `packaging/build` defines `version`, `glibc` and `root`, the folder with the installed files.
+# `packaging/build` defines `version`, `revision`, `glibc` and `root`, the folder with the installed files.
 # The files are stripped and compressed already.
 %global __os_install_post %{nil}
 %global _binary_payload w1.xzdio
 
 Name: mesos
 Version: %{version}
-Release: 1
+Release: %{revision}
 Summary: Cluster manager that speaks the protocols of Apache Mesos
 License: Apache-2.0
 Requires: bash, glibc >= %{glibc}, systemd
@@ -20,12 +20,7 @@ their tasks. Frameworks, drivers and agents made for Apache Mesos connect unchan
 cp -a %{root}/. %{buildroot}
 
 %post
-# Not part of the package, which would replace a file of this name.
-[ -e /etc/mesos-slave/attributes ] || mkdir -p /etc/mesos-slave/attributes
-[ -d /run/systemd/system ] || exit 0
-systemctl daemon-reload
-# After an upgrade. Tasks go on.
-[ "$1" = 1 ] || systemctl try-restart mesos-membership mesos-master mesos-agent mesos-scheduler || :
+/usr/libexec/mesos/after-install "$([ "$1" = 1 ] || echo upgrade)"
 
 %preun
 # Tasks go on, and the agent of a new installation finds them.

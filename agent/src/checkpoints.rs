@@ -13,7 +13,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use agent_core::checkpoint::{Changes, Key, Record, Records, ResourcesRecord};
 use daemon::store::keep_private;
-use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition};
+use model::release::RELEASE;
+use redb::{
+    Database, ReadableDatabase as _, ReadableTable as _, TableDefinition, TableHandle as _,
+};
 use thiserror::Error;
 use tokio::task::spawn_blocking;
 
@@ -22,7 +25,8 @@ use reserved_file::ReservedFile;
 use resources_file::ResourcesFile;
 
 /// Records by key, both as MessagePack. The number is the version of their format.
-const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records-1");
+const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new(RECORDS_NAME);
+const RECORDS_NAME: &str = "records-1";
 
 /// Size of the cache in bytes. Each write reads the pages that it changes.
 const CACHE_BYTES: usize = 8 << 20;
@@ -62,7 +66,7 @@ impl CheckpointError {
     /// Whether the checkpoints are lost. Otherwise, they can be read later or by another version.
     pub fn is_damaged(&self) -> bool {
         match &self.problem {
-            Problem::Newer | Problem::Resources(_) => false,
+            Problem::Newer(_) | Problem::Resources(_) => false,
             Problem::Empty | Problem::Undecodable(_) => true,
             Problem::Database(redb::Error::Io(error)) => matches!(
                 error.kind(),
@@ -79,7 +83,7 @@ impl CheckpointError {
 
     fn advice(&self) -> &'static str {
         match self.problem {
-            Problem::Newer => "Install the newer version again.",
+            Problem::Newer(_) => "Install the newer version again.",
             Problem::Resources(_) => {
                 "They list its reservations and volumes. Check the folder's owner and its disk, or restore \
                  it from a backup. To start without them, remove the folder: the data of a volume \
@@ -96,8 +100,10 @@ impl CheckpointError {
 
 #[derive(Debug, Error)]
 enum Problem {
-    #[error("a newer version of this program has written them")]
-    Newer,
+    #[error(
+        "a newer version of this program has written them: their format is {0}, and Mesos {RELEASE} reads {RECORDS_NAME}"
+    )]
+    Newer(String),
     #[error("the file is empty")]
     Empty,
     #[error("a record is damaged: {0}")]
@@ -258,15 +264,18 @@ fn open_database(path: &Path) -> Result<Database, Problem> {
             .create_with_backend(ReservedFile::new(file)?)?;
         let change = database.begin_write()?;
         change.open_table(RECORDS)?;
-        let is_newer = change.list_tables()?.count() > 1;
-        if !is_newer {
+        let newer = change
+            .list_tables()?
+            .map(|it| it.name().to_owned())
+            .find(|name| name != RECORDS_NAME);
+        if newer.is_none() {
             change.commit()?;
         }
-        Ok((database, is_newer))
+        Ok((database, newer))
     };
     match open()? {
-        (_, true) => Err(Problem::Newer),
-        (database, false) => Ok(database),
+        (_, Some(format)) => Err(Problem::Newer(format)),
+        (database, None) => Ok(database),
     }
 }
 
@@ -384,6 +393,10 @@ mod tests {
         let error = FileCheckpoints::open(work.path()).unwrap_err();
         assert!(!error.is_damaged(), "{error:?}");
         let text = error.to_string();
+        assert!(
+            text.contains("records-2") && text.contains("records-1"),
+            "{text}"
+        );
         assert!(text.ends_with("Install the newer version again."), "{text}");
     }
 

@@ -20,7 +20,7 @@ use containerizer::{DockerOptions, ImageOptions, IsolationError, LauncherError};
 use daemon::flags::{FlagError, Flags, LocatorError, MasterLocator};
 use daemon::{
     Address, AddressError, Authentication, AuthenticationError, AuthorizationError, Common,
-    CredentialsFile, VERSION,
+    CredentialsFile,
 };
 use messages::internal::SlaveCapabilities;
 use messages::json::{self, JsonError};
@@ -289,7 +289,7 @@ fn core(
     Ok(Config {
         pid: runtime::Pid::new("slave(1)", address.advertise.unwrap_or(address.listen)),
         hostname: address.hostname.clone(),
-        version: VERSION.to_owned(),
+        version: model::release::RELEASE.to_owned(),
         work_dir: work_dir(flags)?,
         launcher_dir: launcher_dir.to_owned(),
         command_executor: command_executor(launcher_dir),

@@ -52,15 +52,12 @@ use serde::Serialize;
 use crate::suggest::{did_you_mean, instead_of};
 use help::PROGRAMS;
 
-/// The version that frameworks are told, which follows those of Apache Mesos, and this project's own.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (release 0.5)");
-
 /// Exit status if a request failed or something was not found.
 const FAILURE: u8 = 1;
 
 /// Inspects and operates a Mesos cluster.
 #[derive(Debug, Parser)]
-#[command(name = "mesos", version = VERSION, after_help = AFTER_HELP)]
+#[command(name = "mesos", version, after_help = AFTER_HELP)]
 struct Arguments {
     /// The masters, as host:port,… or zk://host:port/path, or a cluster's name from `mesos login`. By
     /// default MESOS_MASTER, the current cluster, the content of /etc/mesos/zk, or 127.0.0.1:5050.

@@ -7,6 +7,7 @@ pub mod execute;
 pub mod find;
 mod listed_masters;
 pub mod local;
+mod release;
 mod suggest;
 pub mod table;
 mod terminal;

@@ -1,19 +1,12 @@
 //! The masters of a list, as they describe themselves.
 
-use std::time::Duration;
-
-use bytes::Bytes;
 use client::cluster::Cluster;
 use client::detector::{Standing, Standings};
-use client::http_client::Endpoint;
 use futures_util::future::join_all;
-use http::Method;
 use messages::v1::MasterInfo;
 use runtime_core::libprocess::Peer;
-use serde::Deserialize;
 
-/// Maximum time for a master's version.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+use crate::release;
 
 /// A master that the user has listed.
 #[derive(Debug, Clone)]
@@ -39,7 +32,7 @@ impl ListedMaster {
         let address = master.authority();
         let (id, version) = match &standing {
             Standing::Leads { id } | Standing::Waits { id, .. } => {
-                (id.clone(), version(cluster, &address).await)
+                (id.clone(), release::ask(cluster.client(), &address).await)
             }
             Standing::Refuses | Standing::Unknown(_) => (None, None),
         };
@@ -64,16 +57,4 @@ impl ListedMaster {
         matches!(self.standing, Standing::Refuses | Standing::Unknown(_))
             .then(|| self.standing.to_string())
     }
-}
-
-async fn version(cluster: &Cluster, address: &str) -> Option<String> {
-    #[derive(Deserialize)]
-    struct Version {
-        version: String,
-    }
-    let endpoint = Endpoint::at(address, "/version").ok()?;
-    let client = cluster.client().with_timeout(RESPONSE_TIMEOUT);
-    let response = client.request(Method::GET, &endpoint, Bytes::new()).await;
-    let found: Version = serde_json::from_slice(response.ok()?.body()).ok()?;
-    Some(found.version)
 }

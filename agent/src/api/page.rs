@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use agent_core::state::{Executor, Framework, Phase};
 use agent_core::{Snapshot, State, Viewer};
-use daemon::VERSION;
 use messages::v1::{self, TaskState, TaskStatus};
 use model::Resources;
 use model::acls::Action;
+use model::release::RELEASE;
 use model::usage::{Amounts, History, Sample, TaskReport};
 use runtime::http::{Access, Help, Published as Endpoint, Request, Response};
 use runtime::{Context, Handle};
@@ -138,7 +138,7 @@ fn describe(state: &State, now: f64) -> Vec<(String, String)> {
     let started = format!("{} ago", ago(now - state.start_time.seconds()));
     let own = [
         ("Master", master),
-        ("Version", Some(VERSION.to_owned())),
+        ("Version", Some(RELEASE.to_owned())),
         ("Started", Some(started)),
         ("ID", state.id.as_ref().map(ToString::to_string)),
     ];

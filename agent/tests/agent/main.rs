@@ -78,7 +78,7 @@ fn it_registers_and_shows_its_state() {
             Some(i32::from(cluster.address().port()))
         );
         assert_eq!(message.slave.attributes[0].name, "rack");
-        assert_eq!(message.version.as_deref(), Some(daemon::VERSION));
+        assert_eq!(message.version.as_deref(), Some(model::release::RELEASE));
         let state = get(cluster.address(), "/state").await.json();
         assert_eq!(state["id"], "");
         drop(cluster);

@@ -111,8 +111,8 @@ impl TryFrom<u32> for Format {
     type Error = String;
 
     fn try_from(format: u32) -> Result<Self, String> {
-        let later = || format!("it has the format {format} of a later release");
-        (format <= FORMAT).then_some(Self).ok_or_else(later)
+        let checked = model::release::check_format(format, FORMAT);
+        checked.map(|()| Self).map_err(|it| it.to_string())
     }
 }
 

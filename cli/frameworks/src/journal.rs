@@ -77,11 +77,8 @@ impl<P: Plan> State<P> {
             .filter(|it| it.ends_with(b"\n"));
         for line in lines.filter(|line| !line.trim_ascii().is_empty()) {
             match serde_json::from_slice(line).map_err(malformed)? {
-                Entry::Format(1..=FORMAT) => {}
-                Entry::Format(other) => {
-                    let text = format!("it has the format {other} of a later release");
-                    return Err(StoreError::Malformed(text));
-                }
+                Entry::Format(format) => model::release::check_format(format, FORMAT)
+                    .map_err(|it| StoreError::Malformed(it.to_string()))?,
                 Entry::Launched(task) => drop(state.tasks.insert(task)),
                 Entry::Ended {
                     id,

@@ -147,7 +147,7 @@ pub(crate) fn isolation() -> Result<()> {
 
 /// Checks that a machine which belongs to no cluster has neither a configuration nor a state that it would lose.
 pub(crate) fn nothing_foreign(machine: &Machine) -> Result<()> {
-    let mut files = config::initial(machine);
+    let mut files = config::recommended(machine);
     files.extend(config::addresses(machine));
     // The agent also reads the folder with its former name.
     let former = |it: &File| {

@@ -38,8 +38,11 @@ pub(crate) fn kept(name: &str) -> PathBuf {
     Path::new(FOLDER).join(name)
 }
 
-/// Returns the files that are written once. The operator may change them afterwards.
-pub(crate) fn initial(machine: &Machine) -> Vec<File> {
+/// Returns the settings that this release recommends. The operator may change these files.
+///
+/// A change here reaches existing machines with their next upgrade (see [`crate::upgrade`]), so it must not stop what
+/// runs there, and must work beside machines of earlier releases.
+pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
     let kept = |name| kept(name).display().to_string();
     let content = |name| format!("file://{}", kept(name));
     let (master, rules) = (content("masters"), format!("file://{RULES_FILE}"));

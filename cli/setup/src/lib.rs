@@ -12,6 +12,7 @@
 //! | [`api`] | the client for these calls |
 //! | [`membership`] | the daemon |
 //! | `machine`, `config`, `files` | what a machine stores, and the files that follow from it |
+//! | `upgrade` | brings the settings of a new release into those files, and keeps the operator's changes |
 //! | `checks`, `services`, `zookeeper` | the machine's system |
 //! | [`commands`] | `init`, `join`, `login` and `leave` |
 
@@ -30,6 +31,7 @@ mod secret;
 mod services;
 pub mod teams;
 mod token;
+mod upgrade;
 mod zookeeper;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

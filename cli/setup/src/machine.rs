@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use daemon::CertificateRole;
 use daemon::host_secret::hash;
+use model::release::check_format;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -84,7 +85,7 @@ impl Machine {
 
     /// Returns this machine, or `None` if it belongs to no cluster.
     pub(crate) fn load() -> Result<Option<Self>> {
-        read(Path::new(MACHINE_FILE))
+        read(Path::new(MACHINE_FILE), VERSION)
     }
 
     pub(crate) fn save(&self) -> Result<bool> {
@@ -143,12 +144,13 @@ impl Cluster {
     pub fn load() -> Result<Self> {
         let missing =
             || format!("There is no {CLUSTER_FILE}. Only servers from `mesos init` have it.");
-        Ok(read(Path::new(CLUSTER_FILE))?.ok_or_else(missing)?)
+        Ok(read(Path::new(CLUSTER_FILE), VERSION_WITH_TEAMS)?.ok_or_else(missing)?)
     }
 
     /// Reads a backup.
     pub(crate) fn read(path: &Path) -> Result<Self> {
-        Ok(read(path)?.ok_or_else(|| format!("There is no file {}.", path.display()))?)
+        Ok(read(path, VERSION_WITH_TEAMS)?
+            .ok_or_else(|| format!("There is no file {}.", path.display()))?)
     }
 
     /// Adds a change, or the roster of another server. Returns whether that has changed this one.
@@ -207,8 +209,8 @@ impl Cluster {
     }
 }
 
-/// Reads a file with a version. Returns `None` if it doesn't exist.
-fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
+/// Reads a file with a version up to `readable`. Returns `None` if it doesn't exist.
+pub(crate) fn read<T: DeserializeOwned>(path: &Path, readable: u32) -> Result<Option<T>> {
     #[derive(Deserialize)]
     struct Versioned {
         version: u32,
@@ -228,8 +230,6 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     let text = daemon::text_file::TextFile::decode(&bytes).json();
     let text = text.map_err(|_| failed("it is not JSON"))?;
     let Versioned { version } = serde_json::from_str(&text).map_err(malformed)?;
-    if version > VERSION_WITH_TEAMS {
-        return Err(failed("a later release of Mesos has written it").into());
-    }
+    check_format(version, readable).map_err(|it| failed(&it.to_string()))?;
     Ok(Some(serde_json::from_str(&text).map_err(malformed)?))
 }

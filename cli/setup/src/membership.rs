@@ -12,11 +12,11 @@ use std::process::ExitCode;
 
 use daemon::ExitReason;
 use runtime::tls::Tls;
-use tracing::Level;
+use tracing::{Level, warn};
 
 use crate::api::Servers;
 use crate::machine::{Cluster, FOLDER, Machine};
-use crate::{Result, config};
+use crate::{Result, config, upgrade};
 
 /// Runs the daemon.
 pub fn main() -> ExitCode {
@@ -27,6 +27,11 @@ async fn run() -> Result<ExitReason> {
     daemon::logging::to_stderr(Level::INFO)?;
     let mut machine = Machine::load()?
         .ok_or("This machine belongs to no cluster. Run `mesos init` or `mesos join`.")?;
+    // The other daemons start after this one. They also work with their former settings.
+    match upgrade::apply(&machine) {
+        Ok(changes) => changes.iter().for_each(|change| warn!("{change}")),
+        Err(error) => warn!("can't apply the settings of this release: {error}"),
+    }
     let servers = Servers::new(&machine.authority, &machine.servers)?;
     if !machine.is_server() {
         daemon::notify_ready();

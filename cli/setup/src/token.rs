@@ -10,6 +10,7 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
+use model::release::RELEASE;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
@@ -111,8 +112,10 @@ pub(crate) enum TokenError {
         "This is no token. Tokens begin with `{PREFIX}-`; `mesos init` prints them, and `mesos token` makes new ones."
     )]
     Foreign,
-    #[error("This token is from a later release. Upgrade Mesos on this machine.")]
-    Later,
+    #[error(
+        "This token is from a later release: its format is {0}, and Mesos {RELEASE} reads up to 1. Upgrade this machine."
+    )]
+    Later(u32),
     #[error("This token is incomplete or mistyped. Copy it again, as one word.")]
     Damaged,
 }
@@ -155,7 +158,7 @@ impl FromStr for Token {
         let (prefix, rest) = text.split_once('-').unwrap_or((text, ""));
         match prefix.strip_prefix("mesos").map(str::parse::<u32>) {
             Some(Ok(1)) => decode(rest).ok_or(TokenError::Damaged),
-            Some(Ok(2..)) => Err(TokenError::Later),
+            Some(Ok(format @ 2..)) => Err(TokenError::Later(format)),
             _ => Err(TokenError::Foreign),
         }
     }
@@ -235,7 +238,7 @@ mod tests {
         }
         let promoted = text.replace("agent", "server");
         assert_eq!(promoted.parse::<Token>(), Err(TokenError::Damaged));
-        assert_eq!("mesos2-x".parse::<Token>(), Err(TokenError::Later));
+        assert_eq!("mesos2-x".parse::<Token>(), Err(TokenError::Later(2)));
         assert_eq!("K10abc::x".parse::<Token>(), Err(TokenError::Foreign));
     }
 }

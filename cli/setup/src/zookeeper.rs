@@ -153,6 +153,12 @@ fn zoo_cfg(address: Ipv4Addr, servers: &[Ipv4Addr]) -> String {
              {ssl}.trustStore.location={FOLDER}/truststore.pem\n{ssl}.trustStore.type=PEM\n"
         );
     }
+    text + &server_lines(servers)
+}
+
+/// Returns the lines of `zoo.cfg` that list the servers.
+pub(crate) fn server_lines(servers: &[Ipv4Addr]) -> String {
+    let mut text = String::new();
     let [data, election] = QUORUM_PORTS;
     for (number, server) in (1..).zip(servers) {
         text += &format!("server.{number}={server}:{data}:{election}\n");

@@ -53,11 +53,20 @@ impl Agents {
                 duration(agent),
                 "-".to_owned(),
                 "-".to_owned(),
+                "-".to_owned(),
                 agent.id.to_string(),
             ]
         });
         let rows: Vec<_> = agents.iter().map(row).chain(unregistered).collect();
-        let titles = ["HOST", "STATE", "FOR", "CPUS USED", "MEMORY USED", "ID"];
+        let titles = [
+            "HOST",
+            "STATE",
+            "FOR",
+            "CPUS USED",
+            "MEMORY USED",
+            "VERSION",
+            "ID",
+        ];
         print_text(&(table(titles, &rows) + &explain(cluster, &missing).await?))
     }
 }
@@ -72,7 +81,7 @@ fn duration(agent: &MissingAgent) -> String {
         .map_or("-".to_owned(), |since| ago(now() - since))
 }
 
-fn row(agent: &Agent) -> [String; 6] {
+fn row(agent: &Agent) -> [String; 7] {
     let total = Resources::from_proto_lossy(&agent.total_resources);
     let used = Resources::from_proto_lossy(&agent.allocated_resources);
     let share = |name, format: fn(f64) -> String| {
@@ -86,6 +95,7 @@ fn row(agent: &Agent) -> [String; 6] {
         ago(now() - registered.map_or(0, |it| it.nanoseconds) as f64 / 1e9),
         share("cpus", amount),
         share("mem", megabytes),
+        agent.version.clone(),
         id_of(agent).to_owned(),
     ]
 }

@@ -12,6 +12,7 @@ use clap::Args;
 use client::cluster::{Cluster, ClusterError};
 use client::detector::{Standing, Standings};
 use daemon::flags::MasterLocator;
+use futures_util::future::join_all;
 use messages::v1::master::response::GetAgents;
 use messages::v1::{Task, TaskState};
 use model::Resources;
@@ -19,11 +20,13 @@ use model::task_state::TaskStateExt as _;
 use task_names::TaskName;
 use webui::format::{ago, amount, megabytes};
 use zookeeper::election;
+use zookeeper::health::Candidate;
 
 use crate::commands::backup::SESSION_TIMEOUT;
 use crate::commands::operator::note;
 use crate::commands::workloads::by_name::is_listed;
 use crate::commands::{agent_name, connect, now, print_json, print_text};
+use crate::release;
 
 /// The option that all lists share.
 #[derive(Debug, Args)]
@@ -244,7 +247,13 @@ pub(crate) async fn masters(locator: &str, format: &Json) -> Result<(), Box<dyn 
         );
     };
     let zookeeper = zookeeper::open(&url, SESSION_TIMEOUT);
-    let masters = election::registered(&*zookeeper).await?;
+    let mut masters = election::registered(&*zookeeper).await?;
+    // ZooKeeper has the version for frameworks, which is the same in all releases.
+    let requests = masters.iter_mut().map(async |master| {
+        let address = Candidate::from(&*master).address;
+        master.version = release::ask(cluster.client(), &address).await;
+    });
+    join_all(requests).await;
     if format.json {
         return print_json(&masters);
     }

@@ -42,6 +42,9 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(15);
 /// Time after which the search for the leading master ends if no server of ZooKeeper, or no listed master, runs.
 const ELECTION_GRACE: Duration = Duration::from_secs(1);
 
+/// Maximum time for the restart of a single master that has a supervisor.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Delay before a request is repeated while the leadership passes to another master.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
@@ -210,6 +213,14 @@ impl Cluster {
         )
     }
 
+    /// Returns whether the client has a login of a cluster from `mesos init`. Such a cluster always has a scheduler,
+    /// and its daemons are restarted when they end.
+    pub fn is_from_init(&self) -> bool {
+        self.authorization
+            .as_ref()
+            .is_some_and(Authorization::is_scoped)
+    }
+
     /// Returns the address of a master, if possible the leading one.
     async fn master_address(&self) -> Result<String, ClusterError> {
         match &self.route {
@@ -259,17 +270,26 @@ impl Cluster {
         method: Method,
         path: &str,
         body: Bytes,
+        only_reads: bool,
     ) -> Result<Bytes, ClusterError> {
         let started = Instant::now();
         loop {
             let result = self.try_request(&method, path, &body).await;
-            let is_temporary = matches!(
-                result,
-                Err(ClusterError::Unreachable(FetchError::Unreachable(_))
-                    | ClusterError::Refused { status: 503, .. })
-            );
-            let has_others = matches!(self.route, Route::List(_) | Route::ZooKeeper(..));
-            if !is_temporary || !has_others || started.elapsed() > ELECTION_TIMEOUT {
+            let is_temporary = match &result {
+                Err(
+                    ClusterError::Unreachable(FetchError::Unreachable(_))
+                    | ClusterError::Refused { status: 503, .. },
+                ) => true,
+                // The master may have made a change before the connection broke.
+                Err(ClusterError::Unreachable(FetchError::Failed(_))) => only_reads,
+                _ => false,
+            };
+            let limit = match self.route {
+                Route::List(_) | Route::ZooKeeper(..) => ELECTION_TIMEOUT,
+                _ if self.is_from_init() => RESTART_TIMEOUT,
+                _ => Duration::ZERO,
+            };
+            if !is_temporary || started.elapsed() >= limit {
                 return result;
             }
             sleep(RETRY_DELAY).await;
@@ -315,7 +335,12 @@ impl Cluster {
     /// If the master can't be reached or refuses the call.
     pub async fn call(&self, call: Call) -> Result<Response, ClusterError> {
         let body = binary::encode(&call);
-        let body = self.request(Method::POST, "/master/api/v1", body).await?;
+        let kind = call.r#type();
+        let only_reads = kind.as_str_name().starts_with("GET_")
+            || matches!(kind, Type::ListFiles | Type::ReadFile);
+        let body = self
+            .request(Method::POST, "/master/api/v1", body, only_reads)
+            .await?;
         binary::decode_bytes(body).map_err(|error| ClusterError::Unreadable(error.to_string()))
     }
 
@@ -414,7 +439,7 @@ impl Cluster {
     ///
     /// If the master can't be reached, or its response can't be read.
     pub async fn json<T: DeserializeOwned>(&self, path: &str) -> Result<T, ClusterError> {
-        let body = self.request(Method::GET, path, Bytes::new()).await?;
+        let body = self.request(Method::GET, path, Bytes::new(), true).await?;
         serde_json::from_slice(&body).map_err(|error| ClusterError::Unreadable(error.to_string()))
     }
 

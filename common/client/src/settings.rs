@@ -115,9 +115,8 @@ impl Settings {
         struct Versioned {
             version: u32,
         }
-        if serde_json::from_str::<Versioned>(json)?.version > VERSION {
-            return Err(io::Error::other("a later release of Mesos has written it"));
-        }
+        let Versioned { version } = serde_json::from_str(json)?;
+        model::release::check_format(version, VERSION).map_err(io::Error::other)?;
         let settings: Self = serde_json::from_str(json)?;
         match &settings.current {
             Some(name) if !settings.clusters.contains_key(name) => Err(io::Error::other(format!(
@@ -242,7 +241,7 @@ mod tests {
     #[test]
     fn mistakes_are_named() {
         for (key, value, reason) in [
-            ("version", json!(2), "a later release"),
+            ("version", json!(2), "its format is 2"),
             ("current", json!("staging"), "'staging'"),
             ("cluster", json!({}), "unknown field `cluster`"),
         ] {

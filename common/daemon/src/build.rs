@@ -1,10 +1,10 @@
 //! The program's version and build.
 
+use model::release::RELEASE;
 use serde::Serialize;
 
-/// The version that daemons report. It has only digits and dots, since clients compare it part by
-/// part.
-pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The version that frameworks are told, in every release: the one after the last of Apache Mesos.
+pub const VERSION: &str = "1.12.0";
 
 /// The response of `/version`.
 #[derive(Debug, Clone, Serialize)]
@@ -23,7 +23,9 @@ pub struct Build {
     pub git_branch: Option<String>,
     /// The tag it was built from.
     pub git_tag: String,
-    /// The version.
+    /// The number of the release.
+    pub release: String,
+    /// The version for frameworks.
     pub version: String,
 }
 
@@ -37,7 +39,8 @@ impl Build {
             build_user: env!("MESOS_BUILD_USER").to_owned(),
             git_sha: option_env!("MESOS_GIT_SHA").map(str::to_owned),
             git_branch: option_env!("MESOS_GIT_BRANCH").map(str::to_owned),
-            git_tag: VERSION.to_owned(),
+            git_tag: RELEASE.to_owned(),
+            release: RELEASE.to_owned(),
             version: VERSION.to_owned(),
         }
     }

@@ -49,6 +49,7 @@ pub use launch::{
     ExitReason, interrupted, load_flags, load_flags_with_help, log_ignored, main, notify_ready,
     reload_flags, run, serve,
 };
+pub use model::release;
 pub use modules::{MODULES, Module, Modules};
 pub use reload::reload;
 pub use roles::{CertificateRole, CertificateRoles};

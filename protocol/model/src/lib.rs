@@ -17,6 +17,7 @@ pub mod image_container;
 pub mod image_rules;
 pub mod offer_constraints;
 pub mod operation;
+pub mod release;
 pub mod resources;
 pub mod role;
 pub mod sandbox;

@@ -88,6 +88,15 @@ pub struct Report {
     pub lists: OrdMap<u16, Arc<[String]>>,
 }
 
+/// The release of a running proxy. An upgrade restarts no task, so it can be older than its agent's.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProxyRelease {
+    /// The address of its machine.
+    pub host: String,
+    /// A number such as `1.13.0`.
+    pub release: String,
+}
+
 impl Default for ProxyConfig {
     fn default() -> Self {
         Self {

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use model::FrameworkId;
+use model::release::{NewerFormat, check_format};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -37,6 +38,9 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, former ports, the time
 /// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses, and the authors of deployments.
 const FORMAT: u32 = 6;
+
+/// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.
+const FIRST_FORMAT_IN_LOG: u32 = 3;
 
 /// The key of the record with the format.
 pub const HEADER_KEY: &str = "scheduler";
@@ -62,10 +66,8 @@ pub struct Write {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RecordError {
     /// The format is unknown.
-    #[error(
-        "a newer version of Mesos has written the scheduler's state (format {0}): upgrade this one"
-    )]
-    Newer(u32),
+    #[error("can't use the scheduler's state: {0}")]
+    Newer(#[from] NewerFormat),
     /// A record is invalid.
     #[error("the record '{key}' of the scheduler's state is damaged: {reason}")]
     Damaged {
@@ -330,6 +332,13 @@ fn differences<'a, K: Ord, V: PartialEq>(
     })
 }
 
+/// Returns whether the records have an earlier format that older schedulers still read. A leader's first write ends that.
+pub fn need_migration(records: &Records) -> bool {
+    let header = records.get(HEADER_KEY);
+    let header = header.and_then(|it| parse::<Header>(HEADER_KEY, it).ok());
+    header.is_some_and(|it| (FIRST_FORMAT_IN_LOG..FORMAT).contains(&it.format))
+}
+
 /// Reads the state.
 ///
 /// # Errors
@@ -339,9 +348,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
     let mut state = State::default();
     if let Some(value) = records.get(HEADER_KEY) {
         let header: Header = parse(HEADER_KEY, value)?;
-        if header.format > FORMAT {
-            return Err(RecordError::Newer(header.format));
-        }
+        check_format(header.format, FORMAT)?;
         (state.framework_id, state.version) = (header.framework_id, header.version);
         state.launched = header.launched;
     }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::release::RELEASE;
 use scheduler_core::proxy::Report;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
@@ -140,8 +141,8 @@ impl<T: Table> Control<T> {
     ) -> io::Result<()> {
         let number = self.latest.get() + 1;
         self.latest.set(number);
-        let lists = self.ports.lists();
-        let mut answer = serde_json::to_string(&Introduction { lists })? + "\n";
+        let (lists, release) = (self.ports.lists(), RELEASE.to_owned());
+        let mut answer = serde_json::to_string(&Introduction { lists, release })? + "\n";
         loop {
             let exchange = async {
                 connection.write_all(answer.as_bytes()).await?;

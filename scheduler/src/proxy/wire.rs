@@ -4,7 +4,7 @@
 //! scheduler: mesos-proxy/1
 //! proxy:     CHALLENGE
 //! scheduler: SIGNATURE                               no change
-//! proxy:     {"lists":{}}                            the lists that it has
+//! proxy:     {"lists":{},"release":"1.13.0"}         the lists that it has
 //! scheduler: SIGNATURE {"8000":["10.0.0.7:31004"]}   new lists
 //! proxy:     {"ports":{"8000":null}}                 its report
 //! ```
@@ -39,6 +39,14 @@ pub(crate) struct Introduction {
     /// The lists that it has. Earlier releases don't send them.
     #[serde(default)]
     pub(crate) lists: Lists,
+    /// The release of its program.
+    #[serde(default = "last_silent_release")]
+    pub(crate) release: String,
+}
+
+/// Returns the number of all releases whose proxies send none.
+fn last_silent_release() -> String {
+    "1.12.0".to_owned()
 }
 
 /// Signs or verifies the lines of one connection, in their order.

@@ -1,9 +1,11 @@
 //! The actor that stands for election, and sends each request to the scheduler that leads.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use messages::v1::MasterInfo;
+use model::release::RELEASE;
 use runtime::http::{Access, Help, Published, Request, Responder, Response};
 use runtime::{Actor, Context, Declaration, Node, Placement, local_message};
 use scheduler_api::{LeaderMailbox, Route, routes};
@@ -16,10 +18,15 @@ use zookeeper::election::{Candidacy, Masters, ZooKeeperDetector};
 use super::empty_start::EmptyStart;
 use super::forward::{forward, unavailable};
 use super::leader::{self, Leader, Rivals};
+use super::migration::{MigrationStep, OlderSchedulers};
 use super::options::{authority, url};
+use super::proxies::ListProxies;
 use super::store::Store;
 use super::view::View;
 use super::{Options, PROGRAM, Ports};
+
+/// Interval at which the candidates are read while a migration waits.
+const MIGRATION_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// An HTTP request that has arrived while this scheduler does not lead.
 struct PassOn(Request, Responder);
@@ -52,6 +59,7 @@ pub(super) struct Candidate {
     other_leader: Option<String>,
     /// All schedulers that stand for election, as last read.
     candidates: Arc<ArcSwap<Vec<zookeeper::health::Candidate>>>,
+    older: OlderSchedulers,
 }
 
 impl Candidate {
@@ -67,6 +75,7 @@ impl Candidate {
             pid: Some(node.pid(PROGRAM.name).to_string()),
             hostname: Some(options.common.address.hostname.clone()),
             port: node.address().port().into(),
+            version: Some(RELEASE.to_owned()),
             ..MasterInfo::default()
         };
         let election = ports.zookeeper.map(|zookeeper| {
@@ -84,6 +93,7 @@ impl Candidate {
             is_elected: false,
             has_rivals: false,
             other_leader: None,
+            older: OlderSchedulers::default(),
         }
     }
 
@@ -118,15 +128,35 @@ impl Candidate {
         context.publish("candidates", Published::new(help, list));
     }
 
-    /// Reads all candidates for `/candidates`. Keeps the former list if ZooKeeper doesn't respond.
+    fn publish_proxies(&self, context: &Context<'_, Self>) {
+        let help = Help::new(
+            "Lists the releases of the running proxies.",
+            "Empty unless this scheduler leads.",
+        );
+        let (view, node, me) = (
+            Arc::clone(&self.view),
+            context.node().clone(),
+            context.me().clone(),
+        );
+        let list = move |_, responder: Responder| {
+            if view.is_leading() {
+                node.send_local(&me, &node.pid(leader::NAME), ListProxies(responder));
+            } else {
+                responder.answer(Response::json(&serde_json::json!([])));
+            }
+        };
+        context.publish("proxies", Published::later(help, list));
+    }
+
+    /// Reads all candidates. Keeps the former list if ZooKeeper doesn't respond.
     fn list_candidates(&self, context: &mut Context<'_, Self>) {
         if let Some((_, detector)) = self.election.clone() {
             let registered = async move { detector.registered().await };
-            context.run(registered, |candidate, all, _| {
+            context.run(registered, |candidate, all, context| {
                 if let Ok(all) = all {
-                    candidate
-                        .candidates
-                        .store(Arc::new(all.iter().map(Into::into).collect()));
+                    let all: Vec<_> = all.iter().map(Into::into).collect();
+                    candidate.older.observe(&all, context.age());
+                    candidate.candidates.store(Arc::new(all));
                 }
             });
         }
@@ -209,11 +239,35 @@ impl Candidate {
             }
             Ok::<_, String>(records)
         };
-        context.run(records, |candidate, records, context| {
-            if let Err(error) = candidate.lead(records, context) {
-                candidate.fail(format!("can't take over the state: {error}"));
+        context.run(records, Self::lead_or_yield);
+    }
+
+    /// Leads, unless that would migrate records which older schedulers still need.
+    fn lead_or_yield(&mut self, records: Result<Records, String>, context: &mut Context<'_, Self>) {
+        if self.election.is_some() && records.as_ref().is_ok_and(records::need_migration) {
+            match self.older.next_step(context.age()) {
+                MigrationStep::Migrate => {
+                    info!("migrating the records: earlier releases refuse them from now on")
+                }
+                MigrationStep::Wait => {
+                    self.list_candidates(context);
+                    context.after(MIGRATION_POLL_INTERVAL, |candidate, context| {
+                        candidate.lead_or_yield(records, context);
+                    });
+                    return;
+                }
+                // Its supervisor restarts this process, which then stands behind the others.
+                MigrationStep::YieldTo(address) => {
+                    return self.fail(format!(
+                        "leaving the lead to the older scheduler at {address}, which may not read the records of \
+                         {RELEASE}. Upgrade that one, too"
+                    ));
+                }
             }
-        });
+        }
+        if let Err(error) = self.lead(records, context) {
+            self.fail(format!("can't take over the state: {error}"));
+        }
     }
 
     fn lead(
@@ -280,6 +334,7 @@ impl Actor for Candidate {
             Published::new(help, |_| Response::empty(200)).gives(Access::Open),
         );
         self.publish_candidates(context);
+        self.publish_proxies(context);
         let leader = LeaderMailbox {
             node: context.node().clone(),
             from: context.me().clone(),

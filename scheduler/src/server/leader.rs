@@ -24,7 +24,7 @@ use super::Options;
 use super::candidate::{Failed, GroupsChanged};
 use super::effects::ids;
 use super::options::{authority, set_roles, url};
-use super::proxies::{Proxies, Reported};
+use super::proxies::{Introduced, ListProxies, Proxies, Reported};
 use super::store::{Store, StoreError};
 use super::view::View;
 
@@ -267,6 +267,14 @@ impl Actor for Leader {
                 |leader, _, Reported(task, report), context| {
                     leader.feed(Input::ProxyReported(task, report), context);
                 },
+            )
+            .on_local(
+                "The release of a proxy.",
+                |leader, _, message: Introduced, _| leader.proxies.note_release(message),
+            )
+            .on_local(
+                "A request for the proxies' releases.",
+                |leader, _, request: ListProxies, _| leader.proxies.list(request),
             )
             .on_local(
                 "Whether other schedulers stand for election.",

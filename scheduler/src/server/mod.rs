@@ -3,7 +3,7 @@
 //! | actor | job | messages |
 //! | --- | --- | --- |
 //! | `Candidate`, in each process | stands for election, publishes the routes, and spawns the leader | `PassOn`, `Failed` |
-//! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported` |
+//! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported`, `Introduced`, `ListProxies` |
 
 mod candidate;
 mod effects;
@@ -11,6 +11,7 @@ mod empty_start;
 mod forward;
 mod leader;
 mod metrics;
+mod migration;
 mod options;
 mod probe;
 mod proxies;

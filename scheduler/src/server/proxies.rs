@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::TaskId;
+use runtime::http::{Responder, Response};
 use runtime::{Context, Node, Pid, Socket, local_message};
-use scheduler_core::proxy::{Report, Routing};
+use scheduler_core::proxy::{ProxyRelease, Report, Routing};
 use tokio::io::{AsyncWriteExt as _, BufReader};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
@@ -28,10 +29,23 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 const FIRST_RETRY: Duration = Duration::from_millis(20);
 const LAST_RETRY: Duration = Duration::from_secs(2);
 
+/// Maximum length of a release number that is kept.
+const MAX_RELEASE_CHARS: usize = 32;
+
 /// A change of a proxy's report. `None` if it has stopped answering, or has not begun in time.
 pub(super) struct Reported(pub(super) TaskId, pub(super) Option<Report>);
 
-local_message!(Reported = "scheduler.Reported");
+/// The release of a proxy that has accepted a connection.
+pub(super) struct Introduced(pub(super) TaskId, pub(super) ProxyRelease);
+
+/// A request for the releases of all proxies.
+pub(super) struct ListProxies(pub(super) Responder);
+
+local_message!(
+    Reported = "scheduler.Reported",
+    Introduced = "scheduler.Introduced",
+    ListProxies = "scheduler.ListProxies"
+);
 
 /// The connections to all proxies.
 #[derive(Default)]
@@ -46,6 +60,8 @@ struct LinkHandle {
     /// The latest lists, so a slow proxy skips versions. Each link has its own channel: a shared one wakes its
     /// receivers in a random order, which no simulation could repeat.
     lists: watch::Sender<(Routing, Arc<str>)>,
+    /// Known from the first connection on.
+    release: Option<ProxyRelease>,
     /// Dropping it ends the connection.
     _open: oneshot::Sender<()>,
 }
@@ -62,6 +78,17 @@ struct Link {
 }
 
 impl Proxies {
+    pub(super) fn note_release(&mut self, Introduced(task, release): Introduced) {
+        if let Some(link) = self.links.get_mut(&task) {
+            link.release = Some(release);
+        }
+    }
+
+    pub(super) fn list(&self, ListProxies(responder): ListProxies) {
+        let releases: Vec<_> = self.links.values().flat_map(|it| &it.release).collect();
+        responder.answer(Response::json(&releases));
+    }
+
     /// Sends new lists to all proxies, and connects to the new ones.
     pub(super) fn route(&mut self, routing: &Routing, context: &mut Context<'_, Leader>) {
         let lists = BTreeMap::from_iter(routing.lists.iter().map(|(port, it)| (port, &**it)));
@@ -90,7 +117,14 @@ impl Proxies {
                 report: None,
             };
             let (_open, dropped) = oneshot::channel();
-            self.links.insert(task.clone(), LinkHandle { lists, _open });
+            self.links.insert(
+                task.clone(),
+                LinkHandle {
+                    lists,
+                    release: None,
+                    _open,
+                },
+            );
             let run = async move {
                 tokio::select! {
                     biased;
@@ -166,7 +200,13 @@ impl Link {
         let challenge = ask(&mut connection, &greeting, MAX_GREETING_BYTES).await?;
         let mut signer = Signer::new(&self.key, challenge);
         let answer = ask(&mut connection, &signer.sign(""), MAX_LINE_BYTES).await?;
-        let Introduction { lists } = serde_json::from_str(&answer)?;
+        let Introduction { lists, release } = serde_json::from_str(&answer)?;
+        let release = ProxyRelease {
+            host: host.to_owned(),
+            release: release.chars().take(MAX_RELEASE_CHARS).collect(),
+        };
+        let message = Introduced(self.task.clone(), release);
+        self.node.send_local(&self.leader, &self.leader, message);
         Ok((connection, signer, lists))
     }
 

@@ -432,5 +432,5 @@ fn the_first_format_is_read_and_a_later_one_is_refused() {
     let later = text.replace(r#""needs""#, r#""format": 3, "needs""#);
     store.save(later.as_bytes()).unwrap();
     let error = State::<Commands>::load(&store).unwrap_err().to_string();
-    assert!(error.contains("format 3 of a later release"), "{error}");
+    assert!(error.contains("its format is 3"), "{error}");
 }

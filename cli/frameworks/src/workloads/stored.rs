@@ -92,10 +92,7 @@ impl TryFrom<Stored> for Workloads {
     type Error = String;
 
     fn try_from(stored: Stored) -> Result<Self, String> {
-        if stored.format > FORMAT {
-            let format = stored.format;
-            return Err(format!("it has the format {format} of a later release"));
-        }
+        model::release::check_format(stored.format, FORMAT).map_err(|it| it.to_string())?;
         let encode = |(key, value): (_, Value)| (key, value.to_string().into_bytes());
         let records = stored.records.into_iter().map(encode).collect();
         let state = records::load(&records).map_err(|error| error.to_string())?;

@@ -19,7 +19,7 @@ use crate::machine::{Cluster, FOLDER, Machine};
 use crate::protocol::Grant;
 use crate::roster::{ADMIN, SCHEDULER};
 use crate::services::{AGENT_PORT, Service, has_systemd, systemctl};
-use crate::{Result, Secret, checks, list, zookeeper};
+use crate::{Result, Secret, checks, list, upgrade, zookeeper};
 
 /// Maximum time for a machine's daemons to work.
 const START_TIMEOUT: Duration = Duration::from_secs(180);
@@ -85,7 +85,7 @@ impl Options {
 
 /// Prints the files and daemons that a machine would get.
 pub(super) fn show(machine: &Machine) {
-    let mut files = config::initial(machine);
+    let mut files = config::recommended(machine);
     files.retain(|it| !it.path.exists());
     files.extend(config::addresses(machine));
     files.push(config::masters_file(machine));
@@ -117,7 +117,7 @@ pub(super) fn write(machine: &Machine, grant: &Grant, cluster: Option<&Cluster>)
     for file in config::credentials(machine, grant, cluster) {
         file.write()?;
     }
-    let mut files = config::initial(machine);
+    let mut files = config::recommended(machine);
     files.push(File::secret(
         config::kept("executor_key"),
         Secret::random().expose(),
@@ -129,6 +129,8 @@ pub(super) fn write(machine: &Machine, grant: &Grant, cluster: Option<&Cluster>)
         .iter()
         .map(|it| it.write())
         .collect::<Result<Vec<_>>>()?;
+    let upgrades = upgrade::apply(machine)?;
+    upgrades.iter().for_each(|change| say(change));
     if let Some(cluster) = cluster {
         let admin = cluster
             .roster
@@ -142,7 +144,7 @@ pub(super) fn write(machine: &Machine, grant: &Grant, cluster: Option<&Cluster>)
             &admin.secret,
         )?;
     }
-    Ok(changes.contains(&true) || grant.certificate.is_some())
+    Ok(changes.contains(&true) || !upgrades.is_empty() || grant.certificate.is_some())
 }
 
 /// Starts the daemons of a machine and waits until they work, or else prints their commands.

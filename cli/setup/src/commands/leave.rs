@@ -119,7 +119,9 @@ async fn stop(machine: &Machine) -> Result<()> {
         }
     }
     // An interrupted run has ended the tasks before it removed the first file.
-    let is_configured = config::initial(machine).iter().all(|it| it.path.exists());
+    let is_configured = config::recommended(machine)
+        .iter()
+        .all(|it| it.path.exists());
     match machine.runs_agent && is_configured {
         true => end_tasks(),
         false => Ok(()),
@@ -128,7 +130,7 @@ async fn stop(machine: &Machine) -> Result<()> {
 
 /// Removes the keys, and the configuration that `init` or `join` has written. Changed files are kept as copies.
 fn remove_files(machine: &Machine) -> Result<()> {
-    for file in config::initial(machine)
+    for file in config::recommended(machine)
         .into_iter()
         .chain(config::addresses(machine))
     {

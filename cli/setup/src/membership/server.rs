@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use daemon::{Batch, BatchActor, CertificateRole, CredentialsFile, SharedSnapshot};
 use futures_util::future::join_all;
+use model::release::RELEASE;
 use runtime::http::{Help, Method, Request, Responder, Response};
 use runtime::metrics::{Counter, Description};
 use runtime::{Actor, Context, Declaration, Limits, Node, NodeConfig, Placement, local_message};
@@ -223,7 +224,9 @@ impl Membership {
             // The error itself can contain a secret.
             Err(_) => Err(Refusal {
                 status: 400,
-                text: "The server can't read this call. Is it from a later release?".to_owned(),
+                text: format!(
+                    "The server has Mesos {RELEASE}, and can't read this call. If `mesos --version` shows a later release, upgrade the servers."
+                ),
             }),
         };
         if let Err(refusal) = &outcome {

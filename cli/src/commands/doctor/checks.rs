@@ -6,6 +6,7 @@ mod tests;
 use std::net::IpAddr;
 
 use master_core::views::Absence;
+use model::release::sort_key;
 use scheduler_core::proxy;
 use scheduler_formats::status::Status;
 use webui::format::{ago, percent};
@@ -293,17 +294,32 @@ fn clocks(facts: &Facts) -> Vec<Finding> {
 
 fn versions(facts: &Facts) -> Vec<Finding> {
     let mut check = Check::new("versions");
-    let leader = facts.daemons.iter().find(|it| it.kind == Kind::Leader);
-    let version = leader.map_or("", |it| &it.version);
+    let releases = facts.daemons.iter().map(|it| it.version.as_str());
+    let newest = releases.max_by_key(|it| sort_key(it)).unwrap_or_default();
+    let is_behind = |release: &str| !release.is_empty() && sort_key(release) < sort_key(newest);
+    let title = format!("Behind {newest}");
     check.report(
         Level::Warn,
-        &format!("The leading master has {version}, unlike"),
+        &title,
         &daemons_with(facts, |it| {
-            (![version, ""].contains(&it.version.as_str())).then(|| it.version.clone())
+            is_behind(&it.version).then(|| it.version.clone())
         }),
-        "Finish the upgrade: first the masters, then the agents. Tasks keep running.",
+        "Install the new package there, on one machine after another. Tasks keep running.",
     );
-    check.or_ok(format!("All have {version}"))
+    let answers = facts.daemons.iter().flat_map(|it| &it.answer);
+    let proxies: Vec<_> = answers
+        .flat_map(|it| &it.proxies)
+        .filter(|it| is_behind(&it.release))
+        .map(|it| format!("proxy {} ({})", it.host, it.release))
+        .collect();
+    check.report(
+        Level::Warn,
+        &title,
+        &proxies,
+        "They keep working. Once all agents are upgraded, `mesos restart mesos-proxy` replaces them, which ends \
+         their open connections.",
+    );
+    check.or_ok(format!("All have {newest}"))
 }
 
 fn election(facts: &Facts) -> Vec<Finding> {

@@ -22,6 +22,7 @@ use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
 use crate::commands::agent_name::{self, id_of};
 use crate::commands::operator::call;
 use crate::commands::workloads::survey::Survey;
+use crate::release;
 
 /// Maximum time for asking all daemons.
 const PROBES_TIMEOUT: Duration = Duration::from_secs(20);
@@ -68,7 +69,7 @@ pub(super) struct Daemon {
     pub(super) hostname: String,
     /// The `host:port` that it advertises.
     pub(super) address: String,
-    /// Empty if it is unknown.
+    /// Its release. Empty if that is unknown.
     pub(super) version: String,
     /// Its response, or the reason why there is none.
     pub(super) answer: Result<Answer, String>,
@@ -157,7 +158,7 @@ impl Daemon {
     }
 
     fn master(kind: Kind, master: &Candidate) -> Self {
-        Self::new(kind, &master.hostname, &master.address, &master.version)
+        Self::new(kind, &master.hostname, &master.address, "")
     }
 
     /// Returns this leading scheduler, and the others that stand for election. Earlier releases name none.
@@ -197,8 +198,18 @@ impl Daemon {
 
     async fn ask(mut self, node: &Node, client: Client) -> Self {
         self.answer = probe::ask(client.clone(), &self.address).await;
-        if let (Kind::Agent, Ok(answer)) = (self.kind, &mut self.answer) {
-            answer.open_volumes = probe::open_volumes(client, &self.address).await;
+        if let Ok(answer) = &mut self.answer {
+            if self.version.is_empty() {
+                let release = release::ask(client.clone(), &self.address).await;
+                self.version = release.unwrap_or_default();
+            }
+            match self.kind {
+                Kind::Agent => {
+                    answer.open_volumes = probe::open_volumes(client, &self.address).await
+                }
+                Kind::Scheduler => answer.proxies = probe::proxies(client, &self.address).await,
+                Kind::Leader | Kind::Standby => {}
+            }
         }
         // Redirects to the leader use its host name.
         if matches!(self.kind, Kind::Leader | Kind::Standby)

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use client::http_client::{Client, Endpoint};
 use http::header::DATE;
 use http::{Method, StatusCode};
+use scheduler_core::proxy::ProxyRelease;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use time::{Date, Month};
@@ -19,8 +20,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum size of a response. A master has some kilobytes of metrics for each framework.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
-/// Maximum size of a list of schedulers or volumes.
-const MAX_LIST_BYTES: usize = 1 << 20;
+/// Maximum size of a list of schedulers, volumes or proxies. The proxies of 50,000 agents fit.
+const MAX_LIST_BYTES: usize = 8 << 20;
 
 /// Time by which `Date` can be behind: it has whole seconds, and servers cache it for half a second.
 const DATE_LAG_SECS: f64 = 1.5;
@@ -40,6 +41,8 @@ pub(super) struct Answer {
     pub(super) hostname_fault: Option<String>,
     /// The folders of an agent's volumes that all users of its machine can enter.
     pub(super) open_volumes: Vec<String>,
+    /// The proxies that a leading scheduler has reached.
+    pub(super) proxies: Vec<ProxyRelease>,
 }
 
 /// Some of `/metrics/snapshot`. Daemons of Apache Mesos lack most of them.
@@ -107,6 +110,11 @@ pub(super) async fn candidates(client: Client, address: &str) -> Vec<Candidate> 
 /// Returns the folders of the volumes that all users of an agent's machine can enter.
 pub(super) async fn open_volumes(client: Client, address: &str) -> Vec<String> {
     list(client, address, "/open-volumes").await
+}
+
+/// Returns the proxies of a scheduler. Only the leader has any.
+pub(super) async fn proxies(client: Client, address: &str) -> Vec<ProxyRelease> {
+    list(client, address, "/proxies").await
 }
 
 /// Returns the list at a daemon's endpoint. It is empty if the daemon doesn't tell it.

@@ -221,6 +221,8 @@ impl<'a> Scheduler<'a> {
                 Err(SchedulerError::Unreachable(FetchError::Unreachable(_))) => true,
                 Err(SchedulerError::Unreachable(_)) => method == Method::GET,
                 Err(SchedulerError::Refused { status, .. }) => *status == 503,
+                // A new master lists the scheduler only after a moment.
+                Err(SchedulerError::NotShown) => self.cluster.is_from_init(),
                 _ => false,
             };
             if !can_repeat || Instant::now() >= deadline {

@@ -93,11 +93,7 @@ pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8], subject: &Subject) -> Res
     let foreign =
         |error| format!("it is damaged, or not an export of a {daemon}'s {name}: {error}");
     let Format { format } = serde_json::from_slice(&text).map_err(foreign)?;
-    if format > subject.export_format {
-        return Err(format!(
-            "a newer version of Mesos has written it (format {format}), so upgrade this one"
-        ));
-    }
+    daemon::release::check_format(format, subject.export_format).map_err(|it| it.to_string())?;
     serde_json::from_slice(&text).map_err(foreign)
 }
 

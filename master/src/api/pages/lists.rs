@@ -29,7 +29,7 @@ pub(super) fn overview(visit: &Visit<'_>) -> Option<String> {
         cluster: about.cluster.clone(),
         is_open: about.is_open,
         leader: visit.site.node.address().to_string(),
-        version: snapshot.info.version().to_owned(),
+        version: model::release::RELEASE.to_owned(),
         started: snapshot.started.seconds(),
         elected: snapshot.elected.map(|elected| elected.seconds()),
         agents_active: agents.active(),

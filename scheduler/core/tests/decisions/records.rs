@@ -52,5 +52,6 @@ fn the_first_format_opens_whole() {
 fn a_later_format_is_refused() {
     let mut stored = first_format();
     stored.insert("scheduler".to_owned(), br#"{"format": 7}"#.to_vec());
-    assert_eq!(records::load(&stored), Err(RecordError::Newer(7)));
+    let refusal = model::release::check_format(7, 6).unwrap_err();
+    assert_eq!(records::load(&stored), Err(RecordError::Newer(refusal)));
 }

@@ -77,10 +77,10 @@ impl Attachments {
         };
         let stored = serde_json::from_slice(&text).map_err(io::Error::from);
         let mut stored: Self = stored.map_err(failed("use", &path))?;
-        if stored.version > VERSION {
-            let reason = io::Error::other("a later version of the agent has written it");
-            return Err(failed("use", &path)(reason));
-        }
+        let checked = model::release::check_format(stored.version, VERSION);
+        checked
+            .map_err(io::Error::other)
+            .map_err(failed("use", &path))?;
         stored.folder = folder.to_owned();
         for dir in plugin_dirs {
             if !stored.plugin_dirs.contains(dir) {
@@ -251,6 +251,6 @@ mod tests {
         assert_eq!(opened.steps.len(), 2);
         stored["version"] = json!(VERSION + 1);
         fs::write(folder.path().join(FILE), stored.to_string()).unwrap();
-        assert!(read().unwrap_err().to_string().contains("later version"));
+        assert!(read().unwrap_err().to_string().contains("newer version"));
     }
 }

@@ -14,8 +14,7 @@ fn daemon(kind: Kind, hostname: &str, ip: &str, mut metrics: Value) -> Daemon {
         answer: Ok(Answer {
             clock: Some((-1.0, 0.5)),
             metrics: serde_json::from_value(metrics).unwrap(),
-            hostname_fault: None,
-            open_volumes: Vec::new(),
+            ..Answer::default()
         }),
     }
 }
@@ -121,7 +120,7 @@ fn the_report_on_many_agents_stays_short() {
     );
     assert!(text.contains("1000 daemons were not asked"), "{text}");
     assert!(
-        text.contains("has 1.12.0, unlike: agent node1 (1.11.0)"),
+        text.contains("Behind 1.12.0: agent node1 (1.11.0)"),
         "{text}"
     );
 }
@@ -194,5 +193,18 @@ fn a_crash_loop_is_named_even_while_its_instance_runs() {
     assert_eq!(
         faults(&facts),
         "Warn Instances keep ending: web (3 in a row)"
+    );
+}
+
+#[test]
+fn all_that_is_behind_the_newest_daemon_is_named() {
+    let mut scheduler = daemon(Kind::Scheduler, "head", "192.0.2.1", json!({}));
+    scheduler.version = "1.13.0".to_owned();
+    let proxies =
+        json!([{"host": "old", "release": "1.12.0"}, {"host": "new", "release": "1.13.0"}]);
+    scheduler.answer.as_mut().unwrap().proxies = serde_json::from_value(proxies).unwrap();
+    assert_eq!(
+        faults(&cluster(vec![scheduler])),
+        "Warn Behind 1.13.0: master head (1.12.0)\nWarn Behind 1.13.0: proxy old (1.12.0)"
     );
 }

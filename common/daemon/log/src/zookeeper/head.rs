@@ -98,13 +98,13 @@ impl Head {
             )
         };
         let Format { format } = serde_json::from_slice(data).map_err(foreign)?;
+        daemon::release::check_format(format, subject.node_format).map_err(|it| it.to_string())?;
         match format {
             0 => Err(format!(
                 "no {name} has been restored yet. Run '{command} restore' on a {daemon} that has a \
                  copy, or delete the node to begin with an empty {name}"
             )),
-            _ if format <= subject.node_format => serde_json::from_slice(data).map_err(foreign),
-            _ => Err("a newer version of Mesos has written it, so upgrade this one".to_owned()),
+            _ => serde_json::from_slice(data).map_err(foreign),
         }
     }
 
