@@ -27,13 +27,13 @@ fn the_backlog_is_as_long_as_the_system_allows() {
     if allowed.trim().parse::<usize>().unwrap() < CONNECTIONS
         || maximum.is_some_and(|maximum| maximum < 2 * CONNECTIONS as u64)
     {
-        let reason = "this system allows fewer connections";
+        let reason = "a higher `ulimit -Hn` and net.core.somaxconn";
         assert!(
             std::env::var_os("CI").is_none(),
-            "nothing may be skipped on CI: {reason}"
+            "CI must not lack {reason}"
         );
         // Not `println!`, since the test harness hides its output when a test passes.
-        let _ = writeln!(std::io::stderr(), "skipped: {reason}");
+        let _ = writeln!(std::io::stderr(), "left out, since it needs: {reason}");
         return;
     }
     setrlimit(

@@ -14,7 +14,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::skip;
+use crate::Part;
 
 /// A name that the browser resolves to 127.0.0.1, for proxies.
 pub const PROXY_HOST: &str = "mesos.example.com";
@@ -59,7 +59,7 @@ pub struct Browser {
 impl Browser {
     /// Starts a browser, 1280 pixels wide and light. Returns `None` if Chromium is not installed.
     pub fn start() -> Option<Self> {
-        if !skip::has("chromium") {
+        if !Part::Browser.has("chromium") {
             return None;
         }
         let profile = tempfile::tempdir().unwrap();

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::Part;
 use crate::hosts::Host;
-use crate::skip;
 
 /// The plugins of Debian's package `containernetworking-plugins`.
 const PLUGINS: &str = "/usr/lib/cni";
@@ -24,15 +24,14 @@ pub struct Networks {
 impl Networks {
     /// Returns `None` and reports the test as skipped if the plugins are not installed.
     pub fn create() -> Option<Self> {
-        if !Path::new(PLUGINS).join("bridge").exists() {
-            skip::because("there are no CNI plugins (Debian package: containernetworking-plugins)");
+        if !Part::Containers.has(Path::new(PLUGINS).join("bridge")) {
             return None;
         }
         let folder = tempfile::tempdir().unwrap();
         for name in ["configs", "plugins", "addresses"] {
             fs::create_dir(folder.path().join(name)).unwrap();
         }
-        skip::has("iptables").then_some(Self { folder })
+        Part::Containers.has("iptables").then_some(Self { folder })
     }
 
     /// Returns the path of the folder `configs` or `plugins`, or of a file in it.

@@ -13,10 +13,10 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::Part;
 use crate::agent::Agent;
 use crate::hosts::{Host, Network};
 use crate::process::{EVENT_TIMEOUT, Process, program};
-use crate::skip;
 
 const MASTER_PORT: u16 = 5050;
 const AGENT_PORT: u16 = 5051;
@@ -156,7 +156,7 @@ impl Drop for Engine {
 impl DockerCluster {
     /// Starts a cluster. Returns `None` and reports the test as skipped if there is no Docker.
     pub fn start(flags: &[&str]) -> Option<Self> {
-        if !skip::has("dockerd") {
+        if !Part::Containers.has("dockerd") {
             return None;
         }
         let network = Network::create(1)?;

@@ -12,8 +12,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::Part;
 use crate::process::Process;
-use crate::skip;
 
 /// Number of networks that can exist at the same time on this machine.
 const MAX_NETWORKS: u16 = 512;
@@ -243,22 +243,12 @@ fn run(command: &mut Command) -> Result<String, String> {
 impl Network {
     /// Creates `count` hosts. Returns `None` and reports the test as skipped if this isn't possible.
     pub fn create(count: u8) -> Option<Self> {
-        if !skip::has("nft") {
+        if !Part::Root.has("nft") {
             return None;
         }
-        match Self::try_create(count) {
-            Ok(network) => match network.try_heal() {
-                Ok(()) => Some(network),
-                Err(error) => {
-                    skip::because(&format!("nftables doesn't work here: {error}"));
-                    None
-                }
-            },
-            Err(error) => {
-                skip::because(&format!("no network namespaces here: {error}"));
-                None
-            }
-        }
+        let network = Self::try_create(count).expect("network namespaces don't work here");
+        network.try_heal().expect("nftables doesn't work here");
+        Some(network)
     }
 
     fn try_create(count: u8) -> Result<Self, String> {

@@ -16,11 +16,14 @@ pub mod images;
 pub mod leftovers;
 pub mod machines;
 pub mod masters;
+pub mod once;
 pub mod page;
+mod part;
 pub mod process;
 pub mod scheduler;
-pub mod skip;
 pub mod spark;
 pub mod stateful;
 pub mod workload;
 pub mod zookeeper;
+
+pub use part::{Part, leave_out};

@@ -5,19 +5,18 @@
 //! the namespaces, and removes them even if the test is killed.
 
 use std::collections::BTreeMap;
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::io::Write as _;
 use std::net::Ipv4Addr;
 use std::ops::{Index, IndexMut};
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command, ExitStatus};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::Part;
 use crate::process::{EVENT_TIMEOUT, Process};
-use crate::skip;
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/machines/site");
 
@@ -37,7 +36,7 @@ pub struct Machines {
     /// The process that removes the site when its input ends.
     keeper: Process,
     input: Option<ChildStdin>,
-    _turn: MutexGuard<'static, ()>,
+    _turn: File,
 }
 
 /// A machine, which may be off.
@@ -87,13 +86,11 @@ impl Machines {
     /// Returns `None` and reports the test as skipped if this isn't possible.
     pub fn start(count: u8, package: &Path) -> Option<Self> {
         static SITES: AtomicUsize = AtomicUsize::new(0);
-        if !rustix::process::geteuid().is_root() || !Path::new(SYSTEM).exists() {
-            skip::because("machines need root, and target/debian, which ./test creates");
+        if !Part::Machines.has(SYSTEM) {
             return None;
         }
         // Several sites at a time would starve each other, and the other tests.
-        static TURN: Mutex<()> = Mutex::new(());
-        let turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+        let turn = crate::once::lock("machines");
         let number = SITES.fetch_add(1, Ordering::Relaxed);
         let cgroup = format!("mesos-machines-{}-{number}", std::process::id());
         // In a session of its own, so that it outlives a signal to the test's process group.

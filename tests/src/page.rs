@@ -9,7 +9,7 @@
 //! - `<!-- meanwhile: COMMAND -->`: runs the command.
 //! - `<!-- saved as: FILE -->`: writes the next block to a file.
 //! - `<!-- not run: REASON -->`: skips the next block.
-//! - `<!-- needs: FILE -->`: skips the page if this file is not installed.
+//! - `<!-- needs: FILE -->`: names a file that `tests/install-tools manual` must install.
 //! - `<!-- runs in: PLACE -->`: the rest of the page is for another machine than that of the tests.
 //! - `<!-- on: ADDRESS… -->`: the rest of the section is for several machines. [`crate::guide`] runs it.
 
@@ -19,7 +19,7 @@ use std::path::Path;
 
 use regex::Regex;
 
-use crate::skip;
+use crate::Part;
 
 /// Begins each script.
 const PRELUDE: &str = r#"
@@ -48,7 +48,7 @@ struct Shown {
 }
 
 impl Page {
-    /// Reads a page. Returns `None` if it has no commands, or needs a file that is missing.
+    /// Reads a page. Returns `None` if it has no commands, or this run leaves out what it needs.
     pub fn read(path: &Path) -> Option<Self> {
         Self::parse(&fs::read_to_string(path).unwrap())
     }
@@ -71,10 +71,7 @@ impl Page {
                 Some(("meanwhile", command)) => writeln!(script, "{command}").unwrap(),
                 Some(("saved as", name)) => file = Some(name),
                 Some(("not run", _)) => is_skipped = true,
-                Some(("needs", file)) if !Path::new(file).exists() => {
-                    skip::because(&format!("{file} is missing"));
-                    return None;
-                }
+                Some(("needs", file)) if !Part::Manual.has(file) => return None,
                 Some(("needs", _)) => {}
                 Some(("runs in", _)) => break,
                 Some(("on", _)) => _ = lines.find(|line| is_heading(line)),

@@ -1,5 +1,6 @@
 //! Runs a program and reads its output, which is shown if the test fails.
 
+use std::env;
 use std::ffi::OsStr;
 use std::io::{BufRead as _, BufReader, Read};
 use std::iter;
@@ -11,6 +12,8 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process, pidfd_open};
+
+use crate::once;
 
 /// Maximum time to wait for any event in a test. It only ends a test that hangs: on a busy machine, Spark
 /// alone takes half a minute to start.
@@ -29,17 +32,39 @@ pub struct Process {
     name: String,
 }
 
-/// Returns the path of a program of this project, in the same target folder as the running test.
+/// Returns the folder of this build's programs, such as `target/debug`.
+pub(crate) fn programs_folder() -> PathBuf {
+    let test = env::current_exe().unwrap();
+    test.ancestors().nth(2).unwrap().to_owned()
+}
+
+/// Returns the path of a program of this project, which is built from the present sources.
 pub fn program(name: &str) -> PathBuf {
-    let test = std::env::current_exe().unwrap();
-    let folder = test.parent().and_then(|deps| deps.parent()).unwrap();
-    let path = folder.join(name);
-    assert!(
-        path.exists(),
-        "{} is not built: run `cargo build --workspace --bins`",
-        path.display()
-    );
+    // Cargo builds only the programs of the test's own package. `./test` has built all.
+    if env::var_os("TEST_PARTS").is_none() {
+        once::in_this_run("programs", build_programs);
+    }
+    let path = programs_folder().join(name);
+    assert!(path.exists(), "there is no {}", path.display());
     path
+}
+
+fn build_programs() {
+    let folder = programs_folder();
+    let mut cargo = Command::new(env!("CARGO"));
+    // With any test among the targets, the dependencies have the features of `cargo test`, and are not built again.
+    cargo.args([
+        "build",
+        "--quiet",
+        "--workspace",
+        "--lib",
+        "--bins",
+        "--test=wording",
+    ]);
+    cargo.args(folder.ends_with("release").then_some("--release"));
+    cargo.arg("--target-dir").arg(folder.parent().unwrap());
+    let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status();
+    assert!(status.unwrap().success(), "the programs can't be built");
 }
 
 /// Waits for the end of any process.

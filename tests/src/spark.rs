@@ -4,8 +4,8 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::Part;
 use crate::process::{Process, program};
-use crate::skip;
 
 /// Result of the job in `python/spark_job.py`.
 const RESULT: &str = "result 100000 5000050000 (0, 33333) (1, 33334) (2, 33333)";
@@ -28,12 +28,12 @@ impl Spark {
             .next()
             .map(|it| it.path().join("site-packages/pyspark"));
         let spark = home.filter(|home| home.exists());
-        if spark.is_none() {
-            skip::because("Apache Spark is missing, which ./test installs");
+        if !Part::Java.has(environment.join("bin/spark-submit")) {
+            return None;
         }
         Some(Self {
             environment,
-            home: spark?,
+            home: spark.unwrap(),
         })
     }
 

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use tempfile::TempDir;
 
+use crate::Part;
 use crate::encryption::Certificates;
 use crate::process::{EVENT_TIMEOUT, Process, program};
-use crate::skip;
 
 /// ZooKeeper in Debian and Ubuntu. Its manifest names the other libraries, but no logger, and not all that
 /// encryption needs.
@@ -77,11 +77,7 @@ fn free_port() -> u16 {
 
 /// Returns whether ZooKeeper is installed. If not, reports the test as skipped.
 pub fn is_installed() -> bool {
-    if Path::new(JARS[0]).exists() {
-        return skip::has("java");
-    }
-    skip::because("ZooKeeper is not installed (Debian package: zookeeper)");
-    false
+    Part::ZooKeeper.has(JARS[0]) && Part::ZooKeeper.has("java")
 }
 
 /// Writes the `zoo.cfg` of a server, with `more` lines.
@@ -122,8 +118,7 @@ impl ZooKeeperServer {
     /// as skipped if there is none.
     pub fn version_3_4() -> Option<Self> {
         let jar = program("mesos-master").ancestors().nth(2)?.join(JAR_3_4);
-        if !jar.exists() {
-            skip::because("ZooKeeper 3.4 is missing, which ./test installs");
+        if !Part::ZooKeeper.has(&jar) {
             return None;
         }
         if !is_installed() {

@@ -210,9 +210,10 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root: ./test root"]
     fn a_log_is_rotated_after_a_change_of_its_owner() {
-        if !rustix::process::geteuid().is_root() {
-            return ::tests::skip::because("only root can change the owner of a file");
+        if !::tests::Part::Root.is_selected() {
+            return;
         }
         let sandbox = tempfile::tempdir().unwrap();
         let log = sandbox.path().join("stdout");

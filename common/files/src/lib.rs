@@ -635,9 +635,10 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root: ./test root"]
     fn hard_links_to_unreadable_files_are_refused() {
-        if !rustix::process::geteuid().is_root() {
-            return ::tests::skip::because("only root can give files away");
+        if !::tests::Part::Root.is_selected() {
+            return;
         }
         const NOBODY: u32 = 65534;
         let (work, sandbox, roots) = sandbox_and_secret();

@@ -17,6 +17,7 @@ fn printed(command: &mut Command) -> String {
 }
 
 #[test]
+#[ignore = "needs curl: ./test"]
 fn a_customer_hears_of_the_panic_and_the_bank_returns() {
     let mut bank = Command::new(env!("CARGO_BIN_EXE_bank"));
     let mut bank = KillOnDrop(bank.arg("0").stdout(Stdio::piped()).spawn().unwrap());

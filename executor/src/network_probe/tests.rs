@@ -177,6 +177,7 @@ fn redirect(code: u16, location: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs curl and openssl: ./test"]
 fn odd_responses_are_judged_as_by_curl() {
     let ok = |rest: &str| format!("HTTP/1.1 200 OK\r\n{rest}");
     let chunked = |body: &str| ok(&format!("Transfer-Encoding: Chunked\r\n\r\n{body}"));
@@ -223,6 +224,7 @@ fn odd_responses_are_judged_as_by_curl() {
 }
 
 #[test]
+#[ignore = "needs curl and openssl: ./test"]
 fn a_response_ends_before_its_connection() {
     let open = |response| {
         let keeps_open = true;
@@ -254,6 +256,7 @@ fn a_response_ends_before_its_connection() {
 }
 
 #[test]
+#[ignore = "needs curl and openssl: ./test"]
 fn paths_are_sent_as_by_curl() {
     let server = Server::plain(EMPTY);
     for (path, sent) in [
@@ -273,6 +276,7 @@ fn paths_are_sent_as_by_curl() {
 }
 
 #[test]
+#[ignore = "needs curl and openssl: ./test"]
 fn redirects_are_followed_as_by_curl() {
     for (location, sent) in [
         ("x", "GET /d/x "),
@@ -303,6 +307,7 @@ fn redirects_are_followed_as_by_curl() {
 }
 
 #[test]
+#[ignore = "needs curl and openssl: ./test"]
 fn redirects_lead_to_other_ports_schemes_and_protocols() {
     let behavior = Behavior {
         is_ipv6: true,

@@ -4,11 +4,10 @@ use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
 
 use rustix::fs::{FlockOperation, flock};
+use tests::Part;
 use tests::process::program;
-use tests::skip;
 
 use crate::{openssl, shims};
 
@@ -25,38 +24,25 @@ pub struct Mesos {
 }
 
 impl Mesos {
-    /// Installs Apache Mesos if necessary. If that is impossible, reports the test as skipped and
-    /// returns `None`.
+    /// Installs Apache Mesos if necessary. Returns `None` if this run leaves it out.
     pub fn install() -> Option<Self> {
-        static INSTALLED: OnceLock<Result<Mesos, String>> = OnceLock::new();
-        match INSTALLED.get_or_init(install) {
-            Ok(mesos) => Some(mesos.clone()),
-            Err(reason) => {
-                skip::because(&format!("Apache Mesos 1.11.0: {reason}"));
-                None
-            }
-        }
+        Part::Apache
+            .is_selected()
+            .then(|| install().expect("can't install Apache Mesos 1.11.0"))
     }
 
     /// Returns the same installation with OpenSSL, which the others lack, and with additional variables in the form
-    /// `NAME=VALUE`. If it can't be installed, reports the test as skipped and returns `None`.
-    pub fn with_openssl(mut self, variables: &[String]) -> Option<Self> {
-        match openssl::install(&self.home) {
-            Ok(libraries) => {
-                let variables = variables
-                    .iter()
-                    .filter_map(|variable| variable.split_once('='));
-                let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
-                self.variables = variables.collect();
-                let path = libraries.display().to_string();
-                self.variables.push(("LD_LIBRARY_PATH".to_owned(), path));
-                Some(self)
-            }
-            Err(reason) => {
-                skip::because(&format!("OpenSSL 1.0.2: {reason}"));
-                None
-            }
-        }
+    /// `NAME=VALUE`.
+    pub fn with_openssl(mut self, variables: &[String]) -> Self {
+        let libraries = openssl::install(&self.home).expect("can't install OpenSSL 1.0.2");
+        let variables = variables
+            .iter()
+            .filter_map(|variable| variable.split_once('='));
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        self.variables = variables.collect();
+        let path = libraries.display().to_string();
+        self.variables.push(("LD_LIBRARY_PATH".to_owned(), path));
+        self
     }
 
     /// Returns a command that runs a script of this crate with access to Apache Mesos. The script
@@ -187,8 +173,11 @@ fn place_helpers(home: &Path) -> std::io::Result<()> {
     ];
     for (name, built) in helpers {
         let link = folder.join(name);
-        let _ = fs::remove_file(&link);
-        std::os::unix::fs::symlink(program(built), link)?;
+        // The agents of other tests may be using the link.
+        if fs::read_link(&link).ok() != Some(program(built)) {
+            let _ = fs::remove_file(&link);
+            std::os::unix::fs::symlink(program(built), link)?;
+        }
     }
     Ok(())
 }

@@ -8,8 +8,8 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::{TestImage, digest, index};
+use crate::Part;
 use crate::process::Process;
-use crate::skip;
 
 /// The user of a registry with a password.
 pub const USER: &str = "alice";
@@ -45,7 +45,7 @@ impl Registry {
 
     /// Starts a protected registry.
     pub fn start_with(access: &Access) -> Option<Self> {
-        if !skip::has("docker-registry") {
+        if !Part::Containers.has("docker-registry") {
             return None;
         }
         let folder = tempfile::tempdir().unwrap();

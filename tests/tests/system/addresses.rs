@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use tests::Part;
 use tests::cluster::address;
 use tests::process::{Process, program};
-use tests::skip;
 
 const PRIVATE: &str = "ip link set lo up && ip link add private type veth peer name public && \
     ip link set private up && ip link set public up && ip address add 10.0.0.4/24 dev private";
@@ -31,8 +31,8 @@ fn chosen(commands: &[&str], master: &str, work_dir: &Path) -> String {
 
 #[test]
 fn a_new_daemon_follows_its_route_to_the_cluster_and_an_old_one_keeps_its_address() {
-    if !rustix::process::geteuid().is_root() {
-        return skip::because("network namespaces need root");
+    if !Part::Root.is_selected() {
+        return;
     }
     let folder = tempfile::tempdir().unwrap();
     let [new, alone, joined] = ["new", "alone", "joined"].map(|it| folder.path().join(it));

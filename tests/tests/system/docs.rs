@@ -13,13 +13,14 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use tests::Part;
 use tests::page::Page;
 use tests::process::program;
-use tests::skip;
 
 /// Begins the script of each page. `/tmp/mesos` is where `mesos-local` keeps its files.
 const PRELUDE: &str = r#"
-ip link set lo up
+# `ip link set lo up`, for machines without that program.
+python3 -c 'import fcntl, socket, struct; fcntl.ioctl(socket.socket(), 0x8914, struct.pack("16sH22x", b"lo", 1))'
 mkdir -p /tmp/mesos home
 mount --bind "$(mktemp -d -p .)" /tmp/mesos
 # Hides the cgroups, since nobody would remove those of the agents that are killed at the end.
@@ -76,16 +77,7 @@ fn check(path: &Path) -> Result<(), String> {
         folder.path().join("packaging"),
     )
     .unwrap();
-    // New namespaces have free ports, and end with all their processes.
-    let result = Command::new("unshare")
-        .args([
-            "--net",
-            "--mount",
-            "--pid",
-            "--fork",
-            "--mount-proc",
-            "--kill-child",
-        ])
+    let result = unshare()
         .args([
             "bash",
             "-euo",
@@ -112,15 +104,50 @@ fn check(path: &Path) -> Result<(), String> {
         .map_err(|difference| format!("{name}: {difference}"))
 }
 
-#[test]
-fn the_commands_in_the_docs_work() {
-    let allowed = Command::new("unshare")
-        .args(["--net", "--mount", "true"])
-        .output();
-    if !allowed.is_ok_and(|result| result.status.success()) {
-        return skip::because("namespaces can't be created here");
+/// Returns a command that runs a program in new namespaces. They have free ports, and end with all their processes.
+fn unshare() -> Command {
+    let mut command = Command::new("unshare");
+    if !rustix::process::geteuid().is_root() {
+        command.args(["--map-current-user", "--keep-caps"]);
     }
+    command.args([
+        "--net",
+        "--mount",
+        "--pid",
+        "--fork",
+        "--mount-proc",
+        "--kill-child",
+    ]);
+    command
+}
+
+/// Returns whether a page must work without root.
+fn is_for_beginners(page: &Path) -> bool {
+    page.ends_with("README.md") || page.ends_with("tutorial.md")
+}
+
+#[test]
+fn the_commands_in_the_readme_and_the_tutorial_work() {
+    if !unshare()
+        .arg("true")
+        .output()
+        .is_ok_and(|it| it.status.success())
+    {
+        return tests::leave_out("the right to create namespaces");
+    }
+    check_all(is_for_beginners);
+}
+
+#[test]
+fn the_commands_in_the_other_pages_work() {
+    if Part::Manual.is_selected() {
+        check_all(|page| !is_for_beginners(page));
+    }
+}
+
+fn check_all(is_wanted: fn(&Path) -> bool) {
     let mut pages = pages();
+    pages.retain(|page| is_wanted(page));
     if let Ok(only) = std::env::var("PAGE") {
         pages.retain(|page| page.ends_with(&only));
     }

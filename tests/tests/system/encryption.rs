@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 use std::time::Instant;
 
+use tests::Part;
 use tests::agent::Agent;
 use tests::cluster::{Cluster, start_agent};
 use tests::encryption::{self, Certificates, RESOURCES, command, curl, mesos, start_master};
@@ -208,8 +209,8 @@ fn a_key_that_the_tasks_user_cannot_read_is_named() {
     use std::os::unix::fs::PermissionsExt as _;
     use tests::encryption::{Certificates, mesos, start_agent, start_master};
 
-    if !rustix::process::geteuid().is_root() {
-        return tests::skip::because("switching users needs root");
+    if !Part::Root.is_selected() {
+        return;
     }
     let certificates = Certificates::create();
     let settings = certificates.settings(&["REQUIRE_CLIENT_CERT=true"]);

@@ -9,12 +9,12 @@ use std::process::Command;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
+use tests::Part;
 use tests::cluster::{Cluster, metric, wait_for_metric};
 use tests::http::post;
 use tests::images::{Access, Layer, PASSWORD, Registry, TestImage};
 use tests::process::{Process, program};
 use tests::scheduler::{Scheduler, command_task, framework_info};
-use tests::skip;
 
 const STORE: &str = "containerizer/mesos/provisioner/docker_store";
 
@@ -27,11 +27,7 @@ struct Site {
 }
 
 fn has_root() -> bool {
-    let is_root = rustix::process::geteuid().is_root();
-    if !is_root {
-        skip::because("only root can run images");
-    }
-    is_root
+    Part::Containers.is_selected()
 }
 
 fn image(name: &str) -> Value {

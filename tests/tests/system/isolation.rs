@@ -3,15 +3,14 @@
 use std::fs;
 
 use serde_json::{Value, json};
+use tests::Part;
 use tests::cluster::Cluster;
 use tests::scheduler::{Scheduler, command_task, framework_info};
-use tests::skip;
 
 /// Runs a command with 32 MB of memory and 1 MB of disk space until it fails, and returns its last status.
 /// Returns `None` if this user can't limit tasks.
 fn failure(command: Value) -> Option<Value> {
-    if !rustix::process::geteuid().is_root() {
-        skip::because("only root can use cgroups");
+    if !Part::Root.is_selected() {
         return None;
     }
     let mut cluster = Cluster::master(&[]);
@@ -63,8 +62,8 @@ fn a_task_whose_download_exceeds_its_disk_quota_fails() {
 
 #[test]
 fn the_isolators_of_a_site_give_its_tasks_their_volumes() {
-    if !rustix::process::geteuid().is_root() {
-        return skip::because("only root can mount volumes");
+    if !Part::Root.is_selected() {
+        return;
     }
     let mut cluster = Cluster::master(&[]);
     cluster.add_agent(&[

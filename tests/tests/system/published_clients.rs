@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
+use tests::Part;
 use tests::cluster::{Cluster, write_credentials};
 use tests::http;
 use tests::masters::Masters;
 use tests::process::{Process, program};
-use tests::skip;
 use tests::zookeeper::ZooKeeperServer;
 
 /// Runs a command and returns its output, or an error with its last line if it fails.
@@ -77,11 +77,11 @@ fn python(base: &Path, name: &str, packages: &[&str]) -> Result<PathBuf, String>
 
 #[test]
 fn mesoshttp_runs_commands() {
+    if !Part::Clients.is_selected() {
+        return;
+    }
     let packages = ["mesoshttp==0.4.2", "requests==2.34.2"];
-    let python = match python("python3".as_ref(), "mesoshttp", &packages) {
-        Ok(python) => python,
-        Err(reason) => return skip::because(&format!("mesoshttp 0.4.2: {reason}")),
-    };
+    let python = python("python3".as_ref(), "mesoshttp", &packages).unwrap();
     let cluster = Cluster::start();
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("python/mesoshttp_client.py");
     let said = run(Command::new(python)
@@ -108,6 +108,9 @@ fn mesoshttp_runs_commands() {
 /// While no master leads, pymesos takes the node of our registry for a master.
 #[test]
 fn pymesos_follows_the_leader_in_zookeeper() {
+    if !Part::Clients.is_selected() {
+        return;
+    }
     let packages = [
         "pymesos==0.3.15",
         "http-parser==0.9.0",
@@ -115,10 +118,7 @@ fn pymesos_follows_the_leader_in_zookeeper() {
         "kazoo==2.11.0",
     ];
     // A dependency doesn't support later versions of Python.
-    let python = match python(&python_3_9(), "pymesos", &packages) {
-        Ok(python) => python,
-        Err(reason) => return skip::because(&format!("pymesos 0.3.15: {reason}")),
-    };
+    let python = python(&python_3_9(), "pymesos", &packages).unwrap();
     let Some(server) = ZooKeeperServer::start() else {
         return;
     };

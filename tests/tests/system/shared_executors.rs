@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use serde_json::{Value, json};
+use tests::Part;
 use tests::cluster::{Cluster, wait_for_metric};
+use tests::http;
 use tests::process::wait_for_end;
 use tests::scheduler::{Scheduler, command_task, framework_info};
-use tests::{http, skip};
 
 /// A framework on a cluster with one agent.
 struct Site {
@@ -123,8 +124,8 @@ fn a_task_without_a_folder_fails_like_one_without_a_sandbox() {
 
 #[test]
 fn a_command_has_the_cgroups_of_its_executor_to_itself() {
-    if !rustix::process::geteuid().is_root() {
-        return skip::because("only root can use cgroups");
+    if !Part::Root.is_selected() {
+        return;
     }
     let mut site = Site::start("cgroups/cpu,cgroups/mem");
     let agent = site.cluster.agents[0].1;

@@ -9,10 +9,10 @@ use std::process::Command;
 
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use tempfile::TempDir;
+use tests::Part;
 use tests::agent::Agent;
 use tests::cluster::{Cluster, start_agent};
 use tests::process::{Process, program, wait_for_end};
-use tests::skip;
 
 const RESOURCES: &str = "--resources=cpus:8;mem:4096;disk:4096";
 
@@ -23,13 +23,13 @@ impl SmallDisk {
     /// Returns `None` if this user can't mount.
     fn create() -> Option<Self> {
         let folder = tempfile::tempdir().unwrap();
+        if !Part::Root.is_selected() {
+            return None;
+        }
         let mut mount = Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", "size=24m", "none"]);
-        let mounted = mount.arg(folder.path()).output().unwrap().status.success();
-        if !mounted {
-            skip::because("file systems can't be mounted here");
-        }
-        mounted.then_some(Self(folder))
+        assert!(mount.arg(folder.path()).status().unwrap().success());
+        Some(Self(folder))
     }
 
     fn fill(&self) {
@@ -173,8 +173,8 @@ fn a_container_is_destroyed_once_files_can_be_opened_again() {
 
 #[test]
 fn an_agent_with_cgroup_isolators_does_not_start_if_the_cgroups_are_hidden() {
-    if !rustix::process::geteuid().is_root() {
-        return skip::because("only root can mount");
+    if !Part::Root.is_selected() {
+        return;
     }
     let folder = tempfile::tempdir().unwrap();
     let hide = "mount -t tmpfs none /sys/fs/cgroup && exec \"$0\" \"$@\"";

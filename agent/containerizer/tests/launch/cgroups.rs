@@ -13,13 +13,13 @@ fn is_v2() -> bool {
 fn skip_on_this_layout(reason: &str) {
     use std::io::Write as _;
     // The test harness hides the output of `eprintln!` for tests that pass.
-    let _ = writeln!(std::io::stderr(), "skipped: {reason}");
+    let _ = writeln!(std::io::stderr(), "left out, since it needs: {reason}");
 }
 
 /// Returns whether this machine has version 2. If not, `cgroups_2` runs the test in a virtual machine.
 fn has_v2() -> bool {
     if !is_v2() {
-        skip_on_this_layout("a test of cgroups v2 only runs in the virtual machine");
+        skip_on_this_layout("cgroups v2, as in the virtual machine of `containers`");
     }
     is_v2()
 }
@@ -245,7 +245,7 @@ async fn containers_leave_the_agents_unit_on_a_hybrid_system() {
         return;
     }
     if !unified.join("cgroup.procs").exists() {
-        return skip_on_this_layout("this machine doesn't mount both versions of cgroups");
+        return skip_on_this_layout("both versions of cgroups");
     }
     if in_own_cgroup(&unified).is_none() {
         return;

@@ -9,7 +9,7 @@ use super::*;
 /// Runs as the first process of the virtual machine.
 const INIT: &str = r#"#!/bin/busybox sh
 /bin/busybox --install -s /bin
-export PATH=/bin HOME=/
+export PATH=/bin HOME=/ TEST_PARTS='root containers'
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
@@ -92,9 +92,10 @@ fn create_root(root: &Path, runtimes: &[PathBuf]) {
 
 #[test]
 fn limits_hold_in_both_versions() {
-    let Some(kernel) = kernel() else {
-        return skip::because("no kernel for a virtual machine, which ./test downloads");
-    };
+    if !Part::Containers.has("qemu-system-x86_64") {
+        return;
+    }
+    let kernel = kernel().expect("no kernel: `tests/install-tools containers` downloads it");
     let Some(runtimes) = runtimes::files() else {
         return;
     };
@@ -119,5 +120,5 @@ fn limits_hold_in_both_versions() {
     let output = String::from_utf8_lossy(&output.stdout).into_owned();
     println!("{output}");
     assert!(output.contains("test result: ok."));
-    assert!(!output.contains("skipped"));
+    assert!(!output.contains("left out"));
 }

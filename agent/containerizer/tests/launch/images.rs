@@ -93,6 +93,9 @@ impl Fixture {
 
 #[tokio::test]
 async fn a_container_sees_its_hundred_layers_and_little_of_the_host() {
+    if !has_root() {
+        return;
+    }
     let first = Layer::new().file("gone", "").device("zero", 1, 5);
     let mut app = TestImage::busybox().layer(first);
     for number in 3..100 {
@@ -134,6 +137,9 @@ async fn a_container_sees_its_hundred_layers_and_little_of_the_host() {
 
 #[tokio::test]
 async fn the_image_gives_command_variables_folder_and_user_but_no_rights() {
+    if !has_root() {
+        return;
+    }
     let script = "echo $0 $A $B $HOME $PWD $(id -u) $(id -G) $(grep NoNewPrivs /proc/self/status) > /dev/stdout; \
                   touch $MESOS_SANDBOX/file";
     let app = TestImage::busybox().config(json!({
@@ -180,6 +186,9 @@ async fn the_image_gives_command_variables_folder_and_user_but_no_rights() {
 
 #[tokio::test]
 async fn volumes_of_all_kinds_are_inside_and_no_link_leads_them_out() {
+    if !has_root() {
+        return;
+    }
     let outside = tempfile::tempdir().unwrap();
     let host = outside.path().to_str().unwrap();
     let links = Layer::new()
@@ -224,6 +233,9 @@ async fn volumes_of_all_kinds_are_inside_and_no_link_leads_them_out() {
 
 #[tokio::test]
 async fn the_variables_of_an_image_mount_nothing() {
+    if !has_root() {
+        return;
+    }
     let outside = tempfile::tempdir().unwrap();
     let variable = format!("MESOS_EXECUTOR_SSL_CA_DIR={}", outside.path().display());
     let app = TestImage::busybox().config(json!({"Env": [variable]}));
@@ -236,6 +248,9 @@ async fn the_variables_of_an_image_mount_nothing() {
 
 #[tokio::test]
 async fn an_image_whose_proc_is_a_link_is_refused() {
+    if !has_root() {
+        return;
+    }
     let app = TestImage::busybox().layer(Layer::new().symlink("proc", "elsewhere"));
     let Some(fixture) = Fixture::with_image(None, &app) else {
         return;
@@ -249,6 +264,9 @@ async fn an_image_whose_proc_is_a_link_is_refused() {
 
 #[tokio::test]
 async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
+    if !has_root() {
+        return;
+    }
     let app = TestImage::busybox().layer(Layer::new().file("name", "app\n"));
     let Some(fixture) = Fixture::with_image(None, &app) else {
         return;
@@ -289,6 +307,9 @@ async fn nested_containers_share_the_image_of_their_parent_or_have_their_own() {
 
 #[tokio::test]
 async fn nothing_is_root_below_the_user_of_an_image() {
+    if !has_root() {
+        return;
+    }
     let app = TestImage::busybox().config(json!({"User": "app"}));
     let Some(fixture) = Fixture::with_image(None, &app) else {
         return;
@@ -313,6 +334,9 @@ async fn nothing_is_root_below_the_user_of_an_image() {
 
 #[tokio::test]
 async fn the_users_of_images_can_write_to_a_volume_of_their_parent() {
+    if !has_root() {
+        return;
+    }
     let app = TestImage::busybox().config(json!({"User": "app"}));
     let Some(fixture) = Fixture::with_image(None, &app) else {
         return;

@@ -4,14 +4,7 @@ use super::*;
 
 /// Returns a fixture with isolators that need cgroups and root, or `None` if this machine has none.
 pub(crate) fn limited(isolation: &str) -> Option<Fixture> {
-    let is_mounted = ["memory", "cgroup.controllers"]
-        .iter()
-        .any(|name| Path::new("/sys/fs/cgroup").join(name).exists());
-    if !is_root() || !is_mounted {
-        skip::because("this needs root and cgroups");
-        return None;
-    }
-    Some(Fixture::isolated(isolation))
+    has_root().then(|| Fixture::isolated(isolation))
 }
 
 pub(crate) fn runtime() -> tokio::runtime::Runtime {

@@ -41,7 +41,8 @@ use messages::v1;
 use model::resources::Resources;
 use nix::sys::signal::{SigHandler, Signal, signal};
 use tempfile::TempDir;
-use tests::skip;
+
+use tests::Part;
 
 const MEGABYTE: u64 = 1 << 20;
 
@@ -246,12 +247,8 @@ fn is_root() -> bool {
     nix::unistd::Uid::effective().is_root()
 }
 
-/// Returns whether this process is root. If not, reports the test as skipped.
 fn has_root() -> bool {
-    if !is_root() {
-        skip::because("only root can mount, use cgroups and switch users");
-    }
-    is_root()
+    Part::Root.is_selected()
 }
 
 /// Parses resources such as `cpus:1;mem:64`.

@@ -15,10 +15,10 @@ const READ_LIMIT: &str = "cat /sys/fs/cgroup/memory/memory.limit_in_bytes 2> /de
 
 /// Returns the files that both runtimes need to start, without their shared libraries.
 pub(crate) fn files() -> Option<Vec<PathBuf>> {
-    let [Ok(java), Ok(node)] = [JAVA, NODE].map(fs::canonicalize) else {
-        skip::because("this needs Java and Node");
+    if !Part::Containers.has(JAVA) || !Part::Containers.has(NODE) {
         return None;
-    };
+    }
+    let [java, node] = [JAVA, NODE].map(|it| fs::canonicalize(it).unwrap());
     let folder = java.ancestors().nth(2).unwrap().join("lib");
     let names =
         "jvm.cfg modules libjava.so libjimage.so libjli.so server/libjvm.so server/classes.jsa";

@@ -24,6 +24,8 @@ use messages::v1::DurationInfo;
 use messages::v1::command_info::Uri;
 use tempfile::TempDir;
 
+use tests::Part;
+
 struct Fixture {
     work: TempDir,
     info: FetcherInfo,
@@ -589,8 +591,8 @@ fn an_entry_with_a_huge_name_is_refused() {
 
 #[test]
 fn files_are_fetched_as_the_tasks_user() {
-    if !nix::unistd::Uid::effective().is_root() {
-        return tests::skip::because("only root can switch users");
+    if !Part::Root.is_selected() {
+        return;
     }
     let mut fixture = Fixture::new();
     let daemon = nix::unistd::User::from_name("daemon").unwrap().unwrap();

@@ -34,6 +34,9 @@ fn describe(root: &Path, folder: &Path, start: i64, lines: &mut BTreeSet<String>
 
 #[test]
 fn archives_are_extracted_as_by_bsdtar() {
+    if !Part::Containers.is_selected() {
+        return;
+    }
     let work = tempfile::tempdir().unwrap();
     let start = work.path().metadata().unwrap().mtime();
     let maker = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fetch/make-archives");
@@ -86,6 +89,9 @@ fn archives_are_extracted_as_by_bsdtar() {
 /// Windows compresses large files in this way. `bsdtar` can't read it.
 #[test]
 fn deflate64_is_extracted() {
+    if !Part::Containers.is_selected() {
+        return;
+    }
     let mut fixture = Fixture::new();
     let text = "text ".repeat(100_000);
     fixture.source("a", text.as_bytes());

@@ -11,7 +11,7 @@ const CIPHERS: &str = "CIPHERS=ECDHE-ECDSA-AES128-GCM-SHA256";
 fn their_agents_and_driver_work_with_our_master() {
     let certificates = Certificates::create();
     let settings = certificates.settings(&["REQUIRE_CLIENT_CERT=true", CIPHERS]);
-    let Some(theirs) = Mesos::install().and_then(|theirs| theirs.with_openssl(&settings)) else {
+    let Some(theirs) = Mesos::install().map(|theirs| theirs.with_openssl(&settings)) else {
         return;
     };
     let cluster = start_master(&settings, &[]);
@@ -33,7 +33,7 @@ fn their_agents_and_driver_work_with_our_master() {
 fn our_agents_and_commands_work_with_their_master() {
     let certificates = Certificates::create();
     let settings = certificates.settings(&["REQUIRE_CLIENT_CERT=true", CIPHERS]);
-    let Some(theirs) = Mesos::install().and_then(|theirs| theirs.with_openssl(&settings)) else {
+    let Some(theirs) = Mesos::install().map(|theirs| theirs.with_openssl(&settings)) else {
         return;
     };
     let folder = tempfile::tempdir().unwrap();

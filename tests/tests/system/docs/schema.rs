@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
+use tests::Part;
 use tests::process::program;
-use tests::skip;
 
 use super::pages;
 
@@ -12,11 +12,8 @@ const PYTHON: &str = "/usr/bin/python3";
 
 #[test]
 fn the_examples_are_valid_and_mistakes_are_not() {
-    let modules = Command::new(PYTHON)
-        .args(["-c", "import jsonschema, yaml"])
-        .output();
-    if !modules.is_ok_and(|it| it.status.success()) {
-        return skip::because("python3-jsonschema or python3-yaml is missing");
+    if !Part::Clients.has("/usr/lib/python3/dist-packages/jsonschema") {
+        return;
     }
     let output = Command::new(PYTHON)
         .args(["-c", include_str!("schema.py")])

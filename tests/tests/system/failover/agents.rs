@@ -7,7 +7,6 @@ use std::time::Duration;
 use tests::ha_cluster::{HaCluster, Member};
 use tests::http::get;
 use tests::process::Process;
-use tests::skip;
 
 #[test]
 fn an_agent_loses_its_network_again_and_again() {
@@ -29,9 +28,6 @@ fn an_agent_loses_its_network_again_and_again() {
 /// The new agent has the address of the old one, but another ID.
 #[test]
 fn a_late_message_of_a_former_agent_is_ignored() {
-    if !skip::has("curl") {
-        return;
-    }
     let Some(mut cluster) = HaCluster::start(1) else {
         return;
     };

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
+use tests::Part;
 use tests::process::program;
-use tests::skip;
 
 use crate::java::programs::{java, mesos_jar};
 
@@ -16,7 +16,7 @@ fn output(command: &mut Command) -> String {
 
 #[test]
 fn the_library_exports_the_native_methods_that_the_jar_declares() {
-    let (Some(mut natives), Some(jar), true) = (java("Natives"), mesos_jar(), skip::has("nm"))
+    let (Some(mut natives), Some(jar), true) = (java("Natives"), mesos_jar(), Part::Java.has("nm"))
     else {
         return;
     };

@@ -3,10 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
 
+use tests::Part;
 use tests::process::program;
-use tests::skip;
 
 /// Options for a JVM that runs for seconds.
 const QUICK_START: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-Xshare:auto"];
@@ -14,8 +13,7 @@ const QUICK_START: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-Xshare:auto"];
 /// Returns a file below `target`. If it is missing, reports the test as skipped.
 pub(crate) fn installed(name: &str) -> Option<PathBuf> {
     let path = program("mesos-master").ancestors().nth(2)?.join(name);
-    if !path.exists() {
-        skip::because(&format!("{name} is missing, which ./test installs"));
+    if !Part::Java.has(&path) {
         return None;
     }
     Some(path)
@@ -28,14 +26,13 @@ pub(crate) fn mesos_jar() -> Option<PathBuf> {
 
 /// Returns the class path of the programs, without Apache's classes. They are compiled once.
 fn class_path() -> Option<String> {
-    static CLASS_PATH: OnceLock<Option<String>> = OnceLock::new();
-    let compile = || {
-        let (mesos, protobuf) = (mesos_jar()?, installed("protobuf-java-3.5.0.jar")?);
-        if !skip::has("javac") {
-            return None;
-        }
-        let sources = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("java")).unwrap();
-        let classes = program("mesos-master").with_file_name("java-classes");
+    let (mesos, protobuf) = (mesos_jar()?, installed("protobuf-java-3.5.0.jar")?);
+    if !Part::Java.has("javac") {
+        return None;
+    }
+    let sources = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("java")).unwrap();
+    let classes = program("mesos-master").with_file_name("java-classes");
+    tests::once::in_this_run("java-classes", || {
         let compiled = Command::new("javac")
             .args(QUICK_START.map(|option| format!("-J{option}")))
             .args(["-nowarn", "-Xlint:-options", "-cp"])
@@ -45,9 +42,8 @@ fn class_path() -> Option<String> {
             .args(sources.map(|file| file.unwrap().path()))
             .status();
         assert!(compiled.unwrap().success());
-        Some(format!("{}:{}", protobuf.display(), classes.display()))
-    };
-    CLASS_PATH.get_or_init(compile).clone()
+    });
+    Some(format!("{}:{}", protobuf.display(), classes.display()))
 }
 
 /// Returns the command that starts a program, in which the JVM checks the library.

@@ -50,10 +50,12 @@ fn states_that_nobody_reads_take_no_memory() {
     assert!(grown < FLAT, "grew by {grown} MB");
     let state = get(cluster.address, "/state").json();
     assert_eq!(state["frameworks"].as_array().unwrap().len(), FRAMEWORKS);
-    // Each reader gets the whole state when it goes on.
-    for reader in readers {
-        assert!(reader.read_to_end().len() > FRAMEWORKS * LABEL_BYTES);
-    }
+    // Each reader gets the whole state when it goes on. One that waited for the others might time out.
+    std::thread::scope(|scope| {
+        for reader in readers {
+            scope.spawn(|| assert!(reader.read_to_end().len() > FRAMEWORKS * LABEL_BYTES));
+        }
+    });
 }
 
 #[test]

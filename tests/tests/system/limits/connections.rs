@@ -9,7 +9,6 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tests::cluster::Cluster;
 use tests::http::{Connection, get};
 use tests::process::EVENT_TIMEOUT;
-use tests::skip;
 
 use crate::limits::Peak;
 
@@ -35,7 +34,7 @@ fn allow_files(count: u64) -> bool {
 fn ten_thousand_incomplete_requests_need_little_memory() {
     const COUNT: usize = 10_000;
     if !allow_files(COUNT as u64 + 2000) {
-        skip::because("too few files may be open");
+        tests::leave_out("a higher `ulimit -Hn`");
         return;
     }
     // Opening all connections may take a while, and none should time out.

@@ -11,11 +11,12 @@ use std::time::Instant;
 use actors::runtime::metrics::{Description, Metrics};
 use regex::Regex;
 use serde_json::{Value, json};
+use tests::Part;
 use tests::cluster::{Cluster, address};
 use tests::encryption::{self, Certificates};
+use tests::http;
 use tests::process::{EVENT_TIMEOUT, Process, program};
 use tests::scheduler::{Scheduler, command_task};
-use tests::{http, skip};
 
 fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -29,8 +30,8 @@ fn read(file: &str) -> String {
 #[track_caller]
 fn promtool(arguments: &[&str], input: &str) {
     let path = repository().join("target/clients/bin/promtool");
-    if !path.exists() {
-        return skip::because("promtool is missing: run tests/install-tools");
+    if !Part::Clients.has(&path) {
+        return;
     }
     let mut child = Command::new(path)
         .args(arguments)

@@ -19,7 +19,7 @@ fn three_servers_and_an_agent_keep_their_service_through_a_reboot() {
     };
     // Agents need no Java.
     machines[4].run("rm -r /usr/lib/jvm");
-    Guide::read("docs/operate/installing.md").follow("Several machines", &machines);
+    Guide::read("docs/operate/by-hand.md").follow("Several machines", &machines);
 
     for number in 1..=4 {
         let machine = &machines[number];

@@ -1,9 +1,11 @@
 //! Clusters from `mesos init`, on machines as Debian leaves them.
 
 mod guards;
+mod kept_cluster;
 mod one_server;
 mod teams;
 mod three_servers;
+mod upgrades;
 
 use std::time::Duration;
 

@@ -6,23 +6,22 @@ mod folder;
 mod machines;
 mod old_glibc;
 mod old_kernel;
+mod versions;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{LazyLock, Once};
 
 use serde_json::Value;
 use tempfile::TempDir;
+use tests::Part;
 use tests::machines::Machines;
+use tests::once;
 use tests::page::Page;
 use tests::process::program;
-use tests::skip;
 
 /// Plays the administrator of a machine that gets the packages.
 const PRELUDE: &str = r#"
-# The packages are built already.
-packaging/build() { :; }
 apt() { DEBIAN_FRONTEND=noninteractive apt-get -yqq "$@"; }
 
 start_task() {
@@ -97,35 +96,33 @@ fn is_prepared() -> bool {
         "/usr/bin/rpmbuild",
         "/usr/bin/help2man",
     ];
-    let missing = files.iter().find(|file| !repository().join(file).exists());
-    if let Some(missing) = missing {
-        skip::because(&format!("{missing} is missing, which ./test creates"));
-    }
-    missing.is_none()
+    files
+        .iter()
+        .all(|file| Part::Packages.has(repository().join(file)))
 }
 
 /// Makes the packages, once for all tests.
 fn packages() {
-    static BUILT: Once = Once::new();
-    BUILT.call_once(|| drop(run("packaging/build", Path::new("/"))));
+    once::in_this_run("packages", || drop(run("packaging/build", Path::new("/"))));
 }
 
 /// Boots clean machines, which have the `.deb` in `/root`. Returns `None` if the test is skipped.
 fn machines(count: u8) -> Option<Machines> {
-    is_prepared().then(|| Machines::start(count, uncompressed_deb()))?
+    Part::Machines
+        .is_selected()
+        .then(|| Machines::start(count, &uncompressed_deb()))?
 }
 
 /// Returns the `.deb` without compression, which each machine would have to undo.
-fn uncompressed_deb() -> &'static Path {
-    static PACKAGE: LazyLock<PathBuf> = LazyLock::new(|| {
+fn uncompressed_deb() -> PathBuf {
+    once::in_this_run("uncompressed", || {
         packages();
         let script = r#"rm -rf target/uncompressed && mkdir target/uncompressed
             dpkg-deb --raw-extract target/packages/*.deb "$folder/files"
-            dpkg-deb -Znone --build "$folder/files" target/uncompressed >&2
-            echo -n target/uncompressed/*.deb"#;
-        repository().join(run(script, tempfile::tempdir().unwrap().path()))
+            dpkg-deb -Znone --build "$folder/files" target/uncompressed"#;
+        run(script, tempfile::tempdir().unwrap().path());
     });
-    &PACKAGE
+    repository().join(run("echo -n target/uncompressed/*.deb", Path::new("/")))
 }
 
 /// Creates the files of a clean system.
@@ -146,7 +143,7 @@ fn the_guide_works_on_a_clean_machine() {
     }
     uncompressed_deb();
     let folder = tempfile::tempdir().unwrap();
-    let guide = fs::read_to_string(repository().join("docs/operate/installing.md")).unwrap();
+    let guide = fs::read_to_string(repository().join("docs/operate/by-hand.md")).unwrap();
     let (_, guide) = guide
         .split_once("<!-- runs in: a virtual machine -->")
         .unwrap();
@@ -159,11 +156,11 @@ fn the_guide_works_on_a_clean_machine() {
     fs::write(folder.path().join("script"), script).unwrap();
     let console = run(
         r#"mkdir -p "$folder"/{results,files/target/{packages,newer}}
-        cp target/uncompressed/*.deb "$folder/files/target/packages/"
-        # The upgrade is made here, because the machine's processor is emulated.
-        dpkg-deb --raw-extract target/uncompressed/*.deb "$folder/newer"
-        sed -i 's/^Version: .*/&+1/' "$folder/newer/DEBIAN/control"
-        dpkg-deb -Znone --build "$folder/newer" "$folder/files/target/newer"
+        cp target/uncompressed/*.deb "$folder/files/target/newer/"
+        # The real package must replace one with the version of the earlier releases.
+        dpkg-deb --raw-extract target/uncompressed/*.deb "$folder/older"
+        sed -i 's/^Version: .*/Version: 1.12.0/' "$folder/older/DEBIAN/control"
+        dpkg-deb -Znone --build "$folder/older" "$folder/files/target/packages"
         tests/tests/system/packages/boot target/debian target/linux "$folder"/{script,files,results}"#,
         folder.path(),
     );
@@ -199,13 +196,14 @@ fn an_rpm_keeps_the_configuration() {
     run(
         r#"rpm --root "$folder" --initdb
         manage() { rpm --root "$folder" --nodeps "$@"; }
-        manage --install target/packages/mesos-*.rpm
+        # The real package must replace one with the version of the earlier releases.
+        VERSION=1.12.0 packaging/build "$folder/older"
+        manage --install "$folder"/older/*.rpm
         chroot "$folder" mesos-init-wrapper master --version
         echo zk://10.0.0.1:2181/mesos > "$folder/etc/mesos/zk"
         echo r1 > "$folder/etc/mesos-slave/attributes/rack"
         echo 5mins > "$folder/etc/mesos-agent/executor_registration_timeout"
-        VERSION=99 packaging/build "$folder/newer"
-        manage --upgrade "$folder"/newer/mesos-99*.rpm
+        manage --upgrade target/packages/mesos-*.rpm
         grep 10.0.0.1 "$folder/etc/mesos/zk"
         manage --erase mesos
         [ ! -e "$folder/usr/sbin/mesos-master" ]

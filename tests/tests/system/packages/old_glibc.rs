@@ -14,6 +14,9 @@ mkdir -p target
 
 #[test]
 fn the_tools_make_programs_for_the_oldest_glibc() {
+    if !super::is_prepared() {
+        return;
+    }
     let script = r#"
         packaging/cargo --locked --quiet --package old-glibc --target-dir target/old-glibc
         made=target/old-glibc/$rust_target/debug
@@ -29,6 +32,9 @@ fn the_tools_make_programs_for_the_oldest_glibc() {
 
 #[test]
 fn the_programs_call_only_functions_of_the_oldest_glibc() {
+    if !super::is_prepared() {
+        return;
+    }
     let script = r#"
         links() {
           { printf 'extern char %s;\n' "$@"; echo 'char *volatile used; int main() {'; printf 'used = &%s;\n' "$@"; echo '}'; } > "$folder/all.c"

@@ -10,6 +10,7 @@ use rustix::io::Errno;
 use rustix::process::{PidfdFlags, getpid, pidfd_open};
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use serde_json::{Value, json};
+use tests::Part;
 use tests::cluster::{Cluster, wait_for_metric};
 use tests::http::{get, post};
 use tests::process::{Process, program};
@@ -195,8 +196,8 @@ fn containers_are_nested_and_removed() {
 
 #[test]
 fn containers_are_isolated() {
-    if !rustix::process::geteuid().is_root() {
-        return tests::skip::because("only root can isolate containers");
+    if !Part::Root.is_selected() {
+        return;
     }
     let isolation = "--isolation=filesystem/linux,namespaces/pid,namespaces/ipc,linux/capabilities";
     let (cluster, _, mut scheduler) = start(&[isolation, "--launcher=posix"]);

@@ -2,12 +2,11 @@
 
 use std::fs;
 use std::net::TcpListener;
-use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
+use tests::Part;
 use tests::process::Process;
-use tests::skip;
 
 const PROGRAM: &str = "/usr/sbin/nginx";
 
@@ -21,11 +20,7 @@ pub(crate) struct Nginx {
 impl Nginx {
     /// Returns whether nginx is installed. If not, reports the test as skipped.
     pub(crate) fn is_installed() -> bool {
-        let is_installed = Path::new(PROGRAM).exists();
-        if !is_installed {
-            skip::because("nginx is not installed");
-        }
-        is_installed
+        Part::Browser.has(PROGRAM)
     }
 
     /// Starts nginx with the content of its `http` block. In it, `@LISTEN@` stands for a free

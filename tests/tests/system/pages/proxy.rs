@@ -4,18 +4,18 @@ use std::process::Command;
 
 use regex::Regex;
 use serde_json::{Value, json};
+use tests::Part;
 use tests::browser::{Browser, PROXY_HOST};
 use tests::cluster::{Cluster, address};
 use tests::masters::Masters;
 use tests::process::Process;
-use tests::skip;
 use tests::zookeeper::ZooKeeperServer;
 
 use crate::pages::nginx::Nginx;
 use crate::pages::{Task, run_in_shell};
 
 fn has_tools() -> bool {
-    Nginx::is_installed() && skip::has("chromium") && skip::has("curl")
+    Nginx::is_installed() && Part::Browser.has("chromium")
 }
 
 fn curl(nginx: &Nginx, url: &str) -> Command {

@@ -20,29 +20,31 @@ fn run(name: &str, args: &[&str]) -> (Option<i32>, String) {
 
 #[test]
 fn wrong_flags_are_clear_errors_with_exit_code_1() {
+    let folder = tempfile::tempdir().unwrap();
+    let work_dir = &*format!("--work_dir={}", folder.path().display());
     for (name, args, words) in [
         ("mesos-master", vec!["--nonsense=1"], "nonsense"),
         ("mesos-master", vec![], "work_dir"),
         (
             "mesos-master",
-            vec!["--work_dir=/tmp/x", "--agent_ping_timeout=5m"],
+            vec![work_dir, "--agent_ping_timeout=5m"],
             "agent_ping_timeout",
         ),
         (
             "mesos-master",
-            vec!["--work_dir=/tmp/x", "--port=5050", "--port=5051"],
+            vec![work_dir, "--port=5050", "--port=5051"],
             "port",
         ),
         ("mesos-agent", vec!["--master=127.0.0.1:5050"], "work_dir"),
-        ("mesos-agent", vec!["--work_dir=/tmp/x"], "master"),
+        ("mesos-agent", vec![work_dir], "master"),
         (
             "mesos-slave",
-            vec!["--work_dir=/tmp/x", "--master=127.0.0.1:5050", "--foo"],
+            vec![work_dir, "--master=127.0.0.1:5050", "--foo"],
             "foo",
         ),
         (
             "mesos-agent",
-            vec!["--work_dir=/tmp/x", "--master=nonsense"],
+            vec![work_dir, "--master=nonsense"],
             "nonsense",
         ),
     ] {

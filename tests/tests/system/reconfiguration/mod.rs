@@ -6,13 +6,13 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use rustix::process::{Pid, Signal, geteuid, kill_process};
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
+use tests::Part;
 use tests::agent::Agent;
 use tests::cluster::{Cluster, address, metric, write_credentials};
 use tests::process::{program, wait_for_end};
 use tests::scheduler::{Scheduler, command_task};
-use tests::skip;
 
 const RESOURCES: &str = "--resources=cpus:8;mem:4096;disk:4096";
 
@@ -102,8 +102,8 @@ fn kill_task(pipe: &Path) {
 
 #[test]
 fn tasks_learn_of_a_reboot() {
-    if !geteuid().is_root() {
-        return skip::because("only root can mount");
+    if !Part::Root.is_selected() {
+        return;
     }
     let cluster = Cluster::master(&[]);
     let (_agent, mut scheduler) = reboot(&cluster, RESOURCES);
@@ -114,8 +114,8 @@ fn tasks_learn_of_a_reboot() {
 
 #[test]
 fn a_machine_that_is_smaller_after_a_reboot_joins_as_a_new_agent() {
-    if !geteuid().is_root() {
-        return skip::because("only root can mount");
+    if !Part::Root.is_selected() {
+        return;
     }
     let cluster = Cluster::master(&[]);
     let (agent, mut scheduler) = reboot(&cluster, "--resources=cpus:2;mem:1024;disk:1024");

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use tests::cluster::Cluster;
-use tests::process::Process;
+use tests::process::{Process, program};
 
 use super::{fixture, lines_of_releases};
 
@@ -36,6 +36,11 @@ const HARMLESS_ERRORS: [&str; 5] = ["E0282", "E0283", "E0284", "E0790", "E0533"]
 
 /// Returns the library that cargo has compiled last for a crate.
 fn compiled(name: &str, dependencies: &Path) -> PathBuf {
+    // Only those of the workspace are also beside the programs.
+    let own = program("mesos").with_file_name(format!("lib{name}.rlib"));
+    if own.exists() {
+        return own;
+    }
     let files = fs::read_dir(dependencies).unwrap().map(Result::unwrap);
     let libraries = files.filter(|file| {
         let file = file.file_name().into_string().unwrap();

@@ -3,6 +3,7 @@
 mod data;
 mod interfaces;
 mod libraries;
+mod mixed_schedulers;
 mod scheduler_state;
 
 use std::fs::{self, File};

@@ -318,6 +318,9 @@ impl Upgrade {
 
 #[test]
 fn the_file_opens_under_running_tasks() {
+    if !tests::Part::Root.has("busybox") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("scheduler.redb");
     unpack(&name_of("e09da0ff/file", "scheduler.redb.gz"), &file);
@@ -365,6 +368,9 @@ fn the_nodes_in_zookeeper_open_under_running_tasks() {
 
 #[test]
 fn a_waiting_canary_and_published_ports_open_under_running_tasks() {
+    if !tests::Part::Root.has("busybox") {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("scheduler.redb");
     unpack(&name_of("f2f396b8", "scheduler.redb.gz"), &file);

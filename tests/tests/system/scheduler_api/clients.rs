@@ -7,8 +7,9 @@ use std::process::Command;
 use std::thread;
 
 use serde_json::{Value, json};
+use tests::Part;
+use tests::http;
 use tests::process::Process;
-use tests::{http, skip};
 
 use super::{Site, WEB_SERVER, assert_has, eventually};
 
@@ -17,14 +18,11 @@ fn client(name: &str) -> Option<PathBuf> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../target/clients/bin")
         .join(name);
-    if !path.exists() {
-        skip::because(&format!("{name} is missing: run tests/install-tools"));
-    }
-    path.exists().then_some(path)
+    Part::Clients.has(&path).then_some(path)
 }
 
 pub(super) fn has_web_server() -> bool {
-    Command::new("busybox").output().is_ok()
+    Part::Root.has("busybox")
 }
 
 fn output(command: &mut Command) -> String {
@@ -153,7 +151,7 @@ fn traefik_loses_no_request_in_a_good_and_a_broken_upgrade() {
         return;
     };
     if !has_web_server() {
-        return skip::because("busybox is missing");
+        return;
     }
     let site = Site::start(30_100);
     // Traefik applies at most one change in 2 seconds, so the usual handover of 3 leaves a busy

@@ -4,15 +4,15 @@ use std::fs;
 use std::process::Command;
 
 use tests::cluster::write_credentials;
+use tests::http;
 use tests::process::{Process, program};
-use tests::{http, skip};
 
 use super::{QUICK, Site, WEB_SERVER, assert_has};
 
 #[test]
 fn a_service_is_deployed_changed_reverted_and_removed() {
     if !super::clients::has_web_server() {
-        return skip::because("busybox is missing");
+        return;
     }
     let site = Site::start(29_000);
     let web = |command: &str, version: u8| {

@@ -3,16 +3,17 @@
 use std::net::SocketAddr;
 use std::process::Command;
 
+use tests::Part;
 use tests::docker::DockerCluster;
+use tests::http;
 use tests::process::{Process, program};
-use tests::{http, skip};
 
 use super::{Site, assert_has, mesos_at, run, subscribed};
 
 #[test]
 fn a_job_gets_a_secret_as_a_file() {
-    if !rustix::process::geteuid().is_root() {
-        return skip::because("only root can mount volumes");
+    if !Part::Root.is_selected() {
+        return;
     }
     let site = Site::with_agent_flags(30_200, &["--isolation=filesystem/linux,volume/secret"]);
     site.mesos(0, "secret set token", "hunter2");

@@ -84,7 +84,7 @@ fn a_changed_file_or_secret_is_a_rollout() {
     let site = Site::start(27_800);
     let web = |text: &str| {
         format!(
-            "service: web\ncommand: exec busybox httpd -f -p $PORT0\n\
+            "service: web\ncommand: exec python3 -m http.server $PORT0\n\
              health: {{path: /key, interval: 100ms}}\n{QUICK}\n\
              files: [{{path: page, text: {text}}}, {{path: key, secret: key}}]"
         )

@@ -2,19 +2,19 @@
 
 mod compose;
 
-use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 
 use serde_json::json;
 use tempfile::TempDir;
+use tests::Part;
 use tests::agent::Agent;
 use tests::cni::Networks;
 use tests::hosts::{Host, Network};
+use tests::http;
 use tests::images::{Access, Layer, PASSWORD, Registry, TestImage};
 use tests::process::{Process, program};
-use tests::{http, skip};
 
 use super::{Site, assert_has, eventually, mesos_at, run, subscribed};
 
@@ -123,8 +123,8 @@ fn daemon(host: &Host, name: &str) -> Command {
 
 #[test]
 fn nginx_waits_for_an_agent_with_images_and_finishes_a_download_while_it_is_stopped() {
-    if !fs::exists(NGINX).unwrap() {
-        return skip::because("nginx is not installed");
+    if !Part::Containers.has(NGINX) {
+        return;
     }
     let Some(machine) = Machine::start() else {
         return;
@@ -227,8 +227,8 @@ fn one_flag_gives_commands_services_and_pods_images_volumes_secrets_and_a_bridge
 
 #[test]
 fn an_app_pulls_a_private_image_with_its_pull_config() {
-    if !rustix::process::geteuid().is_root() {
-        return skip::because("only root can run images");
+    if !Part::Containers.is_selected() {
+        return;
     }
     let access = Access {
         has_password: true,

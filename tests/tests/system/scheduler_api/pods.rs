@@ -1,7 +1,7 @@
 //! Marathon's pods, through its API and through the commands.
 
 use serde_json::{Value, json};
-use tests::{http, skip};
+use tests::http;
 
 use super::{Site, assert_has};
 
@@ -42,7 +42,7 @@ fn page(site: &Site) -> (String, Value) {
 #[test]
 fn a_pod_is_created_updated_killed_and_deleted() {
     if !super::clients::has_web_server() {
-        return skip::because("busybox is missing");
+        return;
     }
     let site = Site::start(30_500);
     let created = site.call("POST", "/v2/pods", &pod(1));

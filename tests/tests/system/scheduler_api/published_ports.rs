@@ -6,11 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use serde_json::json;
+use tests::Part;
 use tests::agent::Agent;
 use tests::cluster::Cluster;
 use tests::hosts::{Host, Network};
+use tests::http;
 use tests::process::{EVENT_TIMEOUT, Process, program};
-use tests::{http, skip};
 
 use super::{
     QUICK, Site, WEB_SERVER, assert_has, eventually, mesos_at, run, start_scheduler, subscribed,
@@ -80,7 +81,11 @@ impl Drop for Stop<'_> {
 
 #[test]
 fn no_request_fails_during_rollouts_a_drain_and_a_crash_of_the_scheduler() {
-    let Some(network) = skip::has("psql").then(|| Network::create(3)).flatten() else {
+    let Some(network) = Part::Containers
+        .has("psql")
+        .then(|| Network::create(3))
+        .flatten()
+    else {
         return;
     };
     let (first, folder) = (&network.hosts[0], tempfile::tempdir().unwrap());
@@ -167,6 +172,9 @@ fn no_request_fails_during_rollouts_a_drain_and_a_crash_of_the_scheduler() {
 
 #[test]
 fn two_agents_share_a_port_once_it_is_free_and_pods_and_marathons_apps_take_part() {
+    if !super::clients::has_web_server() {
+        return;
+    }
     let mut cluster = Cluster::master(&["--allocation_interval=50ms"]);
     for ports in ["29100-29149", "29150-29189"] {
         let resources = format!("--resources=cpus:8;mem:4096;disk:1000;ports:[{ports}]");

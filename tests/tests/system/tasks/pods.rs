@@ -5,6 +5,7 @@ use std::os::unix::fs::{PermissionsExt as _, chown, symlink};
 use std::process::Command;
 
 use serde_json::{Value, json};
+use tests::Part;
 use tests::agent::Agent;
 use tests::cluster::{Cluster, address, write_credentials};
 use tests::http;
@@ -24,8 +25,7 @@ fn start(flags: &[&str], info: &Value) -> Option<Framework> {
 
 /// Starts a master with a folder `out`, to which all users can write. Returns `None` without root.
 fn master() -> Option<Cluster> {
-    if !rustix::process::geteuid().is_root() {
-        tests::skip::because("only root can switch users and set limits");
+    if !Part::Root.is_selected() {
         return None;
     }
     let cluster = Cluster::master(&[]);

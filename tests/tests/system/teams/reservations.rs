@@ -4,7 +4,6 @@ use std::fs;
 use std::io::Write as _;
 
 use tests::scheduler::command_task;
-use tests::skip;
 
 use super::*;
 
@@ -117,9 +116,6 @@ fn data_is_deleted_only_when_it_is_unused_and_on_confirmation() {
 
 #[test]
 fn a_terminal_is_asked_for_the_id_of_the_volume() {
-    if !skip::has("script") {
-        return;
-    }
     let cluster = start();
     for role in ["a", "b"] {
         mesos(&cluster, &format!("reserve node1 {role} disk:10"));

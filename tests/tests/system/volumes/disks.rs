@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use tests::Part;
 use tests::cluster::{Cluster, start_agent};
-use tests::skip;
 use tests::stateful::{Stateful, create, destroy, has, reserve, reserved, scalar, volume};
 
 use super::{READ, RESOURCES, WRITE, folder, start};
@@ -19,18 +19,17 @@ struct Mounted(TempDir);
 impl Mounted {
     fn new() -> Option<Self> {
         let folder = tempfile::tempdir().unwrap();
-        if mount(
+        if !Part::Root.is_selected() {
+            return None;
+        }
+        mount(
             "none",
             folder.path(),
             "tmpfs",
             MountFlags::empty(),
             c"size=16m",
         )
-        .is_err()
-        {
-            skip::because("file systems can't be mounted here");
-            return None;
-        }
+        .unwrap();
         Some(Self(folder))
     }
 }
@@ -95,15 +94,16 @@ fn a_volume_that_has_filled_the_work_directory_can_be_destroyed() {
 
 #[test]
 fn a_volume_that_cannot_be_erased_is_never_offered_again() {
+    if !Part::Root.is_selected() {
+        return;
+    }
     let (mut cluster, mut framework) = start(&[RESOURCES]);
     let damaged = framework.create_volume("v");
     framework.run(&damaged, WRITE);
     // The agent deletes all but a mounted file system.
     let obstacle = folder(&cluster, "v/mounted");
     fs::create_dir(&obstacle).unwrap();
-    if mount("none", &obstacle, "tmpfs", MountFlags::empty(), c"size=1m").is_err() {
-        return skip::because("file systems can't be mounted here");
-    }
+    mount("none", &obstacle, "tmpfs", MountFlags::empty(), c"size=1m").unwrap();
     let obstacle = Unmount(obstacle);
     let mut operation = destroy(&damaged);
     operation["id"] = json!({"value": "destroy"});

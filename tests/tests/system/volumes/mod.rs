@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use serde_json::{Value, json};
+use tests::Part;
 use tests::cluster::{Cluster, wait_for_metric};
 use tests::docker::DockerCluster;
 use tests::http;
@@ -162,8 +163,8 @@ fn tasks_share_a_volume_which_clients_can_read_meanwhile() {
 
 #[test]
 fn a_task_of_a_group_has_its_volume_and_may_be_another_user() {
-    if !rustix::process::geteuid().is_root() {
-        return tests::skip::because("only root can run tasks of other users");
+    if !Part::Root.is_selected() {
+        return;
     }
     let (cluster, mut framework) = start(&[RESOURCES]);
     fs::set_permissions(cluster.folder.path(), Permissions::from_mode(0o755)).unwrap();

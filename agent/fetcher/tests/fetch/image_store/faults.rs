@@ -44,6 +44,9 @@ fn has_large_layer(bench: &Bench) -> bool {
 
 #[tokio::test]
 async fn a_failed_transfer_leaves_nothing_and_the_next_one_succeeds() {
+    if !is_root() {
+        return;
+    }
     type Fault = fn(&mut Exchange);
     let change_a_byte: Fault = |it| {
         it.content[300_000] ^= 1;
@@ -135,6 +138,9 @@ async fn tasks_share_one_pull_and_its_progress_and_pruning_spares_it() {
 
 #[tokio::test]
 async fn a_killed_fetcher_or_agent_leaves_no_half_layer() {
+    if !is_root() {
+        return;
+    }
     let (mock, is_broken) = faulty(stall_halfway);
     let mut bench = Bench::with_registry(&mock.url);
     let store = bench.open();

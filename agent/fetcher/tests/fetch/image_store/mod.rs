@@ -20,6 +20,7 @@ use std::time::Duration;
 use images::{Error, Lease, Options, Pull, Registries, Store};
 use rustix::mount::{MountFlags, UnmountFlags};
 use tempfile::TempDir;
+use tests::Part;
 use tests::images::{Layer, TestImage};
 use tests::process::{EVENT_TIMEOUT, program};
 
@@ -117,11 +118,7 @@ impl Drop for Mount {
 }
 
 fn is_root() -> bool {
-    let is_root = rustix::process::geteuid().is_root();
-    if !is_root {
-        tests::skip::because("only root can mount, and create files of other users");
-    }
-    is_root
+    Part::Root.is_selected()
 }
 
 /// Returns an image whose file `text` has this content.

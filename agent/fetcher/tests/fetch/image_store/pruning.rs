@@ -9,6 +9,9 @@ use super::{Bench, image, pull, text, wait_until};
 
 #[tokio::test]
 async fn layers_stay_while_they_are_used_or_excluded() {
+    if !super::is_root() {
+        return;
+    }
     let mut bench = Bench::new();
     bench.options.gc = Some(GcConfig {
         headroom: 1.0,
@@ -48,6 +51,9 @@ async fn layers_stay_while_they_are_used_or_excluded() {
 
 #[tokio::test]
 async fn an_image_whose_layer_or_record_is_lost_is_pulled_again() {
+    if !super::is_root() {
+        return;
+    }
     let bench = Bench::new();
     bench.save("app", &image("again"));
     let store = bench.open();

@@ -5,6 +5,7 @@ use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::Path;
 
 use images::Lease;
+use tests::Part;
 use tests::docker::Engine;
 use tests::hosts::Network;
 use tests::images::{Layer, TestImage, digest};
@@ -197,7 +198,8 @@ async fn overlay_and_copy_have_the_files_that_docker_has() {
         );
     }
 
-    let Some(network) = tests::skip::has("dockerd")
+    let Some(network) = Part::Containers
+        .has("dockerd")
         .then(|| Network::create(1))
         .flatten()
     else {
