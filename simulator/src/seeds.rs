@@ -55,7 +55,7 @@ fn parse(text: &str) -> Option<Range<u64>> {
 
 /// Returns the command that runs the present test with one seed.
 fn command(seed: u64) -> String {
-    let mut command = format!("SIM_SEED={seed} cargo test");
+    let mut command = format!("SIM_SEED={seed} cargo test --all-targets");
     if let Ok(package) = env::var("CARGO_PKG_NAME") {
         command += &format!(" -p {package}");
     }

@@ -53,7 +53,8 @@ pub struct HaCluster {
 /// Number of clusters that run, and a signal that one has ended.
 static RUNNING: (Mutex<usize>, Condvar) = (Mutex::new(0), Condvar::new());
 
-/// The permission to run a cluster. Each needs a core, or its short sessions expire.
+/// The permission to run a cluster. Each needs a core, or its short sessions expire. Under `./test`, where each
+/// test is a process, the group `failover` does this.
 struct Turn;
 
 impl Turn {

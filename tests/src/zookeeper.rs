@@ -2,9 +2,10 @@
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr as UnixAddress, UnixDatagram};
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::{AtomicU16, Ordering};
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use tempfile::TempDir;
@@ -64,15 +65,16 @@ pub struct Ensemble {
 /// Returns a free port outside the range from which the system chooses ports, so that nobody gets
 /// it while the server is down.
 fn free_port() -> u16 {
-    static COUNT: AtomicU16 = AtomicU16::new(0);
-    let start = std::process::id() * 64;
-    loop {
-        let port = start + u32::from(COUNT.fetch_add(1, Ordering::Relaxed));
-        let port = u16::try_from(10_000 + port % 20_000).unwrap();
-        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
-            return port;
-        }
-    }
+    // An abstract socket reserves the number among all tests, until this process ends.
+    let reserve = |port: &u16| {
+        let name = UnixAddress::from_abstract_name(format!("mesos-test-port-{port}")).unwrap();
+        UnixDatagram::bind_addr(&name).map(std::mem::forget).is_ok()
+    };
+    let offset = std::process::id() as usize % 2_000;
+    let mut reserved = (21_000..24_000).skip(offset).filter(reserve);
+    reserved
+        .find(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok())
+        .unwrap()
 }
 
 /// Returns whether ZooKeeper is installed. If not, reports the test as skipped.

@@ -22,6 +22,8 @@ use crate::machine::{self, Machine};
 use crate::services::Service;
 use crate::{Result, config, zookeeper};
 
+const RECORD_FILE: &str = "recommended.json";
+
 /// Version of [`Record`].
 const VERSION: u32 = 1;
 
@@ -37,7 +39,7 @@ struct Record {
 
 /// Updates the machine's files, and returns a sentence about each difference. An interrupted call can be repeated.
 pub(crate) fn apply(machine: &Machine) -> Result<Vec<String>> {
-    let path = config::kept("recommended.json");
+    let path = config::kept(RECORD_FILE);
     let former = match machine::read::<Record>(&path, VERSION)? {
         Some(record) => record.files,
         None => recommended_by_1_12(machine)?,
@@ -51,6 +53,11 @@ pub(crate) fn apply(machine: &Machine) -> Result<Vec<String>> {
     };
     File::secret(path, serde_json::to_string_pretty(&record)?).write()?;
     Ok(changes)
+}
+
+/// Returns whether a flag's file must stay missing. Only a machine's first set-up overrides the operator's variables.
+pub(crate) fn is_left_to_operator(path: &Path) -> bool {
+    config::kept(RECORD_FILE).exists() && is_set_elsewhere(path)
 }
 
 /// Returns the files that release 1.12.0 wrote, which kept no record.
@@ -131,7 +138,8 @@ fn update_file(
 /// Returns whether the operator sets the flag of a file such as `/etc/mesos-agent/port` in another place. That file
 /// would override a variable, and a daemon refuses two files for one flag.
 fn is_set_elsewhere(path: &Path) -> bool {
-    let name = |path: &Path| plain(&path.file_name().unwrap_or_default().to_string_lossy());
+    let name =
+        |path: &Path| canonical_name(&path.file_name().unwrap_or_default().to_string_lossy());
     let folder = path.parent().unwrap_or(path);
     let (etc, daemon, flag) = (folder.parent().unwrap_or(folder), name(folder), name(path));
 
@@ -157,13 +165,13 @@ fn is_set_elsewhere(path: &Path) -> bool {
     let sets_variable = |line: &str| {
         line.split('#')
             .next()
-            .is_some_and(|it| plain(it).contains(&variable))
+            .is_some_and(|it| canonical_name(it).contains(&variable))
     };
     has_file || scripts.any(|it| String::from_utf8_lossy(&it).lines().any(sets_variable))
 }
 
 /// Returns one spelling for all that a flag, a variable or a daemon can have.
-fn plain(name: &str) -> String {
+fn canonical_name(name: &str) -> String {
     name.to_lowercase()
         .replace('-', "_")
         .replace("slave", "agent")

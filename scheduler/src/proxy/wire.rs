@@ -40,12 +40,12 @@ pub(crate) struct Introduction {
     #[serde(default)]
     pub(crate) lists: Lists,
     /// The release of its program.
-    #[serde(default = "last_silent_release")]
+    #[serde(default = "default_release")]
     pub(crate) release: String,
 }
 
 /// Returns the number of all releases whose proxies send none.
-fn last_silent_release() -> String {
+fn default_release() -> String {
     "1.12.0".to_owned()
 }
 

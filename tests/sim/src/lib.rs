@@ -8,7 +8,7 @@
 //!
 //! ```sh
 //! cargo sim                                               # 100 seeds
-//! SIM_SEEDS=2000 cargo sim                                # as on CI
+//! SIM_SEEDS=1000 cargo sim                                # as on CI
 //! SIM_SEED=4711 cargo sim -- --exact one --nocapture      # one seed with all events
 //! ```
 //!

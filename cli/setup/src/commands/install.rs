@@ -122,7 +122,7 @@ pub(super) fn write(machine: &Machine, grant: &Grant, cluster: Option<&Cluster>)
         config::kept("executor_key"),
         Secret::random().expose(),
     ));
-    files.retain(|it| !it.path.exists());
+    files.retain(|it| !it.path.exists() && !upgrade::is_left_to_operator(&it.path));
     files.extend(config::addresses(machine));
     files.push(config::masters_file(machine));
     let changes = files

@@ -118,10 +118,9 @@ async fn stop(machine: &Machine) -> Result<()> {
             }
         }
     }
-    // An interrupted run has ended the tasks before it removed the first file.
-    let is_configured = config::recommended(machine)
-        .iter()
-        .all(|it| it.path.exists());
+    // An interrupted run has ended the tasks before it removed the first file, which is that of the variables.
+    let is_configured = Path::new(config::ENVIRONMENT).exists()
+        && config::addresses(machine).iter().all(|it| it.path.exists());
     match machine.runs_agent && is_configured {
         true => end_tasks(),
         false => Ok(()),

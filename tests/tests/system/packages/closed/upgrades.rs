@@ -22,6 +22,8 @@ const COMMANDS: &str = "mesos status web; mesos agents";
 fn under_load(machines: &Machines, work: impl FnOnce()) {
     let client = &machines[LAPTOP];
     let processes = || [1, 2, 3, AGENT].map(|number| machines[number].run(PROCESSES));
+    // Four proxies, two web servers and the database.
+    client.wait_until("[ $(mesos ps | grep -c running) = 7 ]");
     let before = processes();
     client.run("rm -f enough");
     let loops = [REQUESTS, COMMANDS].map(|it| {
