@@ -30,7 +30,9 @@ async fn run() -> Result<ExitReason> {
     // The other daemons start after this one. They also work with their former settings.
     match upgrade::apply(&machine) {
         Ok(changes) => changes.iter().for_each(|change| warn!("{change}")),
-        Err(error) => warn!("can't apply the settings of this release: {error}"),
+        Err(error) => warn!(
+            "can't apply the settings of this release, until the next start of mesos-membership: {error}"
+        ),
     }
     let servers = Servers::new(&machine.authority, &machine.servers)?;
     if !machine.is_server() {

@@ -120,9 +120,7 @@ fn update_file(
         }
         Ok(None) if is_ours => files::remove(path)?,
         _ => {
-            // Daemons ignore hidden files.
-            let name = path.file_name().unwrap_or_default().display();
-            let copy = path.with_file_name(format!(".{name}.recommended"));
+            let copy = conflict_file(path);
             File::public(&copy, recommended.unwrap_or("# Remove this setting.")).write()?;
             let copy = copy.display();
             return Ok(Some(format!(
@@ -133,6 +131,12 @@ fn update_file(
     Ok(Some(format!(
         "Updated {shown} for Mesos {RELEASE}. A daemon that already runs needs a restart."
     )))
+}
+
+/// Returns the place for a recommendation that can't be merged into a file. Daemons ignore hidden files.
+pub(crate) fn conflict_file(path: &Path) -> PathBuf {
+    let name = path.file_name().unwrap_or_default().display();
+    path.with_file_name(format!(".{name}.recommended"))
 }
 
 /// Returns whether the operator sets the flag of a file such as `/etc/mesos-agent/port` in another place. That file
@@ -159,7 +163,10 @@ fn is_set_elsewhere(path: &Path) -> bool {
     let variable = format!("{prefix}_{flag}=");
     let scripts =
         entries(&etc.join("default")).filter(|it| ["mesos", &daemon].contains(&&*name(it)));
+    let units = entries(&etc.join("systemd/system")).filter(|it| name(it).starts_with(&daemon));
+    let units_and_drop_ins = units.flat_map(|it| entries(&it).chain([it]));
     let mut scripts = scripts
+        .chain(units_and_drop_ins)
         .chain([etc.join("mesos/environment")])
         .flat_map(fs::read);
     let sets_variable = |line: &str| {

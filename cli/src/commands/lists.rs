@@ -10,13 +10,14 @@ use crate::suggest::did_you_mean;
 use crate::table::{Narrowing, table};
 use clap::Args;
 use client::cluster::{Cluster, ClusterError};
-use client::detector::{Standing, Standings};
+use client::detector::{ListDetector, Standing, Standings};
 use daemon::flags::MasterLocator;
 use futures_util::future::join_all;
 use messages::v1::master::response::GetAgents;
 use messages::v1::{Task, TaskState};
 use model::Resources;
 use model::task_state::TaskStateExt as _;
+use runtime::{Node, World};
 use task_names::TaskName;
 use webui::format::{ago, amount, megabytes};
 use zookeeper::election;
@@ -239,7 +240,15 @@ pub(crate) async fn masters(locator: &str, format: &Json) -> Result<(), Box<dyn 
     if let Some(standings) = cluster.standings().await {
         return listed_masters(&cluster, standings, format).await;
     }
-    let MasterLocator::ZooKeeper(url) = MasterLocator::read(locator)? else {
+    let locator = MasterLocator::read(locator)?;
+    if let MasterLocator::Fixed(only) = &locator
+        && cluster.is_from_init()
+    {
+        let detector = ListDetector::new(vec![only.clone()], cluster.authorization.clone());
+        let standings = detector.ask_all(&Node::offline(World::Real)).await;
+        return listed_masters(&cluster, standings, format).await;
+    }
+    let MasterLocator::ZooKeeper(url) = locator else {
         return Err(
             "One master doesn't stand for all: give --master a comma-separated list of them, or \
                     zk://host:port/path"

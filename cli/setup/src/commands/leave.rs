@@ -16,7 +16,7 @@ use crate::files::{self, File};
 use crate::machine::{FOLDER, Machine};
 use crate::protocol::Call;
 use crate::services::{Service, has_systemd, systemctl};
-use crate::{Result, checks, zookeeper};
+use crate::{Result, checks, upgrade, zookeeper};
 
 /// Maximum time for the agent to end its tasks and to tell the master.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -143,6 +143,7 @@ fn remove_files(machine: &Machine) -> Result<()> {
             ));
         }
         files::remove(&file.path)?;
+        files::remove(&upgrade::conflict_file(&file.path))?;
     }
     File::public(ZK_FILE, PACKAGED_ZK).write()?;
     for name in ["keystore.pem", "truststore.pem"] {

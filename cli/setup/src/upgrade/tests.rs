@@ -60,6 +60,13 @@ fn a_new_flag_yields_to_the_operators_other_places() {
         (("mesos-agent/?no-limit", "\n"), true),
         (("default/mesos", "export MESOS_LIMIT=9"), true),
         (("default/mesos-slave", "MESOS_limit=9"), true),
+        (
+            (
+                "systemd/system/mesos-agent.service.d/a.conf",
+                "Environment=MESOS_LIMIT=9",
+            ),
+            true,
+        ),
         (("default/mesos-agent", "# MESOS_LIMIT=9"), false),
         (("default/mesos-master", "MESOS_LIMIT=9"), false),
         (("mesos-master/limit", "9"), false),

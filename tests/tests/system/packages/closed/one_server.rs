@@ -40,6 +40,11 @@ fn mistakes_are_refused_and_change_nothing() {
         "{dry_run}"
     );
     server.run("mesos init --servers 10.0.0.1 --no-agent");
+    server.run(concat!(
+        "mesos masters | grep -E 'leads +",
+        env!("CARGO_PKG_VERSION"),
+        "'"
+    ));
     other.run("mesos init --servers 10.0.0.2 --no-agent");
     assert_harmless(
         server,
