@@ -27,3 +27,9 @@ pub mod workload;
 pub mod zookeeper;
 
 pub use part::{Part, leave_out};
+
+/// Returns the name of the user who runs the tests. Only root's agents can run the tasks of another user.
+pub fn user() -> String {
+    let output = std::process::Command::new("id").arg("-un").output();
+    String::from_utf8_lossy(output.unwrap().stdout.trim_ascii()).into_owned()
+}

@@ -25,7 +25,7 @@ pub struct Scheduler {
 
 /// Returns a minimal valid `FrameworkInfo`.
 pub fn framework_info(name: &str) -> Value {
-    json!({"user": "root", "name": name})
+    json!({"user": crate::user(), "name": name})
 }
 
 /// Returns a `TaskInfo` that runs a shell command.

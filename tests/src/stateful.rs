@@ -81,7 +81,7 @@ fn info() -> Value {
         "REVOCABLE_RESOURCES",
     ];
     json!({
-        "user": "root", "name": "database", "roles": ["db"], "checkpoint": true, "failover_timeout": 3600,
+        "user": crate::user(), "name": "database", "roles": ["db"], "checkpoint": true, "failover_timeout": 3600,
         "capabilities": capabilities.map(|kind| json!({"type": kind})),
     })
 }

@@ -256,6 +256,9 @@ fn check_that_a_token_opens_little(agent: SocketAddr, environment: &[u8]) {
 
 #[test]
 fn executors_prove_who_they_are() {
+    if !tests::Part::Root.is_selected() {
+        return;
+    }
     let folder = tempfile::tempdir().unwrap();
     let credentials = folder.path().join("credentials");
     write_credentials(&credentials, "p", "secret");

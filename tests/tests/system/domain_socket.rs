@@ -16,7 +16,7 @@ use tests::scheduler::{Scheduler, command_task};
 const SOCKET: &str = "agent-1/agent.sock";
 
 fn subscribe(cluster: &Cluster) -> Scheduler {
-    let info = json!({"user": "root", "name": "socket", "checkpoint": true});
+    let info = json!({"user": tests::user(), "name": "socket", "checkpoint": true});
     Scheduler::subscribe(cluster.address, &info)
 }
 

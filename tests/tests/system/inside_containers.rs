@@ -228,6 +228,9 @@ fn a_task_of_a_group_is_found_in_its_folder() {
 
 #[test]
 fn variables_of_a_task_do_not_reach_another_user() {
+    if !tests::Part::Root.is_selected() {
+        return;
+    }
     let cluster = Cluster::start();
     // Its process belongs to root, with variables of the task's user.
     let folder = tempfile::tempdir().unwrap();

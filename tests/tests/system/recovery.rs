@@ -120,7 +120,7 @@ fn the_end_of_a_task_is_reported_by_the_next_agent() {
 
 /// Launches the task `t` of a new framework with checkpointing.
 fn launch(cluster: &Cluster, command: &str) -> Scheduler {
-    let info = json!({"user": "root", "name": "recovery", "checkpoint": true});
+    let info = json!({"user": tests::user(), "name": "recovery", "checkpoint": true});
     let mut scheduler = Scheduler::subscribe(cluster.address, &info);
     let offer = scheduler.offer();
     scheduler.launch(&offer, &[command_task("t", &offer, command)], 1000.0);

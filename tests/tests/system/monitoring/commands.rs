@@ -43,7 +43,7 @@ fn assert_prints(cluster: &Cluster, line: &str, status: i32, wanted: &[&str]) {
 
 /// Subscribes the framework `shop`, and launches tasks by their names and commands.
 fn launch(cluster: &Cluster, tasks: &[(&str, &str)]) -> Scheduler {
-    let info = json!({"user": "root", "name": "shop", "checkpoint": true, "failover_timeout": 600,
+    let info = json!({"user": tests::user(), "name": "shop", "checkpoint": true, "failover_timeout": 600,
         "capabilities": [{"type": "PARTITION_AWARE"}]});
     let mut framework = Scheduler::subscribe(cluster.address, &info);
     for (name, command) in tasks {

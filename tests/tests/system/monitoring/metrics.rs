@@ -75,7 +75,7 @@ fn scrape_busy_cluster(cluster: &Cluster) -> String {
     let quotas = ["a-b", "a/b"].map(|role| json!({"role": role, "limits": limits}));
     let call = json!({"type": "UPDATE_QUOTA", "update_quota": {"quota_configs": quotas}});
     assert_eq!(http::post(cluster.address, "/api/v1", &call).status, 200);
-    let info = json!({"user": "root", "name": "my \"app\"/ü", "roles": ["a/b"],
+    let info = json!({"user": tests::user(), "name": "my \"app\"/ü", "roles": ["a/b"],
         "capabilities": [{"type": "MULTI_ROLE"}]});
     let mut framework = Scheduler::subscribe(cluster.address, &info);
     let offer = framework.offer();

@@ -291,6 +291,9 @@ fn mesos_execute_puts_a_command_or_a_whole_group_into_networks() {
 
 #[test]
 fn an_image_gets_the_files_of_its_network_also_in_a_pod() {
+    if !tests::Part::Containers.is_selected() {
+        return;
+    }
     let images = tempfile::tempdir().unwrap();
     let dangling = Layer::new().symlink("etc/resolv.conf", "../run/resolve/stub.conf");
     TestImage::busybox()

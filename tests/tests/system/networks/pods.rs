@@ -4,6 +4,9 @@ use super::*;
 
 #[test]
 fn a_pod_with_two_images_shares_its_network_and_outlives_the_agent() {
+    if !tests::Part::Containers.is_selected() {
+        return;
+    }
     let images = tempfile::tempdir().unwrap();
     let server = json!({"Cmd": ["httpd", "-f", "-p", "80", "-h", "/srv"]});
     TestImage::busybox()

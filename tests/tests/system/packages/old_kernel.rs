@@ -36,7 +36,7 @@ fn start(flags: &[&str]) -> (Cluster, SocketAddr, Scheduler) {
     cluster.agents[0]
         .0
         .wait_for_line("this kernel lacks pidfd_open");
-    let info = json!({"user": "root", "name": "old", "checkpoint": true});
+    let info = json!({"user": tests::user(), "name": "old", "checkpoint": true});
     let scheduler = Scheduler::subscribe(cluster.address, &info);
     (cluster, agent, scheduler)
 }

@@ -18,7 +18,7 @@ const RESOURCES: &str = "--resources=cpus:8;mem:4096;disk:4096";
 
 /// Launches the task `t` of a new framework with checkpointing, and waits until it runs.
 fn launch(cluster: &Cluster, command: &str) -> Scheduler {
-    let info = json!({"user": "root", "name": "reconfiguration", "checkpoint": true});
+    let info = json!({"user": tests::user(), "name": "reconfiguration", "checkpoint": true});
     let mut scheduler = Scheduler::subscribe(cluster.address, &info);
     let offer = scheduler.offer();
     scheduler.launch(&offer, &[command_task("t", &offer, command)], 1000.0);

@@ -306,7 +306,7 @@ fn offers_can_be_declined_suppressed_and_revived() {
 #[test]
 fn tasks_and_frameworks_survive_a_master_restart() {
     let mut cluster = Cluster::start();
-    let info = json!({"user": "root", "name": "survivor", "failover_timeout": 3600.0});
+    let info = json!({"user": tests::user(), "name": "survivor", "failover_timeout": 3600.0});
     let mut scheduler = Scheduler::subscribe(cluster.address, &info);
     let offer = scheduler.offer();
     scheduler.launch(&offer, &[command_task("long", &offer, "sleep 600")], 0.0);

@@ -79,6 +79,9 @@ impl Framework {
 
 #[test]
 fn a_pod_runs_with_its_user_volumes_and_checks() {
+    if !Part::Root.is_selected() {
+        return;
+    }
     let mut framework = Framework::start();
     let host = framework.path("host");
     fs::create_dir(&host).unwrap();
