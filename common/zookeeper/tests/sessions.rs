@@ -209,6 +209,8 @@ async fn a_session_expires_without_a_server() {
     let Some(server) = ZooKeeperServer::start() else {
         return;
     };
+    // A new server loads its classes for the first session, which can take longer than the short timeout.
+    connect(&server.url("/mesos")).await;
     let url = server.url("/mesos").parse().unwrap();
     let zookeeper = open(&url, Duration::from_secs(2));
     let session = zookeeper.connect().await.unwrap();
