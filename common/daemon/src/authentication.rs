@@ -137,11 +137,21 @@ impl Authentication {
         is_exempt: impl Fn(&str, &Request) -> bool + Send + Sync + 'static,
         node: &Node,
     ) {
+        node.guard(self.guard(authorization, is_exempt, node));
+    }
+
+    /// Returns the guard that [`Self::protect`] installs.
+    pub(crate) fn guard<E: Fn(&str, &Request) -> bool>(
+        self,
+        authorization: Authorization,
+        is_exempt: E,
+        node: &Node,
+    ) -> impl Fn(Access, &str, &Request) -> Result<Option<String>, Response> + use<E> {
         if let Some(file) = self.credentials.clone() {
             tokio::spawn(file.watch(node.clone()));
         }
         let refused = node.metrics().counter("daemon/http_logins_refused");
-        node.guard(move |access, endpoint, request| {
+        move |access, endpoint, request| {
             let principal = match is_exempt(endpoint, request) {
                 true => None,
                 false => self
@@ -150,7 +160,7 @@ impl Authentication {
             };
             authorization.authorize_endpoint(principal.as_deref(), endpoint)?;
             Ok(principal)
-        });
+        }
     }
 
     /// Returns the principal that makes a request, if it must have one, or the refusal.

@@ -118,7 +118,7 @@ impl BatchActor for Serials {
     }
 }
 
-async fn start(flags: &Flags) -> Result<Chassis, Box<dyn Error>> {
+async fn listen(flags: &Flags) -> Result<Chassis, Box<dyn Error>> {
     let logins = Authentication::read(PROGRAM.name, "http_credentials", None, flags)?;
     let common = Common::read::<Box<dyn Error>>(flags, logins, None, |_| None)?;
     let profile = Profile {
@@ -126,7 +126,11 @@ async fn start(flags: &Flags) -> Result<Chassis, Box<dyn Error>> {
         admits_anybody: false,
         exemption: None,
     };
-    let chassis = crate::start(profile, &common, Surroundings::real(flags)?).await?;
+    Ok(crate::start(profile, &common, Surroundings::real(flags)?).await?)
+}
+
+async fn start(flags: &Flags) -> Result<Chassis, Box<dyn Error>> {
+    let chassis = listen(flags).await?;
     let serials = Serials {
         core: Core::default(),
         batch: Batch::new(Arc::default()),
@@ -168,13 +172,18 @@ mod test {
         serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
     }
 
-    /// Runs `client` against a new daemon.
-    fn with_daemon(work_dir: &Path, client: impl FnOnce(SocketAddr) + Send + 'static) {
+    fn flags(work_dir: &Path) -> Flags {
         let work_dir = format!("--work_dir={}", work_dir.display());
         let arguments = ["--ip=127.0.0.1", "--port=0", &work_dir].map(str::to_owned);
         let Ok(Loaded::Run(flags)) = PROGRAM.load(arguments, []) else {
             panic!("the flags are wrong");
         };
+        flags
+    }
+
+    /// Runs `client` against a new daemon.
+    fn with_daemon(work_dir: &Path, client: impl FnOnce(SocketAddr) + Send + 'static) {
+        let flags = flags(work_dir);
         runtime::run(async {
             let chassis = start(&flags).await.unwrap();
             let address = chassis.node.address();
@@ -194,6 +203,17 @@ mod test {
             }
             assert_eq!(json(address, "GET /flags")["flags"]["port"], "0");
             assert_eq!(json(address, "GET /version")["version"], crate::VERSION);
+        });
+    }
+
+    #[test]
+    fn clients_are_told_to_wait_for_the_main_actor() {
+        let folder = tempfile::tempdir().unwrap();
+        runtime::run(async {
+            let chassis = listen(&flags(folder.path())).await.unwrap();
+            let address = chassis.node.address();
+            let response = spawn_blocking(move || ask(address, "POST /draw")).await;
+            assert!(response.unwrap().starts_with("HTTP/1.1 503"));
         });
     }
 

@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use model::acls::Acls;
-use runtime::http::Request;
+use runtime::http::{Request, Response};
 use runtime::tls::TlsError;
 use runtime::{Actor, Handle, Limits, Node, NodeConfig, NodeError, Placement, SpawnError, World};
 
@@ -108,9 +109,11 @@ pub struct Chassis {
     actor: &'static str,
     shown: BTreeMap<String, String>,
     authorization: Authorization,
+    /// Whether the main actor has published its endpoints.
+    has_started: Arc<AtomicBool>,
 }
 
-/// Starts the node of a daemon. It uses TLS if the environment says so.
+/// Starts the node of a daemon. It uses TLS if the environment says so, and answers 503 until [`Chassis::spawn`].
 ///
 /// # Errors
 ///
@@ -143,7 +146,16 @@ pub async fn start(
         exemption.as_ref().is_some_and(|it| it(endpoint, request))
     };
     let authentication = common.authentication.clone();
-    authentication.protect(common.authorization.clone(), is_exempt, &node);
+    let guard = authentication.guard(common.authorization.clone(), is_exempt, &node);
+    let has_started = Arc::new(AtomicBool::new(false));
+    let is_serving = Arc::clone(&has_started);
+    node.guard(move |access, endpoint, request| {
+        // A path without an endpoint needs a login. An executor would take that 401 for final, and kill its tasks.
+        if !is_serving.load(Ordering::Acquire) {
+            return Err(Response::text(503, "This daemon is starting.\n").with("Retry-After", "1"));
+        }
+        guard(access, endpoint, request)
+    });
     runtime::publish_version(&node, Build::current());
     if let Some(work_dir) = &common.work_dir {
         runtime::system::publish_disk(&node, work_dir);
@@ -154,6 +166,7 @@ pub async fn start(
         actor: profile.actor,
         shown: surroundings.shown,
         authorization: common.authorization.clone(),
+        has_started,
     })
 }
 
@@ -173,6 +186,7 @@ impl Chassis {
         actor
             .ask(|_, context| context.publish("flags", flags))
             .await;
+        self.has_started.store(true, Ordering::Release);
         Ok(actor)
     }
 
