@@ -13,9 +13,9 @@ use actors::messages::v1::framework_info::{Capability, capability};
 use actors::messages::v1::offer::{Operation, operation};
 use actors::messages::v1::task_status::Reason;
 use actors::messages::v1::{
-    ContainerInfo, ExecutorId, ExecutorInfo, FrameworkId, FrameworkInfo, Image, NetworkInfo, Offer,
-    OfferId, TaskGroupInfo, TaskInfo, TaskState, TaskStatus, Volume, container_info, executor_info,
-    image, volume,
+    AgentId, ContainerInfo, ExecutorId, ExecutorInfo, FrameworkId, FrameworkInfo, Image,
+    NetworkInfo, Offer, OfferId, TaskGroupInfo, TaskId, TaskInfo, TaskState, TaskStatus, Volume,
+    container_info, executor_info, image, volume,
 };
 use actors::model::{Resources, Role, task_state::TaskStateExt as _};
 use tests::workload::{DRAINED, LONG_TASKS};
@@ -55,6 +55,8 @@ struct Workload {
     running: BTreeMap<String, String>,
     /// The kinds of those tasks.
     kinds: BTreeMap<String, Kind>,
+    /// Tasks that were reported as unreachable, until their agent is offered again.
+    unreachable: Vec<(TaskId, Option<AgentId>)>,
 }
 
 impl Workload {
@@ -111,6 +113,20 @@ impl Workload {
         driver.launch(vec![offer], tasks, None).is_ok()
     }
 
+    /// Asks for the unreachable tasks of an agent that is back. The agent doesn't report a launch that never arrived.
+    fn reconcile(&mut self, agent: &AgentId, driver: &mut Driver<'_>) {
+        let returned = self
+            .unreachable
+            .extract_if(.., |(_, on)| on.as_ref() == Some(agent));
+        let returned: Vec<_> = returned
+            .filter(|(id, _)| self.running.contains_key(&id.value))
+            .collect();
+        if !returned.is_empty() {
+            // The driver reconciles all tasks when it has subscribed again.
+            let _ = driver.reconcile(returned);
+        }
+    }
+
     fn is_finishing(&self) -> bool {
         self.folder.join("finish").exists()
     }
@@ -119,6 +135,7 @@ impl Workload {
 impl Scheduler for Workload {
     fn offers(&mut self, offers: Vec<Offer>, driver: &mut Driver<'_>) {
         for offer in offers {
+            self.reconcile(&offer.agent_id, driver);
             let mut room = Room::of(&offer, &Role::any());
             let agent = &offer.agent_id.value;
             let is_here = |(id, on): &(&String, &String)| id.starts_with("short") && *on == agent;
@@ -154,6 +171,10 @@ impl Scheduler for Workload {
         );
         if state.is_terminal() && state != TaskState::TaskFinished {
             println!("{id}: {}", status.message());
+        }
+        if state == TaskState::TaskUnreachable {
+            self.unreachable
+                .push((status.task_id.clone(), status.agent_id.clone()));
         }
         if state.is_terminal() {
             self.running.remove(id);
@@ -261,6 +282,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         launches: std::env::var_os("MIXED").map(|_| 0),
         running: BTreeMap::new(),
         kinds: BTreeMap::new(),
+        unreachable: Vec::new(),
     };
     run(master, info, workload)?;
     Ok(())
