@@ -2,6 +2,7 @@
 
 mod advice;
 mod read;
+mod teams;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +11,7 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::value::{self, StrDeserializer};
 
-pub use advice::TEAM_PREFIX;
+pub use teams::{Owner, PORT_PREFIX, PUBLISH_PORTS, TEAM_PREFIX};
 
 /// An action that rules allow or refuse. A file can name all actions of Apache Mesos, also those that our
 /// daemons can't carry out.
@@ -204,6 +205,8 @@ pub struct Acls {
     rules: BTreeMap<Action, Vec<Rule>>,
     /// The number of each action's first rules that are from `--team_acls`.
     prepended: BTreeMap<Action, usize>,
+    /// The further principals whose rules apply to a principal, such as those of a person's teams.
+    acts_as: BTreeMap<String, Vec<String>>,
     ignored_keys: BTreeSet<String>,
     /// Sentences about the values that can never match.
     doubts: BTreeSet<String>,
@@ -216,6 +219,7 @@ impl Default for Acls {
             is_permissive: true,
             rules: BTreeMap::new(),
             prepended: BTreeMap::new(),
+            acts_as: BTreeMap::new(),
             ignored_keys: BTreeSet::new(),
             doubts: BTreeSet::new(),
         }
@@ -265,6 +269,8 @@ pub struct Unauthorized {
     object: Option<String>,
     /// The number of the rule that refuses it, from 1. It is 0 for any of `--team_acls`, and `None` if no rule allows it.
     rule: Option<usize>,
+    /// The teams in which the principal may make changes. `None` unless it is a [member](Acls::is_member).
+    teams: Option<Vec<String>>,
 }
 
 impl fmt::Display for Unauthorized {
@@ -317,6 +323,7 @@ impl Acls {
             action,
             object: object.map(str::to_owned),
             rule: rule.map(|(index, _)| (index + 1).saturating_sub(prepended)),
+            teams: self.teams_of(principal),
         })
     }
 
@@ -337,6 +344,7 @@ impl Acls {
                 action,
                 object: None,
                 rule: None,
+                teams: self.teams_of(principal),
             }),
         }
     }
@@ -376,6 +384,7 @@ impl Acls {
             *self.prepended.entry(action).or_default() += rules.len();
             self.rules.entry(action).or_default().splice(..0, rules);
         }
+        self.acts_as.extend(first.acts_as);
         self.ignored_keys.extend(first.ignored_keys);
         self.doubts.extend(first.doubts);
     }
@@ -423,7 +432,11 @@ impl Acls {
         action: Action,
     ) -> impl Iterator<Item = (usize, &'a Rule)> {
         let rules = self.rules.get(&action).into_iter().flatten().enumerate();
-        rules.filter(move |(_, rule)| rule.principals.matches(principal))
+        let aliases = self.aliases(principal);
+        rules.filter(move |(_, rule)| {
+            rule.principals.matches(principal)
+                || aliases.iter().any(|it| rule.principals.matches(Some(it)))
+        })
     }
 }
 

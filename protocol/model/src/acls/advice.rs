@@ -1,11 +1,11 @@
-//! The way to grant a right that was refused.
+//! The way to grant a right that was refused. People follow such advice, so it names only rights that are listed as narrow.
 
 use serde_json::json;
 
-use super::{Action, Unauthorized};
+use super::{Action, PORT_PREFIX, PUBLISH_PORTS, Unauthorized};
 
-/// The start of the principals of a team's members, which are `teams/TEAM/MEMBER`.
-pub const TEAM_PREFIX: &str = "teams/";
+/// The folders below which hosts keep the data of applications. Any other may have files of the system or of Mesos.
+const DATA_FOLDERS: [&str; 4] = ["/data/", "/media/", "/mnt/", "/srv/"];
 
 impl Unauthorized {
     /// Returns the same refusal for the action that would grant only what is needed.
@@ -22,40 +22,77 @@ impl Unauthorized {
     /// Returns a further sentence, with the full stop before it, that names the command or rule which grants exactly
     /// this right. It is empty if only a wider rule would.
     pub fn advice(&self) -> String {
-        let (action, object) = (self.action, self.object.as_deref());
-        // A rule would take the last character for a wildcard.
-        let is_exact = object.map_or(!action.has_named_objects(), |it| !it.ends_with(['%', '*']));
-        let Some(principal) = self.principal.as_deref().filter(|_| is_exact) else {
-            return String::new();
+        match (&self.teams, &self.principal) {
+            (Some(teams), _) => self.advise_member(teams),
+            (None, Some(principal)) if self.is_narrow() && self.rule != Some(0) => {
+                self.advise_rule(principal)
+            }
+            (None, _) => String::new(),
+        }
+    }
+
+    /// Returns whether the right is known to give no more than what was refused.
+    fn is_narrow(&self) -> bool {
+        let Some(object) = self.object.as_deref() else {
+            return self.action == Action::ViewFlags;
         };
-        if let Some((team, _)) = principal
-            .strip_prefix(TEAM_PREFIX)
-            .and_then(|it| it.split_once('/'))
-        {
-            let object = object
-                .map(|it| format!(" {}", quote(it)))
-                .unwrap_or_default();
-            let usual_way = match action {
-                // They need further rights, on all groups or on the tasks of others.
-                Action::OperateSchedulers => return ". Ask an administrator".to_owned(),
-                Action::RegisterFrameworks | Action::RunTasks => {
-                    return ". Deploy a job, and `mesos trigger` it".to_owned();
-                }
-                Action::DeployAsUsers => {
-                    return ". Leave 'user' out, or name a user of an image that has no path of the host".to_owned();
-                }
-                Action::ChangeGroups | Action::ViewGroups => {
-                    format!(". The names of your team begin with '{team}/'")
-                }
-                _ => String::new(),
-            };
-            return format!(
-                "{usual_way}. An administrator grants it by `mesos teams allow {team} {action}{object}`"
-            );
+        match self.action {
+            // A rule would take the last character for a wildcard.
+            _ if object.ends_with(['%', '*']) => false,
+            Action::DeployAsUsers | Action::RunTasks => {
+                object.starts_with(char::is_alphabetic) && !object.contains(':') && object != "root"
+            }
+            Action::DeployPrivileged => object.starts_with(PORT_PREFIX),
+            Action::UseHostPaths => DATA_FOLDERS.iter().any(|it| object.starts_with(it)),
+            Action::ChangeGroups
+            | Action::CreateVolumes
+            | Action::RegisterFrameworks
+            | Action::ReserveResources
+            | Action::UseLimits
+            | Action::UseSecrets
+            | Action::UseServices
+            | Action::ViewGroups => true,
+            _ => false,
         }
-        if self.rule == Some(0) {
-            return String::new();
+    }
+
+    /// Returns the advice for a member of these teams. It gives no team the tasks or secrets of another.
+    fn advise_member(&self, teams: &[String]) -> String {
+        let (action, object) = (self.action, self.object.as_deref().unwrap_or_default());
+        let grant = |team: &str, right: &str, object: &str| {
+            format!(
+                ". An administrator grants it by `mesos teams allow {team} {right} {}`",
+                quote(object)
+            )
+        };
+        match (action, teams) {
+            (Action::UseHostPaths | Action::UseLimits | Action::UseServices, [team])
+                if self.is_narrow() =>
+            {
+                grant(team, &action.to_string(), object)
+            }
+            (Action::DeployPrivileged, [team]) if self.is_narrow() => {
+                grant(team, PUBLISH_PORTS, object.trim_start_matches(PORT_PREFIX))
+            }
+            (Action::RegisterFrameworks | Action::RunTasks, [_, ..]) => {
+                ". Deploy a job, and `mesos trigger` it".to_owned()
+            }
+            (Action::DeployAsUsers, [_, ..]) => {
+                ". Leave 'user' out, or name a user of an image that has no path of the host"
+                    .to_owned()
+            }
+            (Action::ChangeGroups | Action::ViewGroups, [_, ..]) => {
+                format!(
+                    ". The names of your team begin with '{}/'",
+                    teams.join("/' or '")
+                )
+            }
+            _ => ". Ask an administrator".to_owned(),
         }
+    }
+
+    fn advise_rule(&self, principal: &str) -> String {
+        let (action, object) = (self.action, self.object.as_deref());
         let objects = object.map_or_else(|| json!({"type": "ANY"}), |it| json!({"values": [it]}));
         let (principals, key) = (json!({"values": [principal]}), action.objects());
         // These follow another action until the file names them.
@@ -103,13 +140,27 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_told_the_command() {
-        let refused =
-            closed("").authorize(Some("teams/shop/ann"), Action::UseHostPaths, Some("/a b"));
-        let text = format!("{:#}", refused.unwrap_err());
-        assert!(
-            text.ends_with("`mesos teams allow shop use_host_paths '/a b'`"),
-            "{text}"
-        );
+    fn a_member_is_told_only_commands_that_grant_little() {
+        for (action, object, command) in [
+            (
+                Action::UseHostPaths,
+                "/srv/a b",
+                Some("mesos teams allow shop use_host_paths '/srv/a b'"),
+            ),
+            (
+                Action::DeployPrivileged,
+                "port:80",
+                Some("mesos teams allow shop publish_ports 80"),
+            ),
+            (Action::UseHostPaths, "/etc/mesos", None),
+            (Action::DeployPrivileged, "shop", None),
+            (Action::TeardownFrameworks, "scheduler", None),
+            (Action::AccessSandboxes, "nobody", None),
+            (Action::ChangeGroups, "blog", None),
+            (Action::UseSecrets, "blog", None),
+        ] {
+            let refused = closed("").authorize(Some("teams/shop/ann"), action, Some(object));
+            assert_eq!(refused.unwrap_err().advice().split('`').nth(1), command);
+        }
     }
 }

@@ -52,6 +52,10 @@ impl<'de> Visitor<'de> for AclsVisitor {
                 }
                 continue;
             }
+            if key == "acts_as" {
+                acls.acts_as = map.next_value()?;
+                continue;
+            }
             let refusal = match (key.as_str(), map.next_value()?) {
                 ("permissive", Other::Bool(value)) => {
                     acls.is_permissive = value;

@@ -1,0 +1,110 @@
+//! Teams in rules: the persons who act as their members, and the tasks that they own.
+
+use super::{Acls, Action, Entity, Unauthorized};
+
+/// The start of a team's role `teams/TEAM`, and of its members' principals `teams/TEAM/MEMBER`.
+pub const TEAM_PREFIX: &str = "teams/";
+
+/// The start of an object of `deploy_privileged` that allows only to publish one port, as in `port:80`.
+pub const PORT_PREFIX: &str = "port:";
+
+/// The name of that right in `mesos teams allow`.
+pub const PUBLISH_PORTS: &str = "publish_ports";
+
+/// The owner of a task, an executor or a framework.
+#[derive(Debug, Clone, Copy)]
+pub struct Owner<'a> {
+    /// Its Unix user.
+    pub user: &'a str,
+    /// The role of its resources, if that is known. A role `teams/TEAM` makes it that team's.
+    pub role: Option<&'a str>,
+}
+
+/// Returns the team in a principal such as `teams/shop/ann`.
+fn team_of(principal: &str) -> Option<&str> {
+    Some(principal.strip_prefix(TEAM_PREFIX)?.split_once('/')?.0)
+}
+
+impl Acls {
+    /// Decides about an action whose objects are users. A rule also allows it by listing the owner's team among them.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the principal may do it neither to the user nor to the team.
+    pub fn authorize_owned(
+        &self,
+        principal: Option<&str>,
+        action: Action,
+        owner: Owner<'_>,
+    ) -> Result<(), Unauthorized> {
+        // `ANY` must not count here: it would undo an earlier rule against the user.
+        let is_listed = |team: &str| {
+            self.rules_for(principal, action).any(|(_, rule)| {
+                rule.allows() && matches!(&rule.objects, Entity::Some(all) if all.contains(team))
+            })
+        };
+        if owner
+            .role
+            .is_some_and(|role| role.starts_with(TEAM_PREFIX) && is_listed(role))
+        {
+            return Ok(());
+        }
+        self.authorize(principal, action, Some(owner.user))
+    }
+
+    /// Returns whether a principal gets its rights from `mesos teams` and `mesos logins`, and not from rules that name it.
+    pub fn is_member(&self, principal: Option<&str>) -> bool {
+        principal.is_some_and(|it| team_of(it).is_some() || self.acts_as.contains_key(it))
+    }
+
+    /// Returns the principal as which a person acts in one team. It lacks the rights of her other teams.
+    pub fn principal_in_team(&self, principal: Option<&str>, team: &str) -> Option<&str> {
+        let mut aliases = self.aliases(principal).iter().map(String::as_str);
+        aliases.find(|it| team_of(it) == Some(team))
+    }
+
+    pub(super) fn aliases(&self, principal: Option<&str>) -> &[String] {
+        principal
+            .and_then(|it| self.acts_as.get(it))
+            .map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn teams_of(&self, principal: Option<&str>) -> Option<Vec<String>> {
+        let all = self
+            .aliases(principal)
+            .iter()
+            .map(String::as_str)
+            .chain(principal);
+        self.is_member(principal)
+            .then(|| all.filter_map(team_of).map(str::to_owned).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_rule_that_lists_a_team_judges_by_it() {
+        let acls: Acls = serde_json::from_str(
+            r#"{"acts_as": {"ann": ["teams/blog/ann", "teams/shop/ann"]}, "view_tasks": [
+                {"principals": {"values": ["teams/shop/%"]}, "users": {"values": ["teams/shop"]}},
+                {"principals": {"type": "NONE"}, "users": {"values": ["root"]}},
+                {"principals": {"type": "ANY"}, "users": {"type": "ANY"}}
+            ]}"#,
+        )
+        .unwrap();
+        let sees = |principal, role| {
+            let owner = Owner { user: "root", role };
+            acls.authorize_owned(Some(principal), Action::ViewTasks, owner)
+                .is_ok()
+        };
+        assert!(sees("ann", Some("teams/shop")));
+        assert!(!sees("ann", Some("teams/mail")) && !sees("ann", None));
+        assert!(!sees("bob", Some("teams/shop")));
+        assert_eq!(
+            acls.principal_in_team(Some("ann"), "shop"),
+            Some("teams/shop/ann")
+        );
+    }
+}
