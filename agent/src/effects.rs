@@ -66,7 +66,8 @@ impl Agent {
                 path,
                 virtual_path,
                 user,
-            } => self.files.attach(path, &virtual_path, user),
+                role,
+            } => self.files.attach_in_role(path, &virtual_path, user, role),
             Effect::DetachFile { virtual_path } => self.files.detach(&virtual_path),
             Effect::CheckDisk => {
                 let usage = self.ports.disk.usage(&self.work_dir);

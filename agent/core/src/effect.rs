@@ -106,6 +106,8 @@ pub enum Effect {
         virtual_path: String,
         /// The user that the executor is meant to run as, if it is known.
         user: Option<String>,
+        /// The role of the executor's resources, if it is known.
+        role: Option<String>,
     },
     /// Undo [`Effect::AttachFile`].
     DetachFile {

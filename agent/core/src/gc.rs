@@ -290,6 +290,7 @@ fn attach(turn: &mut Turn<'_, '_>, path: &Path, names: [String; 2]) {
             path: path.to_owned(),
             virtual_path,
             user: None,
+            role: None,
         });
     }
 }

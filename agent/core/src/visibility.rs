@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use messages::v1::{Operation, Task, TaskInfo};
-use model::acls::{Acls, Action};
+use model::acls::{Acls, Action, Owner};
 use model::operation::Conversion;
 use model::resources::Resource;
 
@@ -25,6 +25,12 @@ impl Viewer<'_> {
     fn may(self, action: Action, object: &str) -> bool {
         let authorized = self.acls.authorize(self.principal, action, Some(object));
         authorized.is_ok()
+    }
+
+    fn may_see(self, action: Action, owner: Owner<'_>) -> bool {
+        self.acls
+            .authorize_owned(self.principal, action, owner)
+            .is_ok()
     }
 
     fn may_all(self, actions: &[Action]) -> bool {
@@ -49,13 +55,13 @@ impl Viewer<'_> {
 
     /// Returns an executor without the tasks that are hidden, or `None` if it is hidden itself.
     fn executor(self, executor: &Arc<Executor>, user: &str) -> Option<Arc<Executor>> {
-        if !self.may(Action::ViewExecutors, executor.user_or(user)) {
+        if !self.may_see(Action::ViewExecutors, executor.owner(user)) {
             return None;
         }
         let mut visible = Executor::clone(executor);
         let sees = |task: &Arc<Task>| {
             let user = task.user.as_deref().unwrap_or(user);
-            self.may(Action::ViewTasks, user)
+            self.may_see(Action::ViewTasks, Owner::of(user, &task.resources))
         };
         let launched = executor.launched.iter().filter(|(_, task)| sees(task));
         visible.launched = launched.map(cloned).collect();
@@ -64,14 +70,20 @@ impl Viewer<'_> {
         visible.completed.retain(sees);
         visible.queued.retain(|queued| {
             let mut tasks = queued.work.tasks().iter();
-            tasks.all(|task| self.may(Action::ViewTasks, user_of(task).unwrap_or(user)))
+            tasks.all(|task| {
+                self.may_see(
+                    Action::ViewTasks,
+                    Owner::of(user_of(task).unwrap_or(user), &task.resources),
+                )
+            })
         });
         Some(Arc::new(visible))
     }
 
     fn framework(self, framework: &Arc<Framework>) -> Option<Arc<Framework>> {
         let user = &framework.info.user;
-        let is_visible = self.may(Action::ViewFrameworks, user);
+        let is_visible = Owner::all_of_framework(&framework.info)
+            .any(|it| self.may_see(Action::ViewFrameworks, it));
         is_visible.then(|| select(framework, |executor| self.executor(executor, user)))
     }
 }
@@ -145,7 +157,7 @@ impl Snapshot {
         }
         let state = self.state.select(|framework| {
             let user = &framework.info.user;
-            let sees = |it: &Arc<Executor>| viewer.may(Action::ViewContainers, it.user_or(user));
+            let sees = |it: &Arc<Executor>| viewer.may_see(Action::ViewContainers, it.owner(user));
             Some(select(framework, |it| sees(it).then(|| Arc::clone(it))))
         });
         Arc::new(Self {

@@ -12,7 +12,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use daemon::Authorization;
 use messages::v1;
-use model::acls::{Action, Unauthorized};
+use model::acls::{Action, Owner, Unauthorized};
 use runtime::http::{Body, Help, Published, Request, Response};
 use runtime::{Actor, Context, Declaration};
 use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, Stat, fstat, openat, statat};
@@ -42,6 +42,8 @@ enum Root {
         folder: PathBuf,
         /// The user that the executor was meant to run as. If it is not known, the owner of the folder.
         user: Option<String>,
+        /// The role of the executor's resources, if it is known.
+        role: Option<String>,
     },
 }
 
@@ -57,8 +59,18 @@ impl FileRoots {
     /// Makes the sandbox `real` and everything below it readable as `shown`, for clients that may read those of
     /// `user`. Without a user, that is the owner of the folder.
     pub fn attach(&self, real: impl Into<PathBuf>, shown: &str, user: Option<String>) {
-        let folder = real.into();
-        self.insert(Root::Sandbox { folder, user }, shown);
+        self.attach_in_role(real.into(), shown, user, None);
+    }
+
+    /// Does the same, and also admits the team that has this role.
+    pub fn attach_in_role(
+        &self,
+        folder: PathBuf,
+        shown: &str,
+        user: Option<String>,
+        role: Option<String>,
+    ) {
+        self.insert(Root::Sandbox { folder, user, role }, shown);
     }
 
     /// Makes the daemon's log readable as `shown`.
@@ -108,9 +120,16 @@ impl FileRoots {
         match root {
             Root::Log(_) => acls.authorize(principal, Action::AccessMesosLogs, None)?,
             Root::Sandbox {
-                user: Some(user), ..
-            } => acls.authorize(principal, Action::AccessSandboxes, Some(user))?,
-            Root::Sandbox { folder, user: None } => {
+                user: Some(user),
+                role,
+                ..
+            } => {
+                let role = role.as_deref();
+                acls.authorize_owned(principal, Action::AccessSandboxes, Owner { user, role })?;
+            }
+            Root::Sandbox {
+                folder, user: None, ..
+            } => {
                 let owner = fs::metadata(folder).map(|metadata| names::user(metadata.uid()));
                 let owner = owner.map_err(|_| FilesError::NotFound)?;
                 acls.authorize(principal, Action::AccessSandboxes, Some(&owner))?;

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use messages::v1::{CommandInfo, FrameworkInfo};
-use model::acls::{Acls, Action};
+use model::acls::{Acls, Action, Owner};
 use model::operation::Conversion;
+use model::resources::Resource;
 use model::{Resources, Role};
 
 use crate::executor::Executor;
@@ -29,13 +30,18 @@ impl Viewer<'_> {
         authorized.is_ok()
     }
 
+    fn may_see(self, action: Action, owner: Owner<'_>) -> bool {
+        self.acls
+            .authorize_owned(self.principal, action, owner)
+            .is_ok()
+    }
+
     pub(crate) fn sees_framework(self, info: &FrameworkInfo) -> bool {
-        self.may(Action::ViewFrameworks, &info.user)
+        Owner::all_of_framework(info).any(|it| self.may_see(Action::ViewFrameworks, it))
     }
 
     pub(crate) fn sees_task(self, task: &Task, framework: &FrameworkInfo) -> bool {
-        let user = task.details().user.as_ref().unwrap_or(&framework.user);
-        self.may(Action::ViewTasks, user)
+        self.may_see(Action::ViewTasks, task.owner(framework))
     }
 
     /// The default executor has no command, and runs as `of_tasks`.
@@ -47,7 +53,8 @@ impl Viewer<'_> {
     ) -> bool {
         let command = executor.info().command.as_ref();
         let user = command.map_or(of_tasks, |it: &CommandInfo| it.user.as_ref());
-        self.may(Action::ViewExecutors, user.unwrap_or(&framework.user))
+        let owner = Owner::of(user.unwrap_or(&framework.user), &executor.info().resources);
+        self.may_see(Action::ViewExecutors, owner)
     }
 
     pub(crate) fn sees_role(self, role: &Role) -> bool {
@@ -101,13 +108,40 @@ impl Viewer<'_> {
 
 /// Returns the resources that are neither reserved for nor allocated to these roles.
 pub(crate) fn without_roles(resources: &Resources, roles: &BTreeSet<Role>) -> Resources {
-    resources.filter(|resource| {
-        let mut own = resource
-            .allocation()
-            .into_iter()
-            .chain(resource.reservation_role());
-        !own.any(|role| roles.contains(role))
-    })
+    resources.filter(|resource| !has_role(resource, roles))
+}
+
+/// Returns the same, with the plain amounts of all other resources. So sums stay true.
+fn with_anonymous_roles(resources: &Resources, roles: &BTreeSet<Role>) -> Resources {
+    let mut shown = without_roles(resources, roles);
+    for hidden in resources.iter().filter(|it| has_role(it, roles)) {
+        if let Some(amount) = hidden.amount().filter(|_| !hidden.is_revocable()) {
+            shown.add_one(Resource::scalar(hidden.name(), amount));
+        }
+    }
+    shown
+}
+
+fn has_role(resource: &Resource, roles: &BTreeSet<Role>) -> bool {
+    let mut own = resource
+        .allocation()
+        .into_iter()
+        .chain(resource.reservation_role());
+    own.any(|role| roles.contains(role))
+}
+
+impl Task {
+    /// Returns the user and the role by which rules judge a task of this framework.
+    pub fn owner<'a>(&'a self, framework: &'a FrameworkInfo) -> Owner<'a> {
+        Owner {
+            user: self.details().user.as_ref().unwrap_or(&framework.user),
+            role: self
+                .resources()
+                .iter()
+                .find_map(Resource::allocation)
+                .map(Role::as_str),
+        }
+    }
 }
 
 impl Master {
@@ -136,9 +170,15 @@ impl Snapshot {
         let hidden_roles = hidden_roles
             .filter(|role| !viewer.sees_role(role))
             .collect();
+        // Rules that were written for Apache Mesos also hide the amounts.
+        let hide = if self.acls.is_member(principal) {
+            with_anonymous_roles
+        } else {
+            without_roles
+        };
         let mut visible = Self {
             frameworks: self.frameworks.filter_map(|it| viewer.framework(it)),
-            agents: self.agents.without_roles(&hidden_roles),
+            agents: self.agents.map_resources(|it| hide(it, &hidden_roles)),
             hidden_roles,
             ..Self::clone(self)
         };

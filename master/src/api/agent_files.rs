@@ -11,7 +11,7 @@ use http::header::{AUTHORIZATION, CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_T
 use http::{HeaderValue, StatusCode};
 use http_body_util::BodyExt as _;
 use master_core::Snapshot;
-use model::acls::Action;
+use model::acls::{Action, Owner};
 use model::ids::FrameworkId;
 use model::sandbox;
 use runtime::http::{Help, Published as Endpoint, Request, Responder, Response};
@@ -128,7 +128,7 @@ fn address(
     let principal = request.principal();
     let (acls, action) = (&snapshot.acls, Action::AccessSandboxes);
     let authorized = match owner(&snapshot, file) {
-        Some(user) => acls.authorize(principal, action, Some(&user)),
+        Some(owner) => acls.authorize_owned(principal, action, owner),
         None => acls.authorize_unknown(principal, action),
     };
     authorized.map_err(|error| refusal(&error))?;
@@ -151,8 +151,8 @@ fn address(
     ))
 }
 
-/// Returns the user of the executor whose sandbox contains a path, if the master knows it.
-fn owner(snapshot: &Snapshot, path: &str) -> Option<String> {
+/// Returns the owner of the executor whose sandbox contains a path, if the master knows it.
+fn owner<'a>(snapshot: &'a Snapshot, path: &str) -> Option<Owner<'a>> {
     let after = |name: &str| path.split('/').skip_while(|part| *part != name).nth(1);
     let framework = FrameworkId::from(after("frameworks")?);
     let mut frameworks = snapshot.all_frameworks();
@@ -165,9 +165,14 @@ fn owner(snapshot: &Snapshot, path: &str) -> Option<String> {
     let custom = framework.executors().values();
     let mut custom = custom.filter(|it| it.id().as_str() == executor);
     let command = custom.next().and_then(|it| it.info().command.as_ref());
-    let user = command.and_then(|command| command.user.clone());
-    let user = user.or_else(|| task?.details().user.clone());
-    Some(user.unwrap_or_else(|| framework.info().user.clone()))
+    let of_task = task.map(|it| it.owner(framework.info()));
+    let user = command.and_then(|command| command.user.as_deref());
+    Some(Owner {
+        user: user
+            .or(of_task.map(|it| it.user))
+            .unwrap_or(&framework.info().user),
+        role: of_task.and_then(|it| it.role),
+    })
 }
 
 async fn read(node: &Node, address: &Address, request: http::Request<Bytes>) -> Response {

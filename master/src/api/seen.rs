@@ -171,12 +171,11 @@ impl Seen {
 }
 
 impl<'a> SeenTask<'a> {
-    /// Decides whether the client may do something to the containers of the task's user.
+    /// Decides whether the client may do something to the containers of the task's owner.
     pub(super) fn authorize(&self, action: Action) -> Result<(), Unauthorized> {
-        let user = self.task.details().user.as_ref();
-        let user = user.unwrap_or(&self.framework.info().user);
+        let owner = self.task.owner(self.framework.info());
         let acls = &self.seen.snapshot.acls;
-        acls.authorize(self.seen.principal.as_deref(), action, Some(user))
+        acls.authorize_owned(self.seen.principal.as_deref(), action, owner)
     }
 
     /// Decides whether the client may see the command line, which can contain secrets. No agent is

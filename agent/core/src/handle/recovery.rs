@@ -337,11 +337,13 @@ impl Agent {
         else {
             return;
         };
+        let owner = executor.owner(&framework.info.user);
         for virtual_path in self.sandbox_names(executor) {
             turn.push(Effect::AttachFile {
                 path: executor.directory.clone(),
                 virtual_path,
-                user: Some(executor.user_or(&framework.info.user).to_owned()),
+                user: Some(owner.user.to_owned()),
+                role: owner.role.map(str::to_owned),
             });
         }
     }

@@ -363,6 +363,7 @@ mod tests {
                     path,
                     virtual_path,
                     user,
+                    ..
                 } => {
                     assert_eq!(path.display().to_string(), directory);
                     assert!(user.is_some());

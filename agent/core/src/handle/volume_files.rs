@@ -37,7 +37,7 @@ impl Agent {
             files(&self.config.work_dir, executor),
         );
         if old != new {
-            let user = executor.user_or(&framework.info.user);
+            let owner = executor.owner(&framework.info.user);
             for sandbox in self.sandbox_names(executor) {
                 let name = |path: &Path| format!("{sandbox}/{}", path.display());
                 for path in old.keys().filter(|path| !new.contains_key(*path)) {
@@ -48,7 +48,8 @@ impl Agent {
                     turn.push(Effect::AttachFile {
                         path: folder.clone(),
                         virtual_path: name(path),
-                        user: Some(user.to_owned()),
+                        user: Some(owner.user.to_owned()),
+                        role: owner.role.map(str::to_owned),
                     });
                 }
             }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use imbl::{OrdMap, Vector};
 use messages::v1;
+use model::acls::Owner;
 use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId, TaskId};
 use model::resources::Resources;
 use runtime_core::Pid;
@@ -164,6 +165,11 @@ impl Executor {
         let user = command.and_then(|command| command.user.as_deref());
         // An executor for groups can have the user of its tasks.
         self.user.as_deref().or(user).unwrap_or(default)
+    }
+
+    /// Returns that user, and the role by which rules also judge the executor.
+    pub fn owner<'a>(&'a self, default_user: &'a str) -> Owner<'a> {
+        Owner::of(self.user_or(default_user), &self.info.resources)
     }
 
     /// Returns whether there are tasks that are not completed.

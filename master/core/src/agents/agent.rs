@@ -1,20 +1,18 @@
 //! A registered agent.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use messages::v1;
 use messages::v1::agent_info::capability::Type;
+use model::Resources;
 use model::ids::{AgentId, ExecutorId, FrameworkId, TaskId};
-use model::{Resources, Role};
 use runtime_core::{Pid, Time};
 use uuid::Uuid;
 
 use super::{AgentCapabilities, AwaitedTasks, Deactivation};
 use crate::allocator::{self, AgentFacts};
 use crate::description::Description;
-use crate::visibility::without_roles;
 
 /// An agent that has registered with this master, with its resources, tasks and executors.
 #[derive(Debug, Clone)]
@@ -213,12 +211,12 @@ impl Agent {
         *self.info == Description::new(&arrival.info) && self.own == arrival.own
     }
 
-    /// Removes all resources that are reserved for or allocated to these roles.
-    pub(crate) fn hide(&mut self, roles: &BTreeSet<Role>) {
-        self.total = Arc::new(without_roles(&self.total, roles));
-        self.own = Arc::new(without_roles(&self.own, roles));
+    /// Replaces its resources by those that a client is shown.
+    pub(crate) fn map_resources(&mut self, shown: impl Fn(&Resources) -> Resources) {
+        self.total = Arc::new(shown(&self.total));
+        self.own = Arc::new(shown(&self.own));
         let used = std::mem::take(&mut self.used).into_iter();
-        let used = used.map(|(id, used)| (id, Arc::new(without_roles(&used, roles))));
+        let used = used.map(|(id, used)| (id, Arc::new(shown(&used))));
         self.used = used.collect();
     }
 

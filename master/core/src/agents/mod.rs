@@ -8,14 +8,14 @@ mod origins;
 mod proto;
 mod total;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use imbl::OrdMap;
 use messages::v1;
+use model::Resources;
 use model::ids::{AgentId, FrameworkId, TaskId};
-use model::{Resources, Role};
 use runtime_core::{Pid, Time};
 
 pub(crate) use agent::Arrival;
@@ -96,11 +96,11 @@ impl AgentsView {
             || self.unreachable.contains_key(id)
     }
 
-    /// Returns the agents without the resources of these roles.
-    pub(crate) fn without_roles(&self, roles: &BTreeSet<Role>) -> Self {
+    /// Returns the agents with the resources that `shown` makes of theirs.
+    pub(crate) fn map_resources(&self, shown: impl Fn(&Resources) -> Resources) -> Self {
         let registered = self.registered.iter().map(|(id, agent)| {
             let mut agent = Agent::clone(agent);
-            agent.hide(roles);
+            agent.map_resources(&shown);
             (id.clone(), Arc::new(agent))
         });
         Self {

@@ -24,6 +24,7 @@ use crate::operators;
 use crate::registry::Operation;
 use crate::report::{arrival_bytes, read_arrival};
 use crate::turn::Turn;
+use crate::visibility::without_roles;
 use crate::writes::{Removal, Stage};
 
 impl Master {
@@ -142,7 +143,8 @@ impl Master {
             let roles = reserved.into_keys().chain(used.into_keys());
             let hidden = roles.filter(|role| !self.viewer(principal).sees_role(role));
             let mut visible = agent.clone();
-            visible.hide(&hidden.collect());
+            let hidden = hidden.collect();
+            visible.map_resources(|it| without_roles(it, &hidden));
             self.operators
                 .tell_those(turn, |it| it == principal, || agent_added(&visible));
         }

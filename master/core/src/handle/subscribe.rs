@@ -186,7 +186,12 @@ impl Master {
             return;
         };
         // As in Apache Mesos, a new user or checkpoint flag is ignored rather than refused.
-        framework::preserve_immutable(known.info(), &mut subscription.info);
+        for field in framework::preserve_immutable(known.info(), &mut subscription.info) {
+            tracing::warn!(
+                framework = %id,
+                "ignoring the framework's changed '{field}': only a framework with a new ID can change it"
+            );
+        }
         let update = framework::validate_update(known.info(), &subscription.info);
         if let Err(error) = update {
             refuse(turn, &from, &error.to_string());

@@ -1,5 +1,7 @@
 //! Teams in rules: the persons who act as their members, and the tasks that they own.
 
+use messages::v1::{FrameworkInfo, Resource};
+
 use super::{Acls, Action, Entity, Unauthorized};
 
 /// The start of a team's role `teams/TEAM`, and of its members' principals `teams/TEAM/MEMBER`.
@@ -18,6 +20,29 @@ pub struct Owner<'a> {
     pub user: &'a str,
     /// The role of its resources, if that is known. A role `teams/TEAM` makes it that team's.
     pub role: Option<&'a str>,
+}
+
+impl<'a> Owner<'a> {
+    /// Returns the owner of a task or an executor with these resources.
+    pub fn of(user: &'a str, resources: &'a [Resource]) -> Self {
+        let role = resources
+            .iter()
+            .find_map(|it| it.allocation_info.as_ref()?.role.as_deref());
+        Self { user, role }
+    }
+
+    /// Returns the owners of a framework: its user, and then each of its roles.
+    pub fn all_of_framework(info: &'a FrameworkInfo) -> impl Iterator<Item = Self> {
+        let roles = info
+            .roles
+            .iter()
+            .chain(&info.role)
+            .map(|it| Some(it.as_str()));
+        [None].into_iter().chain(roles).map(|role| Self {
+            user: &info.user,
+            role,
+        })
+    }
 }
 
 /// Returns the team in a principal such as `teams/shop/ann`.
