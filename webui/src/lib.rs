@@ -17,6 +17,7 @@ mod services;
 mod summary;
 mod table;
 mod tasks;
+mod viewer;
 
 pub use agents::{ListedAgent, agent_table};
 pub use cell::{Button, Cell};
@@ -34,6 +35,7 @@ pub use services::{InstanceView, SchedulerView, SchedulersView};
 pub use summary::{FrontView, PUBLIC_URL_LABEL, SUMMARY_LABEL, Summary, SummaryItem, SummaryView};
 pub use table::{Column, Frame, Group, Key, Listing, Query, Table, any_contains};
 pub use tasks::{ListedTask, task_table};
+pub use viewer::Viewer;
 
 /// Returns the media type and content of a file below `/assets/`, or `None` if it doesn't exist.
 pub fn asset(name: &str) -> Option<(&'static str, &'static [u8])> {

@@ -5,7 +5,7 @@ use askama::Template;
 use crate::cell::Cell;
 use crate::format::{ago, short, utc};
 use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
-use crate::{ResourceRow, render};
+use crate::{ResourceRow, Viewer};
 
 /// The page of maintenance.
 #[derive(Debug, Clone)]
@@ -95,6 +95,16 @@ impl MaintenancePage {
         base: &str,
         parameter: impl Fn(&str) -> Option<&'a str>,
     ) -> String {
+        self.render_for(&Viewer::default(), base, parameter)
+    }
+
+    /// Does the same for a certain viewer.
+    pub fn render_for<'a>(
+        &self,
+        viewer: &Viewer,
+        base: &str,
+        parameter: impl Fn(&str) -> Option<&'a str>,
+    ) -> String {
         let agents: Listing<&AgentRow> = Listing {
             noun: "agents",
             columns: agent_columns(),
@@ -118,7 +128,7 @@ impl MaintenancePage {
             root: Some(root),
             now: self.now,
         };
-        render(&Page {
+        viewer.render(&Page {
             it: self,
             agents: agents.table(self.agents.iter(), &of_agents, &frame),
             machines: machines.table(self.machines.iter(), &of_machines, &frame),

@@ -2,9 +2,9 @@
 
 use askama::Template;
 
+use crate::Viewer;
 use crate::cell::Cell;
 use crate::format::{amounts, percent};
-use crate::render;
 use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 
 /// Amounts by resource name.
@@ -58,6 +58,11 @@ impl RolesPage {
 
     /// Renders the page with the roles that a query asks for.
     pub fn render_part(&self, query: &Query) -> String {
+        self.render_for(&Viewer::default(), query)
+    }
+
+    /// Does the same for a certain viewer.
+    pub fn render_for(&self, viewer: &Viewer, query: &Query) -> String {
         let listing: Listing<&RoleRow> = Listing {
             noun: "roles",
             columns: columns(),
@@ -72,7 +77,7 @@ impl RolesPage {
             now: 0.0,
         };
         let table = listing.table(self.roles.iter(), query, &frame);
-        render(&Page {
+        viewer.render(&Page {
             it: self,
             table,
             root,

@@ -36,7 +36,7 @@ pub(super) fn publish(
                 let viewer = Viewer { acls, principal };
                 let visible = snapshot.visible_to(viewer);
                 let page = view(&visible, viewer, &history, &latest, &request, now);
-                let page = Response::html(webui::render(&page));
+                let page = Response::html(webui::Viewer::new(principal, acls).render(&page));
                 page.with("Cache-Control", "no-store")
             });
         });

@@ -14,7 +14,7 @@ use std::time::Duration;
 use model::usage::History;
 use runtime::http::{Access, Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Node};
-use webui::{Frame, Query, SummaryView, UnknownView, links};
+use webui::{Frame, Query, SummaryView, UnknownView, Viewer, links};
 
 use super::About;
 use super::seen::Seen;
@@ -80,6 +80,7 @@ struct Visit<'a> {
     site: &'a Site,
     request: &'a Request,
     seen: Seen,
+    viewer: Viewer,
     /// The last minutes of the page's agent or task, if the agent has sent them.
     history: Option<History>,
     /// The frameworks' summaries, on the front page.
@@ -153,6 +154,7 @@ impl Site {
                 site: &self,
                 request: &request,
                 seen: Seen::new(&self.published, reports, &request),
+                viewer: Viewer::new(request.principal(), &self.published.load().acls),
                 history,
                 summaries,
                 root: links::root(request.target(), request.header("x-forwarded-prefix")),
@@ -162,7 +164,7 @@ impl Site {
                 Some(page) => Response::html(page),
                 None => Response {
                     status: 404,
-                    ..Response::html(webui::render(&UnknownView {
+                    ..Response::html(visit.viewer.render(&UnknownView {
                         kind,
                         root: visit.root,
                     }))

@@ -85,7 +85,7 @@ pub(super) fn agent(visit: &Visit<'_>) -> Option<String> {
     let live = live.filter(|it| !it.task.state().is_terminal());
     let scheduler = live.map(|it| it.framework).find(is_due);
     let tasks = visit.seen.tasks_on(agent.id);
-    Some(webui::render(&AgentView {
+    Some(visit.viewer.render(&AgentView {
         scheduler: scheduler.map(|it| framework_row(&visit.seen.snapshot, it)),
         visited: visited.to_owned(),
         id: id.to_string(),
@@ -103,7 +103,7 @@ pub(super) fn agent(visit: &Visit<'_>) -> Option<String> {
 pub(super) fn framework(visit: &Visit<'_>) -> Option<String> {
     let seen = &visit.seen;
     let framework = seen.framework(ids(visit.request))?;
-    Some(webui::render(&FrameworkView {
+    Some(visit.viewer.render(&FrameworkView {
         row: framework_row(&seen.snapshot, framework),
         offers: framework.offer_count(),
         has_ended: seen.snapshot.frameworks.get(framework.id()).is_none(),
@@ -157,11 +157,11 @@ pub(super) fn task(visit: &Visit<'_>) -> Option<String> {
     let owner = framework_row(&visit.seen.snapshot, task.framework);
     let url = owner.link().filter(|_| is_scheduler(task.framework.info()));
     Some(match instance.zip(url) {
-        Some((instance, url)) => webui::render(&InstanceView {
+        Some((instance, url)) => visit.viewer.render(&InstanceView {
             task: view,
             instance,
             scheduler_url: url.to_owned(),
         }),
-        None => webui::render(&view),
+        None => visit.viewer.render(&view),
     })
 }

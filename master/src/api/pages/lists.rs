@@ -19,7 +19,14 @@ pub(super) fn overview(visit: &Visit<'_>) -> Option<String> {
         Query::preview(format!("{}ui/{list}", visit.root), search, state, sort)
     };
     let (mut used, mut offered) = (Resources::default(), Resources::default());
-    for framework in snapshot.frameworks.registered().values() {
+    // Members must see how full the cluster is, whoever fills it.
+    let whole = visit.site.published.load_full();
+    let counted = if whole.acls.is_member(visit.request.principal()) {
+        &whole
+    } else {
+        snapshot
+    };
+    for framework in counted.frameworks.registered().values() {
         used += framework.used();
         offered += framework.offered();
     }
@@ -51,7 +58,7 @@ pub(super) fn overview(visit: &Visit<'_>) -> Option<String> {
         root: visit.root.clone(),
     };
     let summaries = visit.summaries.clone();
-    Some(webui::render(&FrontView {
+    Some(visit.viewer.render(&FrontView {
         overview,
         summaries,
     }))
@@ -74,7 +81,7 @@ pub(super) fn tasks(visit: &Visit<'_>) -> Option<String> {
 }
 
 fn list(visit: &Visit<'_>, title: &'static str, table: Table, silent_agents: usize) -> String {
-    webui::render(&ListView {
+    visit.viewer.render(&ListView {
         title,
         table,
         silent_agents,

@@ -24,7 +24,9 @@ pub(super) fn render(visit: &Visit<'_>) -> String {
         now: visit.now,
         root: visit.root.clone(),
     };
-    page.render_part(&visit.base(), |name| visit.request.query(name))
+    page.render_for(&visit.viewer, &visit.base(), |name| {
+        visit.request.query(name)
+    })
 }
 
 fn agent_row(snapshot: &Snapshot, agent: &Agent) -> AgentRow {

@@ -30,7 +30,7 @@ pub(super) fn render(visit: &Visit<'_>) -> String {
         cut: 0,
         root: visit.root.clone(),
     };
-    page.render_part(&visit.query())
+    page.render_for(&visit.viewer, &visit.query())
 }
 
 fn amounts(quantities: &Quantities) -> Amounts {

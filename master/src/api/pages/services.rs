@@ -49,7 +49,7 @@ pub(super) fn render(visit: &Visit<'_>) -> Option<String> {
         url: home(&it, visit.request),
         ..it
     });
-    Some(webui::render(&SchedulersView {
+    Some(visit.viewer.render(&SchedulersView {
         table: scheduler_table(rows, &query, &visit.frame()),
         leader: visit.site.node.address().to_string(),
         root: visit.root.clone(),

@@ -5,7 +5,7 @@ use model::FrameworkId;
 use runtime::http::Response;
 use scheduler_formats::status::Evacuation;
 
-use super::{Visit, respond};
+use super::Visit;
 use crate::error::Error;
 
 #[derive(Template)]
@@ -42,9 +42,5 @@ pub(super) fn page(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> 
         visited: Vec::from_iter(visited).join(","),
         it,
     };
-    Ok(respond(&visit.view(
-        &format!("Drain {}", page.host),
-        "",
-        &page,
-    )))
+    Ok(visit.respond(&visit.view(&format!("Drain {}", page.host), "", &page)))
 }

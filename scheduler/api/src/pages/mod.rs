@@ -18,7 +18,7 @@ use model::usage::TaskUsage;
 use runtime::http::{Help, Request, Responder, Response};
 use scheduler_core::backend::Backend;
 use scheduler_core::{Name, Timestamp};
-use webui::{Frame, Query, SchedulerView, links, render};
+use webui::{Frame, Query, SchedulerView, Viewer, links, render};
 
 use crate::call::{Call, Handled};
 use crate::error::{Dialect, Error};
@@ -153,7 +153,7 @@ impl Visit<'_> {
         let message = &error.message;
         Response {
             status: error.status,
-            ..respond(&self.view(title, "", &Problem { title, message }))
+            ..self.respond(&self.view(title, "", &Problem { title, message }))
         }
     }
 
@@ -190,13 +190,14 @@ impl Visit<'_> {
     fn may_change(&self, name: &Name) -> bool {
         self.call.rights.principal.is_none() || self.call.rights.may_change(name)
     }
-}
 
-fn respond(view: &SchedulerView) -> Response {
-    Response::html(render(view))
-        // Another site must not frame the buttons.
-        .with("X-Frame-Options", "SAMEORIGIN")
-        .with("Cache-Control", "no-store")
+    fn respond(&self, view: &SchedulerView) -> Response {
+        let rights = self.call.rights;
+        Response::html(Viewer::new(rights.principal.as_deref(), &rights.acls).render(view))
+            // Another site must not frame the buttons.
+            .with("X-Frame-Options", "SAMEORIGIN")
+            .with("Cache-Control", "no-store")
+    }
 }
 
 /// Converts a time to seconds since 1970, which tables count in.

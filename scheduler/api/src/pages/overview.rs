@@ -9,7 +9,7 @@ use webui::links::workload_path;
 use webui::{Query, Summary, SummaryItem, Table};
 
 use super::workloads::{self, Condition, Row};
-use super::{Visit, deployments, respond, workload};
+use super::{Visit, deployments, workload};
 use crate::error::Error;
 
 #[derive(Template)]
@@ -99,7 +99,7 @@ pub(super) fn overview(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Err
         jobs: workloads::job_table(jobs, &preview("jobs", "state"), visit),
         deployments: deployments::table(&preview("deployments", "state"), visit),
     };
-    Ok(respond(&visit.view("Services and jobs", "", &page)))
+    Ok(visit.respond(&visit.view("Services and jobs", "", &page)))
 }
 
 pub(super) fn summary(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> {
@@ -144,7 +144,7 @@ pub(super) fn deployments(visit: &Visit<'_>, path: &[&str]) -> Result<Response, 
 }
 
 fn list(visit: &Visit<'_>, title: &'static str, path: &'static str, table: Table) -> Response {
-    respond(&visit.view(title, path, &List { title, table }))
+    visit.respond(&visit.view(title, path, &List { title, table }))
 }
 
 /// Refuses a path below that of a list.

@@ -15,7 +15,7 @@ use webui::{Button, Frame, SchedulerView, Table, render};
 use super::master::MAX_MEASURED_TASKS;
 use super::rollout::Rollout;
 use super::workloads::{Condition, is_failing};
-use super::{Visit, ago, history, instances, respond};
+use super::{Visit, ago, history, instances};
 use crate::call::name;
 use crate::error::Error;
 use crate::native::find;
@@ -117,7 +117,7 @@ pub(super) fn page(visit: &Visit<'_>, path: &[&str]) -> Result<Response, Error> 
     } else {
         "services"
     };
-    Ok(respond(&SchedulerView {
+    Ok(visit.respond(&SchedulerView {
         after_output: Some(render(&lower)),
         ..visit.view(&subject.status.name, list, &upper)
     }))
