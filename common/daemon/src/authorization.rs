@@ -1,5 +1,7 @@
 //! Authorization of HTTP clients, by the flags `--acls` and `--firewall_rules`.
 
+mod listed;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -28,6 +30,12 @@ pub const AUTHORIZATION: &[Flag] = &[
         "team_acls",
         "Further rules, which come before those of --acls. `mesos teams` writes them.",
     ),
+    Flag::bool(
+        "close_unlisted_endpoints",
+        "Require a rule of get_endpoints for all endpoints that apply no other rule,\n\
+         such as /__trace__. Otherwise every login may use them.",
+    )
+    .default("false"),
     ROLES_FLAG,
     REVOKED_FLAG,
     missing_protection("authorizers", ONLY_LOCAL).default("local"),
@@ -55,6 +63,7 @@ pub enum AuthorizationError {
 pub struct Authorization {
     acls: Arc<ArcSwap<Acls>>,
     disabled: Arc<BTreeSet<String>>,
+    closes_unlisted: bool,
     /// The logins that the daemon knows, if it has any.
     logins: Option<(Checker, CredentialsFile)>,
 }
@@ -86,6 +95,7 @@ impl Authorization {
         let acls = read_acls(flags)?;
         Ok(Self {
             logins: None,
+            closes_unlisted: flags.get("close_unlisted_endpoints")?,
             acls: Arc::new(ArcSwap::from_pointee(acls)),
             disabled: Arc::new(paths.iter().map(absolute).collect()),
         })
@@ -180,7 +190,10 @@ impl Authorization {
                 (Action::GetEndpoints, Some("/__actors__"))
             }
             _ if path.starts_with("/metrics") => (Action::GetEndpoints, Some("/metrics/snapshot")),
-            _ => return Ok(()),
+            _ => match self.closes_unlisted.then(|| listed::right(path)).flatten() {
+                Some(right) => right,
+                None => return Ok(()),
+            },
         };
         self.authorize(principal, action, object)
     }
@@ -251,6 +264,23 @@ mod tests {
         }
         assert_eq!(status("/master/tasks"), None);
         assert_eq!(status("/logging/toggle"), None);
+    }
+
+    #[test]
+    fn only_the_flag_closes_what_is_not_listed() {
+        for closes in [false, true] {
+            let flag = format!("--close_unlisted_endpoints={closes}");
+            let authorization = authorization(&[r#"--acls={"permissive": false}"#, &flag]).unwrap();
+            let is_closed = |endpoint| {
+                authorization
+                    .authorize_endpoint(Some("a"), endpoint)
+                    .is_err()
+            };
+            assert_eq!(
+                ["/__trace__", "/master/new", "/master/state"].map(is_closed),
+                [closes, closes, false]
+            );
+        }
     }
 
     #[test]
