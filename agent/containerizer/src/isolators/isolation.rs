@@ -115,6 +115,7 @@ impl Isolation {
     /// Returns whether an isolator gives each container namespaces of its own, which no later task may find.
     pub fn separates_containers(&self) -> bool {
         self.names.iter().any(|it| it.starts_with("namespaces/"))
+            || self.contains("filesystem/home")
     }
 
     /// Returns whether an isolator assigns GPUs to containers.
@@ -206,7 +207,7 @@ mod tests {
             );
         }
         assert_eq!(
-            parse(&format!("{supported},{lacking},docker/confinement"))
+            parse(&format!("{supported},{lacking},docker/confinement,filesystem/home,network/low_ports,volume/owner"))
                 .names
                 .len(),
             KNOWN.len()

@@ -7,8 +7,8 @@ use messages::v1::ContainerInfo;
 use super::volumes::{Origin, origins};
 use super::{
     IsolatorOptions, block_io, capabilities, cni, confinement, cpu, devices, disk, docker_volume,
-    gpu, host_path, memory, namespaces, persistent_volumes, pids, posix, rlimits, sandbox_path,
-    seccomp, secret,
+    gpu, home, host_path, low_ports, memory, namespaces, persistent_volumes, pids, posix, rlimits,
+    sandbox_path, seccomp, secret, volume_owner,
 };
 use crate::cgroups::{Cgroups, Controller};
 use crate::isolator::Isolator;
@@ -232,6 +232,9 @@ pub(super) const KNOWN: &[Known] = &[
         &[Controller::Devices],
         |options, cgroups| Box::new(confinement::ImageConfinement::new(options, cgroups)),
     ),
+    alone("network/low_ports", |_| Box::new(low_ports::LowPorts)).for_root(),
+    // The isolator of persistent volumes does its work.
+    Known::new(volume_owner::NAME, Support::Needless),
     // The stage that provisions images does the work of these two.
     Known::new("docker/runtime", Support::Needless),
     Known::new("volume/image", Support::Needless)
@@ -247,6 +250,8 @@ pub(super) const KNOWN: &[Known] = &[
     .provides("a volume with a docker_volume", |info| {
         origins(info).any(|origin| matches!(origin, Origin::Docker))
     }),
+    // After all volumes, which its /tmp must not hide.
+    alone("filesystem/home", |_| Box::new(home::Home)).for_root(),
     lacking("volume/csi", "tasks with a CSI volume fail")
         .provides("a volume with a csi_volume", |info| {
             origins(info).any(|origin| matches!(origin, Origin::Csi))

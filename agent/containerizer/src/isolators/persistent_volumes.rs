@@ -23,7 +23,7 @@ use rustix::mount::{MountFlags, UnmountFlags, mount_bind, mount_remount, unmount
 use rustix::process::{Pid, geteuid};
 use serde::{Deserialize, Serialize};
 
-use super::IsolatorOptions;
+use super::{IsolatorOptions, volume_owner};
 use crate::container::{Container, Kind};
 use crate::isolator::{Isolator, IsolatorError, IsolatorFuture};
 use crate::process_table::inner_process;
@@ -47,6 +47,8 @@ pub(super) struct PersistentVolumes {
     work_dir: PathBuf,
     /// Whether `--isolation` asks for mounts instead of links.
     mounts: bool,
+    /// Whether the content of a volume gets a new owner together with its folder.
+    hands_over: bool,
     /// The containers that use shared volumes, each with the folder of the volume.
     sharers: Mutex<BTreeSet<(PathBuf, ContainerId)>>,
 }
@@ -124,6 +126,7 @@ impl PersistentVolumes {
         Self {
             work_dir: options.work_dir.clone(),
             mounts: options.isolation.contains("filesystem/linux"),
+            hands_over: options.isolation.contains(volume_owner::NAME),
             sharers: Mutex::default(),
         }
     }
@@ -218,7 +221,10 @@ impl PersistentVolumes {
     ) -> io::Result<()> {
         let sandbox = container.open_sandbox()?;
         let is_in_image = container.record.get().images.inside.is_some();
-        self.give_to_owner(&container.id, &sandbox, volume)?;
+        // The files of an image's users keep their numbers.
+        let with_content =
+            self.hands_over && !is_in_image && container.kind == Kind::Plain && !volume.is_shared;
+        self.give_to_owner(&container.id, &sandbox, volume, with_content)?;
         if container.kind == Kind::BesideDocker {
             check_docker(moment)?;
         } else if !self.mounts && !is_in_image && closed_folder(volume).is_none() {
@@ -248,13 +254,14 @@ impl PersistentVolumes {
         Ok(symlinkat(&volume.source, &sandbox, name)?)
     }
 
-    /// Gives the volume's folder, but not its content, to the owner of the sandbox. Root needs no such help, and a
+    /// Gives the volume's folder, and perhaps its content, to the owner of the sandbox. Root needs no such help, and a
     /// shared volume that is in use keeps its owner. Other users can read that one.
     fn give_to_owner(
         &self,
         id: &ContainerId,
         sandbox: &OwnedFd,
         volume: &Volume,
+        with_content: bool,
     ) -> io::Result<()> {
         let (owner, found) = (fstat(sandbox)?, fs::metadata(&volume.source)?);
         if volume.is_shared {
@@ -274,6 +281,14 @@ impl PersistentVolumes {
         let is_theirs = (found.uid(), found.gid()) == (owner.st_uid, owner.st_gid);
         if is_theirs || owner.st_uid == 0 || !geteuid().is_root() {
             return Ok(());
+        }
+        // The folder comes last, so that the next launch finishes an interrupted change.
+        if with_content && found.uid() != 0 {
+            volume_owner::hand_over(
+                &volume.source,
+                (found.uid(), found.gid()),
+                (owner.st_uid, owner.st_gid),
+            )?;
         }
         chown(&volume.source, Some(owner.st_uid), Some(owner.st_gid))
     }

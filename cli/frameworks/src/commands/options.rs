@@ -404,6 +404,8 @@ fn parse_env(text: &str) -> Result<BTreeMap<String, String>, &'static str> {
 fn home(user: Option<String>) -> Option<String> {
     let user = match (user, env::var("HOME")) {
         (Some(name), _) => User::from_name(&name),
+        // The commands run as the cluster's user, and their agent gives them a home.
+        (None, _) if client::settings::selected().is_some() => return None,
         (None, Ok(home)) => return Some(home),
         (None, Err(_)) => User::from_uid(Uid::current()),
     };
