@@ -7,6 +7,7 @@ mod reports;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +33,9 @@ pub const KEY_VARIABLE: &str = "MESOS_PROXY_KEY";
 /// The variable with the IP address of the proxy's agent.
 pub const IP_VARIABLE: &str = "MESOS_PROXY_IP";
 
+/// The ports on which only privileged processes may listen.
+pub(crate) const SYSTEM_PORTS: Range<u16> = 1..1024;
+
 /// The note that tells the proxy from a user's service of the same name.
 const MARK: &str = "proxy";
 
@@ -47,6 +51,12 @@ pub struct ProxyConfig {
     pub search_path: Option<String>,
     /// Whether the service ports of all services are published.
     pub serves_service_ports: bool,
+    /// The proxy's Unix user, if it is not the scheduler's.
+    pub user: Option<String>,
+    /// Whether the proxy gets that user only when a port below 1024 is published, so that an upgrade restarts none.
+    pub is_user_on_demand: bool,
+    /// The ports of the daemons, which no service may publish.
+    pub reserved_ports: BTreeSet<u16>,
 }
 
 /// The proxies that run, and all that they must know.
@@ -103,6 +113,9 @@ impl Default for ProxyConfig {
             cpus: Resources::default().cpus,
             search_path: None,
             serves_service_ports: false,
+            user: None,
+            is_user_on_demand: false,
+            reserved_ports: BTreeSet::new(),
         }
     }
 }
@@ -167,7 +180,7 @@ pub(crate) fn name() -> Name {
     Name::fixed(NAME)
 }
 
-pub(crate) fn spec(config: &ProxyConfig, state: &State) -> Spec {
+pub(crate) fn spec(config: &ProxyConfig, user: Option<&str>, state: &State) -> Spec {
     // A proxy with another key must not be adopted, since it would refuse the lists.
     let key = state.secrets.get(&name());
     let label = key.map(|it| ("key-since".to_owned(), it.changed.to_string()));
@@ -183,6 +196,7 @@ pub(crate) fn spec(config: &ProxyConfig, state: &State) -> Spec {
         },
         env: [(KEY_VARIABLE.to_owned(), EnvValue::Secret(name()))].into(),
         labels: label.into_iter().collect(),
+        user: user.map(str::to_owned),
         ports: vec![Port {
             name: Some("control".to_owned()),
             ..Port::default()

@@ -221,13 +221,7 @@ async fn watch_groups(node: Node, groups: Groups) {
     let current = ArcSwap::from_pointee(groups);
     let read = || {
         let groups = options::groups(&daemon::reload_flags(&PROGRAM).map_err(|it| it.to_string())?);
-        match groups.map_err(|it| it.to_string())? {
-            // A start checks that this strands no volumes.
-            it if it.roles.is_empty() && !current.load().roles.is_empty() => {
-                Err("removing the last of --group_roles needs a restart".to_owned())
-            }
-            groups => Ok(groups),
-        }
+        groups.map_err(|it| it.to_string())
     };
     let candidate = node.pid(PROGRAM.name);
     let changed = |groups: Arc<Groups>| {

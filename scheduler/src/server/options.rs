@@ -112,6 +112,22 @@ const FLAGS: &[Flag] = &[
         "PATH in which the agents look for `mesos`, to run the proxy. Defaults to\n\
          this program's directory and the usual ones.",
     ),
+    Flag::text(
+        "proxy_user",
+        "User that runs the proxy. Defaults to --user. As mesos-proxy, it can open ports\n\
+         below 1024 on agents with the isolator network/low_ports.",
+    ),
+    Flag::bool(
+        "proxy_user_on_demand",
+        "Whether the proxy changes to --proxy_user only when a port below 1024 is\n\
+         published. The change restarts it.",
+    )
+    .default("false"),
+    Flag::text(
+        "reserved_ports",
+        "Ports of other daemons, comma-separated. If there are any, no service may\n\
+         publish these or the scheduler's own.",
+    ),
     Flag::bool(
         "publish_service_ports",
         "Whether each agent's proxy forwards the service ports of all services, as\n\
@@ -229,6 +245,9 @@ impl Options {
                     search_path: (flags.get::<Option<String>>("proxy_search_path")?)
                         .or_else(own_search_path),
                     serves_service_ports: flags.get("publish_service_ports")?,
+                    user: flags.get("proxy_user")?,
+                    is_user_on_demand: flags.get("proxy_user_on_demand")?,
+                    reserved_ports: reserved_ports(flags)?,
                 },
                 launch_timeout: flags.get("task_launch_timeout")?,
                 refuse_secrets,
@@ -338,6 +357,23 @@ impl Options {
             ..SchedulerConfig::new(self.detector(), framework_info)
         }
     }
+}
+
+/// Reads `--reserved_ports`, and adds the scheduler's own.
+fn reserved_ports(flags: &Flags) -> Result<BTreeSet<u16>, Box<dyn Error>> {
+    let text = flags
+        .get::<Option<String>>("reserved_ports")?
+        .unwrap_or_default();
+    let mut ports = BTreeSet::new();
+    for word in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
+        let invalid =
+            |_| format!("Invalid --reserved_ports '{word}': expected numbers such as 5050,5051");
+        ports.insert(word.parse().map_err(invalid)?);
+    }
+    if !ports.is_empty() {
+        ports.insert(flags.get("port")?);
+    }
+    Ok(ports)
 }
 
 /// Reads the address of pages, and gives it a final slash.

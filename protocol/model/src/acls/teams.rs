@@ -62,19 +62,20 @@ impl Acls {
         action: Action,
         owner: Owner<'_>,
     ) -> Result<(), Unauthorized> {
-        // `ANY` must not count here: it would undo an earlier rule against the user.
-        let is_listed = |team: &str| {
-            self.rules_for(principal, action).any(|(_, rule)| {
-                rule.allows() && matches!(&rule.objects, Entity::Some(all) if all.contains(team))
-            })
-        };
-        if owner
-            .role
-            .is_some_and(|role| role.starts_with(TEAM_PREFIX) && is_listed(role))
-        {
+        if owner.role.is_some_and(|role| {
+            role.starts_with(TEAM_PREFIX) && self.lists(principal, action, role)
+        }) {
             return Ok(());
         }
         self.authorize(principal, action, Some(owner.user))
+    }
+
+    /// Returns whether a rule allows an object by its name. Neither `ANY` nor `permissive` counts, so a new kind of object
+    /// doesn't widen the rules that were written without it.
+    pub fn lists(&self, principal: Option<&str>, action: Action, object: &str) -> bool {
+        self.rules_for(principal, action).any(|(_, rule)| {
+            rule.allows() && matches!(&rule.objects, Entity::Some(all) if all.contains(object))
+        })
     }
 
     /// Returns whether a principal gets its rights from `mesos teams` and `mesos logins`, and not from rules that name it.

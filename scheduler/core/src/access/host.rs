@@ -1,7 +1,6 @@
 //! The ways in which a task reaches the machine of its agent.
 
-use std::ops::Range;
-
+use crate::proxy::SYSTEM_PORTS;
 use crate::spec::{Engine, IpcMode, Task, Volume, VolumeSource};
 
 /// The schemes of downloads from other machines.
@@ -9,15 +8,14 @@ const REMOTE_SCHEMES: [&str; 10] = [
     "ftp", "ftps", "hdfs", "hftp", "http", "https", "s3", "s3a", "s3n", "webhdfs",
 ];
 
-/// The ports on which only root may listen.
-const SYSTEM_PORTS: Range<u16> = 1..1024;
-
 /// Something on the host that rules can allow.
 pub(super) enum HostAccess<'a> {
     /// A Unix user.
     User(&'a str),
     /// An absolute path, without empty parts, `.` or `..`.
     Path(String),
+    /// A published port below 1024.
+    Port(u16),
     /// A setting that may reach anything, with its description.
     Privileged(&'static str),
 }
@@ -76,11 +74,13 @@ pub(super) fn host_access<'a>(
     if shares_ipc(task) {
         all.push(HostAccess::Privileged("the host's shared memory"));
     }
-    // The proxy may run as root, and listens on each agent.
-    let mut numbers = (task.ports.iter()).flat_map(|it| it.publish.into_iter().chain([it.service]));
-    if numbers.any(|it| SYSTEM_PORTS.contains(&it)) {
-        all.push(HostAccess::Privileged("publishing a port below 1024"));
-    }
+    // The proxy may have the privilege for these, and listens on each agent.
+    let numbers = (task.ports.iter()).flat_map(|it| it.publish.into_iter().chain([it.service]));
+    all.extend(
+        numbers
+            .filter(|it| SYSTEM_PORTS.contains(it))
+            .map(HostAccess::Port),
+    );
     if task.pod.is_none() {
         all.push(as_user(user));
         let places = task.volumes.iter().map(|it| &it.path);

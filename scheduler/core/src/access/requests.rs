@@ -1,6 +1,6 @@
 //! The rights that each request needs.
 
-use model::acls::Action;
+use model::acls::{Action, PORT_PREFIX};
 
 use super::host::{HostAccess, Identity, host_access};
 use super::{Rights, has_scheduler_rules};
@@ -53,7 +53,9 @@ impl Scheduler {
                 // Arguments and variables can make a job run anything.
                 let has_inputs = arguments.iter().any(|it| !it.is_empty()) || !env.is_empty();
                 let job = state.workload(name).filter(|_| has_inputs);
-                job.map_or(Ok(()), |it| rights.run(name, it.spec(), self))
+                job.map_or(Ok(()), |it| {
+                    rights.in_team_of(name).run(name, it.spec(), self)
+                })
             }
             Request::Abandon(name)
             | Request::Promote(name)
@@ -88,7 +90,7 @@ impl Rights {
             && core.is_outside_team_role(name)
         {
             self.change(name)?;
-            self.exceed_quota(
+            self.in_team_of(name).exceed_quota(
                 name,
                 "its volumes from before its team, which the quota doesn't count",
             )?;
@@ -104,7 +106,8 @@ impl Rights {
             }
             Change::PutGroup(name, dependencies) => {
                 self.change(name)?;
-                self.refer(name, Action::UseServices, dependencies)
+                self.in_team_of(name)
+                    .refer(name, Action::UseServices, dependencies)
             }
             Change::Scale(name, _)
             | Change::Restart(name)
@@ -135,10 +138,11 @@ impl Rights {
         if present.is_some_and(is_kept) {
             return Ok(());
         }
-        self.run(name, spec, core)?;
+        let rights = self.in_team_of(name);
+        rights.run(name, spec, core)?;
         // A rollout runs these jobs.
         let mut jobs = spec.service().into_iter().flat_map(|it| &it.jobs);
-        jobs.try_for_each(|job| self.change(job))
+        jobs.try_for_each(|job| rights.change(job))
     }
 
     /// Checks that the client may run its own commands with all that a definition gives them.
@@ -155,6 +159,10 @@ impl Rights {
                 HostAccess::Path(path) => {
                     (Action::UseHostPaths, path.as_str(), "a path of the host")
                 }
+                HostAccess::Port(number) => {
+                    self.publish(name, *number)?;
+                    continue;
+                }
                 HostAccess::Privileged(cause) => {
                     (Action::DeployPrivileged, name.top_group(), *cause)
                 }
@@ -168,6 +176,33 @@ impl Rights {
             })?;
         }
         Ok(())
+    }
+
+    /// Checks a port below 1024. The right to all privileges includes that to a single port.
+    fn publish(&self, name: &Name, number: u16) -> Result<(), Refusal> {
+        let (action, port) = (Action::DeployPrivileged, format!("{PORT_PREFIX}{number}"));
+        let Err(error) = self.allow(action, name.top_group()) else {
+            return Ok(());
+        };
+        if self.acls.lists(self.principal(), action, &port) {
+            return Ok(());
+        }
+        let error = self.allow(action, &port).err().unwrap_or(error);
+        let advice = error.advice();
+        Err(Refusal::Forbidden(format!(
+            "{error}, which '{name}' needs for publishing a port below 1024{advice}"
+        )))
+    }
+
+    /// Returns the rights that count for a workload's definition. A person must not lend one team those of another.
+    fn in_team_of(&self, name: &Name) -> Self {
+        let in_team = self
+            .acls
+            .principal_in_team(self.principal(), name.top_group());
+        Self {
+            principal: in_team.or(self.principal()).map(str::to_owned),
+            ..self.clone()
+        }
     }
 
     /// Checks the use of more than a task's requests, which are all that quota counts.

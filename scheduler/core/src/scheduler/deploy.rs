@@ -354,7 +354,7 @@ impl Scheduler {
             config: version,
             spec: match workload.is_proxy() {
                 // An earlier release may have defined it.
-                true => proxy::spec(&self.config.proxy, &self.state),
+                true => proxy::spec(&self.config.proxy, self.proxy_user(), &self.state),
                 false => workload.spec().clone(),
             },
             author: None,

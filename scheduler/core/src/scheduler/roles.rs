@@ -48,6 +48,10 @@ impl Scheduler {
     pub(super) fn set_groups(&mut self, groups: Groups, now: Timestamp) {
         self.config.groups = groups;
         self.roles = self.config.roles(&self.state);
+        // Volumes also stay within reach when the last group loses its role.
+        let workloads = self.state.workloads.values();
+        self.roles
+            .extend(workloads.filter_map(|it| self.config.role_of_volumes(it)));
         // The known agents and quotas have only what concerns the former roles.
         self.agents.next_list = now;
         self.unplanned.extend(self.demands.keys().cloned());

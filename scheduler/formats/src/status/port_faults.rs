@@ -19,7 +19,8 @@ pub(super) fn advice(fault: &PortFault) -> String {
             port: port @ ..1024,
             ..
         } => format!(
-            "Port {port} must be free, and needs a scheduler with --user=root. Or choose a number from 1024."
+            "Port {port} must be free, and the proxy needs the privilege for it: see \"Ports 80 and 443\" in \
+             docs/run/load-balancers.md. Or choose a number from 1024."
         ),
         PortFault::Taken { port, .. } => format!("Free port {port}, or choose another number."),
         PortFault::ProxyMissing(host) => {

@@ -45,6 +45,7 @@ impl Scheduler {
             if spec.task.secrets().any(is_proxy) {
                 return Err(invalid(name, "secrets", MANAGED));
             }
+            self.check_reserved_ports(name, spec)?;
             for used in spec.uses() {
                 if let Some(fault) = self.why_unusable(used, edits) {
                     return Err(invalid(name, "uses", format!("names '{used}', {fault}")));
@@ -67,6 +68,22 @@ impl Scheduler {
         let mut checked = BTreeSet::new();
         let mut roots = specs.filter(|(name, _)| !self.used_services(edits, name).is_empty());
         roots.try_for_each(|(name, _)| self.check_circles(name, edits, &mut checked))
+    }
+
+    /// Refuses the port of a daemon, unless the service has it already and so must stay changeable.
+    fn check_reserved_ports(&self, name: &Name, spec: &Spec) -> Result<(), Refusal> {
+        let config = &self.config.proxy;
+        for (number, _) in config.numbers(spec) {
+            if config.reserved_ports.contains(&number)
+                && self.publishing.owners.get(&number) != Some(name)
+            {
+                let message = format!(
+                    "can't be published on {number}, the port of one of the cluster's daemons: choose another number"
+                );
+                return Err(invalid(name, "ports", message));
+            }
+        }
+        Ok(())
     }
 
     fn why_unusable(&self, service: &Name, edits: &Edits) -> Option<&'static str> {

@@ -19,13 +19,14 @@ impl Scheduler {
         self.review_kept(turn.now);
         let name = proxy::name();
         let present = self.state.workload(&name).filter(|it| it.is_proxy());
-        let cpus = present.map(|it| it.spec().task.resources.cpus);
+        let is_current = present.map(|it| &it.spec().task).is_some_and(|task| {
+            task.resources.cpus == self.config.proxy.cpus
+                && task.user.as_deref() == self.proxy_user()
+        });
         let is_needed = !self.publishing.owners.is_empty();
         let has_key = self.state.secrets.contains_key(&name);
         let is_outdated = match is_needed {
-            true => {
-                !(cpus == Some(self.config.proxy.cpus) && has_key || self.is_proxy_name_taken())
-            }
+            true => !(is_current && has_key || self.is_proxy_name_taken()),
             // Unknown tasks may have ports.
             false => {
                 present.is_some()
@@ -45,6 +46,21 @@ impl Scheduler {
             routing.key = self.state.secrets.get(&name).map(|it| it.value.clone());
             turn.effects.push(Effect::Route(routing));
         }
+    }
+
+    /// Returns the user that the proxy should have. It keeps one that it has needed, since a change cuts connections.
+    pub(in crate::scheduler) fn proxy_user(&self) -> Option<&str> {
+        let config = &self.config.proxy;
+        let user = config.user.as_deref()?;
+        let present = self.state.workload(&proxy::name());
+        let has_user = present.is_some_and(|it| it.spec().task.user.is_some());
+        let has_low_port = self
+            .publishing
+            .owners
+            .range(proxy::SYSTEM_PORTS)
+            .next()
+            .is_some();
+        (!config.is_user_on_demand || has_user || has_low_port).then_some(user)
     }
 
     /// Takes the resources of a missing proxy out of its agent's offer while it waits for its next start. Otherwise
@@ -87,7 +103,7 @@ impl Scheduler {
         let next = is_needed.then(|| Revision {
             version,
             config: version,
-            spec: proxy::spec(&self.config.proxy, &self.state),
+            spec: proxy::spec(&self.config.proxy, self.proxy_user(), &self.state),
             author: None,
         });
         let edits = Edits {
