@@ -32,8 +32,10 @@ const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Number of bytes in which the receiver of a connection's first message is looked for.
 const PEEK_BYTES: usize = 256;
 /// The response to plain requests if only encrypted ones are allowed.
-const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https, and set \
-                             LIBPROCESS_SSL_ENABLED=true for programs of Mesos.\n";
+const PLAIN_REFUSED: &str = "This port only accepts encrypted connections. Use https. Programs of Mesos need \
+                             `mesos login` or MESOS_LOGIN on a cluster from `mesos init`. On any other, set \
+                             LIBPROCESS_SSL_ENABLED=true, LIBPROCESS_SSL_VERIFY_SERVER_CERT=true and \
+                             LIBPROCESS_SSL_CA_FILE.\n";
 
 /// The requests that a listening socket serves.
 #[derive(Clone, Copy)]

@@ -72,6 +72,10 @@ pub struct Tls {
     is_outdated: AtomicBool,
     /// Number of plain connections, accepted and made.
     plain: AtomicU64,
+    /// The organizational units, of which a server's certificate must have one. `None` accepts any.
+    server_units: Option<Vec<String>>,
+    /// Whether a server's certificate must be for the name or address by which it was reached.
+    checks_names: bool,
 }
 
 /// The encryption of the process if its environment asks for none that verifies servers.
@@ -153,6 +157,24 @@ impl Tls {
         Self::with(settings)
     }
 
+    /// Accepts only servers whose certificates have one of these organizational units (`OU`).
+    #[must_use]
+    pub fn only_units(self, units: &[&str]) -> Self {
+        Self {
+            server_units: Some(units.iter().map(ToString::to_string).collect()),
+            ..self
+        }
+    }
+
+    /// Accepts only servers of this organizational unit, but under any name, as at the end of a tunnel.
+    #[must_use]
+    pub fn unit_under_any_name(self, unit: &str) -> Self {
+        Self {
+            checks_names: false,
+            ..self.only_units(&[unit])
+        }
+    }
+
     /// Creates the encryption that these environment variables ask for.
     ///
     /// # Errors
@@ -174,6 +196,8 @@ impl Tls {
             settings,
             is_outdated: AtomicBool::new(false),
             plain: AtomicU64::new(0),
+            server_units: None,
+            checks_names: true,
         };
         tls.for_zookeeper()?;
         Ok(tls)
@@ -246,12 +270,21 @@ impl Tls {
         };
         let connected = self.configs().client.connect(name, stream).await;
         let stream = connected.map_err(explain)?;
-        if self.settings.verify_servers {
+        if self.settings.verify_servers && self.checks_names {
             let certificates = stream.get_ref().1.peer_certificates();
             let name_check = self.settings.name_check;
             names::verify_server(certificates, name_check, host, address.ip()).await?;
         }
-        Ok(Socket::Encrypted(Box::new(stream.into())))
+        let socket = Socket::Encrypted(Box::new(stream.into()));
+        if let Some(units) = &self.server_units
+            && !PeerCertificate::of(&socket).is_some_and(|it| units.contains(&it.unit))
+        {
+            return Err(io::Error::other(format!(
+                "its certificate lacks the role {}",
+                units.join(" or ")
+            )));
+        }
+        Ok(socket)
     }
 
     /// Encrypts a connection that this process has accepted.

@@ -22,5 +22,5 @@ pub fn current_user() -> Result<String, UnknownUser> {
 
 /// The current user has no name on this machine.
 #[derive(Debug, Clone, Copy, Error)]
-#[error("No username for uid {0}")]
+#[error("No username for uid {0}. Set MESOS_TASK_USER to the user who runs the tasks")]
 pub struct UnknownUser(Uid);

@@ -65,7 +65,7 @@ pub enum ClusterError {
     Unreachable(#[from] FetchError),
     /// The master does not accept the client's credentials.
     #[error(
-        "the master needs a principal and its secret: set MESOS_PRINCIPAL and MESOS_SECRET, or correct them. For a cluster from `mesos init`, run `mesos login` again"
+        "the master needs a principal and its secret: set MESOS_PRINCIPAL and MESOS_SECRET, or correct them. On a cluster from `mesos init`, the login was reset or removed: ask an administrator for a new token and run `mesos login` again, or for a new MESOS_LOGIN"
     )]
     Unauthenticated,
     /// The master refused the request.

@@ -7,6 +7,7 @@
 pub mod agent_client;
 pub mod cluster;
 pub mod detector;
+pub mod gateway;
 pub mod http_client;
 pub mod login;
 pub mod probe;

@@ -1,5 +1,7 @@
 //! The user's settings file, with the clusters to which `mesos login` has logged in.
 
+mod variable;
+
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::io;
@@ -10,13 +12,17 @@ use std::sync::OnceLock;
 
 use daemon::store::replace_file;
 use daemon::text_file;
-use runtime::tls::Tls;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use zookeeper::detector::default_master;
 
+pub use self::variable::LOGIN_VARIABLE;
+use crate::gateway;
+
 /// Version of the file's format.
 const VERSION: u32 = 1;
+/// Version of a file that has gateways, which earlier releases can't use.
+const VERSION_WITH_GATEWAYS: u32 = 2;
 
 /// The port of the masters.
 pub const MASTER_PORT: u16 = 5050;
@@ -47,6 +53,9 @@ pub struct Settings {
     pub current: Option<String>,
     /// The clusters by name.
     pub clusters: BTreeMap<String, KnownCluster>,
+    /// The addresses of [gateways](gateway), by the names of the clusters that are reached through them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub gateways: BTreeMap<String, String>,
 }
 
 /// A cluster from `mesos init`, and the user's login there.
@@ -104,6 +113,7 @@ impl Settings {
                 version: VERSION,
                 current: None,
                 clusters: BTreeMap::new(),
+                gateways: BTreeMap::new(),
             });
         };
         let text = text_file::read(&path).and_then(|file| Ok(file.json()?));
@@ -116,7 +126,7 @@ impl Settings {
             version: u32,
         }
         let Versioned { version } = serde_json::from_str(json)?;
-        model::release::check_format(version, VERSION).map_err(io::Error::other)?;
+        model::release::check_format(version, VERSION_WITH_GATEWAYS).map_err(io::Error::other)?;
         let settings: Self = serde_json::from_str(json)?;
         match &settings.current {
             Some(name) if !settings.clusters.contains_key(name) => Err(io::Error::other(format!(
@@ -140,21 +150,38 @@ impl Settings {
                 .recursive(true)
                 .mode(0o700)
                 .create(folder)?;
-            replace_file(&path, &serde_json::to_vec_pretty(self)?)
+            let version = if self.gateways.is_empty() {
+                VERSION
+            } else {
+                VERSION_WITH_GATEWAYS
+            };
+            replace_file(
+                &path,
+                &serde_json::to_vec_pretty(&Self {
+                    version,
+                    ..self.clone()
+                })?,
+            )
         };
         write().map_err(failed(&path))?;
         Ok(path)
     }
 
-    /// Returns the masters that a value of `--master` stands for, and their cluster if it is known.
-    fn resolve(&self, master: Option<String>) -> Option<(String, Option<&KnownCluster>)> {
+    /// Returns the masters that a value of `--master` stands for, and their cluster with its name if it is known.
+    fn resolve(
+        &self,
+        master: Option<String>,
+    ) -> Option<(String, Option<(&String, &KnownCluster)>)> {
         let master = master.or_else(|| self.current.clone())?;
-        Some(match self.clusters.get(&master) {
-            Some(cluster) => (masters(&cluster.servers), Some(cluster)),
+        Some(match self.clusters.get_key_value(&master) {
+            Some(named @ (_, cluster)) => (masters(&cluster.servers), Some(named)),
             None => {
-                let current = self.current.as_ref().and_then(|it| self.clusters.get(it));
-                let mut all = current.into_iter().chain(self.clusters.values());
-                let cluster = all.find(|it| it.has_masters(&master));
+                let current = self
+                    .current
+                    .as_ref()
+                    .and_then(|it| self.clusters.get_key_value(it));
+                let mut all = current.into_iter().chain(&self.clusters);
+                let cluster = all.find(|(_, it)| it.has_masters(&master));
                 (master, cluster)
             }
         })
@@ -162,7 +189,9 @@ impl Settings {
 
     /// Returns the masters that commands use without `--master`.
     pub fn default_master(&self) -> String {
-        let resolved = self.resolve(master_variable());
+        // `select` reports a damaged variable.
+        let settings = self.with_variable().unwrap_or_else(|_| self.clone());
+        let resolved = settings.resolve(master_variable());
         resolved.map_or_else(default_master, |(master, _)| master)
     }
 
@@ -171,20 +200,34 @@ impl Settings {
     ///
     /// # Errors
     ///
-    /// If the cluster's authority is invalid.
+    /// If the cluster's authority, its gateway or [`LOGIN_VARIABLE`] is invalid.
     pub fn select(&self, master: Option<String>) -> Result<String, SettingsError> {
-        let Some((master, cluster)) = self.resolve(master.or_else(master_variable)) else {
-            return match Path::new(MEMBER_FILE).exists() {
-                true => Err(failed(&Self::path().unwrap_or_default())(io::Error::other(
-                    NO_LOGIN,
-                ))),
-                false => Ok(default_master()),
-            };
+        let master = self.select_login(master)?;
+        if let Some(cluster) = selected() {
+            gateway::tls(&cluster.authority)
+                .map_err(unusable)?
+                .use_by_default();
+        }
+        Ok(master)
+    }
+
+    /// Does the same, but leaves the encryption of the process's nodes as it is.
+    ///
+    /// # Errors
+    ///
+    /// If the cluster's gateway or [`LOGIN_VARIABLE`] is invalid.
+    pub fn select_login(&self, master: Option<String>) -> Result<String, SettingsError> {
+        let settings = self.with_variable()?;
+        let Some((master, cluster)) = settings.resolve(master.or_else(master_variable)) else {
+            if Path::new(MEMBER_FILE).exists() {
+                return Err(unusable(NO_LOGIN));
+            }
+            return Ok(default_master());
         };
-        if let Some(cluster) = cluster {
-            let tls = Tls::client(Some(&cluster.authority)).map_err(io::Error::other);
-            let tls = tls.map_err(failed(&Self::path().unwrap_or_default()))?;
-            tls.use_by_default();
+        if let Some((name, cluster)) = cluster {
+            if let Some(address) = settings.gateways.get(name) {
+                gateway::select(gateway::parse(address).map_err(unusable)?);
+            }
             SELECTED.get_or_init(|| cluster.clone());
         }
         Ok(master)
@@ -200,6 +243,13 @@ fn master_variable() -> Option<String> {
     std::env::var("MESOS_MASTER")
         .ok()
         .filter(|it| !it.is_empty())
+}
+
+fn unusable(reason: impl ToString) -> SettingsError {
+    SettingsError {
+        path: Settings::path().unwrap_or_default(),
+        reason: reason.to_string(),
+    }
 }
 
 fn failed(path: &Path) -> impl Fn(io::Error) -> SettingsError {
@@ -233,7 +283,7 @@ mod tests {
             (Some("10.0.0.1,10.0.0.9"), "10.0.0.1,10.0.0.9", None),
         ] {
             let (found, cluster) = settings.resolve(given.map(str::to_owned)).unwrap();
-            let login = cluster.map(|it| it.principal.as_str());
+            let login = cluster.map(|(_, it)| it.principal.as_str());
             assert_eq!((found.as_str(), login), (masters, principal));
         }
     }
@@ -241,7 +291,7 @@ mod tests {
     #[test]
     fn mistakes_are_named() {
         for (key, value, reason) in [
-            ("version", json!(2), "its format is 2"),
+            ("version", json!(3), "its format is 3"),
             ("current", json!("staging"), "'staging'"),
             ("cluster", json!({}), "unknown field `cluster`"),
         ] {

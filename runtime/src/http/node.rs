@@ -7,9 +7,9 @@ use runtime_core::ActorId;
 use super::answers::Answers;
 use super::gate::SlowClients;
 use super::readers::Readers;
-use super::site::Site;
+use super::site::{Diversion, Site};
 use super::stream::Streams;
-use super::{Access, Request, Response, Settings};
+use super::{Access, Published, Request, Response, Settings};
 use crate::metrics::Metrics;
 use crate::node::{Node, NodeConfig};
 use crate::sync::write;
@@ -62,6 +62,16 @@ impl Node {
         interceptor: impl Fn(&Request) -> Option<Response> + Send + Sync + 'static,
     ) {
         self.inner.http.site.intercept(Arc::new(interceptor));
+    }
+
+    /// Gives an endpoint all requests whose paths `takes` selects, also those for actors and for built-in endpoints. That
+    /// makes the node a reverse proxy. Its [guard](Self::guard) knows the endpoint by `name`.
+    pub fn divert(&self, name: &'static str, takes: fn(&str) -> bool, published: Published) {
+        *write(&self.inner.http.site.diversion) = Some(Diversion {
+            name,
+            takes,
+            published,
+        });
     }
 
     /// Calls `prepare` with the name of the endpoint of each admitted HTTP request. If it returns a future, the request

@@ -19,11 +19,20 @@ use crate::http::response::Response;
 type Interceptor = dyn Fn(&Request) -> Option<Response> + Send + Sync;
 type Preparation = dyn Fn(&str) -> Option<BoxFuture<'static, ()>> + Send + Sync;
 
+/// An endpoint that takes some paths from all others.
+#[derive(Clone)]
+pub(crate) struct Diversion {
+    pub(crate) name: &'static str,
+    pub(crate) takes: fn(&str) -> bool,
+    pub(crate) published: Published,
+}
+
 /// The endpoints of a node that belong to no actor.
 #[derive(Default)]
 pub(crate) struct Site {
     services: RwLock<BTreeMap<(String, String), Published>>,
     interceptor: RwLock<Option<Arc<Interceptor>>>,
+    pub(crate) diversion: RwLock<Option<Diversion>>,
     guard: RwLock<Option<Arc<Guard>>>,
     preparation: RwLock<Option<Arc<Preparation>>>,
 }
@@ -114,6 +123,7 @@ impl Site {
     /// Removes all endpoints.
     pub(crate) fn clear(&self) {
         drop(write(&self.interceptor).take());
+        drop(write(&self.diversion).take());
         drop(write(&self.preparation).take());
         let services = std::mem::take(&mut *write(&self.services));
         drop(services);
@@ -153,6 +163,13 @@ fn endpoint_name(id: &str, path: &str) -> String {
 pub(crate) fn route(site: &Site, node: &Node, delegate: Option<&ActorId>, path: &str) -> Target {
     if path.contains("/..") {
         return Target::Nobody;
+    }
+    if let Some(it) = read(&site.diversion).as_ref().filter(|it| (it.takes)(path)) {
+        return Target::Published {
+            published: it.published.clone(),
+            name: it.name.to_owned(),
+            path: String::new(),
+        };
     }
     let path = path.trim_matches('/');
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));

@@ -70,6 +70,12 @@ impl Tls {
     /// Can't be called.
     pub fn use_by_default(self) {}
 
+    /// Can't be called.
+    #[must_use]
+    pub fn unit_under_any_name(self, _unit: &str) -> Self {
+        self
+    }
+
     pub(crate) fn unchecked() -> Result<Option<Self>, TlsError> {
         Err(TlsError::Absent)
     }

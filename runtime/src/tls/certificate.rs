@@ -12,7 +12,7 @@ use super::PeerCertificate;
 use crate::world::Socket;
 
 impl PeerCertificate {
-    /// Returns the certificate that the client of an accepted connection has shown.
+    /// Returns the certificate that the other side of a connection has shown.
     pub(crate) fn of(socket: &Socket) -> Option<Self> {
         let Socket::Encrypted(stream) = socket else {
             return None;

@@ -14,6 +14,7 @@ use hyper_util::rt::TokioIo;
 use runtime::{Instant, Node};
 
 use super::{Endpoint, SessionConfig, SessionEnd};
+use crate::gateway;
 
 /// The name of the header that assigns calls to a subscription.
 pub(super) const STREAM_ID: &str = "mesos-stream-id";
@@ -67,7 +68,7 @@ impl<'a> Connection<'a> {
 
     async fn connect(&self) -> Result<Sender, SessionEnd> {
         Ok(Sender {
-            requests: connect(self.node, &self.config.endpoint).await?,
+            requests: connect(self.node, &gateway::route(&self.config.endpoint)).await?,
             opened: Instant::now(),
             is_used: false,
         })
@@ -119,7 +120,8 @@ where
     };
     if endpoint.is_https() && !node.is_encrypted() {
         return Err(unreachable(
-            "https needs LIBPROCESS_SSL_ENABLED=true in the environment".to_owned(),
+            "https needs LIBPROCESS_SSL_ENABLED=true in the environment, with LIBPROCESS_SSL_VERIFY_SERVER_CERT=true and \
+             LIBPROCESS_SSL_CA_FILE. On a cluster from `mesos init`, use `mesos login` or MESOS_LOGIN instead".to_owned(),
         ));
     }
     let connect = async {
@@ -174,12 +176,16 @@ fn request(
     stream_id: &OnceCell<HeaderValue>,
 ) -> Result<Request<Full<Bytes>>, SessionEnd> {
     let media_type = HeaderValue::from_static(config.content_type.media_type());
-    let mut builder = Request::post(config.endpoint.path())
-        .header(HOST, config.endpoint.authority())
+    let endpoint = gateway::route(&config.endpoint);
+    let mut builder = Request::post(endpoint.path())
+        .header(HOST, endpoint.authority())
         .header(CONTENT_TYPE, media_type.clone())
         .header(ACCEPT, media_type);
     if let Some(authorization) = &config.authorization {
         builder = builder.header(AUTHORIZATION, authorization.header());
+    }
+    if let Some(headers) = builder.headers_mut() {
+        gateway::authorize(headers);
     }
     if let Some(stream_id) = stream_id.get() {
         builder = builder.header(STREAM_ID, stream_id);

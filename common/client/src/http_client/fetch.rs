@@ -14,6 +14,7 @@ use thiserror::Error;
 
 use super::connection::{cause, connect};
 use super::{Authorization, Endpoint};
+use crate::gateway;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_MAX_RESPONSE_BYTES: usize = 256 << 20;
@@ -177,6 +178,8 @@ pub async fn send<B>(
 where
     B: Body<Data = Bytes, Error = Infallible> + 'static,
 {
+    let endpoint = &*gateway::route(endpoint);
+    gateway::authorize(request.headers_mut());
     let failed = |error: String| FetchError::Failed(error);
     let host = HeaderValue::try_from(endpoint.authority());
     let host = host.map_err(|error| failed(format!("invalid host: {error}")))?;
@@ -192,6 +195,7 @@ where
             cause(&error)
         ))
     })
+    .and_then(gateway::check)
 }
 
 /// Sends a request to a server, and returns the whole response.
