@@ -14,6 +14,7 @@ mod inspect;
 mod introspection;
 mod inventory;
 mod lists;
+mod logins;
 mod logs;
 mod maintenance;
 mod members;
@@ -70,7 +71,7 @@ struct Arguments {
 const AFTER_HELP: &str = "\
 `mesos COMMAND --help` lists the flags of a command.
 Tasks and frameworks are given by name, or by the start or end of their ID.
-If the cluster requires authentication, use `mesos login`, or set MESOS_PRINCIPAL and MESOS_SECRET.";
+If the cluster requires authentication, use `mesos login` or MESOS_LOGIN, or set MESOS_PRINCIPAL and MESOS_SECRET.";
 
 #[derive(Debug, Subcommand)]
 enum Command {
@@ -143,9 +144,13 @@ enum Command {
     Token(members::Token),
     /// Lists the machines that have joined, or removes one.
     Machines(members::Machines),
-    /// Lists logins, shows or resets a password, or adds a framework.
-    Logins(members::Logins),
-    /// Shows the cluster's certificate, or exports its keys.
+    /// Lists, adds or removes logins, or sets your password.
+    Logins(logins::Logins),
+    /// Lists or adopts the settings that new clusters have.
+    Defaults(members::Defaults),
+    /// Serves the cluster's APIs on loopback, for clients without TLS.
+    Relay(setup::commands::Relay),
+    /// Shows the cluster's certificate, adds a name, or exports its keys.
     #[command(subcommand)]
     Authority(members::Authority),
     /// Runs the daemon that keeps this machine's certificate and logins up to date.
@@ -190,6 +195,7 @@ fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn
         Command::Join(command) => runtime::run(command.run()),
         Command::Leave(command) => runtime::run(command.run()),
         Command::Login(command) => runtime::run(command.run()),
+        Command::Relay(command) => runtime::run(command.run(master)),
         Command::Completions { shell } => {
             let mut script = Vec::new();
             let mut command = Arguments::command();
@@ -284,7 +290,8 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         Command::Token(command) => command.run().await,
         Command::Machines(command) => command.run(&cluster).await,
         Command::Logins(command) => command.run().await,
-        Command::Authority(command) => command.run(),
+        Command::Authority(command) => command.run().await,
+        Command::Defaults(command) => command.run().await,
         // `execute` runs these.
         Command::Completions { .. }
         | Command::Schema
@@ -294,6 +301,7 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         | Command::Join(_)
         | Command::Leave(_)
         | Command::Login(_)
+        | Command::Relay(_)
         | Command::Membership => Ok(()),
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client::http_client::{Client, Endpoint};
 use client::login::Login;
-use client::settings;
+use client::{gateway, settings};
 use http::Method;
 use runtime::Node;
 use runtime::tls::Tls;
@@ -51,7 +51,7 @@ pub struct Servers {
 impl Servers {
     pub(crate) fn new(authority: &str, addresses: &[Ipv4Addr]) -> Result<Self> {
         Ok(Self {
-            node: Node::offline_with(Tls::client(Some(authority))?),
+            node: Node::offline_with(gateway::tls(authority)?),
             addresses: addresses.to_vec(),
         })
     }
@@ -90,6 +90,10 @@ impl Servers {
             node: self.node.clone(),
             addresses: addresses.to_vec(),
         }
+    }
+
+    pub(crate) fn addresses(&self) -> &[Ipv4Addr] {
+        &self.addresses
     }
 
     /// Returns a client for each of the servers.
@@ -158,6 +162,19 @@ pub fn selected() -> Result<&'static settings::KnownCluster> {
     Ok(settings::selected().ok_or(advice)?)
 }
 
+/// Returns the principal and the secret with which this command acts at the selected cluster.
+///
+/// # Errors
+///
+/// If the user has not logged in to it.
+pub fn credentials() -> Result<(String, Secret)> {
+    let secret = std::env::var("MESOS_SECRET").unwrap_or(selected()?.secret.clone());
+    Ok((
+        Login::new(None, None)?.principal.unwrap_or_default(),
+        secret.into(),
+    ))
+}
+
 /// Makes a request of a person at the selected cluster.
 ///
 /// # Errors
@@ -165,11 +182,10 @@ pub fn selected() -> Result<&'static settings::KnownCluster> {
 /// If no server answers, or it refuses the request.
 pub async fn operate<T: DeserializeOwned>(request: Request) -> Result<T> {
     let cluster = selected()?;
-    let principal = Login::new(None, None)?.principal.unwrap_or_default();
-    let secret = std::env::var("MESOS_SECRET").unwrap_or_else(|_| cluster.secret.clone());
+    let (principal, secret) = credentials()?;
     let call = Call::Operate {
         principal,
-        secret: Secret::from(secret),
+        secret,
         request,
     };
     let servers = Servers::new(&cluster.authority, &cluster.servers)?;

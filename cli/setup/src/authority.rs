@@ -12,8 +12,8 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SignatureAlgorithm, date_time_ymd,
 };
-use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
@@ -42,7 +42,7 @@ pub(crate) struct Authority {
     servers_key: Secret,
     /// The source of all keys that are not for certificates.
     seed: Secret,
-    /// Further host names and addresses in the certificates of servers.
+    /// Further host names and addresses in the certificates of servers, as given to `mesos init`.
     pub(crate) names: Vec<String>,
 }
 
@@ -146,11 +146,12 @@ impl Authority {
         &self,
         member: &Member,
         address: Ipv4Addr,
+        further_names: impl IntoIterator<Item = String>,
         now: Duration,
     ) -> Result<String, rcgen::Error> {
         let is_server = member.role == CertificateRole::Server;
         let mut names = vec![address.to_string()];
-        names.extend(self.names.iter().filter(|_| is_server).cloned());
+        names.extend(further_names);
         let mut params = CertificateParams::new(names)?;
         let subject = &mut params.distinguished_name;
         subject.push(DnType::CommonName, &member.id);
@@ -245,6 +246,18 @@ impl Authority {
     }
 }
 
+/// Checks a name for a certificate.
+///
+/// # Errors
+///
+/// If it is neither a host name nor an IP address.
+pub fn parse_name(text: &str) -> Result<String, &'static str> {
+    let text = text.trim();
+    ServerName::try_from(text)
+        .map(|_| text.to_owned())
+        .map_err(|_| "expected a host name or an IP address")
+}
+
 /// Returns the time in which a certificate in PEM format is valid, since 1970.
 pub(crate) fn validity(certificate: &str) -> Option<Range<Duration>> {
     let der = CertificateDer::from_pem_slice(certificate.as_bytes()).ok()?;
@@ -272,7 +285,7 @@ mod tests {
         );
         let (member, now) = (Member { role, id, key }, DAY * 21_000);
         let certificate = authority
-            .certify(&member, Ipv4Addr::LOCALHOST, now)
+            .certify(&member, Ipv4Addr::LOCALHOST, [], now)
             .unwrap();
         assert_eq!(
             validity(&certificate),

@@ -7,6 +7,7 @@ mod install;
 mod join;
 mod leave;
 mod login;
+mod relay;
 mod restore;
 mod state;
 
@@ -16,7 +17,8 @@ pub use framework::AddFramework;
 pub use init::Init;
 pub use join::Join;
 pub use leave::Leave;
-pub use login::Login;
+pub use login::{Login, parse_gateway};
+pub use relay::Relay;
 
 use crate::Result;
 use crate::token::Token;

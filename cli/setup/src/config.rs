@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use client::settings::masters;
+use client::settings::{MASTER_PORT, masters};
 use daemon::host_secret::{hash, hex};
 use serde_json::json;
 
@@ -11,8 +11,9 @@ use crate::files::File;
 use crate::machine::{Cluster, FOLDER, Machine};
 use crate::protocol::Grant;
 use crate::roster::SCHEDULER;
+use crate::services::{AGENT_PORT, SCHEDULER_PORT};
 use crate::token::fingerprint;
-use crate::{teams, zookeeper};
+use crate::{defaults, list, protocol, teams, zookeeper};
 
 /// The daemons' work directory.
 pub(crate) const WORK_DIR: &str = "/var/lib/mesos";
@@ -26,11 +27,13 @@ pub(crate) const ZK_FILE: &str = "/etc/mesos/zk";
 pub(crate) const PACKAGED_ZK: &str = "zk://localhost:2181/mesos\n";
 /// The user of tasks that name none.
 pub(crate) const TASK_USER: &str = "nobody";
+/// The user of the proxy, whom the isolator `network/low_ports` knows.
+pub(crate) const PROXY_USER: &str = "mesos-proxy";
 /// The login by which commands on a machine read the metrics of its daemons.
 pub(crate) const LOCAL_LOGIN: &str = "machine";
 
 const RULES_FILE: &str = "/etc/mesos/acls.json";
-const ISOLATION: &str = "cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,filesystem/linux,volume/secret,namespaces/pid,namespaces/ipc,docker/confinement";
+const ISOLATION: &str = "cgroups/cpu,cgroups/mem,cgroups/pids,disk/du,filesystem/linux,volume/secret,namespaces/pid,namespaces/ipc,docker/confinement,network/low_ports,volume/owner";
 const WARNING: &str = "# mesos-membership writes this file, and undoes all changes.\n";
 
 /// Returns the path of a file that is kept up to date.
@@ -41,7 +44,7 @@ pub(crate) fn kept(name: &str) -> PathBuf {
 /// Returns the settings that this release recommends. The operator may change these files.
 ///
 /// A change here reaches existing machines with their next upgrade (see [`crate::upgrade`]), so it must not stop what
-/// runs there, and must work beside machines of earlier releases.
+/// runs there, and must work beside machines of earlier releases. Any other change needs one of the [`defaults`].
 pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
     let kept = |name| kept(name).display().to_string();
     let content = |name| format!("file://{}", kept(name));
@@ -57,6 +60,7 @@ pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
             ("authenticate_http_readonly", "true"),
             ("authenticate_http_readwrite", "true"),
             ("certificate_roles", "true"),
+            ("close_unlisted_endpoints", "true"),
             ("hostname_lookup", "false"),
             ("revoked_certificates", &revoked),
             ("team_acls", &team_rules),
@@ -84,6 +88,14 @@ pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
                 ("work_dir", WORK_DIR),
             ],
         );
+        let ports = [
+            MASTER_PORT,
+            AGENT_PORT,
+            protocol::PORT,
+            zookeeper::CLIENT_PORT,
+        ]
+        .into_iter()
+        .chain(zookeeper::QUORUM_PORTS);
         add(
             "scheduler",
             &[
@@ -92,6 +104,12 @@ pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
                 ("group_users", &content("group_users")),
                 ("http_credentials", &credentials),
                 ("master", &master),
+                ("proxy_user", PROXY_USER),
+                (
+                    "proxy_user_on_demand",
+                    &(!machine.has(defaults::PROXY_USER)).to_string(),
+                ),
+                ("reserved_ports", &list(ports)),
                 ("secrets_key", &kept("secrets_key")),
                 ("user", TASK_USER),
                 ("work_dir", SCHEDULER_DIR),
@@ -99,6 +117,11 @@ pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
         );
     }
     if machine.runs_agent {
+        let home = if machine.has(defaults::TASK_HOMES) {
+            ",filesystem/home"
+        } else {
+            ""
+        };
         add(
             "agent",
             &[
@@ -108,12 +131,15 @@ pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
                 ("http_credentials", &kept("agent_credentials")),
                 ("http_executor_domain_sockets", "true"),
                 ("image_providers", "docker"),
-                ("isolation", ISOLATION),
+                ("isolation", &format!("{ISOLATION}{home}")),
                 ("jwt_secret_key", &kept("executor_key")),
                 ("master", &master),
                 ("work_dir", WORK_DIR),
             ],
         );
+    }
+    if machine.is_server() && machine.has(defaults::SCHEDULER_PORT) {
+        files.push(flag("scheduler", "port", &SCHEDULER_PORT.to_string()));
     }
     files.extend(zookeeper::configuration(machine));
     files
@@ -195,7 +221,7 @@ pub(crate) fn credentials(
             File::secret(kept("secrets_key"), authority.secrets_key().expose()),
         ]);
     }
-    files.extend(teams::files(&grant.teams));
+    files.extend(teams::files(grant));
     if let Some(certificate) = &grant.certificate {
         // The machine's own file comes last: while it is old, all of them are written again.
         files.extend(

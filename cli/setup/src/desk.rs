@@ -1,14 +1,17 @@
 //! The decisions of a server about calls. It has no clock, socket or file.
 
 mod operate;
+mod people;
+mod settings;
 mod teams;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use daemon::CertificateRole;
 use daemon::host_secret::hash;
+use model::release::RELEASE;
 use serde::Serialize;
 use serde_json::Value;
 use tracing::info;
@@ -16,7 +19,7 @@ use tracing::info;
 use crate::authority::Member;
 use crate::machine::Cluster;
 use crate::protocol::{Call, Exchange, MachineProof, Password, Welcome};
-use crate::roster::Roster;
+use crate::roster::{FORMAT, FORMAT_WITH_TEAMS, Roster};
 use crate::token::{Ticket, TokenKind};
 use crate::{date, list};
 
@@ -75,6 +78,8 @@ pub(crate) struct Desk {
     attempts: (u64, BTreeMap<IpAddr, u32>),
     /// Whether this server restarts its ZooKeeper.
     pub(crate) restarts_zookeeper: bool,
+    /// The servers that are known to read the latest format of the roster, including this one.
+    pub(crate) upgraded: BTreeSet<Ipv4Addr>,
 }
 
 /// Returns the hash by which servers compare their rosters.
@@ -90,6 +95,7 @@ impl Desk {
             is_unwritten: false,
             attempts: Default::default(),
             restarts_zookeeper: false,
+            upgraded: BTreeSet::new(),
         }
     }
 
@@ -144,8 +150,7 @@ impl Desk {
                 self.member(&machine)?;
                 info!(address = %machine.address, "audit: a machine leaves");
                 let change = self.roster().with_machine(machine.address, None, now);
-                self.merge(change.clone());
-                Ok(Outcome::Changed(change.into(), Value::Null))
+                self.commit(change, Value::Null)
             }
             Call::LogIn { ticket } => self.log_in(&ticket, peer, now),
             Call::Operate {
@@ -168,6 +173,7 @@ impl Desk {
                 Ok(Outcome::Answer(json(Exchange {
                     roster: differs.then(|| roster.clone()),
                     restarts_zookeeper: self.restarts_zookeeper,
+                    format: Some(FORMAT),
                 })))
             }
         }
@@ -175,6 +181,29 @@ impl Desk {
 
     const fn roster(&self) -> &Roster {
         &self.cluster.roster
+    }
+
+    /// Makes a change, unless it would be the first in a format that another server may not read.
+    fn commit(&mut self, change: Roster, body: Value) -> Result<Outcome, Refusal> {
+        let roster = self.roster();
+        let is_new_format = change.format() > roster.format().max(FORMAT_WITH_TEAMS);
+        let is_behind =
+            |it: &&Ipv4Addr| roster.machine(**it).is_some() && !self.upgraded.contains(it);
+        if let Some(server) = roster
+            .servers()
+            .iter()
+            .find(is_behind)
+            .filter(|_| is_new_format)
+        {
+            return refuse(
+                409,
+                format!(
+                    "This needs Mesos {RELEASE} on all servers, and {server} has not answered with that. Upgrade or start it, and try again in ten seconds."
+                ),
+            );
+        }
+        self.merge(change.clone());
+        Ok(Outcome::Changed(change.into(), body))
     }
 
     fn check_room(&self) -> Result<(), Refusal> {

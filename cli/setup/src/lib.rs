@@ -8,24 +8,30 @@
 //! | --- | --- |
 //! | `token`, `authority`, `roster` | the data: invitations, the cluster's keys, and its machines and logins |
 //! | [`teams`] | the rules, roles and users that follow from a team |
+//! | [`people`] | the logins of persons and programs |
 //! | [`protocol`], `desk` | the calls that servers take, and the decisions about them |
 //! | [`api`] | the client for these calls |
-//! | [`membership`] | the daemon |
+//! | [`membership`] | the daemon, which is also a server's gateway |
+//! | `relay` | passes requests on, for the gateway and for `mesos relay` |
 //! | `machine`, `config`, `files` | what a machine stores, and the files that follow from it |
 //! | `upgrade` | brings the settings of a new release into those files, and keeps the operator's changes |
+//! | [`defaults`] | the settings that older clusters get only on request |
 //! | `checks`, `services`, `zookeeper` | the machine's system |
-//! | [`commands`] | `init`, `join`, `login` and `leave` |
+//! | [`commands`] | `init`, `join`, `login`, `leave` and `relay` |
 
 pub mod api;
 mod authority;
 mod checks;
 pub mod commands;
 mod config;
+pub mod defaults;
 mod desk;
 mod files;
 mod machine;
 pub mod membership;
+pub mod people;
 pub mod protocol;
+mod relay;
 mod roster;
 mod secret;
 mod services;
@@ -36,7 +42,7 @@ mod zookeeper;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-pub use authority::new_key;
+pub use authority::{new_key, parse_name};
 pub use machine::Cluster;
 pub use secret::Secret;
 pub use token::TokenKind;

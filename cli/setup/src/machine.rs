@@ -1,5 +1,6 @@
 //! The state that a machine stores. All its other files follow from this.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::net::Ipv4Addr;
@@ -14,15 +15,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::Result;
 use crate::authority::{Authority, Member};
+use crate::defaults::{Adopted, NewDefault};
 use crate::files::File;
 use crate::protocol::{FRAMEWORK_PREFIX, Grant, MachineProof};
-use crate::roster::{Roster, SCHEDULER};
+use crate::roster::{FORMAT, Roster, SCHEDULER, find};
 use crate::secret::Secret;
 
-/// Version of both files.
+/// Version of the machine's file. That of the cluster's follows from [`Roster::format`].
 const VERSION: u32 = 1;
-/// Version of a cluster's file that has teams. Earlier releases would drop them.
-const VERSION_WITH_TEAMS: u32 = 2;
 
 /// Target rate of the agents' calls. The interval grows with the number of machines.
 const REFRESHES_PER_SECOND: usize = 50;
@@ -50,6 +50,9 @@ pub(crate) struct Machine {
     pub(crate) key: Secret,
     /// Java's class path, on a server that runs ZooKeeper.
     pub(crate) zookeeper: Option<String>,
+    /// The cluster's defaults, as last heard.
+    #[serde(default)]
+    pub(crate) defaults: Adopted,
 }
 
 impl Machine {
@@ -58,6 +61,7 @@ impl Machine {
         address: Ipv4Addr,
         servers: Vec<Ipv4Addr>,
         authority: String,
+        defaults: Adopted,
     ) -> Result<(Self, Member)> {
         let role = match servers.contains(&address) {
             true => CertificateRole::Server,
@@ -79,6 +83,7 @@ impl Machine {
             secret,
             key,
             zookeeper: None,
+            defaults,
         };
         Ok((machine, member))
     }
@@ -90,6 +95,10 @@ impl Machine {
 
     pub(crate) fn save(&self) -> Result<bool> {
         File::secret(MACHINE_FILE, serde_json::to_string_pretty(self)?).write()
+    }
+
+    pub(crate) fn has(&self, default: NewDefault) -> bool {
+        self.defaults.contains(default.name)
     }
 
     pub(crate) fn is_server(&self) -> bool {
@@ -128,9 +137,9 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub(crate) const fn new(authority: Authority, roster: Roster) -> Self {
+    pub(crate) fn new(authority: Authority, roster: Roster) -> Self {
         Self {
-            version: VERSION,
+            version: roster.format(),
             authority,
             roster,
         }
@@ -144,25 +153,30 @@ impl Cluster {
     pub fn load() -> Result<Self> {
         let missing =
             || format!("There is no {CLUSTER_FILE}. Only servers from `mesos init` have it.");
-        Ok(read(Path::new(CLUSTER_FILE), VERSION_WITH_TEAMS)?.ok_or_else(missing)?)
+        Ok(read(Path::new(CLUSTER_FILE), FORMAT)?.ok_or_else(missing)?)
     }
 
     /// Reads a backup.
     pub(crate) fn read(path: &Path) -> Result<Self> {
-        Ok(read(path, VERSION_WITH_TEAMS)?
-            .ok_or_else(|| format!("There is no file {}.", path.display()))?)
+        Ok(read(path, FORMAT)?.ok_or_else(|| format!("There is no file {}.", path.display()))?)
     }
 
     /// Adds a change, or the roster of another server. Returns whether that has changed this one.
     pub(crate) fn merge(&mut self, other: Roster) -> bool {
-        if !other.teams.is_empty() {
-            self.version = VERSION_WITH_TEAMS;
-        }
+        self.version = self.version.max(other.format());
         self.roster.merge(other)
     }
 
     pub(crate) fn save(&self) -> Result<bool> {
         File::secret(CLUSTER_FILE, serde_json::to_string_pretty(self)?).write()
+    }
+
+    /// Returns the further host names and addresses in the certificates of servers.
+    pub(crate) fn names(&self) -> BTreeSet<String> {
+        let all = self.authority.names.iter().chain(self.roster.names.keys());
+        all.filter(|it| find(&self.roster.names, it) != Some(&false))
+            .cloned()
+            .collect()
     }
 
     /// Returns what a machine needs to know. With the time since 1970, that includes a new certificate.
@@ -183,7 +197,13 @@ impl Cluster {
         let is_server = member.role == CertificateRole::Server;
         let revoked = (roster.revoked.iter())
             .filter(|(_, role)| is_server || **role != CertificateRole::Agent);
-        let certificate = certified_at.map(|now| self.authority.certify(member, address, now));
+        let names = if is_server {
+            self.names()
+        } else {
+            BTreeSet::new()
+        };
+        let certificate =
+            certified_at.map(|now| self.authority.certify(member, address, names, now));
         Ok(Grant {
             servers: servers.to_vec(),
             has_majority: 2 * joined.count() > servers.len(),
@@ -191,6 +211,12 @@ impl Cluster {
             revoked: revoked.map(|(id, _)| id.clone()).collect(),
             certificate: certificate.transpose()?,
             teams: roster.teams(),
+            acts_as: roster
+                .people()
+                .iter()
+                .map(|(name, it)| (name.clone(), it.acts_as(name)))
+                .collect(),
+            defaults: roster.defaults.clone(),
             refresh_seconds: Some((roster.machines.len() / REFRESHES_PER_SECOND) as u64),
         })
     }

@@ -1,9 +1,11 @@
 //! `mesos-membership`: the daemon that keeps a machine's certificate and logins up to date.
 //!
-//! On an agent it only asks the servers (`upkeep.rs`). On a server it also takes their calls (`server.rs`), and
-//! restarts ZooKeeper after a renewal (`zookeeper_restart.rs`). The other daemons only read the files that it writes,
-//! so they go on while it is down.
+//! On an agent it only asks the servers (`upkeep.rs`). On a server it also takes their calls (`server.rs`), passes
+//! people's requests on to the other daemons (`gateway.rs`), and restarts ZooKeeper after a renewal (`zookeeper_restart.rs`).
+//! The other daemons only read the files that it writes, so they go on while it is down.
 
+pub(crate) mod gateway;
+mod logins;
 mod server;
 pub(crate) mod upkeep;
 mod zookeeper_restart;

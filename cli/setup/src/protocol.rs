@@ -10,15 +10,17 @@ use daemon::CertificateRole;
 use serde::{Deserialize, Serialize};
 
 pub use crate::authority::PublicKey;
+use crate::defaults::Adopted;
 use crate::machine::Cluster;
+use crate::people::{ListedPerson, Rank, TeamAccess};
 pub use crate::roster::Roster;
 use crate::secret::Secret;
-use crate::teams::{Right, Teams};
+use crate::teams::{Right, Teams, principal};
 pub use crate::token::Ticket;
 use crate::token::TokenKind;
 
 /// The port of `mesos-membership`.
-pub const PORT: u16 = 5055;
+pub const PORT: u16 = client::gateway::PORT;
 
 /// The start of the principals of frameworks. The rules name them all as `frameworks/%`.
 pub const FRAMEWORK_PREFIX: &str = "frameworks/";
@@ -30,6 +32,9 @@ pub struct Greeting {
     pub authority: String,
     /// The server's clock, in seconds since 1970.
     pub time: u64,
+    /// The cluster's defaults. Earlier releases send none.
+    #[serde(default)]
+    pub defaults: Adopted,
 }
 
 /// A request to a server.
@@ -100,7 +105,7 @@ pub struct MachineProof {
     pub secret: Secret,
 }
 
-/// A request of a person. Only the first is open to others than the administrator.
+/// A request of a person. Readers may list, everybody may set her password, and the rest is for administrators.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
@@ -153,6 +158,39 @@ pub enum Request {
         /// Whether the team has it afterwards.
         is_granted: bool,
     },
+    /// Removes a team without members. Returns `null`.
+    RemoveTeam(String),
+    /// Adds the login of a person or a program, unless it exists. Returns a token for it as a text.
+    AddPerson {
+        /// The name of the login.
+        name: String,
+        /// Its rank. `None` keeps the present one.
+        rank: Option<Rank>,
+        /// Whether it is a program, if the login is new.
+        is_program: bool,
+        /// The secret, if the login is new.
+        secret: Secret,
+    },
+    /// Adds a person to a team, which may be new, or removes her. Returns `null`.
+    SetMembership {
+        /// The name of the team.
+        team: String,
+        /// The name of the person's login.
+        name: String,
+        /// Her rights afterwards.
+        access: Option<TeamAccess>,
+    },
+    /// Stores the [hash](crate::people::hash_password) of the caller's password for the pages. Returns `null`.
+    SetPassword(Secret),
+    /// Adds a name to the servers' certificates, or takes it out. Returns all their further names.
+    SetName {
+        /// A host name or an IP address.
+        name: String,
+        /// Whether the certificates have it afterwards.
+        is_certified: bool,
+    },
+    /// Adopts one of the [defaults](crate::defaults). Returns `null`.
+    Adopt(String),
 }
 
 /// The part of the roster that one machine needs.
@@ -174,6 +212,12 @@ pub struct Grant {
     /// The least time until the machine's next call, which grows with the cluster. Earlier releases send none.
     #[serde(default)]
     pub refresh_seconds: Option<u64>,
+    /// The principals as which each person acts. Earlier releases send none.
+    #[serde(default)]
+    pub acts_as: BTreeMap<String, Vec<String>>,
+    /// The cluster's defaults. Earlier releases send none.
+    #[serde(default)]
+    pub defaults: Adopted,
 }
 
 /// The response to a machine that has joined.
@@ -208,6 +252,28 @@ pub struct Listing {
     /// The teams. Earlier releases send none.
     #[serde(default)]
     pub teams: Teams,
+    /// The owners of those logins that are a person's or a program's. Earlier releases send none.
+    #[serde(default)]
+    pub people: BTreeMap<String, ListedPerson>,
+    /// The cluster's defaults. Earlier releases send none.
+    #[serde(default)]
+    pub defaults: Adopted,
+}
+
+impl Listing {
+    /// Returns the names and rights of a team's members: first its persons, then the logins that are only for this team.
+    pub fn members(&self, team: &str) -> Vec<(&str, TeamAccess)> {
+        let prefix = principal(team, "");
+        let persons = self
+            .people
+            .iter()
+            .filter_map(|(name, it)| Some((name.as_str(), *it.teams.get(team)?)));
+        let others = self
+            .logins
+            .keys()
+            .filter_map(|it| Some((it.strip_prefix(&prefix)?, TeamAccess::Full)));
+        persons.chain(others).collect()
+    }
 }
 
 /// A machine of a cluster.
@@ -228,4 +294,7 @@ pub struct Exchange {
     pub roster: Option<Roster>,
     /// Whether this server restarts its ZooKeeper. The others must not do so meanwhile.
     pub restarts_zookeeper: bool,
+    /// The latest version of the roster that this server reads. Those that read up to 2 send none.
+    #[serde(default)]
+    pub format: Option<u32>,
 }

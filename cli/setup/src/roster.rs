@@ -12,8 +12,15 @@ use daemon::CertificateRole;
 use serde::{Deserialize, Serialize};
 
 use crate::authority::Member;
+use crate::defaults::Adopted;
+use crate::people::{ListedPerson, Person, Rank, TeamAccess};
 use crate::secret::Secret;
 use crate::teams::{Right, Teams};
+
+/// Version of a cluster's file that has teams.
+pub(crate) const FORMAT_WITH_TEAMS: u32 = 2;
+/// The latest version. It adds persons, passwords, names and defaults.
+pub(crate) const FORMAT: u32 = 3;
 
 /// The login that may do everything.
 pub(crate) const ADMIN: &str = "admin";
@@ -42,6 +49,24 @@ impl<T> Entry<T> {
     }
 }
 
+/// Values by name. An entry without a value records a removal.
+pub(crate) type Table<T> = BTreeMap<String, Entry<Option<T>>>;
+
+/// Returns the value with a name, unless it was removed.
+pub(crate) fn find<'a, T>(table: &'a Table<T>, name: &str) -> Option<&'a T> {
+    table.get(name)?.value.as_ref()
+}
+
+/// Returns the change that sets or removes one value of a table.
+pub(crate) fn change_of<T>(
+    table: &Table<T>,
+    name: &str,
+    value: Option<T>,
+    now: Duration,
+) -> Table<T> {
+    [(name.to_owned(), Entry::after(table.get(name), value, now))].into()
+}
+
 /// The credentials of a person or a framework.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Login {
@@ -55,12 +80,26 @@ pub(crate) struct Login {
 pub struct Roster {
     pub(crate) servers: Entry<Vec<Ipv4Addr>>,
     pub(crate) machines: BTreeMap<Ipv4Addr, Entry<Option<Member>>>,
-    pub(crate) logins: BTreeMap<String, Entry<Option<Login>>>,
+    pub(crate) logins: Table<Login>,
     /// The common names of the certificates that are no longer valid.
     pub(crate) revoked: BTreeMap<String, CertificateRole>,
-    /// The teams with their further rights. None is ever removed, since its services would lose their user.
+    /// The teams with their further rights.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) teams: BTreeMap<String, Entry<Option<BTreeSet<Right>>>>,
+    pub(crate) teams: Table<BTreeSet<Right>>,
+    /// The owners of the logins with the same names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) people: Table<Person>,
+    /// The rights of persons in teams, by `PERSON/TEAM`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) memberships: Table<TeamAccess>,
+    /// The hashes of the passwords that logins have chosen for the pages.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) passwords: Table<Secret>,
+    /// The host names that were added to the servers' certificates (`true`) or taken out, after `mesos init`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) names: Table<bool>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) defaults: Adopted,
 }
 
 impl Roster {
@@ -83,7 +122,7 @@ impl Roster {
     }
 
     pub(crate) fn login(&self, name: &str) -> Option<&Login> {
-        self.logins.get(name)?.value.as_ref()
+        find(&self.logins, name)
     }
 
     /// Returns the logins that have not been removed.
@@ -100,7 +139,76 @@ impl Roster {
 
     /// Returns the number of entries, including removed and revoked ones.
     pub(crate) fn size(&self) -> usize {
-        self.machines.len() + self.logins.len() + self.revoked.len() + self.teams.len()
+        self.machines.len()
+            + self.logins.len()
+            + self.revoked.len()
+            + self.teams.len()
+            + self.memberships.len()
+            + self.names.len()
+    }
+
+    /// Returns the earliest version of the cluster's file that can hold this roster.
+    pub(crate) fn format(&self) -> u32 {
+        if !(self.people.is_empty()
+            && self.memberships.is_empty()
+            && self.passwords.is_empty()
+            && self.names.is_empty()
+            && self.defaults.is_empty())
+        {
+            FORMAT
+        } else if !self.teams.is_empty() {
+            FORMAT_WITH_TEAMS
+        } else {
+            1
+        }
+    }
+
+    /// Returns the persons and programs, with their teams.
+    pub(crate) fn people(&self) -> BTreeMap<String, ListedPerson> {
+        let listed = self.people.iter().filter_map(|(name, entry)| {
+            Some((
+                name.clone(),
+                ListedPerson {
+                    person: entry.value?,
+                    teams: self.teams_of(name),
+                },
+            ))
+        });
+        listed.collect()
+    }
+
+    /// Returns the rights of a login in the whole cluster.
+    pub(crate) fn rank(&self, principal: &str) -> Rank {
+        match principal {
+            ADMIN => Rank::Admin,
+            READER => Rank::Reader,
+            _ => find(&self.people, principal).map_or(Rank::Member, |it| it.rank),
+        }
+    }
+
+    /// Returns the teams of a person.
+    pub(crate) fn teams_of(&self, name: &str) -> BTreeMap<String, TeamAccess> {
+        let prefix = membership_key(name, "");
+        let own = self
+            .memberships
+            .range(prefix.clone()..)
+            .map_while(|(key, entry)| Some((key.strip_prefix(&prefix)?, entry)));
+        own.filter_map(|(team, entry)| Some((team.to_owned(), entry.value?)))
+            .collect()
+    }
+
+    /// Returns the change that gives a person rights in a team, or takes them away.
+    pub(crate) fn with_membership(
+        &self,
+        name: &str,
+        team: &str,
+        access: Option<TeamAccess>,
+        now: Duration,
+    ) -> Self {
+        Self {
+            memberships: change_of(&self.memberships, &membership_key(name, team), access, now),
+            ..Self::default()
+        }
     }
 
     /// Returns the change that sets the servers.
@@ -127,18 +235,16 @@ impl Roster {
 
     /// Returns the change that sets or removes a login.
     pub(crate) fn with_login(&self, name: &str, login: Option<Login>, now: Duration) -> Self {
-        let entry = Entry::after(self.logins.get(name), login, now);
         Self {
-            logins: [(name.to_owned(), entry)].into(),
+            logins: change_of(&self.logins, name, login, now),
             ..Self::default()
         }
     }
 
     /// Returns the change that adds a team, or replaces its further rights.
     pub(crate) fn with_team(&self, name: &str, rights: BTreeSet<Right>, now: Duration) -> Self {
-        let entry = Entry::after(self.teams.get(name), Some(rights), now);
         Self {
-            teams: [(name.to_owned(), entry)].into(),
+            teams: change_of(&self.teams, name, Some(rights), now),
             ..Self::default()
         }
     }
@@ -162,8 +268,28 @@ impl Roster {
             &mut self.revoked,
         );
         has_changed |= merge(&mut self.teams, other.teams, |_| None, &mut self.revoked);
+        has_changed |= merge(&mut self.people, other.people, |_| None, &mut self.revoked);
+        has_changed |= merge(
+            &mut self.memberships,
+            other.memberships,
+            |_| None,
+            &mut self.revoked,
+        );
+        has_changed |= merge(
+            &mut self.passwords,
+            other.passwords,
+            |_| None,
+            &mut self.revoked,
+        );
+        has_changed |= merge(&mut self.names, other.names, |_| None, &mut self.revoked);
+        has_changed |= !other.defaults.is_subset(&self.defaults);
+        self.defaults.extend(other.defaults);
         has_changed || self.revoked.len() > revoked
     }
+}
+
+fn membership_key(person: &str, team: &str) -> String {
+    format!("{person}/{team}")
 }
 
 /// Keeps the later entry for each key, and revokes the certificate of the earlier one if that differs. Returns whether

@@ -6,11 +6,14 @@ use std::process::Command;
 use client::settings::MASTER_PORT;
 
 use crate::config::ENVIRONMENT;
+use crate::defaults::Adopted;
 use crate::machine::Machine;
-use crate::{Result, protocol, zookeeper};
+use crate::{Result, defaults, protocol, zookeeper};
 
 pub(crate) const AGENT_PORT: u16 = 5051;
-const SCHEDULER_PORT: u16 = 8080;
+pub(crate) const SCHEDULER_PORT: u16 = 5054;
+/// The scheduler's port in a cluster without [`defaults::SCHEDULER_PORT`].
+const FORMER_SCHEDULER_PORT: u16 = 8080;
 
 /// A daemon, in the order of their starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,7 +57,7 @@ impl Service {
             Self::Membership => Vec::from_iter(machine.is_server().then_some(protocol::PORT)),
             Self::ZooKeeper => [&[zookeeper::CLIENT_PORT][..], &zookeeper::QUORUM_PORTS].concat(),
             Self::Master => vec![MASTER_PORT],
-            Self::Scheduler => vec![SCHEDULER_PORT],
+            Self::Scheduler => vec![scheduler_port(&machine.defaults)],
             Self::Agent => vec![AGENT_PORT],
         }
     }
@@ -75,6 +78,20 @@ impl Service {
             ),
         }
     }
+}
+
+/// Returns the port of this server's scheduler: the one in its flag's file, which the operator may have changed.
+pub(crate) fn scheduler_port(adopted: &Adopted) -> u16 {
+    let configured = || {
+        let file = daemon::text_file::read(Path::new("/etc/mesos-scheduler/port")).ok()?;
+        file.lines().ok()?.first()?.text.parse().ok()
+    };
+    let has_moved = adopted.contains(defaults::SCHEDULER_PORT.name);
+    configured().unwrap_or(if has_moved {
+        SCHEDULER_PORT
+    } else {
+        FORMER_SCHEDULER_PORT
+    })
 }
 
 /// Returns the path of one of our programs. Packages have the daemons in `sbin`.

@@ -5,32 +5,40 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 use daemon::host_secret::hash;
-use model::acls::{Acls, Action, TEAM_PREFIX};
+use model::acls::{Acls, Action, PORT_PREFIX, PUBLISH_PORTS, TEAM_PREFIX};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::Result;
-use crate::config::{TASK_USER, kept};
+use crate::config::{PROXY_USER, TASK_USER, kept};
 use crate::files::{self, File};
+use crate::protocol::Grant;
 use crate::roster::{ADMIN, SCHEDULER};
 
 /// The teams by their names, each with its further rights.
 pub type Teams = BTreeMap<String, BTreeSet<Right>>;
 
-/// The actions that members may take on the tasks of their team's user.
-const ON_USER: [Action; 11] = [
+/// The actions by which members and readers look at all tasks of their team, whatever user those have.
+const TO_LOOK: [Action; 5] = [
     Action::AccessSandboxes,
+    Action::ViewContainers,
+    Action::ViewExecutors,
+    Action::ViewFrameworks,
+    Action::ViewTasks,
+];
+
+/// The actions by which members run commands. Those are limited to their team's user.
+const ON_USER: [Action; 6] = [
     Action::AttachContainersInput,
     Action::AttachContainersOutput,
     Action::DeployAsUsers,
     Action::LaunchNestedContainerSessionsAsUser,
     Action::LaunchNestedContainerSessionsUnderParentWithUser,
-    Action::ViewContainers,
-    Action::ViewExecutors,
-    Action::ViewFrameworks,
-    Action::ViewTasks,
     Action::WaitNestedContainers,
 ];
+
+/// The start of the principals as which a team's read-only members act.
+const READER_PREFIX: &str = "team-readers/";
 
 /// The actions by which a framework would get at the resources and volumes of a team's role.
 const ON_ROLE: [Action; 4] = [
@@ -57,6 +65,14 @@ impl Right {
     /// Returns the reason why this right would have no effect, if there is one.
     pub(crate) fn fault(&self) -> Option<String> {
         let name = &self.action;
+        if name == PUBLISH_PORTS {
+            let fault = || {
+                format!(
+                    "'{name}' needs one number below 1024. Every team may publish higher ports."
+                )
+            };
+            return self.low_port().is_none().then(fault);
+        }
         let Some(action) = Action::named(name) else {
             return Some(format!(
                 "There is no action '{name}'. docs/operate/access-control.md lists them."
@@ -71,6 +87,12 @@ impl Right {
                 acls.doubts().first().cloned()
             }
         }
+    }
+
+    /// Returns the port that this right allows to publish, if it is of that kind.
+    fn low_port(&self) -> Option<u16> {
+        let number = self.object.as_ref()?.parse().ok()?;
+        (self.action == PUBLISH_PORTS && (1..1024).contains(&number)).then_some(number)
     }
 
     fn objects(&self) -> Value {
@@ -93,6 +115,11 @@ pub fn principal(team: &str, member: &str) -> String {
     format!("{TEAM_PREFIX}{team}/{member}")
 }
 
+/// Returns the principal as which a read-only member acts.
+pub(crate) fn reader(team: &str, member: &str) -> String {
+    format!("{READER_PREFIX}{team}/{member}")
+}
+
 fn listed<T: Serialize>(values: impl IntoIterator<Item = T>) -> Value {
     json!({"values": Vec::from_iter(values)})
 }
@@ -106,7 +133,7 @@ fn rule(action: Action, principals: Value, objects: Value) -> Value {
 }
 
 /// Returns the content of `--team_acls`.
-fn rules(teams: &Teams) -> Value {
+fn rules(teams: &Teams, acts_as: &BTreeMap<String, Vec<String>>) -> Value {
     let mut all = BTreeMap::<String, Vec<Value>>::new();
     let mut add = |action: Action, principals, objects| {
         let rules = all.entry(action.to_string()).or_default();
@@ -118,23 +145,43 @@ fn rules(teams: &Teams) -> Value {
         }
         rules.push(rule(action, principals, objects));
     };
+    // Any machine may get their tasks.
+    for action in [
+        Action::GetMaintenanceSchedules,
+        Action::GetMaintenanceStatuses,
+    ] {
+        add(
+            action,
+            listed([TEAM_PREFIX, READER_PREFIX].map(|it| format!("{it}%"))),
+            any(),
+        );
+    }
     for (team, rights) in teams {
+        let viewers = || listed([principal(team, "%"), reader(team, "%")]);
         let members = || listed([principal(team, "%")]);
         for right in rights {
             if let Some(action) = Action::named(&right.action) {
                 add(action, members(), right.objects());
+            } else if let Some(number) = right.low_port() {
+                add(
+                    Action::DeployPrivileged,
+                    members(),
+                    listed([format!("{PORT_PREFIX}{number}")]),
+                );
             }
         }
-        for action in [Action::ViewGroups, Action::ChangeGroups] {
-            add(action, members(), listed([team]));
+        add(Action::ViewGroups, viewers(), listed([team]));
+        add(Action::ChangeGroups, members(), listed([team]));
+        for action in TO_LOOK {
+            add(action, viewers(), listed([user(team), role(team)]));
         }
         for action in ON_USER {
             add(action, members(), listed([user(team)]));
         }
-        // The scheduler's framework has this user.
-        add(Action::ViewFrameworks, members(), listed([TASK_USER]));
+        // Batches and other frameworks have this user. They compete with the team for resources.
+        add(Action::ViewFrameworks, viewers(), listed([TASK_USER]));
         for action in [Action::ViewRoles, Action::GetQuotas] {
-            add(action, members(), listed([role(team)]));
+            add(action, viewers(), listed([role(team)]));
         }
         for action in ON_ROLE {
             add(
@@ -144,16 +191,20 @@ fn rules(teams: &Teams) -> Value {
             );
         }
     }
-    json!(all)
+    let all = all
+        .into_iter()
+        .map(|(action, rules)| (action, rules.into()));
+    all.chain([("acts_as".to_owned(), json!(acts_as))])
+        .collect()
 }
 
 /// Returns the files for the daemons' flags. The rules come first, so that they hold once the scheduler has a role.
-pub(crate) fn files(teams: &Teams) -> [File; 3] {
+pub(crate) fn files(Grant { teams, acts_as, .. }: &Grant) -> [File; 3] {
     let by_group = |value: fn(&str) -> String| {
         Vec::from_iter(teams.keys().map(|team| format!("{team}={}", value(team)))).join(",")
     };
     [
-        File::secret(kept("team_acls"), format!("{:#}", rules(teams))),
+        File::secret(kept("team_acls"), format!("{:#}", rules(teams, acts_as))),
         File::secret(kept("group_users"), by_group(user)),
         File::secret(kept("group_roles"), by_group(role)),
     ]
@@ -165,11 +216,15 @@ fn id(team: &str) -> u32 {
     FIRST_ID + u32::from_str_radix(&start, 16).unwrap_or_default() % IDS
 }
 
-/// Creates the teams' users that this machine lacks. Returns the first error, after it has tried all.
+/// Creates the users of the teams and of the proxy that this machine lacks. Returns the first error, after it has tried all.
 pub(crate) fn create_users(teams: &Teams) -> Result<()> {
-    let missing = teams.keys().filter(|it| files::user(&user(it)).is_err());
-    let results = Vec::from_iter(missing.map(|team| {
-        let (name, id) = (user(team), id(team).to_string());
+    let users = teams
+        .keys()
+        .map(|team| (user(team), id(team)))
+        .chain([(PROXY_USER.to_owned(), id(PROXY_USER))]);
+    let missing = users.filter(|(name, _)| files::user(name).is_err());
+    let results = Vec::from_iter(missing.map(|(name, id)| {
+        let id = id.to_string();
         let run = |program: &str, options: &[&str]| {
             let failed =
                 |reason: &str| format!("Can't create the user {name} with {program}: {reason}");
@@ -209,9 +264,18 @@ mod tests {
             .unwrap()
             .to_string();
         let mut acls: Acls = serde_json::from_str(&text).unwrap();
-        let shop = [right("use_services", Some("db"))].into();
+        let shop = [
+            right("use_services", Some("db")),
+            right("publish_ports", Some("80")),
+        ]
+        .into();
         let teams = Teams::from([("shop".to_owned(), shop), ("blog".to_owned(), [].into())]);
-        acls.prepend(serde_json::from_value(rules(&teams)).unwrap());
+        let acts_as = [(
+            "eve".to_owned(),
+            vec![principal("shop", "eve"), reader("blog", "eve")],
+        )]
+        .into();
+        acls.prepend(serde_json::from_value(rules(&teams, &acts_as)).unwrap());
         assert!(acls.doubts().is_empty(), "{:?}", acls.doubts());
         for (principal, action, object, is_allowed) in [
             ("teams/shop/ann", Action::ChangeGroups, "shop", true),
@@ -257,6 +321,13 @@ mod tests {
                 "nobody",
                 false,
             ),
+            ("eve", Action::ChangeGroups, "shop", true),
+            ("eve", Action::DeployPrivileged, "port:80", true),
+            ("eve", Action::DeployPrivileged, "port:22", false),
+            ("eve", Action::DeployPrivileged, "shop", false),
+            ("eve", Action::ViewGroups, "blog", true),
+            ("eve", Action::ChangeGroups, "blog", false),
+            ("eve", Action::AttachContainersInput, "team-blog", false),
             ("scheduler", Action::CreateVolumes, "teams/shop", true),
             ("admin", Action::UseServices, "blog", true),
             ("reader", Action::ViewTasks, "team-blog", true),

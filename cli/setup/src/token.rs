@@ -33,7 +33,7 @@ pub enum TokenKind {
     Admin,
     /// For `mesos login`, with the right to look.
     Reader,
-    /// For `mesos login`, as a member of a team. `mesos teams add` makes these.
+    /// For `mesos login`, as a person or a team's member. `mesos logins add` and `mesos teams add` make these.
     #[value(skip)]
     Member,
 }
@@ -85,6 +85,9 @@ impl Ticket {
     /// Returns the command that makes such a ticket.
     pub(crate) fn maker(&self) -> String {
         match self.kind {
+            TokenKind::Member if self.member.as_ref().is_some_and(|it| !it.contains('/')) => {
+                "mesos logins add NAME".to_owned()
+            }
             TokenKind::Member => "mesos teams add TEAM MEMBER".to_owned(),
             kind => format!("mesos token {}", kind.name()),
         }

@@ -24,6 +24,9 @@ use crate::{Result, config, zookeeper};
 
 const RECORD_FILE: &str = "recommended.json";
 
+/// The folder of the daemons' logs in the packages.
+const LOG_DIR: &str = "/var/log/mesos";
+
 /// Version of [`Record`].
 const VERSION: u32 = 1;
 
@@ -47,6 +50,11 @@ pub(crate) fn apply(machine: &Machine) -> Result<Vec<String>> {
     let files = config::recommended(machine).into_iter();
     let files = files.map(|it| (it.path, it.content)).collect();
     let changes = update_files(&former, &files)?;
+    // Tasks must not read the daemons' logs. This is done once, so that an operator can open the folder again.
+    let has_homes = |all: &Contents| all.values().any(|it| it.contains("filesystem/home"));
+    if has_homes(&files) && !has_homes(&former) && Path::new(LOG_DIR).exists() {
+        fs::set_permissions(LOG_DIR, fs::Permissions::from_mode(0o750))?;
+    }
     let record = Record {
         version: VERSION,
         files,

@@ -1,6 +1,7 @@
 //! `mesos doctor`: gathers [`Facts`] about a cluster, and prints the findings of the [`checks`].
 
 mod checks;
+mod defaults;
 mod facts;
 mod probe;
 mod schedulers;
@@ -51,7 +52,10 @@ impl Doctor {
     /// Checks the cluster whose master is at `locator`.
     pub(crate) async fn run(&self, cluster: &Cluster, locator: &str) -> Result<(), Box<dyn Error>> {
         let (findings, error) = match Facts::gather(cluster, locator).await {
-            Ok(facts) => (checks::all(&facts), None),
+            Ok(facts) => (
+                [checks::all(&facts), defaults::offers().await].concat(),
+                None,
+            ),
             // Without a master, ZooKeeper is the likely cause.
             Err(error) => match zookeeper::ask_locator(locator).await {
                 Some(ensemble) => (checks::without_master(&ensemble), Some(error)),

@@ -55,10 +55,10 @@ const GROUPS: [(&str, &str); 10] = [
     ),
     (
         "Set a cluster up",
-        "init join leave login token machines logins",
+        "init join leave login token machines logins defaults",
     ),
     ("Back up and restore", "state registry authority"),
-    ("Set up your tools", "completions schema"),
+    ("Set up your tools", "completions schema relay"),
     ("The old way (use `mesos deploy` instead)", "services jobs"),
 ];
 

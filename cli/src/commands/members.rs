@@ -1,13 +1,12 @@
-//! The commands for the machines, logins and keys of a cluster from `mesos init`.
+//! The commands for the machines, keys and defaults of a cluster from `mesos init`.
 
 use std::error::Error;
 use std::net::{IpAddr, Ipv4Addr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use client::cluster::Cluster;
-use client::settings::Settings;
 use daemon::store::replace_file;
 use messages::v1::AgentId;
 use messages::v1::master::Call;
@@ -15,9 +14,8 @@ use messages::v1::master::call::{MarkAgentGone, Type};
 use model::agent_name::address_in_id;
 use scheduler_core::spec::units::parse_duration;
 use setup::api::{operate, selected};
-use setup::commands::AddFramework;
-use setup::protocol::{FRAMEWORK_PREFIX, Listing, Password, Request};
-use setup::{Secret, TokenKind};
+use setup::protocol::{Listing, Request};
+use setup::{TokenKind, defaults};
 
 use super::agent_name::{id_of, missing};
 use super::operator::{call, note, send};
@@ -131,81 +129,6 @@ async fn remove_machine(
     ))
 }
 
-/// Lists or changes logins.
-#[derive(Debug, Args)]
-pub(crate) struct Logins {
-    #[command(subcommand)]
-    command: Option<LoginsCommand>,
-}
-
-#[derive(Debug, Subcommand)]
-enum LoginsCommand {
-    /// Prints the password of a login, for a browser or for Prometheus.
-    Show {
-        /// The login, such as `admin` or `reader`.
-        name: String,
-    },
-    /// Gives `admin` or `reader` a new password. Everybody else who uses it must log in again.
-    Reset {
-        /// The login.
-        name: String,
-    },
-    AddFramework(AddFramework),
-    /// Removes the login of a framework, and revokes its certificate.
-    Remove {
-        /// The framework's name.
-        name: String,
-    },
-}
-
-impl Logins {
-    pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
-        match self.command {
-            None => {
-                let listing: Listing = operate(Request::List).await?;
-                let rows = listing
-                    .logins
-                    .into_iter()
-                    .map(|(name, time)| [name, setup::date(time)]);
-                print_text(&table(["LOGIN", "CHANGED"], &Vec::from_iter(rows)))
-            }
-            Some(LoginsCommand::Show { name }) => {
-                let password: Password = operate(Request::ShowLogin(name)).await?;
-                print_text(&format!("{}\n", password.secret.expose()))
-            }
-            Some(LoginsCommand::Reset { name }) => reset(name).await,
-            Some(LoginsCommand::AddFramework(command)) => command.run().await,
-            Some(LoginsCommand::Remove { name }) => {
-                let is_whole = name.contains('/') || ["admin", "reader"].contains(&&*name);
-                let prefix = if is_whole { "" } else { FRAMEWORK_PREFIX };
-                operate::<()>(Request::RemoveLogin(format!("{prefix}{name}"))).await?;
-                let consequence = match name.starts_with(model::acls::TEAM_PREFIX) {
-                    true => "It is refused within seconds.",
-                    false => "Its tasks go on until its failover timeout or `mesos teardown`.",
-                };
-                print_hint(&format!("Removed {prefix}{name}. {consequence}\n"))
-            }
-        }
-    }
-}
-
-async fn reset(principal: String) -> Result<(), Box<dyn Error>> {
-    let secret = Secret::random();
-    let Password {
-        principal, secret, ..
-    } = operate(Request::ResetLogin { principal, secret }).await?;
-    let (mut settings, authority) = (Settings::load()?, &selected()?.authority);
-    let own = settings.clusters.values_mut();
-    for cluster in own.filter(|it| it.authority == *authority && it.principal == principal) {
-        secret.expose().clone_into(&mut cluster.secret);
-    }
-    settings.save()?;
-    print_hint(&format!(
-        "{principal} has a new password, which all machines take within seconds. Others need \
-         `mesos login` with a new token, and root on the servers needs `mesos init`.\n"
-    ))
-}
-
 /// Shows or exports the cluster's authority.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Authority {
@@ -217,17 +140,71 @@ pub(crate) enum Authority {
         #[arg(short, long)]
         output: PathBuf,
     },
+    /// Adds a name to the servers' certificates, so that browsers accept them under it.
+    AddName {
+        /// A host name or a public address.
+        #[arg(value_parser = setup::parse_name)]
+        name: String,
+    },
+    /// Takes such a name out.
+    RemoveName {
+        /// The name.
+        name: String,
+    },
 }
 
 impl Authority {
-    pub(crate) fn run(&self) -> Result<(), Box<dyn Error>> {
-        let Self::Export { output } = self else {
-            return print_text(&selected()?.authority);
-        };
-        let text = serde_json::to_vec_pretty(&setup::Cluster::load()?)?;
-        replace_file(output, &text)
-            .map_err(|error| format!("can't write {}: {error}", output.display()))?;
-        note("Whoever has this file can do everything in the cluster, and decrypt its secrets.");
-        Ok(())
+    pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
+        match self {
+            Self::Show => print_text(&selected()?.authority),
+            Self::Export { output } => export(&output),
+            Self::AddName { name } => set_name(name, true).await,
+            Self::RemoveName { name } => set_name(name, false).await,
+        }
+    }
+}
+
+fn export(output: &Path) -> Result<(), Box<dyn Error>> {
+    let text = serde_json::to_vec_pretty(&setup::Cluster::load()?)?;
+    replace_file(output, &text)
+        .map_err(|error| format!("can't write {}: {error}", output.display()))?;
+    note("Whoever has this file can do everything in the cluster, and decrypt its secrets.");
+    Ok(())
+}
+
+async fn set_name(name: String, is_certified: bool) -> Result<(), Box<dyn Error>> {
+    let mut names: Vec<String> = operate(Request::SetName { name, is_certified }).await?;
+    names.push("their own addresses".to_owned());
+    print_text(&format!(
+        "Within seconds, the servers' certificates are for: {}.\n",
+        names.join(", ")
+    ))
+}
+
+/// Lists or adopts the settings that new clusters have.
+#[derive(Debug, Args)]
+#[command(after_help = "Example: mesos defaults --adopt=task-homes")]
+pub(crate) struct Defaults {
+    /// Gives this setting to all machines, for good. Their schedulers and agents restart, and tasks go on.
+    #[arg(long, value_name = "NAME")]
+    adopt: Option<String>,
+}
+
+impl Defaults {
+    pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
+        if let Some(name) = self.adopt {
+            operate::<()>(Request::Adopt(name)).await?;
+            return print_text("The change applies within seconds.\n");
+        }
+        let listing: Listing = operate(Request::List).await?;
+        let lines = defaults::ALL.map(|it| {
+            let state = if listing.defaults.contains(it.name) {
+                "adopted"
+            } else {
+                "not adopted"
+            };
+            format!("{}: {state}\n  {}\n", it.name, it.effect)
+        });
+        print_text(&lines.concat())
     }
 }

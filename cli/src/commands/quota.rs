@@ -108,6 +108,14 @@ pub(super) async fn set_limit(
     set.run(cluster).await
 }
 
+/// Removes the quota of a role, if it has one.
+pub(super) async fn remove_if_set(cluster: &Cluster, role: &Role) -> Result<(), Box<dyn Error>> {
+    match config(cluster, role).await? {
+        Some(_) => remove(cluster, role).await,
+        None => Ok(()),
+    }
+}
+
 async fn remove(cluster: &Cluster, role: &Role) -> Result<(), Box<dyn Error>> {
     if config(cluster, role).await?.is_none() {
         return Err(

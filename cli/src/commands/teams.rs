@@ -7,13 +7,16 @@ use clap::{Args, Subcommand};
 use client::cluster::Cluster;
 use client::http_client::Authorization;
 use client::settings::masters;
+use serde_json::Value;
 use setup::Secret;
 use setup::api::operate;
+use setup::people::TeamAccess;
 use setup::protocol::{Listing, Password, Request};
 use setup::teams::{Right, principal, role, user};
 use tokio::time::{sleep, timeout};
 
-use super::quota::{Bounds, parse_bounds, set_limit};
+use super::quota::{Bounds, parse_bounds, remove_if_set, set_limit};
+use super::workloads::scheduler::Scheduler;
 use super::{print_hint, print_text};
 use crate::table::table;
 
@@ -33,15 +36,18 @@ pub(crate) struct Teams {
 
 #[derive(Debug, Subcommand)]
 enum Change {
-    /// Adds a team, or members to it. Prints a token for each member.
+    /// Adds a team, or members to it. A name that `mesos logins` lacks gets a login for this team alone.
     Add {
         /// The team. Its services and jobs are named `TEAM/…`.
         team: String,
-        /// The people who get a login. A new team without any gets `owner`.
+        /// Persons and programs. A new team without any gets `owner`.
         members: Vec<String>,
         /// Maximum resources of its tasks together, such as 'cpus:8;mem:16384'. '' removes the limit.
         #[arg(long, value_name = "AMOUNT", value_parser = parse_bounds)]
         quota: Option<Bounds>,
+        /// Lets these members only look. They must be from `mesos logins add`.
+        #[arg(long, requires = "members")]
+        read_only: bool,
     },
     /// Removes members, and ends their streams and shells. The team's services run on.
     Remove {
@@ -51,7 +57,12 @@ enum Change {
         #[arg(required = true)]
         members: Vec<String>,
     },
-    /// Gives a team a further right, such as `use_host_paths /srv/shop`.
+    /// Deletes a team that has no members, services, jobs, volumes or secrets.
+    Delete {
+        /// The team.
+        team: String,
+    },
+    /// Gives a team a further right, such as `publish_ports 80` or `use_host_paths /srv/shop`.
     Allow(Grant),
     /// Takes such a right back. What runs already goes on.
     Disallow(Grant),
@@ -63,7 +74,7 @@ struct Grant {
     team: String,
     /// The action of a rule, as a refusal names it.
     action: String,
-    /// The path, group or user to which it applies.
+    /// The port, path, group or user to which it applies.
     object: Option<String>,
 }
 
@@ -76,6 +87,7 @@ impl Teams {
                 team,
                 mut members,
                 quota,
+                read_only,
             }) => {
                 let is_new = !listing.teams.contains_key(&team);
                 if is_new && members.is_empty() {
@@ -87,22 +99,15 @@ impl Teams {
                     )
                     .into());
                 }
-                add(&team, &members, is_new, quota, cluster).await
+                let access = if read_only {
+                    TeamAccess::ReadOnly
+                } else {
+                    TeamAccess::Full
+                };
+                add(&team, &members, access, quota, &listing, cluster).await
             }
-            Some(Change::Remove { team, members }) => {
-                let mut logins = members.iter().map(|it| principal(&team, it));
-                if let Some(login) = logins.clone().find(|it| !listing.logins.contains_key(it)) {
-                    return Err(format!(
-                        "There is no login '{login}'. `mesos teams` lists the members."
-                    )
-                    .into());
-                }
-                for login in &mut logins {
-                    operate::<()>(Request::RemoveLogin(login.clone())).await?;
-                    print_hint(&format!("Removed {login}. It is refused within seconds.\n"))?;
-                }
-                Ok(())
-            }
+            Some(Change::Remove { team, members }) => remove(&team, &members, &listing).await,
+            Some(Change::Delete { team }) => delete(&team, cluster).await,
             Some(Change::Allow(grant)) => grant.set(true).await,
             Some(Change::Disallow(grant)) => grant.set(false).await,
         }
@@ -133,16 +138,14 @@ fn list(listing: &Listing) -> Result<(), Box<dyn Error>> {
         false => items.join(", "),
     };
     let rows = listing.teams.iter().map(|(team, rights)| {
-        let prefix = principal(team, "");
-        let members = listing
-            .logins
-            .keys()
-            .filter_map(|it| it.strip_prefix(&prefix));
+        let members = listing.members(team).into_iter();
         let right = |it: &Right| {
             Vec::from_iter([&it.action].into_iter().chain(&it.object).cloned()).join(" ")
         };
         let (members, rights) = (
-            members.map(str::to_owned).collect(),
+            members
+                .map(|(name, access)| with_access(name, access))
+                .collect(),
             rights.iter().map(right).collect(),
         );
         [
@@ -159,26 +162,112 @@ fn list(listing: &Listing) -> Result<(), Box<dyn Error>> {
     ))
 }
 
+/// Returns the name of a member or a team, with a mark if the member may only look.
+pub(super) fn with_access(name: &str, access: TeamAccess) -> String {
+    match access {
+        TeamAccess::Full => name.to_owned(),
+        TeamAccess::ReadOnly => format!("{name} (read-only)"),
+    }
+}
+
+async fn set_membership(
+    team: &str,
+    name: &str,
+    access: Option<TeamAccess>,
+) -> Result<(), Box<dyn Error>> {
+    let (team, name) = (team.to_owned(), name.to_owned());
+    operate(Request::SetMembership { team, name, access }).await
+}
+
+async fn remove(team: &str, members: &[String], listing: &Listing) -> Result<(), Box<dyn Error>> {
+    let present = listing.members(team);
+    if let Some(name) = members
+        .iter()
+        .find(|it| !present.iter().any(|(name, _)| name == it))
+    {
+        return Err(
+            format!("'{team}' has no member '{name}'. `mesos teams` lists the members.").into(),
+        );
+    }
+    for name in members {
+        if listing
+            .people
+            .get(name)
+            .is_some_and(|it| it.teams.contains_key(team))
+        {
+            set_membership(team, name, None).await?;
+            print_hint(&format!(
+                "Removed {name} from {team}. The change applies within seconds.\n"
+            ))?;
+        }
+        let login = principal(team, name);
+        if listing.logins.contains_key(&login) {
+            operate::<()>(Request::RemoveLogin(login.clone())).await?;
+            print_hint(&format!("Removed {login}. It is refused within seconds.\n"))?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes a team. Anything that it left behind would lose its user, and go to the next team of that name.
+async fn delete(team: &str, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+    let scheduler = Scheduler::new(cluster);
+    for (list, key, command) in [
+        ("workloads", "name", "status"),
+        ("volumes", "service", "volumes"),
+        ("secrets", "name", "secret"),
+    ] {
+        let all: Vec<Value> = scheduler.get(list).await?;
+        let mut names = all.iter().filter_map(|it| it.get(key)?.as_str());
+        if let Some(name) = names.find(|it| it.split('/').next() == Some(team)) {
+            return Err(format!(
+                "'{team}' is not empty: `mesos {command}` still lists {name}. Remove that first."
+            )
+            .into());
+        }
+    }
+    operate::<()>(Request::RemoveTeam(team.to_owned())).await?;
+    remove_if_set(cluster, &role(team).parse()?).await?;
+    print_text(&format!("Deleted the team {team}.\n"))
+}
+
 async fn add(
     team: &str,
     members: &[String],
-    is_new: bool,
+    access: TeamAccess,
     quota: Option<Bounds>,
+    listing: &Listing,
     cluster: &Cluster,
 ) -> Result<(), Box<dyn Error>> {
-    let mut tokens = String::new();
+    let (mut tokens, mut last_login) = (String::new(), None);
     for member in members {
-        let request = Request::AddMember {
-            team: team.to_owned(),
-            member: member.clone(),
-            secret: Secret::random(),
+        let (login, added) = if listing.people.contains_key(member)
+            || access == TeamAccess::ReadOnly
+        {
+            let added = set_membership(team, member, Some(access)).await;
+            (
+                member.clone(),
+                added.map(|()| format!("{member} is in the team {}.\n", with_access(team, access))),
+            )
+        } else {
+            let added = operate::<String>(Request::AddMember {
+                team: team.to_owned(),
+                member: member.clone(),
+                secret: Secret::random(),
+            })
+            .await;
+            (
+                principal(team, member),
+                added.map(|token| {
+                    format!("\nFor {member}, valid for a day:\n  mesos login {token}\n")
+                }),
+            )
         };
         // The members before this one are stored already.
-        let token: String = operate(request)
-            .await
-            .inspect_err(|_| drop(print_text(&tokens)))?;
-        tokens += &format!("\nFor {member}, valid for a day:\n  mesos login {token}\n");
+        tokens += &added.inspect_err(|_| drop(print_text(&tokens)))?;
+        last_login = Some(login);
     }
+    let is_new = !listing.teams.contains_key(team);
     if is_new {
         let user = user(team);
         print_text(&format!(
@@ -192,15 +281,15 @@ async fn add(
         ))?,
         None => {}
     }
-    if let Some(member) = members.last() {
-        await_daemons(team, member).await?;
+    if let Some(login) = last_login {
+        await_daemons(team, login).await?;
     }
     print_text(&tokens)
 }
 
 /// Waits until the master shows a member a scheduler that has the team's role. Both have then read their files.
-async fn await_daemons(team: &str, member: &str) -> Result<(), Box<dyn Error>> {
-    let password: Password = operate(Request::ShowLogin(principal(team, member))).await?;
+async fn await_daemons(team: &str, login: String) -> Result<(), Box<dyn Error>> {
+    let password: Password = operate(Request::ShowLogin(login)).await?;
     let login = Authorization::basic(&password.principal, password.secret.expose())?;
     let (cluster, role) = (
         Cluster::new(&masters(&password.servers), Some(login)),

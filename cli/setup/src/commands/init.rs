@@ -1,21 +1,21 @@
 //! `mesos init`.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use clap::Args;
-use rustls::pki_types::DnsName;
 
 use super::install::{self, Options};
 use super::{grow, restore, say};
 use crate::authority::{Authority, DAY};
 use crate::machine::{Cluster, Machine};
 use crate::membership::upkeep::is_due;
+use crate::protocol::PORT;
 use crate::roster::Roster;
 use crate::services::Service;
 use crate::token::TokenKind;
-use crate::{Result, checks, list, now};
+use crate::{Result, checks, defaults, list, now, parse_name};
 
 /// Creates a closed cluster, with this machine as its first server.
 #[derive(Debug, Args)]
@@ -41,14 +41,6 @@ fn parse_server(text: &str) -> Result<Ipv4Addr, &'static str> {
     let is_host = |it: &Ipv4Addr| !it.is_unspecified() && !it.is_multicast() && !it.is_broadcast();
     let address = text.trim().parse().ok().filter(is_host);
     address.ok_or("expected a machine's IPv4 address without a port, such as 10.0.0.1. Host names go into --names")
-}
-
-fn parse_name(text: &str) -> Result<String, &'static str> {
-    let text = text.trim();
-    let is_valid = text.parse::<IpAddr>().is_ok() || DnsName::try_from(text).is_ok();
-    is_valid
-        .then(|| text.to_owned())
-        .ok_or("expected a host name or an IP address")
 }
 
 impl Init {
@@ -88,14 +80,21 @@ impl Init {
             Some(backup) => restore::read(backup)?,
             None => Cluster::new(
                 Authority::new(self.names.clone())?,
-                Roster::new(self.servers()?, now()),
+                Roster {
+                    defaults: defaults::all(),
+                    ..Roster::new(self.servers()?, now())
+                },
             ),
         };
         let servers = cluster.roster.servers().to_vec();
         let address = checks::own_server(&servers)
             .map_err(|it| format!("{it} Run `mesos init` on one of the servers."))?;
-        let (mut machine, member) =
-            Machine::new(address, servers, cluster.authority.certificate.clone())?;
+        let (mut machine, member) = Machine::new(
+            address,
+            servers,
+            cluster.authority.certificate.clone(),
+            cluster.roster.defaults.clone(),
+        )?;
         self.options.equip(&mut machine)?;
         checks::nothing_foreign(&machine)?;
         checks::ports(&machine, &Service::of(&machine))?;
@@ -147,7 +146,7 @@ impl Init {
         let has_other_authority =
             restored.is_some_and(|it| it.authority.certificate != machine.authority);
         if has_other_authority || !self.names.is_empty() && self.names != cluster.authority.names {
-            return Err(format!("{belongs}, with another authority or other --names. Run `mesos leave --force` first.").into());
+            return Err(format!("{belongs}, with another authority or other --names. `mesos authority add-name` adds a name. For a new cluster, run `mesos leave --force` first.").into());
         }
         if self.servers.is_empty()
             || BTreeSet::from_iter(&self.servers) == BTreeSet::from_iter(&machine.servers)
@@ -186,7 +185,7 @@ impl Init {
         ));
         say(&format!(
             "\nKeep these tokens secret. They are valid for a day, and `mesos token` makes new ones.\n\
-             The pages are at https://{}:5050/, and `mesos logins show admin` prints their password.",
+             The pages are at https://{}:{PORT}/, and `mesos logins show admin` prints their password.",
             machine.address
         ));
     }

@@ -127,8 +127,12 @@ impl Join {
         let address = own_address(token)?;
         let (servers, greeting) = Servers::of_token(token).await?;
         checks::clock(Some(greeting.time))?;
-        let (mut machine, member) =
-            Machine::new(address, token.servers.clone(), greeting.authority)?;
+        let (mut machine, member) = Machine::new(
+            address,
+            token.servers.clone(),
+            greeting.authority,
+            greeting.defaults,
+        )?;
         if machine.is_server() && token.ticket.kind == TokenKind::Agent {
             return Err(
                 format!("{address} is a server. Use a token from `mesos token server`.").into(),

@@ -3,10 +3,12 @@
 use std::net::Ipv4Addr;
 
 use clap::Args;
-use client::settings::{KnownCluster, Settings};
+use client::gateway;
+use client::http_client::EndpointError;
+use client::settings::{KnownCluster, LOGIN_VARIABLE, Settings};
 
 use super::{read_token, say};
-use crate::api::Servers;
+use crate::api::{CallError, Servers};
 use crate::config::TASK_USER;
 use crate::protocol::{Call, Password};
 use crate::{Result, Secret, checks, list};
@@ -23,6 +25,10 @@ pub struct Login {
     /// Your name for the cluster. By default, the address of its first server.
     #[arg(long, requires = "token", value_parser = parse_name)]
     name: Option<String>,
+    /// Sends all requests to this one address of a server, such as a public name or the end of a tunnel. Without a token,
+    /// changes the current cluster. '' connects to each daemon directly.
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_gateway, conflicts_with = "remove")]
+    via: Option<String>,
     /// Makes the cluster of this name the current one.
     #[arg(long = "use", value_name = "NAME", conflicts_with_all = ["token", "remove"])]
     current: Option<String>,
@@ -39,6 +45,18 @@ fn parse_name(text: &str) -> Result<String, &'static str> {
     is_plain
         .then(|| text.to_owned())
         .ok_or("expected letters, digits, '-', '_' and '.'")
+}
+
+/// Parses the address of a gateway, and adds the usual port. An empty text stays empty.
+///
+/// # Errors
+///
+/// If it is no host with an optional port.
+pub fn parse_gateway(text: &str) -> Result<String, EndpointError> {
+    if text.is_empty() {
+        return Ok(String::new());
+    }
+    gateway::parse(text).map(|it| it.authority())
 }
 
 impl Login {
@@ -58,11 +76,15 @@ impl Login {
             }
             if self.remove.is_some() {
                 settings.clusters.remove(name);
+                settings.gateways.remove(name);
                 settings.current.take_if(|it| it == name);
             } else {
                 settings.current = Some(name.clone());
             }
             settings.save()?;
+        }
+        if self.via.is_some() {
+            self.store_gateway(&mut settings)?;
         }
         for (name, cluster) in &settings.clusters {
             let mark = if settings.current.as_ref() == Some(name) {
@@ -70,8 +92,13 @@ impl Login {
             } else {
                 ""
             };
+            let via = settings
+                .gateways
+                .get(name)
+                .map(|it| format!(", via {it}"))
+                .unwrap_or_default();
             say(&format!(
-                "{name}{mark}: {} at {}",
+                "{name}{mark}: {} at {}{via}",
                 cluster.principal,
                 list(&cluster.servers)
             ));
@@ -84,9 +111,38 @@ impl Login {
         Ok(())
     }
 
+    /// Stores the way to the current cluster.
+    fn store_gateway(&self, settings: &mut Settings) -> Result<()> {
+        let name = settings
+            .current
+            .clone()
+            .ok_or("You have no current cluster. Add a token, or --use.")?;
+        match self.gateway() {
+            Some(address) => settings.gateways.insert(name, address.to_owned()),
+            None => settings.gateways.remove(&name),
+        };
+        settings.save()?;
+        Ok(())
+    }
+
+    fn gateway(&self) -> Option<&str> {
+        self.via.as_deref().filter(|it| !it.is_empty())
+    }
+
     async fn log_in(&self, token: &str) -> Result<()> {
         let token = read_token(token, "mesos login")?;
-        let (servers, greeting) = Servers::of_token(&token).await?;
+        if let Some(address) = self.gateway() {
+            gateway::select(gateway::parse(address)?);
+        }
+        let (servers, greeting) = Servers::of_token(&token).await.map_err(|error| {
+            let is_outside = error.is::<CallError>() && self.via.is_none();
+            let advice = if is_outside {
+                "\nFrom outside the cluster's network, add --via with a server's public address."
+            } else {
+                ""
+            };
+            format!("{error}{advice}")
+        })?;
         let password = servers
             .call(&Call::LogIn {
                 ticket: token.ticket,
@@ -106,11 +162,14 @@ impl Login {
             &principal,
             &secret,
         )?;
+        self.store_gateway(&mut Settings::load()?)?;
         say(&format!(
             "Your commands now use the cluster {name}, as {principal}. Try `mesos status`."
         ));
-        if std::env::var_os("MESOS_MASTER").is_some() {
-            say("Unset MESOS_MASTER, which takes precedence.");
+        for variable in ["MESOS_MASTER", LOGIN_VARIABLE] {
+            if std::env::var_os(variable).is_some() {
+                say(&format!("Unset {variable}, which takes precedence."));
+            }
         }
         Ok(())
     }

@@ -10,6 +10,7 @@ use tracing::info;
 
 use super::{Desk, Outcome, Refusal, json, refuse};
 use crate::authority::{DAY, Member, PublicKey};
+use crate::people::Rank;
 use crate::protocol::{FRAMEWORK_PREFIX, ListedMachine, Listing, Password, Request};
 use crate::roster::{ADMIN, Login, READER, Roster};
 use crate::secret::Secret;
@@ -18,6 +19,15 @@ use crate::secret::Secret;
 const MAX_TOKEN_DAYS: u32 = 30;
 /// Maximum length of a framework's name.
 const MAX_NAME_BYTES: usize = 64;
+
+/// Checks the secret of a login. Agents hold plain hashes of them, and the masters' file has one on each line.
+pub(super) fn check_secret(secret: &Secret) -> Result<(), Refusal> {
+    let text = secret.expose();
+    if !(32..=128).contains(&text.len()) || !text.chars().all(|it| it.is_ascii_alphanumeric()) {
+        return refuse(400, "A password has 32 to 128 random letters and digits.");
+    }
+    Ok(())
+}
 
 impl Desk {
     pub(super) fn operate(
@@ -34,11 +44,16 @@ impl Desk {
                 "The principal or its secret is wrong. Run `mesos login` with a new token.",
             );
         }
-        if principal != ADMIN && !(principal == READER && matches!(request, Request::List)) {
+        let needed = match request {
+            Request::SetPassword(_) => Rank::Member,
+            Request::List => Rank::Reader,
+            _ => Rank::Admin,
+        };
+        if self.roster().rank(principal) < needed {
             return refuse(
                 403,
                 format!(
-                    "Only the login '{ADMIN}' may do that. On a server, `mesos init` gives it back to root."
+                    "Only the login '{ADMIN}' and other administrators may do that. On a server, `mesos init` gives that login back to root."
                 ),
             );
         }
@@ -62,11 +77,13 @@ impl Desk {
             Request::RemoveMachine(address) => self.remove_machine(address, now),
             Request::ShowLogin(name) => Ok(Outcome::Answer(json(self.password(&name)?))),
             Request::ResetLogin { principal, secret } => {
-                if ![ADMIN, READER].contains(&principal.as_str()) {
+                if ![ADMIN, READER].contains(&principal.as_str())
+                    && self.person(&principal).is_none()
+                {
                     return refuse(
                         400,
                         format!(
-                            "Only '{ADMIN}' and '{READER}' can be reset. Remove any other login, and add it again."
+                            "Only '{ADMIN}', '{READER}', persons and programs can be reset. Remove any other login, and add it again."
                         ),
                     );
                 }
@@ -81,17 +98,19 @@ impl Desk {
                 secret,
                 certificate,
             } => self.add_framework(&name, secret, certificate, now),
+            Request::RemoveLogin(name) if self.person(&name).is_some() => {
+                self.remove_person(&name, now)
+            }
             Request::RemoveLogin(name) => {
                 self.password(&name)?;
                 if !name.starts_with(FRAMEWORK_PREFIX) && !name.starts_with(TEAM_PREFIX) {
                     return refuse(
                         400,
-                        "Only logins of frameworks and members can be removed. `mesos logins reset` changes a password.",
+                        "Only logins of frameworks, members, persons and programs can be removed. `mesos logins reset` changes a password.",
                     );
                 }
                 let change = self.roster().with_login(&name, None, now);
-                self.merge(change.clone());
-                Ok(Outcome::Changed(change.into(), Value::Null))
+                self.commit(change, Value::Null)
             }
             Request::AddMember {
                 team,
@@ -103,10 +122,23 @@ impl Desk {
                 right,
                 is_granted,
             } => self.set_right(&team, right, is_granted, now),
+            Request::RemoveTeam(team) => self.remove_team(&team, now),
+            Request::AddPerson {
+                name,
+                rank,
+                is_program,
+                secret,
+            } => self.add_person(&name, rank, is_program, secret, now),
+            Request::SetMembership { team, name, access } => {
+                self.set_membership(&team, &name, access, now)
+            }
+            Request::SetPassword(hash) => self.set_password(principal, hash, now),
+            Request::SetName { name, is_certified } => self.set_name(&name, is_certified, now),
+            Request::Adopt(name) => self.adopt(name),
         }
     }
 
-    fn listing(&self) -> Listing {
+    pub(super) fn listing(&self) -> Listing {
         let roster = self.roster();
         let awaited = roster
             .servers()
@@ -127,6 +159,8 @@ impl Desk {
         Listing {
             machines,
             teams: roster.teams(),
+            people: roster.people(),
+            defaults: roster.defaults.clone(),
             logins: logins
                 .map(|(name, it)| (name.clone(), it.seconds()))
                 .collect(),
@@ -149,8 +183,7 @@ impl Desk {
             );
         }
         let change = self.roster().with_machine(address, None, now);
-        self.merge(change.clone());
-        Ok(Outcome::Changed(change.into(), Value::Null))
+        self.commit(change, Value::Null)
     }
 
     /// Stores a login, and returns the change.
@@ -161,11 +194,7 @@ impl Desk {
         member: Option<Member>,
         now: Duration,
     ) -> Result<Roster, Refusal> {
-        // Agents hold plain hashes of passwords, and the masters' file has one on each line.
-        let text = secret.expose();
-        if !(32..=128).contains(&text.len()) || !text.chars().all(|it| it.is_ascii_alphanumeric()) {
-            return refuse(400, "A password has 32 to 128 random letters and digits.");
-        }
+        check_secret(&secret)?;
         let change = self
             .roster()
             .with_login(principal, Some(Login { secret, member }), now);
@@ -208,7 +237,7 @@ impl Desk {
                     id: secret.derive("certificate").id(),
                     key,
                 };
-                let certificate = self.cluster.authority.certify(&member, address, now)?;
+                let certificate = self.cluster.authority.certify(&member, address, [], now)?;
                 (Some(member), Some(certificate))
             }
             None => (former.as_ref().and_then(|it| it.member.clone()), None),

@@ -1,11 +1,12 @@
 //! The administrator's requests about teams.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::{Desk, Outcome, Refusal, refuse};
-use crate::roster::Roster;
+use crate::roster::{Roster, change_of, find};
 use crate::secret::Secret;
 use crate::teams::{Right, principal};
 
@@ -30,14 +31,22 @@ fn is_team_name(name: &str) -> bool {
         && name != "mesos-proxy"
 }
 
+pub(super) fn check_member_name(member: &str) -> Result<(), Refusal> {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_.@".contains(it);
+    if !(1..=MAX_MEMBER_BYTES).contains(&member.len()) || !member.chars().all(is_plain) {
+        return refuse(
+            400,
+            format!(
+                "A member's name has up to {MAX_MEMBER_BYTES} letters, digits, '-', '_', '.' and '@'."
+            ),
+        );
+    }
+    Ok(())
+}
+
 impl Desk {
-    pub(super) fn add_member(
-        &mut self,
-        team: &str,
-        member: &str,
-        secret: Secret,
-        now: Duration,
-    ) -> Result<Outcome, Refusal> {
+    /// Returns the change that adds a team. It is empty if the team exists.
+    pub(super) fn with_new_team(&self, team: &str, now: Duration) -> Result<Roster, Refusal> {
         if !is_team_name(team) {
             return refuse(
                 400,
@@ -46,26 +55,59 @@ impl Desk {
                 ),
             );
         }
-        let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_.@".contains(it);
-        if !(1..=MAX_MEMBER_BYTES).contains(&member.len()) || !member.chars().all(is_plain) {
+        self.check_room()?;
+        let teams = self.roster().teams();
+        if teams.contains_key(team) {
+            return Ok(Roster::default());
+        }
+        if teams.len() >= MAX_TEAMS {
             return refuse(
-                400,
+                507,
+                format!("The cluster has {MAX_TEAMS} teams, which is the limit."),
+            );
+        }
+        Ok(self.roster().with_team(team, [].into(), now))
+    }
+
+    fn rights(&self, team: &str) -> Result<&BTreeSet<Right>, Refusal> {
+        match find(&self.roster().teams, team) {
+            Some(rights) => Ok(rights),
+            None => refuse(
+                404,
+                format!("There is no team '{team}'. `mesos teams` lists them."),
+            ),
+        }
+    }
+
+    pub(super) fn remove_team(&mut self, team: &str, now: Duration) -> Result<Outcome, Refusal> {
+        self.rights(team)?;
+        if let Some((member, _)) = self.listing().members(team).first() {
+            return refuse(
+                409,
                 format!(
-                    "A member's name has up to {MAX_MEMBER_BYTES} letters, digits, '-', '_', '.' and '@'."
+                    "'{team}' still has members. Begin with `mesos teams remove {team} {member}`."
                 ),
             );
         }
-        self.check_room()?;
-        let mut change = Roster::default();
-        if !self.roster().teams.contains_key(team) {
-            if self.roster().teams.len() >= MAX_TEAMS {
-                return refuse(
-                    507,
-                    format!("The cluster has {MAX_TEAMS} teams, which is the limit."),
-                );
-            }
-            change = self.roster().with_team(team, [].into(), now);
-        }
+        let teams = change_of(&self.roster().teams, team, None, now);
+        self.commit(
+            Roster {
+                teams,
+                ..Roster::default()
+            },
+            Value::Null,
+        )
+    }
+
+    pub(super) fn add_member(
+        &mut self,
+        team: &str,
+        member: &str,
+        secret: Secret,
+        now: Duration,
+    ) -> Result<Outcome, Refusal> {
+        let mut change = self.with_new_team(team, now)?;
+        check_member_name(member)?;
         let principal = principal(team, member);
         if self.roster().login(&principal).is_none() {
             change.merge(self.set_login(&principal, secret, None, now)?);
@@ -83,12 +125,7 @@ impl Desk {
         is_granted: bool,
         now: Duration,
     ) -> Result<Outcome, Refusal> {
-        let Some(mut rights) = self.roster().teams().remove(team) else {
-            return refuse(
-                404,
-                format!("There is no team '{team}'. `mesos teams` lists them."),
-            );
-        };
+        let mut rights = self.rights(team)?.clone();
         if !is_granted {
             if !rights.remove(&right) {
                 return refuse(
@@ -109,7 +146,6 @@ impl Desk {
             );
         }
         let change = self.roster().with_team(team, rights, now);
-        self.merge(change.clone());
-        Ok(Outcome::Changed(change.into(), Value::Null))
+        self.commit(change, Value::Null)
     }
 }

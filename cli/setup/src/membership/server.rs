@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use daemon::{Batch, BatchActor, CertificateRole, CredentialsFile, SharedSnapshot};
+use daemon::{Batch, BatchActor, CertificateRole, SharedSnapshot};
 use futures_util::future::join_all;
 use model::release::RELEASE;
 use runtime::http::{Help, Method, Request, Responder, Response};
@@ -16,18 +16,23 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use tracing::warn;
 
+use super::gateway;
+use super::logins::Logins;
+use crate::Result;
 use crate::api::Servers;
 use crate::checks::accepts;
 use crate::desk::{Desk, Outcome, Refusal, digest};
 use crate::machine::{Cluster, Machine};
+use crate::people::Rank;
 use crate::protocol::{Call, Exchange, Greeting, PORT};
-use crate::roster::{ADMIN, READER, Roster};
+use crate::roster::{ADMIN, FORMAT, Roster};
 use crate::services::AGENT_PORT;
-use crate::{Result, config};
 
 const ACTOR: &str = "membership";
 /// Maximum size of a call.
 const MAX_CALL_BYTES: usize = 8 << 10;
+/// Maximum size of all requests that arrive at the same time. Those for the gateway can be as large as any daemon's.
+const MAX_BODIES_BYTES: usize = 128 << 20;
 /// Maximum time that a change waits for another server. One that misses it catches up by comparing rosters.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time between two comparisons with the other servers' rosters.
@@ -39,6 +44,21 @@ const METRICS: &[Description] = &[
         "membership_calls_refused_total",
         "Calls that were refused, such as attempts to join with a wrong token or above the rate limit.",
     ),
+    Description::counter(
+        "membership/logins_refused",
+        "membership_logins_refused_total",
+        "Requests with a wrong login, or above the rate limit for checking chosen passwords.",
+    ),
+    Description::gauge(
+        "membership/gateway_requests",
+        "membership_gateway_requests",
+        "Requests and streams that the gateway is passing on.",
+    ),
+    Description::counter(
+        "membership/gateway_requests_refused",
+        "membership_gateway_requests_refused_total",
+        "Requests that the gateway has refused, because it or their login had too many.",
+    ),
     Description::gauge(
         "membership/roster_entries",
         "membership_roster_entries",
@@ -46,8 +66,8 @@ const METRICS: &[Description] = &[
     ),
 ];
 
-/// The roster of another server.
-struct Heard(Roster);
+/// The response of the server with this address to a comparison.
+struct Heard(Ipv4Addr, Exchange);
 /// Whether this server restarts its ZooKeeper. The sender is told when the other servers can see that.
 struct RestartsZooKeeper(bool, oneshot::Sender<()>);
 
@@ -79,27 +99,29 @@ pub(super) async fn start(
     cluster: Cluster,
     others: Servers,
 ) -> Result<(Server, oneshot::Receiver<String>)> {
-    let logins = CredentialsFile::open(&config::kept("credentials"))?;
     let mut config = NodeConfig::new((machine.address, PORT).into());
     config.delegate = Some(ACTOR.into());
     config.http_threads = 1;
     config.limits = Limits {
-        body: MAX_CALL_BYTES,
+        bodies: MAX_BODIES_BYTES,
         ..Limits::default()
     };
-    let node = Node::start(config).await?;
-    guard(&node, logins);
-    daemon::metrics::describe(node.metrics(), METRICS);
-
     let written = Arc::new(cluster.clone());
     let published = SharedSnapshot::new(Arc::new(Arc::clone(&written)).into());
+    let node = Node::start(config).await?;
+    guard(&node, Arc::clone(&published));
+    gateway::install(&node, machine, Arc::clone(&published))?;
+    daemon::metrics::describe(node.metrics(), METRICS);
+
     let latest = Arc::clone(&published);
     let entries = move || latest.load().roster.size() as f64;
     node.metrics()
         .pull_gauge("membership/roster_entries", entries);
     let (failed, reason) = oneshot::channel();
+    let mut desk = Desk::new(cluster);
+    desk.upgraded.insert(machine.address);
     let actor = Membership {
-        desk: Desk::new(cluster),
+        desk,
         batch: Batch::new(Arc::clone(&published)),
         written,
         others: others.clone(),
@@ -117,28 +139,30 @@ pub(super) async fn start(
     ))
 }
 
-/// Closes all of a node but the actor's own endpoints. People may read its metrics, and the administrator everything.
-fn guard(node: &Node, logins: CredentialsFile) {
-    tokio::spawn(logins.clone().watch(node.clone()));
+/// Closes all of a node but the actor's own endpoints. Every login may use the gateway, readers also the metrics, and
+/// administrators everything.
+fn guard(node: &Node, published: SharedSnapshot<Arc<Cluster>>) {
+    let logins = Logins::new(node);
     node.guard_messages(|_, _| Err("This port takes no messages.".to_owned()));
     node.guard(move |_, endpoint, request| {
-        let login = request
-            .header("authorization")
-            .and_then(daemon::basic_credentials);
-        let login =
-            login.filter(|(principal, secret)| logins.current().are_valid(principal, secret));
-        match (login.map(|it| it.0).as_deref(), endpoint) {
-            (_, "/membership/authority" | "/membership/v1") | (Some(ADMIN), _) => Ok(None),
-            (Some(READER), "/metrics" | "/metrics/snapshot") => Ok(None),
-            (Some(_), _) => Err(Response::text(
+        let (needed, header) = match endpoint {
+            "/membership/authority" | "/membership/v1" => return Ok(None),
+            gateway::ENDPOINT => (Rank::Member, gateway::login_header(request)),
+            "/metrics" | "/metrics/snapshot" => (Rank::Reader, "authorization"),
+            _ => (Rank::Admin, "authorization"),
+        };
+        let roster = &published.load().roster;
+        let principal = logins.admit(roster, request, header)?;
+        if roster.rank(&principal) < needed {
+            return Err(Response::text(
                 403,
-                format!("Only the login '{ADMIN}' may do that.\n"),
-            )),
-            (None, _) => Err(
-                Response::text(401, "This needs a principal and its secret.\n")
-                    .with("WWW-Authenticate", "Basic realm=\"mesos-membership\""),
-            ),
+                format!(
+                    "Only the login '{ADMIN}' and other administrators may do that.
+"
+                ),
+            ));
         }
+        Ok(Some(principal))
     });
 }
 
@@ -160,8 +184,11 @@ impl Server {
                     .map(async |it| it.call::<Exchange>(&call).await),
             )
             .await;
-            for roster in answers.into_iter().flatten().filter_map(|it| it.roster) {
-                self.node.send_local(&actor, &actor, Heard(roster));
+            for (address, answer) in self.others.addresses().iter().zip(answers) {
+                if let Ok(answer) = answer {
+                    self.node
+                        .send_local(&actor, &actor, Heard(*address, answer));
+                }
             }
             sleep(COMPARISON_INTERVAL).await;
         }
@@ -206,6 +233,7 @@ impl Membership {
         responder.answer(Response::json(&Greeting {
             authority: self.written.authority.certificate.clone(),
             time: context.wall_time().as_secs(),
+            defaults: self.written.roster.defaults.clone(),
         }));
     }
 
@@ -214,6 +242,12 @@ impl Membership {
             return responder.answer(Response::method_not_allowed(
                 &["POST"],
                 request.method().name(),
+            ));
+        }
+        if request.body().len() > MAX_CALL_BYTES {
+            return responder.answer(Response::text(
+                413,
+                format!("A call has at most {MAX_CALL_BYTES} bytes.\n"),
             ));
         }
         let peer = request
@@ -270,7 +304,13 @@ impl Actor for Membership {
         declaration
             .on_local(
                 "The roster of another server.",
-                |actor: &mut Self, _, Heard(roster), _| actor.desk.merge(roster),
+                |actor: &mut Self, _, Heard(address, answer), _| {
+                    actor
+                        .desk
+                        .upgraded
+                        .extend((answer.format >= Some(FORMAT)).then_some(address));
+                    actor.desk.merge(answer.roster.unwrap_or_default());
+                },
             )
             .on_local(
                 "ZooKeeper's restart begins or ends.",

@@ -13,10 +13,11 @@ use super::server::Server;
 use super::zookeeper_restart;
 use crate::api::Servers;
 use crate::authority::needs_renewal;
+use crate::files::File;
 use crate::machine::{Cluster, Machine};
 use crate::protocol::{Call, Grant};
 use crate::services::{Service, has_systemd, systemctl};
-use crate::{Result, config, now, teams};
+use crate::{Result, config, list, now, teams, upgrade};
 
 /// Time between looks at the clock and, on a server, at the roster.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,7 +43,7 @@ fn write(machine: &mut Machine, grant: &Grant, cluster: Option<&Cluster>) -> Res
     }
     // A server must start even if this fails.
     if let Err(error) = teams::create_users(&grant.teams) {
-        warn!("{error}. That team's tasks fail on this machine");
+        warn!("{error}. That user's tasks fail on this machine");
     }
     if grant.certificate.is_some() {
         info!("renewed this machine's certificate");
@@ -59,16 +60,41 @@ fn write(machine: &mut Machine, grant: &Grant, cluster: Option<&Cluster>) -> Res
         grown.save()?;
         *machine = grown;
     }
+    // A server that is behind sends fewer defaults.
+    if !grant.defaults.is_subset(&machine.defaults) {
+        *machine = adopt_defaults(machine.clone(), grant)?;
+    }
     Ok(())
+}
+
+/// Changes the machine's settings for the defaults in a grant, and restarts the daemons that read them.
+fn adopt_defaults(mut machine: Machine, grant: &Grant) -> Result<Machine> {
+    machine.defaults.extend(grant.defaults.iter().cloned());
+    for change in upgrade::apply(&machine)? {
+        warn!("{change}");
+    }
+    if has_systemd() {
+        systemctl(
+            "try-restart --no-block",
+            &[Service::Scheduler, Service::Agent],
+        )?;
+    }
+    machine.save()?;
+    Ok(machine)
 }
 
 /// Updates the files of a server from its own copy of the roster.
 pub(super) async fn update_server(machine: &mut Machine, cluster: &Cluster) -> Result<()> {
-    let grant = cluster.grant_to(machine, is_due().then(now))?;
+    // The names in the present certificate. Those from `mesos init` need no such record.
+    let names = (!cluster.roster.names.is_empty())
+        .then(|| File::public(config::kept("names"), list(cluster.names())));
+    let renews = is_due() || names.as_ref().is_some_and(|it| !it.is_written());
+    let grant = cluster.grant_to(machine, renews.then(now))?;
     if grant.certificate.is_some() {
         zookeeper_restart::note_renewal(machine).await?;
     }
-    write(machine, &grant, Some(cluster))
+    write(machine, &grant, Some(cluster))?;
+    names.iter().try_for_each(|it| it.write().map(drop))
 }
 
 /// Updates the files of a server whenever its roster has changed, or its certificate is due.

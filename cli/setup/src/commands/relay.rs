@@ -1,0 +1,118 @@
+//! `mesos relay`.
+
+use std::net::{Ipv4Addr, SocketAddr};
+
+use clap::Args;
+use client::login::Login;
+use client::settings::{MASTER_PORT, Settings};
+use nix::unistd::Uid;
+use runtime::http::{Help, Published, Request, Responder, Response};
+use runtime::{Node, NodeConfig};
+
+use super::say;
+use crate::Result;
+use crate::api::{Servers, selected};
+use crate::membership::gateway::{MASTER_PATH, SCHEDULER_PATH};
+use crate::protocol::PORT;
+use crate::relay::{self, Relayed};
+
+/// Serves the master's and the scheduler's APIs on loopback, without TLS and under your login.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Example: mesos relay --port=5050 --scheduler-port=8080\n\n\
+    It runs until Ctrl-C, and admits only programs of your own Unix user."
+)]
+pub struct Relay {
+    /// The port for the master's API. 0 takes a free one.
+    #[arg(long, default_value_t = MASTER_PORT)]
+    port: u16,
+    /// The port for the scheduler's API. 0 takes a free one.
+    #[arg(long, default_value_t = 8080, value_name = "PORT")]
+    scheduler_port: u16,
+}
+
+impl Relay {
+    /// Runs the command for the cluster that `--master` selects.
+    ///
+    /// # Errors
+    ///
+    /// If the user has no login there, or a port is taken.
+    pub async fn run(&self, master: Option<String>) -> Result<()> {
+        Settings::load()?.select_login(master)?;
+        let master = listen(self.port, "--port", MASTER_PATH).await?;
+        let scheduler = listen(self.scheduler_port, "--scheduler-port", SCHEDULER_PATH).await?;
+        say(&format!(
+            "Ready. Your programs act as {} at\n  http://{} (master)\n  http://{} (scheduler)",
+            Login::new(None, None)?.principal.unwrap_or_default(),
+            master.address(),
+            scheduler.address()
+        ));
+        daemon::interrupted().await;
+        Ok(())
+    }
+}
+
+/// Opens a port that leads to a path of the cluster's gateways.
+async fn listen(port: u16, flag: &str, path: &'static str) -> Result<Node> {
+    let cluster = selected()?;
+    let client = Servers::new(&cluster.authority, &cluster.servers)?
+        .node()
+        .clone();
+    let authorization = Login::new(None, None)?
+        .authorization
+        .map(|it| it.header().clone());
+    let serve = move |request: Request, responder: Responder| {
+        let (node, authorization) = (client.clone(), authorization.clone());
+        tokio::task::spawn_local(async move {
+            let relayed = Relayed {
+                node: &node,
+                request: &request,
+                authorization,
+            };
+            match relayed
+                .send_to_any(
+                    &cluster.servers,
+                    PORT,
+                    &format!("{path}{}", request.target()),
+                )
+                .await
+            {
+                Ok(upstream) => relay::respond(upstream, responder).await,
+                Err(error) => responder.answer(relay::failure(&error)),
+            }
+        });
+    };
+    let node = Node::start(NodeConfig::new((Ipv4Addr::LOCALHOST, port).into())).await;
+    let node = node.map_err(|error| format!("{error}. Choose another port with {flag}."))?;
+    let address = node.address();
+    node.guard_messages(|_, _| Err("A relay takes no messages: use the HTTP API.".to_owned()));
+    node.guard(move |_, _, request| {
+        let is_own =
+            request.peer().and_then(|peer| owner(peer, address)) == Some(Uid::effective().as_raw());
+        is_own.then_some(None).ok_or_else(|| {
+            Response::text(
+                403,
+                "This relay is another user's. Start your own: `mesos relay`.\n",
+            )
+        })
+    });
+    node.divert(
+        "/relay",
+        |_| true,
+        Published::later(Help::new("Leads to the cluster.", ""), serve),
+    );
+    Ok(node)
+}
+
+/// Returns the ID of the user who has connected from `peer` to a `server` on this machine.
+fn owner(peer: SocketAddr, server: SocketAddr) -> Option<u32> {
+    // Java connects to IPv4 addresses from IPv6 sockets.
+    let tables = [procfs::net::tcp, procfs::net::tcp6]
+        .into_iter()
+        .flat_map(|read| read().unwrap_or_default());
+    let plain = |it: SocketAddr| SocketAddr::new(it.ip().to_canonical(), it.port());
+    // A closed socket has no inode, and Linux may list it as root's.
+    let mut open = tables.filter(|it| it.inode != 0);
+    open.find(|it| plain(it.local_address) == peer && plain(it.remote_address) == server)
+        .map(|it| it.uid)
+}

@@ -1,0 +1,153 @@
+//! Checks the logins of HTTP requests against the roster: by their random secrets, or by passwords that they have chosen.
+//!
+//! Only this daemon accepts a chosen password. So it never reaches an agent, whose root could try to guess it.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use runtime::Node;
+use runtime::http::{Request, Response};
+use runtime::metrics::Counter;
+use tracing::warn;
+
+use crate::Secret;
+use crate::people::hash_password;
+use crate::roster::{Roster, find};
+
+/// Time after a wrong password in which no other is checked. It limits guessing, and the processor time that this takes.
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(250);
+
+const REFUSED: &str = "This needs a login and its password. `mesos logins password` sets yours. If your login was reset \
+                       or removed, ask an administrator for a new token.\n";
+
+pub(super) struct Logins {
+    passwords: Mutex<Passwords>,
+    refused: Counter,
+}
+
+#[derive(Default)]
+struct Passwords {
+    /// A quick hash of the last right password of each login. A browser sends it with every request.
+    verified: BTreeMap<String, Secret>,
+    last_failure: Option<Instant>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Verdict {
+    Right,
+    Wrong,
+    TooSoon,
+}
+
+impl Logins {
+    pub(super) fn new(node: &Node) -> Self {
+        Self {
+            passwords: Mutex::default(),
+            refused: node.metrics().counter("membership/logins_refused"),
+        }
+    }
+
+    /// Returns the principal in a header of the request, or the refusal.
+    pub(super) fn admit(
+        &self,
+        roster: &Roster,
+        request: &Request,
+        header: &str,
+    ) -> Result<String, Response> {
+        let challenge = || {
+            Response::text(401, REFUSED)
+                .with("WWW-Authenticate", "Basic realm=\"mesos-membership\"")
+        };
+        let (principal, password) = request
+            .header(header)
+            .and_then(daemon::basic_credentials)
+            .ok_or_else(challenge)?;
+        let mut passwords = self
+            .passwords
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let refusal = match passwords.check(roster, &principal, &password.into(), Instant::now()) {
+            Verdict::Right => return Ok(principal),
+            Verdict::Wrong => challenge(),
+            Verdict::TooSoon => Response::text(429, "Too many wrong passwords. Try again.\n")
+                .with("Retry-After", "1"),
+        };
+        self.refused.increment();
+        warn!(
+            client = request.peer().map(|it| it.to_string()),
+            principal, "audit: refused a principal or its secret"
+        );
+        Err(refusal)
+    }
+}
+
+impl Passwords {
+    fn check(&mut self, roster: &Roster, principal: &str, given: &Secret, now: Instant) -> Verdict {
+        let (secret, stored) = match (roster.login(principal), find(&roster.passwords, principal)) {
+            (Some(login), _) if login.secret.matches(given) => return Verdict::Right,
+            (Some(login), Some(stored)) => (&login.secret, stored),
+            _ => return Verdict::Wrong,
+        };
+        let quick = secret.derive(stored.expose()).derive(given.expose());
+        if self
+            .verified
+            .get(principal)
+            .is_some_and(|it| it.matches(&quick))
+        {
+            return Verdict::Right;
+        }
+        // The pause must also hide whether a guess was right, so a wrong one ends the use of the quick hash.
+        self.verified.remove(principal);
+        if self
+            .last_failure
+            .is_some_and(|it| now < it + PAUSE_AFTER_FAILURE)
+        {
+            return Verdict::TooSoon;
+        }
+        if !hash_password(given.expose(), secret).matches(stored) {
+            self.last_failure = Some(now);
+            return Verdict::Wrong;
+        }
+        self.verified.insert(principal.to_owned(), quick);
+        Verdict::Right
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::roster::{Login, READER, change_of};
+
+    #[test]
+    fn guesses_are_slow_and_a_reset_ends_the_password() {
+        let mut roster = Roster::new(Vec::new(), Duration::ZERO);
+        let secret = roster.login(READER).unwrap().secret.clone();
+        roster.passwords = change_of(
+            &roster.passwords,
+            READER,
+            Some(hash_password("right", &secret)),
+            Duration::ZERO,
+        );
+        let (mut passwords, start) = (Passwords::default(), Instant::now());
+        let mut check = |roster: &Roster, given: &str, pauses| {
+            passwords.check(
+                roster,
+                READER,
+                &given.to_owned().into(),
+                start + PAUSE_AFTER_FAILURE * pauses,
+            )
+        };
+        assert_eq!(check(&roster, "right", 0), Verdict::Right);
+        assert_eq!(check(&roster, "wrong", 0), Verdict::Wrong);
+        assert_eq!(check(&roster, "right", 0), Verdict::TooSoon);
+        assert_eq!(check(&roster, secret.expose(), 0), Verdict::Right);
+        assert_eq!(check(&roster, "right", 1), Verdict::Right);
+        let login = Login {
+            secret: Secret::random(),
+            member: None,
+        };
+        roster.merge(roster.with_login(READER, Some(login), Duration::ZERO));
+        assert_eq!(check(&roster, "right", 1), Verdict::Wrong);
+    }
+}

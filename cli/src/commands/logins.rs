@@ -1,0 +1,256 @@
+//! `mesos logins`, for a cluster from `mesos init`.
+
+use std::error::Error;
+use std::io::{self, IsTerminal as _, Write as _};
+
+use clap::{Args, Subcommand};
+use client::gateway;
+use client::settings::{KnownCluster, LOGIN_VARIABLE, Settings};
+use rustix::termios::LocalModes;
+use setup::Secret;
+use setup::api::{credentials, operate, selected};
+use setup::commands::{AddFramework, parse_gateway};
+use setup::people::{ListedPerson, Rank, hash_password};
+use setup::protocol::{FRAMEWORK_PREFIX, Listing, Password, Request};
+
+use super::operator::note;
+use super::teams::with_access;
+use super::{print_hint, print_text};
+use crate::table::table;
+use crate::terminal::{EndingSignals, Mode};
+
+/// Minimum length of a password that a person chooses.
+const MIN_PASSWORD_CHARS: usize = 12;
+
+/// Lists or changes logins.
+#[derive(Debug, Args)]
+pub(crate) struct Logins {
+    #[command(subcommand)]
+    command: Option<LoginsCommand>,
+}
+
+#[derive(Debug, Subcommand)]
+enum LoginsCommand {
+    Add(Add),
+    /// Sets your own password for the pages. It asks for it, or reads a line of the standard input.
+    Password,
+    /// Prints the password of a login, for a browser or for Prometheus.
+    Show {
+        /// The login, such as `admin` or `reader`.
+        name: String,
+    },
+    /// Gives `admin`, `reader`, a person or a program a new secret. Everybody else who uses it must log in again.
+    Reset {
+        /// The login.
+        name: String,
+    },
+    AddFramework(AddFramework),
+    /// Removes the login of a person, a program or a framework, and revokes its certificate.
+    Remove {
+        /// The login, or the framework's name.
+        name: String,
+    },
+}
+
+/// Adds a person or a program, changes its rank, or prints a new token for it.
+#[derive(Debug, Args)]
+struct Add {
+    /// The name of the login. `mesos teams add TEAM NAME` then gives it rights.
+    name: String,
+    /// Its rights besides those of its teams.
+    #[arg(long)]
+    rank: Option<Rank>,
+    /// Prints a lasting value for the variable MESOS_LOGIN, in place of a token.
+    #[arg(long)]
+    program: bool,
+    /// The one address of a server through which it reaches the cluster. By default yours, and '' for none.
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_gateway)]
+    via: Option<String>,
+}
+
+impl Add {
+    async fn run(self) -> Result<(), Box<dyn Error>> {
+        let Self {
+            name,
+            rank,
+            program: is_program,
+            via,
+        } = self;
+        let token: String = operate(Request::AddPerson {
+            name: name.clone(),
+            rank,
+            is_program,
+            secret: Secret::random(),
+        })
+        .await?;
+        let via = via
+            .or_else(|| gateway::selected().map(|it| it.authority()))
+            .filter(|it| !it.is_empty());
+        if !is_program {
+            let via = via.map(|it| format!(" --via={it}")).unwrap_or_default();
+            return print_text(&format!(
+                "For {name}, valid for a day:\n  mesos login {token}{via}\n"
+            ));
+        }
+        let Password {
+            principal,
+            secret,
+            servers,
+            ..
+        } = operate(Request::ShowLogin(name.clone())).await?;
+        let cluster = KnownCluster {
+            servers,
+            principal,
+            secret: secret.expose().to_owned(),
+            ..selected()?.clone()
+        };
+        note(&format!(
+            "Set {LOGIN_VARIABLE} to this secret value. It lasts until `mesos logins remove {name}`."
+        ));
+        print_text(&format!("{}\n", cluster.into_variable(via)))
+    }
+}
+
+impl Logins {
+    pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
+        match self.command {
+            None => list(&operate(Request::List).await?),
+            Some(LoginsCommand::Add(command)) => command.run().await,
+            Some(LoginsCommand::Password) => set_password().await,
+            Some(LoginsCommand::Show { name }) => {
+                let password: Password = operate(Request::ShowLogin(name)).await?;
+                print_text(&format!("{}\n", password.secret.expose()))
+            }
+            Some(LoginsCommand::Reset { name }) => reset(name).await,
+            Some(LoginsCommand::AddFramework(command)) => command.run().await,
+            Some(LoginsCommand::Remove { name }) => remove(name).await,
+        }
+    }
+}
+
+async fn reset(principal: String) -> Result<(), Box<dyn Error>> {
+    let secret = Secret::random();
+    let Password {
+        principal, secret, ..
+    } = operate(Request::ResetLogin { principal, secret }).await?;
+    let (mut settings, authority) = (Settings::load()?, &selected()?.authority);
+    let own = settings.clusters.values_mut();
+    for cluster in own.filter(|it| it.authority == *authority && it.principal == principal) {
+        secret.expose().clone_into(&mut cluster.secret);
+    }
+    settings.save()?;
+    if !["admin", "reader"].contains(&principal.as_str()) {
+        return print_hint(&format!(
+            "The former secret is refused within seconds. `mesos logins add {principal}` hands out the new one.\n"
+        ));
+    }
+    print_hint(&format!(
+        "{principal} has a new password, which all machines take within seconds. Others need \
+         `mesos login` with a new token, and root on the servers needs `mesos init`.\n"
+    ))
+}
+
+fn list(listing: &Listing) -> Result<(), Box<dyn Error>> {
+    let rows = listing.logins.iter().map(|(name, time)| {
+        let [kind, rights] = listing
+            .people
+            .get(name)
+            .map_or_else(|| ["-", "-"].map(str::to_owned), describe);
+        [name.clone(), setup::date(*time), kind, rights]
+    });
+    print_text(&table(
+        ["LOGIN", "CHANGED", "KIND", "RIGHTS"],
+        &rows.collect::<Vec<_>>(),
+    ))
+}
+
+/// Returns the kind of a login, and its rights.
+fn describe(ListedPerson { person, teams }: &ListedPerson) -> [String; 2] {
+    let rank = match person.rank {
+        Rank::Member => teams.is_empty().then_some("none"),
+        Rank::Reader => Some("reader"),
+        Rank::Admin => Some("admin"),
+    };
+    let teams = teams
+        .iter()
+        .map(|(team, access)| with_access(team, *access));
+    let rights: Vec<_> = rank.map(str::to_owned).into_iter().chain(teams).collect();
+    let kind = if person.is_program {
+        "program"
+    } else {
+        "person"
+    };
+    [kind.to_owned(), rights.join(", ")]
+}
+
+async fn remove(name: String) -> Result<(), Box<dyn Error>> {
+    let listing: Listing = operate(Request::List).await?;
+    let framework = format!("{FRAMEWORK_PREFIX}{name}");
+    let is_short = !listing.people.contains_key(&name) && listing.logins.contains_key(&framework);
+    let login = if is_short { framework } else { name };
+    operate::<()>(Request::RemoveLogin(login.clone())).await?;
+    let consequence = if login.starts_with(FRAMEWORK_PREFIX) {
+        "Its tasks go on until its failover timeout or `mesos teardown`."
+    } else {
+        "It is refused within seconds."
+    };
+    print_hint(&format!("Removed {login}. {consequence}\n"))
+}
+
+async fn set_password() -> Result<(), Box<dyn Error>> {
+    let (principal, secret) = credentials()?;
+    let password = if io::stdin().is_terminal() {
+        ask_twice().await?
+    } else {
+        read_line().await?
+    };
+    if password.chars().count() < MIN_PASSWORD_CHARS {
+        return Err(format!(
+            "A password needs at least {MIN_PASSWORD_CHARS} characters. Yours has not changed."
+        )
+        .into());
+    }
+    operate::<()>(Request::SetPassword(hash_password(&password, &secret))).await?;
+    let direct = selected()?
+        .servers
+        .first()
+        .map(|it| format!("{it}:{}", gateway::PORT));
+    let address = gateway::selected()
+        .map(|it| it.authority())
+        .or(direct)
+        .unwrap_or_default();
+    print_text(&format!(
+        "Open https://{address}/ and log in as {principal}.\n"
+    ))
+}
+
+/// Reads a password from the terminal, which doesn't show it.
+async fn ask_twice() -> Result<String, Box<dyn Error>> {
+    let mut signals = EndingSignals::catch()?;
+    let _mode = Mode::enter(|it| {
+        it.local_modes = (it.local_modes - LocalModes::ECHO) | LocalModes::ECHONL
+    })?;
+    let mut ask = async |prompt: &str| -> Result<String, Box<dyn Error>> {
+        write!(io::stderr(), "{prompt}: ")?;
+        tokio::select! {
+            line = read_line() => line,
+            _ = signals.exit_status() => Err("Your password has not changed.".into()),
+        }
+    };
+    let password = ask("New password").await?;
+    if ask("The same again").await? != password {
+        return Err("They differ. Your password has not changed.".into());
+    }
+    Ok(password)
+}
+
+/// Reads on a thread for which the end of the process doesn't wait.
+async fn read_line() -> Result<String, Box<dyn Error>> {
+    let (sender, line) = tokio::sync::oneshot::channel();
+    std::thread::spawn(|| sender.send(io::stdin().lines().next().transpose()));
+    Ok(line
+        .await??
+        .unwrap_or_default()
+        .trim_start_matches('\u{feff}')
+        .to_owned())
+}
