@@ -1,7 +1,6 @@
 # `packaging/build` defines `version`, `revision`, `glibc` and `root`, the folder with the installed files.
 # The files are stripped and compressed already.
 %global __os_install_post %{nil}
-%global _binary_payload w1.xzdio
 
 Name: mesos
 Version: %{version}

@@ -16,13 +16,18 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use regex::Regex;
 
 use crate::Part;
+use crate::machines::Machine;
+
+/// Maximum time for all commands of a page on a machine.
+const PAGE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Begins each script.
-const PRELUDE: &str = r#"
+pub const PRELUDE: &str = r#"
 folder=$PWD
 wait_until() {
   for _ in {1..300}; do
@@ -134,6 +139,18 @@ impl Page {
             }
         }
         (script != PRELUDE).then_some(Self { script, shown })
+    }
+
+    /// Runs the page on a machine, after some other commands. Panics if one fails, or prints something else than shown.
+    pub fn follow(&self, before: &str, machine: &Machine) {
+        let shell = machine.spawn_as(
+            "root",
+            &format!("{before}{}\necho the page has ended", self.script),
+        );
+        shell.wait_for_lines_within(PAGE_TIMEOUT, 1, &["the page has ended"]);
+        if let Err(difference) = self.check_output(&machine.path("/root")) {
+            panic!("{difference}");
+        }
     }
 
     /// Returns the output of the shown commands, which is in a folder.

@@ -6,6 +6,7 @@ mod folder;
 mod machines;
 mod old_glibc;
 mod old_kernel;
+mod one_machine;
 mod versions;
 
 use std::fs;
@@ -17,53 +18,7 @@ use tempfile::TempDir;
 use tests::Part;
 use tests::machines::Machines;
 use tests::once;
-use tests::page::Page;
 use tests::process::program;
-
-/// Plays the administrator of a machine that gets the packages.
-const PRELUDE: &str = r#"
-apt() { DEBIAN_FRONTEND=noninteractive apt-get -yqq "$@"; }
-
-start_task() {
-  mesos execute --name=long --checkpoint --command='echo $$ > /tmp/task; exec sleep 100000' > execute.log 2>&1 &
-  wait_until 'test -s /tmp/task'
-  task=$(cat /tmp/task)
-  agent=$(systemctl show --property MainPID mesos-agent)
-}
-# Fails unless the task has survived a restart of the agent, with its cgroup and its limits.
-task_goes_on() {
-  kill -0 "$task"
-  [ "$(systemctl show --property MainPID mesos-agent)" != "$agent" ]
-  local group=/sys/fs/cgroup$(sed s/0::// "/proc/$task/cgroup")
-  [ "$(cat "$group/memory.max")" != max ]
-  [[ $group = */mesos.slice/containers/* ]]
-}
-check_units() {
-  local problems
-  problems=$(systemd-analyze verify --man=no mesos{-master.service,-agent.service,-scheduler.service,.slice} 2>&1 | grep mesos || true)
-  [ -z "$problems" ] || { echo "$problems"; exit 1; }
-}
-# Fails unless a job survives a restart of the scheduler, and then runs.
-scheduler_keeps_its_jobs() {
-  printf 'job: greet\ncommand: echo hello\n' | mesos deploy -
-  systemctl restart mesos-scheduler
-  wait_until 'mesos status greet'
-  mesos trigger greet
-  systemctl disable --now mesos-scheduler
-}
-# Makes a closed cluster of this machine, with the kernel's own systemd and version 2 of cgroups.
-closed_cluster_runs_a_task() {
-  rm -r /etc/mesos-agent/isolation /var/lib/mesos/*
-  apt install ./mesos_*.deb
-  ip address add 10.0.0.1/24 dev lo
-  mesos init
-  mesos run 'id -un' | grep -x nobody
-}
-is_removed() {
-  if command -v mesos-master || systemctl is-active mesos-agent; then exit 1; fi
-  [ -s /etc/mesos/zk ] && [ -d /var/lib/mesos/slaves ] && [ -f /etc/mesos-agent/isolation ]
-}
-"#;
 
 /// Returns the folder of this repository.
 fn repository() -> PathBuf {
@@ -101,28 +56,24 @@ fn is_prepared() -> bool {
         .all(|file| Part::Packages.has(repository().join(file)))
 }
 
-/// Makes the packages, once for all tests.
+/// Makes the packages, once for all tests. They are not compressed, which each machine would have to undo.
 fn packages() {
-    once::in_this_run("packages", || drop(run("packaging/build", Path::new("/"))));
+    once::in_this_run("packages", || {
+        drop(run("UNCOMPRESSED=1 packaging/build", Path::new("/")))
+    });
 }
 
 /// Boots clean machines, which have the `.deb` in `/root`. Returns `None` if the test is skipped.
 fn machines(count: u8) -> Option<Machines> {
     Part::Machines
         .is_selected()
-        .then(|| Machines::start(count, &uncompressed_deb()))?
+        .then(|| Machines::start(count, &deb()))?
 }
 
-/// Returns the `.deb` without compression, which each machine would have to undo.
-fn uncompressed_deb() -> PathBuf {
-    once::in_this_run("uncompressed", || {
-        packages();
-        let script = r#"rm -rf target/uncompressed && mkdir target/uncompressed
-            dpkg-deb --raw-extract target/packages/*.deb "$folder/files"
-            dpkg-deb -Znone --build "$folder/files" target/uncompressed"#;
-        run(script, tempfile::tempdir().unwrap().path());
-    });
-    repository().join(run("echo -n target/uncompressed/*.deb", Path::new("/")))
+/// Returns the path of the `.deb`.
+fn deb() -> PathBuf {
+    packages();
+    repository().join(run("echo -n target/packages/*.deb", Path::new("/")))
 }
 
 /// Creates the files of a clean system.
@@ -137,39 +88,6 @@ fn system() -> TempDir {
 }
 
 #[test]
-fn the_guide_works_on_a_clean_machine() {
-    if !is_prepared() {
-        return;
-    }
-    uncompressed_deb();
-    let folder = tempfile::tempdir().unwrap();
-    let guide = fs::read_to_string(repository().join("docs/operate/by-hand.md")).unwrap();
-    let (_, guide) = guide
-        .split_once("<!-- runs in: a virtual machine -->")
-        .unwrap();
-    fs::write(folder.path().join("guide"), guide).unwrap();
-    let page = Page::read(&folder.path().join("guide")).unwrap();
-    let script = format!(
-        "{PRELUDE}{}\nclosed_cluster_runs_a_task\necho done > /files/done\n",
-        page.script
-    );
-    fs::write(folder.path().join("script"), script).unwrap();
-    let console = run(
-        r#"mkdir -p "$folder"/{results,files/target/{packages,newer}}
-        cp target/uncompressed/*.deb "$folder/files/target/newer/"
-        # The real package must replace one with the version of the earlier releases.
-        dpkg-deb --raw-extract target/uncompressed/*.deb "$folder/older"
-        sed -i 's/^Version: .*/Version: 1.12.0/' "$folder/older/DEBIAN/control"
-        dpkg-deb -Znone --build "$folder/older" "$folder/files/target/packages"
-        tests/tests/system/packages/boot target/debian target/linux "$folder"/{script,files,results}"#,
-        folder.path(),
-    );
-    let results = folder.path().join("results");
-    assert!(results.join("done").exists(), "{console}");
-    page.check_output(&results).unwrap();
-}
-
-#[test]
 fn the_packages_name_what_they_need() {
     if !is_prepared() {
         return;
@@ -181,9 +99,7 @@ fn the_packages_name_what_they_need() {
         grep '^Recommends: .*curl' <<< "$deb"
         rpm=$(rpm --query --package --requires --recommends target/packages/mesos-*.rpm)
         grep "^glibc >= $GLIBC" <<< "$rpm"
-        grep /usr/bin/curl <<< "$rpm"
-        # Debian 10 can't unpack zstd, which is the default of Ubuntu.
-        [[ $(ar t target/packages/mesos_*.deb) = *data.tar.xz ]]"#,
+        grep /usr/bin/curl <<< "$rpm""#,
         Path::new("/"),
     );
 }
@@ -196,14 +112,17 @@ fn an_rpm_keeps_the_configuration() {
     run(
         r#"rpm --root "$folder" --initdb
         manage() { rpm --root "$folder" --nodeps "$@"; }
-        # The real package must replace one with the version of the earlier releases.
-        VERSION=1.12.0 packaging/build "$folder/older"
+        # The real package must replace one with the version of the earlier releases, whose programs never run here.
+        for name in mesos mesos-{containerizer,executor} libmesos.so; do install -D /bin/true "$folder/programs/$name"; done
+        PROGRAMS=$folder/programs VERSION=1.12.0 packaging/build "$folder/older"
+        # Debian 10 can't unpack zstd, which is the default of Ubuntu.
+        [[ $(ar t "$folder"/older/*.deb) = *data.tar.xz ]]
         manage --install "$folder"/older/*.rpm
-        chroot "$folder" mesos-init-wrapper master --version
         echo zk://10.0.0.1:2181/mesos > "$folder/etc/mesos/zk"
         echo r1 > "$folder/etc/mesos-slave/attributes/rack"
         echo 5mins > "$folder/etc/mesos-agent/executor_registration_timeout"
         manage --upgrade target/packages/mesos-*.rpm
+        chroot "$folder" mesos-init-wrapper master --version
         grep 10.0.0.1 "$folder/etc/mesos/zk"
         manage --erase mesos
         [ ! -e "$folder/usr/sbin/mesos-master" ]

@@ -18,7 +18,8 @@ fn the_tools_make_programs_for_the_oldest_glibc() {
         return;
     }
     let script = r#"
-        packaging/cargo --locked --quiet --package old-glibc --target-dir target/old-glibc
+        packaging/cargo --locked --quiet --package old-glibc --target-dir target/old-glibc \
+          --config 'profile.dev.package."*".opt-level=0'
         made=target/old-glibc/$rust_target/debug
         packaging/check-glibc 2.28 "$made"/{dynamic-sample,static-sample,libold_glibc.so}
         "$made/dynamic-sample"

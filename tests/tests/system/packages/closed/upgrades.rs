@@ -7,7 +7,7 @@ use tests::machines::{Machine, Machines};
 
 use super::kept_cluster::{self, AGENT, LAPTOP};
 use super::{assert_harmless, await_agent, await_service};
-use crate::packages::{machines, repository, uncompressed_deb};
+use crate::packages::{deb, machines, repository};
 
 /// Lists the processes of all tasks on a machine, including its proxy.
 const PROCESSES: &str = "pgrep -f '^(mesos-proxy|python3 -m http|sleep 1000000)'";
@@ -102,10 +102,7 @@ fn last_release() -> Machines {
     let package = files
         .find(|it| it.extension().is_some_and(|it| it == "deb"))
         .unwrap();
-    let (new, machines) = (
-        uncompressed_deb(),
-        Machines::start(LAPTOP, &package).unwrap(),
-    );
+    let (new, machines) = (deb(), Machines::start(LAPTOP, &package).unwrap());
     for number in 1..=LAPTOP {
         fs::copy(&new, machines[number].path("/root/new.deb")).unwrap();
     }
