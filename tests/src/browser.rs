@@ -59,11 +59,15 @@ pub struct Browser {
 impl Browser {
     /// Starts a browser, 1280 pixels wide and light. Returns `None` if Chromium is not installed.
     pub fn start() -> Option<Self> {
+        Self::start_by(Command::new("sh"))
+    }
+
+    /// Does the same by a command that starts `sh`, perhaps in another network.
+    pub fn start_by(mut command: Command) -> Option<Self> {
         if !Part::Browser.has("chromium") {
             return None;
         }
         let profile = tempfile::tempdir().unwrap();
-        let mut command = Command::new("sh");
         command
             .args(["-c", WITH_PIPES, "sh"])
             .args(FLAGS)

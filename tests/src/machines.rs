@@ -5,7 +5,8 @@
 //! the namespaces, and removes them even if the test is killed.
 
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions};
+use std::ffi::OsStr;
+use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
 use std::net::Ipv4Addr;
 use std::ops::{Index, IndexMut};
@@ -181,6 +182,17 @@ impl Machine {
     /// Returns the path at which the test finds a file of its disk, also while it is off.
     pub fn path(&self, path: &str) -> PathBuf {
         format!("/proc/{}/root/run/{}/root{path}", self.site.0, self.number).into()
+    }
+
+    /// Returns a command for a program of the host, which then has this machine's network.
+    pub fn in_network(&self, program: impl AsRef<OsStr>) -> Command {
+        let site = format!("/proc/{}/root", self.site.0);
+        let pid = fs::read_to_string(format!("{site}/run/{}/pid", self.number)).unwrap();
+        let mut nsenter = Command::new("nsenter");
+        nsenter
+            .arg(format!("--net={site}/proc/{}/ns/net", pid.trim()))
+            .arg(program);
+        nsenter
     }
 
     /// Starts a command in `bash -euo pipefail`, in the user's home folder. It runs until it or the machine ends.

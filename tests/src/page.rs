@@ -10,6 +10,8 @@
 //! - `<!-- saved as: FILE -->`: writes the next block to a file.
 //! - `<!-- not run: REASON -->`: skips the next block.
 //! - `<!-- needs: FILE -->`: names a file that `tests/install-tools manual` must install.
+//! - `<!-- login: administrator -->`, `<!-- login: own -->`: on a cluster from `mesos init`, an administrator runs the
+//!   commands between these. Her login is in `ADMIN_LOGIN`.
 //! - `<!-- runs in: PLACE -->`: the rest of the page is for another machine than that of the tests.
 //! - `<!-- on: ADDRESS… -->`: the rest of the section is for several machines. [`crate::guide`] runs it.
 
@@ -74,6 +76,10 @@ impl Page {
                     writeln!(script, "wait_until '{command}'").unwrap()
                 }
                 Some(("meanwhile", command)) => writeln!(script, "{command}").unwrap(),
+                Some(("login", "administrator")) => {
+                    script += "export MESOS_LOGIN=${ADMIN_LOGIN:-}\n"
+                }
+                Some(("login", "own")) => script += "unset MESOS_LOGIN\n",
                 Some(("saved as", name)) => file = Some(name),
                 Some(("not run", _)) => is_skipped = true,
                 Some(("needs", file)) if !Part::Manual.has(file) => return None,

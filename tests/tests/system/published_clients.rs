@@ -105,12 +105,9 @@ fn mesoshttp_runs_commands() {
     );
 }
 
-/// While no master leads, pymesos takes the node of our registry for a master.
-#[test]
-fn pymesos_follows_the_leader_in_zookeeper() {
-    if !Part::Clients.is_selected() {
-        return;
-    }
+/// Returns a Python that has pymesos.
+pub(crate) fn python_with_pymesos() -> PathBuf {
+    let _lock = tests::once::lock("pymesos");
     let packages = [
         "pymesos==0.3.15",
         "http-parser==0.9.0",
@@ -118,7 +115,16 @@ fn pymesos_follows_the_leader_in_zookeeper() {
         "kazoo==2.11.0",
     ];
     // A dependency doesn't support later versions of Python.
-    let python = python(&python_3_9(), "pymesos", &packages).unwrap();
+    python(&python_3_9(), "pymesos", &packages).unwrap()
+}
+
+/// While no master leads, pymesos takes the node of our registry for a master.
+#[test]
+fn pymesos_follows_the_leader_in_zookeeper() {
+    if !Part::Clients.is_selected() {
+        return;
+    }
+    let python = python_with_pymesos();
     let Some(server) = ZooKeeperServer::start() else {
         return;
     };

@@ -2,6 +2,7 @@ use serde::de::DeserializeOwned;
 
 use super::*;
 use crate::authority::{Authority, DAY, new_key};
+use crate::people::{Rank, TeamAccess};
 use crate::protocol::{Grant, Request};
 use crate::secret::Secret;
 
@@ -328,4 +329,59 @@ fn a_member_logs_in_with_its_token_until_it_is_removed() {
             .unwrap_err()
             .contains("mesos teams add")
     );
+}
+
+#[test]
+fn the_first_person_waits_for_all_servers_and_takes_her_teams_with_her() {
+    let mut server = Server::new();
+    server
+        .join_as(&server.ticket(TokenKind::Server), 2, 2)
+        .unwrap();
+    let ask = |server: &mut Server, principal: &str, request| {
+        let secret = server
+            .desk
+            .roster()
+            .login(principal)
+            .unwrap()
+            .secret
+            .clone();
+        server.call::<Value>(
+            9,
+            Call::Operate {
+                principal: principal.to_owned(),
+                secret,
+                request,
+            },
+        )
+    };
+    let add = |rank| Request::AddPerson {
+        name: "ann".to_owned(),
+        rank,
+        is_program: false,
+        secret: Secret::random(),
+    };
+    let before = server.desk.roster().clone();
+    assert!(
+        ask(&mut server, "admin", add(None))
+            .unwrap_err()
+            .contains("10.0.0.2 has not answered")
+    );
+    assert_eq!(*server.desk.roster(), before);
+
+    server.desk.upgraded.insert(host(2));
+    ask(&mut server, "admin", add(None)).unwrap();
+    assert!(ask(&mut server, "ann", add(Some(Rank::Admin))).is_err());
+    let join = Request::SetMembership {
+        team: "shop".to_owned(),
+        name: "ann".to_owned(),
+        access: Some(TeamAccess::Full),
+    };
+    ask(&mut server, "admin", join).unwrap();
+    assert_eq!(
+        server.desk.roster().people()["ann"].acts_as("ann"),
+        ["teams/shop/ann"]
+    );
+    ask(&mut server, "admin", Request::RemoveLogin("ann".to_owned())).unwrap();
+    ask(&mut server, "admin", add(None)).unwrap();
+    assert!(server.desk.roster().teams_of("ann").is_empty());
 }

@@ -1,5 +1,6 @@
 //! Clusters from `mesos init`, on machines as Debian leaves them.
 
+mod daily_work;
 mod guards;
 mod kept_cluster;
 mod one_server;

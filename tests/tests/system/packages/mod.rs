@@ -82,7 +82,7 @@ fn system() -> TempDir {
     let system = tempfile::tempdir().unwrap();
     // Only whole machines need Java, which is most of the bytes.
     let script =
-        "tar -c -C target/debian --exclude=./usr/{lib/jvm,share/java} . | tar -x -C $folder";
+        "tar -c -C target/debian --exclude=./usr/{lib/{cni,jvm},share/java} . | tar -x -C $folder";
     run(script, system.path());
     system
 }

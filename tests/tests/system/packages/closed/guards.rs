@@ -30,7 +30,7 @@ fn send(machine: &Machine, flags: &str, from: &str, target: &str) -> String {
 pub(super) fn check(machines: &Machines) {
     let (server, agent, laptop) = (&machines[1], &machines[4], &machines[5]);
     let sockets = server.run("ss -Hltn | awk '{print $4}' | sed 's/.*ffff://; s/]//' | grep -E ':[0-9]{4}$' | grep -v :8000 | sort");
-    let ports = [2281, 3888, 5050, 5051, 5055, 8080].map(|it| format!("10.0.0.1:{it}"));
+    let ports = [2281, 3888, 5050, 5051, 5054, 5055].map(|it| format!("10.0.0.1:{it}"));
     // Only ZooKeeper's leader has 2888.
     assert_eq!(
         Vec::from_iter(sockets.lines().filter(|it| *it != "10.0.0.1:2888")),
@@ -40,7 +40,7 @@ pub(super) fn check(machines: &Machines) {
     for port in [
         "10.0.0.1:5050",
         "10.0.0.1:5055",
-        "10.0.0.1:8080",
+        "10.0.0.1:5054",
         "10.0.0.4:5051",
     ] {
         assert_eq!(
@@ -65,7 +65,7 @@ pub(super) fn check(machines: &Machines) {
     for target in [
         ":5050/api/v1",
         ":5050/api/v1/scheduler",
-        ":8080/v2/apps",
+        ":5054/v2/apps",
         ":5051/api/v1",
     ] {
         assert_eq!(

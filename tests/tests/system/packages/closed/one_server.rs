@@ -118,12 +118,12 @@ fn refuse_inits(server: &Machine) {
     let init = "mesos init --servers 10.0.0.1";
     server.run("echo posix/cpu > /etc/mesos-slave/isolation");
     assert_harmless(server, init, "overwritten: /etc/mesos-slave/isolation");
-    server.run("rm /etc/mesos-slave/isolation; systemd-run --unit=web python3 -m http.server 8080");
-    server.wait_until("curl -sf 10.0.0.1:8080");
+    server.run("rm /etc/mesos-slave/isolation; systemd-run --unit=web python3 -m http.server 5054");
+    server.wait_until("curl -sf 10.0.0.1:5054");
     assert_harmless(
         server,
         init,
-        "mesos-scheduler can't listen on 10.0.0.1:8080",
+        "mesos-scheduler can't listen on 10.0.0.1:5054",
     );
     server.run("systemctl stop web");
 }

@@ -33,11 +33,6 @@ const PROMISES: [(&str, &str, Team, &[Access]); 6] = [
     ("| `admin` |", "admin", BLOG, &[See, Change, Widen, Measure, Operate]),
 ];
 
-/// Copies what the package recommends for the containers' bridge to a machine.
-const ADD_BRIDGE: &str = "dpkg -L iptables libxtables12 libnftnl11 libmnl0 | cat - <(ls -d /usr/lib/cni/{bridge,host-local,portmap}) |
-  tar -cP --no-recursion -T - | tar -x --keep-directory-symlink -C $folder
-ln -s iptables-nft $folder/usr/sbin/iptables";
-
 /// Gives each person a folder for commands, and a file with the login for curl.
 const LOGINS: &str = r#"
 enter() { XDG_CONFIG_HOME=/root/$1 mesos login $3; echo "$2:$(mesos logins show $2)" > $1.login; }
@@ -143,7 +138,6 @@ fn the_promises_hold_on_every_way_in() {
         machine.run("apt install ./mesos_*.deb");
     }
     server.run("mesos init --servers 10.0.0.1 --no-agent");
-    crate::packages::run(ADD_BRIDGE, &agent.path(""));
     for (name, image) in [
         ("busybox", TestImage::busybox()),
         ("nginx", servers::nginx()),

@@ -47,7 +47,7 @@ fn renew_under_load(machines: &mut Machines) {
         let ports: &[u16] = if number == 4 {
             &[5051]
         } else {
-            &[5050, 5051, 5055, 8080, 2281]
+            &[5050, 5051, 5055, 5054, 2281]
         };
         let machine = &machines[number];
         // In 60 days, only a new certificate is still valid.
@@ -79,12 +79,24 @@ fn replace_the_leading_server(machines: &mut Machines) {
     let leader =
         machines[LAPTOP].run(r"mesos masters | sed -En 's/^10\.0\.0\.([0-9]):5050 +leads.*/\1/p'");
     let leader: u8 = leader.parse().unwrap();
+    // From here on, the laptop reaches only one port of another server.
+    let gateway = format!("10.0.0.{}", leader % 3 + 1);
+    machines[LAPTOP].run(&format!(
+        "iptables -A OUTPUT -p tcp --dport 5050:5054 -j REJECT; mesos login --via={gateway}"
+    ));
+    let logs = machines[LAPTOP].spawn_as("root", "mesos logs web --follow");
+    logs.wait_for_line("GET /");
     machines[leader].cut_power();
     let laptop = &machines[LAPTOP];
     laptop.wait_until(&format!(
         "mesos agents | grep -E '^10.0.0.{leader} +unreachable'"
     ));
     await_service(laptop, 4);
+    laptop.wait_until(&format!(
+        "curl -sfk --fail-early --user admin:$(mesos logins show admin) https://{gateway}:5055/{{mesos/ui/tasks,services/ui/web}}"
+    ));
+    laptop.run("mesos exec web true; mesos run true; curl -s 10.0.0.4:8000/after-the-failover");
+    logs.wait_for_line("after-the-failover");
     assert_refused(
         laptop,
         &format!("mesos machines remove 10.0.0.{leader}"),

@@ -76,15 +76,35 @@ fn a_cluster_of_e5749981_opens_and_takes_an_upgrade_under_load() {
     let flags = laptop
         .run("curl -sSfk --user admin:$(mesos logins show admin) https://10.0.0.4:5051/flags");
     assert!(
-        flags.contains("posix/rlimits,docker/confinement") && flags.contains(r#""999""#),
+        flags.contains("posix/rlimits,network/low_ports,volume/owner,docker/confinement")
+            && flags.contains(r#""999""#),
         "{flags}"
     );
     assert_is_upgraded(laptop);
+
+    adopt_defaults(laptop);
 
     laptop.run("mesos join - < agent.token");
     laptop.run(r#"sed -i 's/"version": 1/"version": 7/' /etc/mesos/cluster/machine.json"#);
     let refusal = format!("its format is 7, and Mesos {RELEASE} reads up to 1");
     assert_harmless(laptop, "mesos join - < agent.token", &refusal);
+}
+
+/// Publishes port 80 with the former defaults, and then follows the advice to adopt the new ones.
+fn adopt_defaults(laptop: &Machine) {
+    laptop.run(r#"echo '{"service": "site", "command": "python3 -m http.server $PORT0", "ports": [{"publish": 80}]}' | mesos deploy -"#);
+    laptop.wait_until("curl -sfk --fail-early 10.0.0.{1..4}:80 https://10.0.0.{1..3}:8080/ping");
+    let findings = laptop.wait_until("mesos doctor");
+    for advice in findings
+        .split('`')
+        .filter(|it| it.starts_with("mesos defaults"))
+    {
+        laptop.wait_until(advice);
+    }
+    laptop.wait_until(
+        "curl -sfk --fail-early https://10.0.0.{1..3}:5054/ping; mesos run 'touch $HOME/file'",
+    );
+    assert!(!laptop.wait_until("mesos doctor").contains("mesos defaults"));
 }
 
 fn assert_is_upgraded(laptop: &Machine) {

@@ -18,7 +18,7 @@ pub(super) enum Access {
 /// Precedes each script. `$WHO` has the login, and tries to reach the service `$NAME` of `$TEAM`.
 pub(super) const PRELUDE: &str = r#"
 export XDG_CONFIG_HOME=/root/$WHO
-MASTER=10.0.0.1:5050 SCHEDULER=10.0.0.1:8080 AGENT=10.0.0.2:5051
+MASTER=10.0.0.1:5050 SCHEDULER=10.0.0.1:5054 AGENT=10.0.0.2:5051
 SERVICE=$TEAM/$NAME; . /root/$TEAM.ids
 call() { curl -sSk --fail-with-body --user "$(cat /root/$WHO.login)" "https://$1" "${@:2}"; }
 post() { call "$1" --json "$2" "${@:3}"; }
