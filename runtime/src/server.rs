@@ -2,6 +2,7 @@
 
 pub(crate) mod bodies;
 pub(crate) mod connection;
+mod https_redirect;
 pub(crate) mod places;
 
 use std::io;
@@ -213,13 +214,19 @@ impl Server {
     /// actix-web takes over. `peer` is `None` on a domain socket.
     async fn serve(&self, socket: Socket, peer: Option<SocketAddr>, place: Option<&mut Place>) {
         let (node, network) = (&self.node, &self.node.inner.network);
-        let socket = match network.accept(socket, peer).await {
+        let mut socket = match network.accept(socket, peer).await {
             Ok(socket) => socket,
             Err(error) => {
                 return debug!(peer = peer.map(display), %error, "a connection could not be encrypted");
             }
         };
         let lacks_encryption = network.lacks_required_encryption(&socket);
+        if lacks_encryption
+            && let Socket::Real(stream) = &mut socket
+            && Box::pin(https_redirect::answer(stream)).await
+        {
+            return;
+        }
         let certificate = PeerCertificate::of(&socket).map(Arc::new);
         let check = |message: &_| node.check_message(certificate.as_deref(), message);
         let mut connection = Connection::placed(node, socket, peer, place).checked(&check);

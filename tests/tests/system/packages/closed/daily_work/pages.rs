@@ -28,7 +28,7 @@ fn a_member_sees_true_totals_and_only_her_own_buttons() {
 
     let mut browser = Browser::start_by(laptop.in_network("sh")).unwrap();
     browser.open("https://ann:correct-horse@localhost:15055/");
-    browser.open("https://localhost:15055/");
+    browser.open("http://localhost:15055/");
     for (number, (link, text)) in [
         ("Mesos", "1.7"),
         ("Maintenance", "10.0.0.1"),
