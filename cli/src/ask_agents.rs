@@ -13,6 +13,8 @@ use tokio::time::sleep;
 
 /// Maximum number of open connections. Shells usually allow 1,024 open files.
 const MAX_CONNECTIONS: usize = 256;
+/// The same through a gateway, which limits all commands of a login together.
+const MAX_GATEWAY_CONNECTIONS: usize = 64;
 
 /// Maximum time for asking all agents for their ended tasks.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
@@ -24,7 +26,8 @@ pub(crate) async fn within<I: IntoIterator, F: Future>(
     ask: impl FnMut(I::Item) -> F,
 ) -> Vec<F::Output> {
     let results = stream::iter(items).map(ask);
-    let results = results.buffer_unordered(MAX_CONNECTIONS);
+    let at_once = client::gateway::selected().map_or(MAX_CONNECTIONS, |_| MAX_GATEWAY_CONNECTIONS);
+    let results = results.buffer_unordered(at_once);
     results.take_until(sleep(limit)).collect().await
 }
 

@@ -12,4 +12,5 @@ scrape_configs:
       - targets: ["127.0.0.1:5051"]
   - job_name: mesos-scheduler
     static_configs:
+      # In a new cluster from `mesos init`, the port is 5054.
       - targets: ["127.0.0.1:8080"]

@@ -76,7 +76,7 @@ impl ListedPerson {
         match self.person.rank {
             Rank::Member => in_teams.collect(),
             Rank::Reader => in_teams.chain([READER.to_owned()]).collect(),
-            // As a member, she could deploy no more in that team than its other members.
+            // A team's principal would limit her definitions in that team to its rights.
             Rank::Admin => vec![ADMIN.to_owned()],
         }
     }

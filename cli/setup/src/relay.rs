@@ -28,12 +28,13 @@ const REQUEST_HEADERS: [&str; 6] = [
     "traceparent",
 ];
 
-const RESPONSE_HEADERS: [&str; 16] = [
+const RESPONSE_HEADERS: [&str; 17] = [
     "Allow",
     "Cache-Control",
     "Content-Disposition",
     "Content-Security-Policy",
     "Content-Type",
+    "Date",
     "Location",
     "Marathon-Deployment-Id",
     "Mesos-Stream-Id",
@@ -46,9 +47,6 @@ const RESPONSE_HEADERS: [&str; 16] = [
     LEADER_ID_HEADER,
     MASTER_ID_HEADER,
 ];
-
-/// The header that our daemons send with streams, and with no other response.
-const STREAM_HEADER: &str = "x-accel-buffering";
 
 /// Maximum time until a response begins.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -143,15 +141,15 @@ pub(crate) async fn respond(upstream: Upstream, responder: Responder) {
     let (head, mut body) = upstream.into_parts();
     let (status, headers) = (head.status.as_u16(), headers(&head.headers));
     let (client, client_has_left) = oneshot::channel::<()>();
-    if head.headers.contains_key(STREAM_HEADER) {
+    let Some(length) = body.size_hint().exact() else {
         let writer = responder.stream(StreamHead { status, headers }, Box::new(|| drop(client)));
         tokio::select! {
             _ = client_has_left => {}
             () = copy_stream(body, writer) => {}
         }
         return;
-    }
-    let length = body.size_hint().exact();
+    };
+    // If this body breaks, its length tells the client.
     let response = Response::chunked("", |mut writer| async move {
         while let Some(Ok(frame)) = body.frame().await {
             // Never fails, since the writer only keeps the bytes.
@@ -166,10 +164,7 @@ pub(crate) async fn respond(upstream: Upstream, responder: Responder) {
         headers,
         ..response
     };
-    responder.answer(match length {
-        Some(length) => response.with_length(length),
-        None => response,
-    });
+    responder.answer(response.with_length(length));
     let _ = client_has_left.await;
 }
 

@@ -13,6 +13,8 @@ use std::fmt::Write as _;
 use clap::Args;
 use client::cluster::Cluster;
 use serde::Serialize;
+use setup::api::{CallError, operate};
+use setup::protocol::{Listing, Request};
 
 use self::facts::Facts;
 use crate::commands::hints::polish;
@@ -52,10 +54,7 @@ impl Doctor {
     /// Checks the cluster whose master is at `locator`.
     pub(crate) async fn run(&self, cluster: &Cluster, locator: &str) -> Result<(), Box<dyn Error>> {
         let (findings, error) = match Facts::gather(cluster, locator).await {
-            Ok(facts) => (
-                [checks::all(&facts), defaults::offers().await].concat(),
-                None,
-            ),
+            Ok(facts) => (findings(&facts).await, None),
             // Without a master, ZooKeeper is the likely cause.
             Err(error) => match zookeeper::ask_locator(locator).await {
                 Some(ensemble) => (checks::without_master(&ensemble), Some(error)),
@@ -73,6 +72,24 @@ impl Doctor {
             (None, 1) => Err("Found 1 problem.".into()),
             (None, _) => Err(format!("Found {failures} problems.").into()),
         }
+    }
+}
+
+/// Runs the checks for which the user's login suffices.
+async fn findings(facts: &Facts) -> Vec<Finding> {
+    match operate::<Listing>(Request::List).await {
+        Ok(listing) if checks::is_upgraded(facts) => {
+            [checks::all(facts), defaults::offers(&listing)].concat()
+        }
+        Err(error)
+            if matches!(
+                error.downcast_ref(),
+                Some(CallError::Refused { status: 403, .. })
+            ) =>
+        {
+            checks::for_member(facts)
+        }
+        _ => checks::all(facts),
     }
 }
 

@@ -83,14 +83,9 @@ impl Add {
             secret: Secret::random(),
         })
         .await?;
-        let via = via
-            .or_else(|| gateway::selected().map(|it| it.authority()))
-            .filter(|it| !it.is_empty());
+        let via = via.or_else(own_gateway).filter(|it| !it.is_empty());
         if !is_program {
-            let via = via.map(|it| format!(" --via={it}")).unwrap_or_default();
-            return print_text(&format!(
-                "For {name}, valid for a day:\n  mesos login {token}{via}\n"
-            ));
+            return print_text(&invitation(&name, &token, via));
         }
         let Password {
             principal,
@@ -104,10 +99,38 @@ impl Add {
             secret: secret.expose().to_owned(),
             ..selected()?.clone()
         };
+        let way = via
+            .as_ref()
+            .map(|it| format!(", which connects to {it}"))
+            .unwrap_or_default();
         note(&format!(
-            "Set {LOGIN_VARIABLE} to this secret value. It lasts until `mesos logins remove {name}`."
+            "Set {LOGIN_VARIABLE} to this secret value{way}. It lasts until `mesos logins remove {name}`."
         ));
         print_text(&format!("{}\n", cluster.into_variable(via)))
+    }
+}
+
+/// Returns the address of the gateway that this command uses.
+pub(super) fn own_gateway() -> Option<String> {
+    gateway::selected().map(|it| it.authority())
+}
+
+/// Returns the text that an administrator passes on to a person.
+pub(super) fn invitation(name: &str, token: &str, via: Option<String>) -> String {
+    let via = via.map(|it| format!(" --via={it}")).unwrap_or_default();
+    format!("For {name}, valid for a day:\n  mesos login {token}{via}\n")
+}
+
+/// Names the logins for single teams that may belong to the same person. No change of her own login affects them.
+pub(super) fn warn_of_namesakes(name: &str, listing: &Listing) {
+    let logins = listing
+        .teams
+        .keys()
+        .map(|team| setup::teams::principal(team, name));
+    for login in logins.filter(|it| listing.logins.contains_key(it)) {
+        note(&format!(
+            "The login {login} keeps all its rights. If it is the same person's, run `mesos logins remove {login}`."
+        ));
     }
 }
 
@@ -128,20 +151,35 @@ impl Logins {
     }
 }
 
+/// Replaces a login's secret in the user's settings, if they have that login.
+fn store_secret(principal: &str, secret: &Secret) -> Result<(), Box<dyn Error>> {
+    let (mut settings, authority) = (Settings::load()?, &selected()?.authority);
+    let is_meant = |it: &KnownCluster| it.authority == *authority && it.principal == principal;
+    for cluster in settings.clusters.values_mut().filter(|it| is_meant(it)) {
+        secret.expose().clone_into(&mut cluster.secret);
+    }
+    if settings.clusters.values().any(is_meant) {
+        settings.save()?;
+    }
+    Ok(())
+}
+
 async fn reset(principal: String) -> Result<(), Box<dyn Error>> {
+    let listing: Listing = operate(Request::List).await?;
     let secret = Secret::random();
     let Password {
         principal, secret, ..
     } = operate(Request::ResetLogin { principal, secret }).await?;
-    let (mut settings, authority) = (Settings::load()?, &selected()?.authority);
-    let own = settings.clusters.values_mut();
-    for cluster in own.filter(|it| it.authority == *authority && it.principal == principal) {
-        secret.expose().clone_into(&mut cluster.secret);
-    }
-    settings.save()?;
-    if !["admin", "reader"].contains(&principal.as_str()) {
+    store_secret(&principal, &secret)?;
+    if let Some(listed) = listing.people.get(&principal) {
+        warn_of_namesakes(&principal, &listing);
+        let flag = if listed.person.is_program {
+            " --program"
+        } else {
+            ""
+        };
         return print_hint(&format!(
-            "The former secret is refused within seconds. `mesos logins add {principal}` hands out the new one.\n"
+            "The former secret is refused within seconds. `mesos logins add {principal}{flag}` hands out the new one.\n"
         ));
     }
     print_hint(&format!(
@@ -189,6 +227,7 @@ async fn remove(name: String) -> Result<(), Box<dyn Error>> {
     let is_short = !listing.people.contains_key(&name) && listing.logins.contains_key(&framework);
     let login = if is_short { framework } else { name };
     operate::<()>(Request::RemoveLogin(login.clone())).await?;
+    warn_of_namesakes(&login, &listing);
     let consequence = if login.starts_with(FRAMEWORK_PREFIX) {
         "Its tasks go on until its failover timeout or `mesos teardown`."
     } else {
@@ -215,12 +254,10 @@ async fn set_password() -> Result<(), Box<dyn Error>> {
         .servers
         .first()
         .map(|it| format!("{it}:{}", gateway::PORT));
-    let address = gateway::selected()
-        .map(|it| it.authority())
-        .or(direct)
-        .unwrap_or_default();
+    let address = own_gateway().or(direct).unwrap_or_default();
     print_text(&format!(
-        "Open https://{address}/ and log in as {principal}.\n"
+        "Import the output of `mesos authority show` into your browser, open https://{address}/ and log in as {principal}.\n\
+         Don't go past a warning about the certificate: an administrator may have to run `mesos authority add-name`.\n"
     ))
 }
 

@@ -15,6 +15,7 @@ use setup::protocol::{Listing, Password, Request};
 use setup::teams::{Right, principal, role, user};
 use tokio::time::{sleep, timeout};
 
+use super::logins::{invitation, own_gateway, warn_of_namesakes};
 use super::quota::{Bounds, parse_bounds, remove_if_set, set_limit};
 use super::workloads::scheduler::Scheduler;
 use super::{print_hint, print_text};
@@ -49,7 +50,7 @@ enum Change {
         #[arg(long, requires = "members")]
         read_only: bool,
     },
-    /// Removes members, and ends their streams and shells. The team's services run on.
+    /// Removes members. The team's services run on, and so does a person's open shell until `mesos logins reset`.
     Remove {
         /// The team.
         team: String,
@@ -244,6 +245,7 @@ async fn add(
         let (login, added) = if listing.people.contains_key(member)
             || access == TeamAccess::ReadOnly
         {
+            warn_of_namesakes(member, listing);
             let added = set_membership(team, member, Some(access)).await;
             (
                 member.clone(),
@@ -258,9 +260,7 @@ async fn add(
             .await;
             (
                 principal(team, member),
-                added.map(|token| {
-                    format!("\nFor {member}, valid for a day:\n  mesos login {token}\n")
-                }),
+                added.map(|token| format!("\n{}", invitation(member, &token, own_gateway()))),
             )
         };
         // The members before this one are stored already.

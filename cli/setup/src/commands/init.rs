@@ -185,7 +185,8 @@ impl Init {
         ));
         say(&format!(
             "\nKeep these tokens secret. They are valid for a day, and `mesos token` makes new ones.\n\
-             The pages are at https://{}:{PORT}/, and `mesos logins show admin` prints their password.",
+             The pages are at https://{}:{PORT}/, and `mesos logins show admin` prints their password. \
+             First import `mesos authority show` into the browser.",
             machine.address
         ));
     }

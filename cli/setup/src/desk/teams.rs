@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::{Desk, Outcome, Refusal, refuse};
+use crate::config::PROXY_USER;
 use crate::roster::{Roster, change_of, find};
 use crate::secret::Secret;
 use crate::teams::{Right, principal};
@@ -28,7 +29,7 @@ fn is_team_name(name: &str) -> bool {
     name.len() <= MAX_TEAM_BYTES
         && name.chars().all(is_plain)
         && has_plain_ends
-        && name != "mesos-proxy"
+        && name != PROXY_USER
 }
 
 pub(super) fn check_member_name(member: &str) -> Result<(), Refusal> {

@@ -102,8 +102,8 @@ pub(super) fn install(
     Ok(())
 }
 
-/// Returns the header with a request's login for the gateway. No browser sends the first, so none shows an agent's page
-/// with the rights of the gateway's.
+/// Returns the header with a request's login for the gateway. Browsers can't send `Proxy-Authorization`, so a script
+/// from an agent never runs in the gateway's origin.
 pub(super) fn login_header(request: &Request) -> &'static str {
     if request.target().starts_with(DAEMON_PREFIX) {
         "proxy-authorization"
@@ -123,6 +123,13 @@ impl Gateway {
             );
             return responder.answer(Response::text(429, text));
         };
+        // A team's web site can have this host name, and would read the response under its visitor's login.
+        if request.query("jsonp").is_some() {
+            return responder.answer(Response::text(
+                403,
+                "A gateway serves no JSONP. Leave 'jsonp' out.\n",
+            ));
+        }
         let cluster = self.published.load_full();
         let daemons = Daemons {
             roster: &cluster.roster,

@@ -3,6 +3,7 @@
 //! Only this daemon accepts a chosen password. So it never reaches an agent, whose root could try to guess it.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -15,8 +16,12 @@ use crate::Secret;
 use crate::people::hash_password;
 use crate::roster::{Roster, find};
 
-/// Time after a wrong password in which no other is checked. It limits guessing, and the processor time that this takes.
-const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(250);
+/// Time after a wrong password in which no other from that address is checked. It limits guessing.
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
+/// Number of paused addresses at which all others wait, too. It limits the processor time for hashes.
+const MAX_PAUSED_ADDRESSES: usize = 8;
+/// Number of remembered passwords at which all are forgotten, and checked anew.
+const MAX_VERIFIED: usize = 10_000;
 
 const REFUSED: &str = "This needs a login and its password. `mesos logins password` sets yours. If your login was reset \
                        or removed, ask an administrator for a new token.\n";
@@ -28,9 +33,10 @@ pub(super) struct Logins {
 
 #[derive(Default)]
 struct Passwords {
-    /// A quick hash of the last right password of each login. A browser sends it with every request.
-    verified: BTreeMap<String, Secret>,
-    last_failure: Option<Instant>,
+    /// A quick hash of the last right password of each login and address. A browser sends it with every request.
+    verified: BTreeMap<(String, Option<IpAddr>), Secret>,
+    /// The end of each address's pause.
+    paused: BTreeMap<Option<IpAddr>, Instant>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -67,7 +73,13 @@ impl Logins {
             .passwords
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        let refusal = match passwords.check(roster, &principal, &password.into(), Instant::now()) {
+        let refusal = match passwords.check(
+            roster,
+            &principal,
+            &password.into(),
+            request.peer().map(|it| it.ip()),
+            Instant::now(),
+        ) {
             Verdict::Right => return Ok(principal),
             Verdict::Wrong => challenge(),
             Verdict::TooSoon => Response::text(429, "Too many wrong passwords. Try again.\n")
@@ -83,33 +95,40 @@ impl Logins {
 }
 
 impl Passwords {
-    fn check(&mut self, roster: &Roster, principal: &str, given: &Secret, now: Instant) -> Verdict {
+    fn check(
+        &mut self,
+        roster: &Roster,
+        principal: &str,
+        given: &Secret,
+        client: Option<IpAddr>,
+        now: Instant,
+    ) -> Verdict {
         let (secret, stored) = match (roster.login(principal), find(&roster.passwords, principal)) {
             (Some(login), _) if login.secret.matches(given) => return Verdict::Right,
             (Some(login), Some(stored)) => (&login.secret, stored),
             _ => return Verdict::Wrong,
         };
         let quick = secret.derive(stored.expose()).derive(given.expose());
-        if self
+        let key = (principal.to_owned(), client);
+        // A wrong guess removes the quick hash. Otherwise that would confirm guesses during the pause.
+        if !self
             .verified
-            .get(principal)
+            .remove(&key)
             .is_some_and(|it| it.matches(&quick))
         {
-            return Verdict::Right;
+            self.paused.retain(|_, end| now < *end);
+            if self.paused.contains_key(&client) || self.paused.len() >= MAX_PAUSED_ADDRESSES {
+                return Verdict::TooSoon;
+            }
+            if !hash_password(given.expose(), secret).matches(stored) {
+                self.paused.insert(client, now + PAUSE_AFTER_FAILURE);
+                return Verdict::Wrong;
+            }
         }
-        // The pause must also hide whether a guess was right, so a wrong one ends the use of the quick hash.
-        self.verified.remove(principal);
-        if self
-            .last_failure
-            .is_some_and(|it| now < it + PAUSE_AFTER_FAILURE)
-        {
-            return Verdict::TooSoon;
+        if self.verified.len() >= MAX_VERIFIED {
+            self.verified.clear();
         }
-        if !hash_password(given.expose(), secret).matches(stored) {
-            self.last_failure = Some(now);
-            return Verdict::Wrong;
-        }
-        self.verified.insert(principal.to_owned(), quick);
+        self.verified.insert(key, quick);
         Verdict::Right
     }
 }
@@ -130,24 +149,26 @@ mod tests {
             Duration::ZERO,
         );
         let (mut passwords, start) = (Passwords::default(), Instant::now());
-        let mut check = |roster: &Roster, given: &str, pauses| {
+        let mut check = |roster: &Roster, given: &str, host: u8, pauses| {
             passwords.check(
                 roster,
                 READER,
                 &given.to_owned().into(),
+                Some([10, 0, 0, host].into()),
                 start + PAUSE_AFTER_FAILURE * pauses,
             )
         };
-        assert_eq!(check(&roster, "right", 0), Verdict::Right);
-        assert_eq!(check(&roster, "wrong", 0), Verdict::Wrong);
-        assert_eq!(check(&roster, "right", 0), Verdict::TooSoon);
-        assert_eq!(check(&roster, secret.expose(), 0), Verdict::Right);
-        assert_eq!(check(&roster, "right", 1), Verdict::Right);
+        assert_eq!(check(&roster, "right", 1, 0), Verdict::Right);
+        assert_eq!(check(&roster, "wrong", 1, 0), Verdict::Wrong);
+        assert_eq!(check(&roster, "right", 1, 0), Verdict::TooSoon);
+        assert_eq!(check(&roster, "right", 2, 0), Verdict::Right);
+        assert_eq!(check(&roster, secret.expose(), 1, 0), Verdict::Right);
+        assert_eq!(check(&roster, "right", 1, 1), Verdict::Right);
         let login = Login {
             secret: Secret::random(),
             member: None,
         };
         roster.merge(roster.with_login(READER, Some(login), Duration::ZERO));
-        assert_eq!(check(&roster, "right", 1), Verdict::Wrong);
+        assert_eq!(check(&roster, "right", 1, 1), Verdict::Wrong);
     }
 }

@@ -156,10 +156,7 @@ fn guard(node: &Node, published: SharedSnapshot<Arc<Cluster>>) {
         if roster.rank(&principal) < needed {
             return Err(Response::text(
                 403,
-                format!(
-                    "Only the login '{ADMIN}' and other administrators may do that.
-"
-                ),
+                format!("Only the login '{ADMIN}' and other administrators may do that.\n"),
             ));
         }
         Ok(Some(principal))
@@ -245,6 +242,7 @@ impl Membership {
             ));
         }
         if request.body().len() > MAX_CALL_BYTES {
+            context.node().bodies().refused(413);
             return responder.answer(Response::text(
                 413,
                 format!("A call has at most {MAX_CALL_BYTES} bytes.\n"),

@@ -83,6 +83,31 @@ pub(super) fn all(facts: &Facts) -> Vec<Finding> {
     checks.into_iter().flat_map(|check| check(facts)).collect()
 }
 
+/// Runs the checks that need neither flags nor metrics, and leaves the remedies for the cluster to its administrators.
+pub(super) fn for_member(facts: &Facts) -> Vec<Finding> {
+    let mut findings = [agents, clocks, versions, schedulers]
+        .map(|check| check(facts))
+        .concat();
+    for finding in findings.iter_mut().filter(|it| !it.advice.is_empty()) {
+        "Tell an administrator.".clone_into(&mut finding.advice);
+    }
+    let mut others = Check::new("others");
+    let text =
+        "Not checked, since your login can't see them: ZooKeeper, certificates, disks and settings";
+    others.add(Level::Warn, text, "");
+    [findings, services(facts), others.findings].concat()
+}
+
+/// Returns whether all daemons have one release.
+pub(super) fn is_upgraded(facts: &Facts) -> bool {
+    let releases = facts
+        .daemons
+        .iter()
+        .map(|it| &it.version)
+        .filter(|it| !it.is_empty());
+    releases.clone().min() == releases.max()
+}
+
 /// Runs the checks that need no master.
 pub(super) fn without_master(ensemble: &Ensemble) -> Vec<Finding> {
     let facts = Facts {

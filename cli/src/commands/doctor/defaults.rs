@@ -1,16 +1,12 @@
 //! Offers the settings of new clusters to one from an earlier release.
 
-use setup::api::operate;
 use setup::defaults::ALL;
-use setup::protocol::{Listing, Request};
+use setup::protocol::Listing;
 
 use super::{Finding, Level};
 
-/// Returns a finding for each default that the cluster lacks. Only its administrators and readers get any.
-pub(super) async fn offers() -> Vec<Finding> {
-    let Ok(listing) = operate::<Listing>(Request::List).await else {
-        return Vec::new();
-    };
+/// Returns a finding for each default that the cluster lacks.
+pub(super) fn offers(listing: &Listing) -> Vec<Finding> {
     let missing = ALL.iter().filter(|it| !listing.defaults.contains(it.name));
     let findings = missing.map(|it| Finding {
         check: "defaults",

@@ -117,6 +117,7 @@ impl<'a> Owners<'a> {
                 Err(
                     SchedulerError::Missing
                     | SchedulerError::NotShown
+                    | SchedulerError::NotShownToLogin
                     | SchedulerError::Refused { status: 404, .. },
                 ) => {}
                 Err(error) => owners.errors.push(error.to_string()),

@@ -44,6 +44,10 @@ pub(crate) enum SchedulerError {
          your principal, or none is registered. Set {CHOICE} to the scheduler's URL to do without the master's list"
     )]
     NotShown,
+    #[error(
+        "The master shows you no scheduler. If you are in no team yet, ask an administrator for `mesos teams add`. Otherwise none runs"
+    )]
+    NotShownToLogin,
     #[error("Set {CHOICE} to a scheduler's URL, or to one of these names or IDs: {0}")]
     Unclear(String),
     #[error("The scheduler's address is invalid: {0}")]
@@ -52,7 +56,7 @@ pub(crate) enum SchedulerError {
     Unreachable(#[from] FetchError),
     #[error(
         "The scheduler at {0} wants valid credentials: set MESOS_PRINCIPAL and MESOS_SECRET, and set \
-         {CHOICE} to its URL"
+         {CHOICE} to its URL. On a cluster from `mesos init`, use `mesos login` instead; a new login works within seconds"
     )]
     Unauthenticated(String),
     #[error("{}", .body.message)]
@@ -222,7 +226,7 @@ impl<'a> Scheduler<'a> {
                 Err(SchedulerError::Unreachable(_)) => method == Method::GET,
                 Err(SchedulerError::Refused { status, .. }) => *status == 503,
                 // A new master lists the scheduler only after a moment.
-                Err(SchedulerError::NotShown) => self.cluster.is_from_init(),
+                Err(SchedulerError::NotShownToLogin) => true,
                 _ => false,
             };
             if !can_repeat || Instant::now() >= deadline {
@@ -297,6 +301,9 @@ impl<'a> Scheduler<'a> {
         }
         match found[..] {
             [only] => Ok(only.framework_info.webui_url().to_owned()),
+            _ if all.is_empty() && self.cluster.is_from_init() => {
+                Err(SchedulerError::NotShownToLogin)
+            }
             _ if all.is_empty() => {
                 // A master that hides its flags has rules, too.
                 let flags = master_flags(self.cluster).await;
