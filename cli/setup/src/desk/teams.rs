@@ -9,7 +9,7 @@ use super::{Desk, Outcome, Refusal, refuse};
 use crate::config::PROXY_USER;
 use crate::roster::{Roster, change_of, find};
 use crate::secret::Secret;
-use crate::teams::{Right, principal};
+use crate::teams::{Right, principal, role, user};
 
 /// Maximum number of teams. Each has about twenty rules, which daemons go through one by one.
 const MAX_TEAMS: usize = 500;
@@ -90,14 +90,21 @@ impl Desk {
                 ),
             );
         }
-        let teams = change_of(&self.roster().teams, team, None, now);
-        self.commit(
-            Roster {
-                teams,
-                ..Roster::default()
-            },
-            Value::Null,
-        )
+        let roster = self.roster();
+        let mut change = Roster {
+            teams: change_of(&roster.teams, team, None, now),
+            ..Roster::default()
+        };
+        // The rights of other teams on this one would also apply to the next team of its name.
+        let objects = [team.to_owned(), role(team), user(team)].map(Some);
+        for (other, mut rights) in roster.teams() {
+            let count = rights.len();
+            rights.retain(|it| !objects.contains(&it.object));
+            if other != team && rights.len() < count {
+                change.merge(roster.with_team(&other, rights, now));
+            }
+        }
+        self.commit(change, Value::Null)
     }
 
     pub(super) fn add_member(

@@ -71,11 +71,11 @@ fn ask_all_routes(office: &Office) {
     let with_own_proof = "/membership/authority /membership/v1";
     let open =
         "/api/v1/executor /api/v1/executor/containers /assets /health /ping /redirect /version/";
-    let closed_to_readers =
-        "/__actors__/ /__actors__/data /__actors__/traces /__trace__/ /files/debug /logging/toggle";
+    let closed_to_readers = "/__actors__/ /__actors__/data /__actors__/traces /__trace__/ \
+        /api/v1/executor/containers /files/debug /logging/toggle";
     let closed_to_members = "/__actors__/ /__actors__/data /__actors__/traces /__dropped__/ /__peers__/ /__processes__/ \
-        /__trace__/ /containers /election /files/debug /flags /logging/toggle /metrics/ /metrics/prometheus \
-        /metrics/snapshot /monitor/statistics /registrar(1)/registry /system/stats.json";
+        /__trace__/ /api/v1/executor/containers /containers /election /files/debug /flags /logging/toggle \
+        /metrics/ /metrics/prometheus /metrics/snapshot /monitor/statistics /registrar(1)/registry /system/stats.json";
     assert_eq!(paths("stranger", |it| it != "401"), [open, with_own_proof]);
     assert_eq!(paths("ann", |it| it == "403")[0], closed_to_members);
     assert_eq!(paths("ann", |it| it != "403")[1], with_own_proof);
