@@ -169,7 +169,10 @@ pub(crate) async fn respond(upstream: Upstream, responder: Responder) {
 }
 
 async fn copy_stream(mut body: Incoming, writer: StreamWriter) {
-    while let Some(Ok(frame)) = body.frame().await {
+    while let Some(frame) = body.frame().await {
+        let Ok(frame) = frame else {
+            return writer.break_off();
+        };
         if frame
             .into_data()
             .is_ok_and(|data| writer.send(data).is_err())

@@ -172,6 +172,11 @@ impl StreamWriter {
         self.put(record.into(), true)
     }
 
+    /// Ends the stream with an error, so that the client doesn't take it for complete.
+    pub fn break_off(self) {
+        self.shared.cut(lock(&self.shared.queue));
+    }
+
     /// Returns the number of bytes that the client has not read.
     pub fn queued(&self) -> usize {
         let queue = lock(&self.shared.queue);

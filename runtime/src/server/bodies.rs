@@ -11,6 +11,8 @@ use crate::metrics::registry::{Counter, Registry};
 pub struct Bodies {
     limit: usize,
     held: AtomicUsize,
+    /// Size up to which a body is admitted beyond the limit.
+    exempt: AtomicUsize,
     /// Requests refused with 413 or 431.
     too_large: Counter,
     /// Requests refused with 408.
@@ -24,6 +26,7 @@ impl Bodies {
         let bodies = Arc::new(Self {
             limit: limits.bodies,
             held: AtomicUsize::new(0),
+            exempt: AtomicUsize::new(0),
             too_large: metrics.counter("runtime/requests_refused_too_large"),
             too_slow: metrics.counter("runtime/requests_refused_too_slow"),
             no_room: metrics.counter("runtime/requests_refused_no_room"),
@@ -34,6 +37,11 @@ impl Bodies {
             Box::new(move || read.held.load(Ordering::Relaxed) as f64),
         );
         bodies
+    }
+
+    /// Always admits bodies up to this size, so that large ones can't keep them out. The limit on connections bounds them.
+    pub fn exempt_up_to(&self, bytes: usize) {
+        self.exempt.store(bytes, Ordering::Relaxed);
     }
 
     /// Counts a refused request.
@@ -69,7 +77,8 @@ impl Held {
         held.fetch_sub(self.bytes, Ordering::Relaxed);
         let others = held.fetch_add(bytes, Ordering::Relaxed);
         self.bytes = bytes;
-        bytes == 0 || others.saturating_add(bytes) <= self.bodies.limit
+        bytes <= self.bodies.exempt.load(Ordering::Relaxed)
+            || others.saturating_add(bytes) <= self.bodies.limit
     }
 }
 
@@ -97,5 +106,7 @@ mod tests {
         drop(other);
         assert!(one.set(100) && one.set(10));
         assert_eq!(bodies.held.load(Ordering::Relaxed), 10);
+        bodies.exempt_up_to(5);
+        assert!(one.set(100) && bodies.hold().set(5) && !bodies.hold().set(6));
     }
 }

@@ -109,6 +109,8 @@ pub(super) async fn start(
     let written = Arc::new(cluster.clone());
     let published = SharedSnapshot::new(Arc::new(Arc::clone(&written)).into());
     let node = Node::start(config).await?;
+    // Bodies arrive before their logins are checked, and strangers must not keep machines from renewing.
+    node.bodies().exempt_up_to(MAX_CALL_BYTES);
     guard(&node, Arc::clone(&published));
     gateway::install(&node, machine, Arc::clone(&published))?;
     daemon::metrics::describe(node.metrics(), METRICS);
