@@ -52,7 +52,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 const MAX_REDIRECTS: usize = 5;
 
 /// The advice if a server doesn't know a request to a master.
-const NO_MASTER: &str = "Is this the address of a master? By default, masters have the port 5050, agents 5051, and schedulers 8080";
+const NO_MASTER: &str = "Is this the address of a master? By default, masters have the port 5050, agents 5051, and schedulers 8080 or 5054";
 
 /// The reason why a request to the master failed.
 #[derive(Debug, Error)]

@@ -12,6 +12,7 @@ use runtime::Node;
 use runtime_core::libprocess::Peer;
 use tokio::time::timeout;
 
+use crate::gateway;
 use crate::http_client::connection::{cause, connect};
 use crate::http_client::{Authorization, Endpoint};
 
@@ -120,12 +121,13 @@ impl Asker {
 
     /// Sends the request. Keeps the connection only if the whole response has arrived.
     async fn request(&mut self) -> Result<Standing, String> {
-        let endpoint = endpoint(&self.master);
-        let mut request = Request::get(PATH).header(HOST, endpoint.authority());
+        let endpoint = gateway::route(&endpoint(&self.master)).into_owned();
+        let mut request = Request::get(endpoint.path()).header(HOST, endpoint.authority());
         if let Some(login) = &self.login {
             request = request.header(AUTHORIZATION, login.header());
         }
-        let request = request.body(Full::default()).map_err(|it| it.to_string())?;
+        let mut request = request.body(Full::default()).map_err(|it| it.to_string())?;
+        gateway::authorize(request.headers_mut());
         let mut connection = match self.connection.take().filter(|it| !it.is_closed()) {
             Some(connection) => connection,
             None => (connect(&self.node, &endpoint).await).map_err(|it| it.to_string())?,
@@ -133,6 +135,7 @@ impl Asker {
         let broken = |error: hyper::Error| format!("the connection broke: {}", cause(&error));
         connection.ready().await.map_err(broken)?;
         let response = connection.send_request(request).await.map_err(broken)?;
+        let response = gateway::check(response).map_err(|it| it.to_string())?;
         let standing = Standing::read(&self.master, &response);
         let body = Limited::new(response.into_body(), MAX_BODY_BYTES);
         if body.collect().await.is_ok() {
