@@ -98,7 +98,7 @@ impl MaintenancePage {
         self.render_for(&Viewer::default(), base, parameter)
     }
 
-    /// Does the same for a certain viewer.
+    /// Renders that part of the page for a certain viewer.
     pub fn render_for<'a>(
         &self,
         viewer: &Viewer,

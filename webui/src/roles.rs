@@ -61,7 +61,7 @@ impl RolesPage {
         self.render_for(&Viewer::default(), query)
     }
 
-    /// Does the same for a certain viewer.
+    /// Renders that part of the page for a certain viewer.
     pub fn render_for(&self, viewer: &Viewer, query: &Query) -> String {
         let listing: Listing<&RoleRow> = Listing {
             noun: "roles",

@@ -211,7 +211,7 @@ impl Settings {
         Ok(master)
     }
 
-    /// Does the same, but leaves the encryption of the process's nodes as it is.
+    /// Selects the login as [`Self::select`] does, but leaves the encryption of the process's nodes as it is.
     ///
     /// # Errors
     ///

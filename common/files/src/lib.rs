@@ -62,7 +62,7 @@ impl FileRoots {
         self.attach_in_role(real.into(), shown, user, None);
     }
 
-    /// Does the same, and also admits the team that has this role.
+    /// Attaches a sandbox that the team with this role may read, too.
     pub fn attach_in_role(
         &self,
         folder: PathBuf,

@@ -111,7 +111,7 @@ pub(crate) fn without_roles(resources: &Resources, roles: &BTreeSet<Role>) -> Re
     resources.filter(|resource| !has_role(resource, roles))
 }
 
-/// Returns the same, with the plain amounts of all other resources. So sums stay true.
+/// Replaces the resources of these roles by their plain amounts, so that sums stay true.
 fn with_anonymous_roles(resources: &Resources, roles: &BTreeSet<Role>) -> Resources {
     let mut shown = without_roles(resources, roles);
     for hidden in resources.iter().filter(|it| has_role(it, roles)) {

@@ -40,14 +40,16 @@ impl Unauthorized {
             // A rule would take the last character for a wildcard.
             _ if object.ends_with(['%', '*']) => false,
             Action::DeployAsUsers | Action::RunTasks => {
-                object.starts_with(char::is_alphabetic) && !object.contains(':') && object != "root"
+                object.starts_with(char::is_alphabetic)
+                    && !object.contains(':')
+                    && !is_of_others(object)
             }
             Action::DeployPrivileged => object.starts_with(PORT_PREFIX),
             Action::UseHostPaths => DATA_FOLDERS.iter().any(|it| object.starts_with(it)),
+            Action::CreateVolumes | Action::RegisterFrameworks | Action::ReserveResources => {
+                !is_of_others(object)
+            }
             Action::ChangeGroups
-            | Action::CreateVolumes
-            | Action::RegisterFrameworks
-            | Action::ReserveResources
             | Action::UseLimits
             | Action::UseSecrets
             | Action::UseServices
@@ -108,6 +110,14 @@ impl Unauthorized {
     }
 }
 
+/// Returns whether a user or a role has the files and volumes of others: those of the machine, the scheduler or a team.
+fn is_of_others(name: &str) -> bool {
+    let top = name.split('/').next().unwrap_or(name);
+    matches!(top, "root" | "scheduler" | "teams")
+        || name.starts_with("team-")
+        || name.starts_with("mesos-")
+}
+
 /// Quotes a word for a shell, if it needs that.
 fn quote(word: &str) -> String {
     match word
@@ -135,6 +145,9 @@ mod tests {
         let rule = advice.split_once("grants it: ").unwrap().1;
         let acls = closed(&format!(r#", "run_tasks": [{rule}]"#));
         assert!(run(&acls, "web").is_ok() && run(&acls, "root").is_err());
+        for user in ["root", "0", "team-blog", "mesos-proxy"] {
+            assert_eq!(run(&acls, user).unwrap_err().advice(), "");
+        }
         let unknown = acls.authorize_unknown(Some("a"), Action::RunTasks);
         assert_eq!(unknown.unwrap_err().advice(), "");
     }

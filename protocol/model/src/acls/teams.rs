@@ -70,12 +70,13 @@ impl Acls {
         self.authorize(principal, action, Some(owner.user))
     }
 
-    /// Returns whether a rule allows an object by its name. Neither `ANY` nor `permissive` counts, so a new kind of object
+    /// Returns whether the first rule for an object allows it by name. Neither `ANY` nor `permissive` counts, so a new kind of object
     /// doesn't widen the rules that were written without it.
     pub fn lists(&self, principal: Option<&str>, action: Action, object: &str) -> bool {
-        self.rules_for(principal, action).any(|(_, rule)| {
-            rule.allows() && matches!(&rule.objects, Entity::Some(all) if all.contains(object))
-        })
+        let first = self
+            .rules_for(principal, action)
+            .find(|(_, rule)| rule.objects.matches(Some(object)));
+        first.is_some_and(|(_, rule)| rule.allows() && matches!(rule.objects, Entity::Some(_)))
     }
 
     /// Returns whether a principal gets its rights from `mesos teams` and `mesos logins`, and not from rules that name it.
