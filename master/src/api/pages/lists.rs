@@ -42,7 +42,7 @@ pub(super) fn overview(visit: &Visit<'_>) -> Option<String> {
         agents_active: agents.active(),
         agents_out_of_service: agents.connected() - agents.active(),
         agents_missing: known - agents.connected(),
-        tasks: count_tasks(snapshot),
+        tasks: count_tasks(counted),
         resources: facts::resources(agents.total(), &used, &offered),
         agents: agent_table(seen.agents(), &preview("agents", "all", "state"), &frame),
         frameworks: framework_table(framework_rows(snapshot), &frameworks, &frame),
