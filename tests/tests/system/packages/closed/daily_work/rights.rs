@@ -19,6 +19,7 @@ fn each_gets_what_was_granted_and_nothing_else() {
     use_a_home(&office);
     revoke_a_pipeline(&office);
     delete_a_team(&office);
+    change_the_schedulers_user(&office);
 }
 
 /// Asks each route of the four daemons as a stranger, a member and a reader.
@@ -235,4 +236,16 @@ fn delete_a_team(office: &Office) {
     );
     server.run("mesos teams remove blog ann; mesos teams delete blog");
     assert!(!server.run("mesos teams; mesos logins").contains("blog"));
+}
+
+fn change_the_schedulers_user(office: &Office) {
+    let server = office.server();
+    server.run("echo daemon > /etc/mesos-scheduler/user; systemctl restart mesos-scheduler");
+    server.wait_until(
+        "journalctl -u mesos-master | grep \"ignoring the framework's changed 'user'\"",
+    );
+    // A new master learns the user from the scheduler, unless an agent tells it the former one first.
+    server.run("systemctl stop mesos-agent; systemctl restart mesos-master");
+    server.wait_until("mesos frameworks --json | grep '\"user\":\"daemon\"'");
+    office.laptop().wait_until("mesos status | grep shop/web");
 }
