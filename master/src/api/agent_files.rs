@@ -12,7 +12,7 @@ use http::{HeaderValue, StatusCode};
 use http_body_util::BodyExt as _;
 use master_core::Snapshot;
 use model::acls::{Action, Owner};
-use model::ids::FrameworkId;
+use model::ids::{AgentId, FrameworkId};
 use model::sandbox;
 use runtime::http::{Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Node};
@@ -131,8 +131,15 @@ fn address(
         Some(owner) => acls.authorize_owned(principal, action, owner),
         None => acls.authorize_unknown(principal, action),
     };
-    authorized.map_err(|error| refusal(&error))?;
-    let id = agent_name::resolve(&snapshot, agent)?;
+    // After a failover, the owner is known only when the agent is back. A 403 would end `mesos logs --follow` before that.
+    let id = agent_name::resolve(&snapshot, agent);
+    let is_awaited = |id: &AgentId| {
+        snapshot.agents.get(id).is_none() && snapshot.agents.recovered().contains_key(id)
+    };
+    if !id.as_ref().is_ok_and(is_awaited) {
+        authorized.map_err(|error| refusal(&error))?;
+    }
+    let id = id?;
     let agent = snapshot.agents.get(&id).ok_or_else(|| {
         let reason = format!("Agent '{agent}' is not registered, so its files can't be read.\n");
         Response::text(404, reason)

@@ -244,8 +244,14 @@ fn change_the_schedulers_user(office: &Office) {
     server.wait_until(
         "journalctl -u mesos-master | grep \"ignoring the framework's changed 'user'\"",
     );
+    let logs = office
+        .laptop()
+        .spawn_as("root", "mesos logs --follow shop/web");
+    logs.wait_for_line("hello");
     // A new master learns the user from the scheduler, unless an agent tells it the former one first.
     server.run("systemctl stop mesos-agent; systemctl restart mesos-master");
     server.wait_until("mesos frameworks --json | grep '\"user\":\"daemon\"'");
     office.laptop().wait_until("mesos status | grep shop/web");
+    server.run("systemctl start mesos-agent; curl -s 10.0.0.1/after-the-restart");
+    logs.wait_for_line("after-the-restart");
 }
