@@ -1,45 +1,71 @@
-//! `filesystem/home`: a task without an image has its sandbox as `HOME`, and a `/tmp` of its own.
+//! `filesystem/home`: a task without an image has a `/tmp` of its own, with its `HOME` in it.
 
 use std::future::ready;
+use std::io;
 use std::path::Path;
 
 use launch::Volume;
 
+use super::volume_links::create_folders;
 use crate::container::Kind;
-use crate::isolator::{Additions, Isolator, IsolatorFuture, NewContainer};
+use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 
 const TMP: &str = "/tmp";
 
 /// The folder in the sandbox that appears as `/tmp`. So it counts for the task's `disk`, and goes with the sandbox.
 const TMP_IN_SANDBOX: &str = ".tmp";
 
+/// The home's name in `/tmp`. A sandbox's path can have colons, which break `PATH`, and is too long for sockets.
+const HOME_IN_TMP: &str = "home";
+
 #[derive(Debug)]
 pub(super) struct Home;
 
 impl Isolator for Home {
     fn prepare<'a>(&'a self, new: NewContainer<'a>) -> IsolatorFuture<'a, Additions> {
-        let mut additions = Additions::default();
-        if new.image.is_some() || new.container.record.get().images.inside.is_some() {
-            return Box::pin(ready(Ok(additions)));
-        }
-        let sandbox = &new.launch.directory;
-        if !new
-            .config
-            .environment
-            .iter()
-            .any(|(name, _)| name == "HOME")
-        {
-            additions
-                .environment
-                .push(("HOME".to_owned(), sandbox.display().to_string()));
-        }
-        // Nested containers and sessions see the mounts of their parent.
-        if new.container.kind == Kind::Plain && !needs_tmp_of_host(new) {
-            let own = Volume::of_sandbox(sandbox.clone(), TMP_IN_SANDBOX.into(), true, TMP.into());
-            additions.volumes.push(own);
-        }
-        Box::pin(ready(Ok(additions)))
+        let has_image = new.image.is_some() || new.container.record.get().images.inside.is_some();
+        let additions = if has_image {
+            Ok(Additions::default())
+        } else {
+            create_home(new)
+        };
+        Box::pin(ready(additions.map_err(|reason| IsolatorError::System {
+            action: "create the task's home".to_owned(),
+            reason,
+        })))
     }
+}
+
+fn create_home(new: NewContainer<'_>) -> io::Result<Additions> {
+    let (mut additions, sandbox) = (Additions::default(), &new.launch.directory);
+    let home = Path::new(TMP_IN_SANDBOX).join(HOME_IN_TMP);
+    // Nested containers and sessions see the mounts of their parent.
+    if new.container.kind == Kind::Plain && !needs_tmp_of_host(new) {
+        create_folders(new.container.open_sandbox()?, &home)?;
+        additions.volumes.push(Volume::of_sandbox(
+            sandbox.clone(),
+            TMP_IN_SANDBOX.into(),
+            true,
+            TMP.into(),
+        ));
+    }
+    if !new
+        .config
+        .environment
+        .iter()
+        .any(|(name, _)| name == "HOME")
+    {
+        let has_home = new.container.root_sandbox.join(home).exists();
+        let path = if has_home {
+            &Path::new(TMP).join(HOME_IN_TMP)
+        } else {
+            sandbox
+        };
+        additions
+            .environment
+            .push(("HOME".to_owned(), path.display().to_string()));
+    }
+    Ok(additions)
 }
 
 /// Returns whether another `/tmp` would hide the container's sandbox, or one of its volumes.

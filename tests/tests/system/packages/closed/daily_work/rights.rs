@@ -202,7 +202,7 @@ fn look_at_a_task_of_another_user(office: &Office) {
 }
 
 fn use_a_home(office: &Office) {
-    let probe = "mkdir -p $HOME/.cache && [ ! -e /tmp/of-host ] && touch /tmp/of-task && ! ls /var/log/mesos";
+    let probe = "mkdir $HOME/.cache && [ $HOME = /tmp/home ] && [ ! -e /tmp/of-host ] && touch /tmp/of-task && ! ls /var/log/mesos";
     let (server, laptop) = (office.server(), office.laptop());
     server.run(&format!("touch /tmp/of-host; mesos run '{probe}'"));
     laptop.run(&deploy(&format!("job: shop/probe, command: '{probe}'")));
