@@ -84,6 +84,13 @@ impl Servers {
         })
     }
 
+    /// Checks that the first server answers.
+    pub(crate) async fn greet(&self) -> Result<Greeting> {
+        let client = Client::new(self.node.clone(), None).with_timeout(GREETING_TIMEOUT);
+        let first = self.addresses.first().ok_or("The cluster has no server.")?;
+        Ok(request(&client, *first, None).await?)
+    }
+
     /// Returns a client of other servers with the same authority.
     pub(crate) fn at(&self, addresses: &[Ipv4Addr]) -> Self {
         Self {

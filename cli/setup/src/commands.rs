@@ -33,6 +33,9 @@ fn say(line: &str) {
 
 /// Parses a token for a command such as `mesos join`. `-` stands for the standard input.
 fn read_token(argument: &str, command: &str) -> Result<Token> {
+    if argument.starts_with("mesos1-login-") {
+        return Err("This is no token, but a value for the variable MESOS_LOGIN.".into());
+    }
     let token: Token = match argument {
         "-" => io::read_to_string(io::stdin().take(MAX_TOKEN_BYTES))?.parse()?,
         text => text.parse()?,

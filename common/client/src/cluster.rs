@@ -27,6 +27,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::detector::{Detector, ListDetector, Standings, detector};
 use crate::http_client::fetch::FetchError;
 use crate::http_client::{Authorization, Client, Endpoint, EndpointError};
+use crate::settings;
 
 pub use download::DownloadError;
 
@@ -61,12 +62,10 @@ pub enum ClusterError {
     #[error("--master: {0}")]
     Address(#[from] EndpointError),
     /// The master can't be reached.
-    #[error("{0}\nIs a master running there? Set its address with --master or MESOS_MASTER.")]
+    #[error("{0}\n{advice}", advice = advice_on_the_way().unwrap_or("Is a master running there? Set its address with --master or MESOS_MASTER."))]
     Unreachable(#[from] FetchError),
     /// The master does not accept the client's credentials.
-    #[error(
-        "the master needs a principal and its secret: set MESOS_PRINCIPAL and MESOS_SECRET, or correct them. On a cluster from `mesos init`, the login was reset or removed: ask an administrator for a new token and run `mesos login` again, or for a new MESOS_LOGIN"
-    )]
+    #[error("{}", explain_login())]
     Unauthenticated,
     /// The master refused the request.
     #[error("{}", explain(*.status, .text))]
@@ -88,11 +87,27 @@ pub enum ClusterError {
     )]
     NotElected(String),
     /// No master of a list leads.
-    #[error("found no leading master: {0}\nAre the masters and most servers of ZooKeeper running?")]
+    #[error("found no leading master: {0}\n{advice}", advice = advice_on_the_way().unwrap_or("Are the masters and most servers of ZooKeeper running?"))]
     NoneLeads(Standings),
     /// The list of masters, or the file with the address, is invalid.
     #[error("--master: {0}")]
     Locator(String),
+}
+
+/// Returns the advice if no master of a cluster from `mesos login` answers.
+fn advice_on_the_way() -> Option<&'static str> {
+    settings::selected().map(|_| "Do most servers run? If you reach one only by another address, or only its port 5055, run `mesos login --via=ADDRESS`.")
+}
+
+fn explain_login() -> &'static str {
+    match settings::selected() {
+        Some(_) => {
+            "the master refuses your login: it was reset or removed. Ask an administrator for a new MESOS_LOGIN, or for a token to run `mesos login` again"
+        }
+        None => {
+            "the master needs a principal and its secret: set MESOS_PRINCIPAL and MESOS_SECRET, or correct them. For a cluster from `mesos init`, run `mesos login`"
+        }
+    }
 }
 
 /// Describes a refusal. A master gives its reason, except for a missing file.

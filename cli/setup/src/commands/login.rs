@@ -5,12 +5,13 @@ use std::net::Ipv4Addr;
 use clap::Args;
 use client::gateway;
 use client::http_client::EndpointError;
-use client::settings::{KnownCluster, LOGIN_VARIABLE, Settings};
+use client::settings::{KnownCluster, LOGIN_VARIABLE, MASTER_PORT, Settings};
 
 use super::{read_token, say};
 use crate::api::{CallError, Servers};
 use crate::config::TASK_USER;
 use crate::protocol::{Call, Password};
+use crate::token::fingerprint;
 use crate::{Result, Secret, checks, list};
 
 /// Lets your commands use a cluster. Without arguments, lists the clusters.
@@ -68,7 +69,7 @@ impl Login {
     pub async fn run(&self) -> Result<()> {
         let mut settings = Settings::load()?;
         if let Some(token) = &self.token {
-            return self.log_in(token).await;
+            return self.log_in(token, &settings).await;
         }
         if let Some(name) = self.current.as_ref().or(self.remove.as_ref()) {
             if !settings.clusters.contains_key(name) {
@@ -83,8 +84,8 @@ impl Login {
             }
             settings.save()?;
         }
-        if self.via.is_some() {
-            self.store_gateway(&mut settings)?;
+        if let Some(via) = &self.via {
+            change_gateway(&mut settings, via).await?;
         }
         for (name, cluster) in &settings.clusters {
             let mark = if settings.current.as_ref() == Some(name) {
@@ -111,27 +112,17 @@ impl Login {
         Ok(())
     }
 
-    /// Stores the way to the current cluster.
-    fn store_gateway(&self, settings: &mut Settings) -> Result<()> {
-        let name = settings
-            .current
-            .clone()
-            .ok_or("You have no current cluster. Add a token, or --use.")?;
-        match self.gateway() {
-            Some(address) => settings.gateways.insert(name, address.to_owned()),
-            None => settings.gateways.remove(&name),
-        };
-        settings.save()?;
-        Ok(())
-    }
-
-    fn gateway(&self) -> Option<&str> {
-        self.via.as_deref().filter(|it| !it.is_empty())
-    }
-
-    async fn log_in(&self, token: &str) -> Result<()> {
+    async fn log_in(&self, token: &str, settings: &Settings) -> Result<()> {
         let token = read_token(token, "mesos login")?;
-        if let Some(address) = self.gateway() {
+        let mut known = settings
+            .clusters
+            .iter()
+            .filter(|(_, it)| fingerprint(&it.authority) == token.authority);
+        let mut via = self
+            .via
+            .clone()
+            .or_else(|| known.find_map(|(name, _)| settings.gateways.get(name).cloned()));
+        if let Some(address) = via.as_ref().filter(|it| !it.is_empty()) {
             gateway::select(gateway::parse(address)?);
         }
         let (servers, greeting) = Servers::of_token(&token).await.map_err(|error| {
@@ -143,6 +134,17 @@ impl Login {
             };
             format!("{error}{advice}")
         })?;
+        // A firewall may pass only the port on which this server has just answered.
+        if via.is_none()
+            && let Some(server) = servers.addresses().first()
+            && !checks::accepts(*server, MASTER_PORT).await
+        {
+            via = Some(format!("{server}:{}", gateway::PORT));
+            say(&format!(
+                "Port {MASTER_PORT} doesn't answer, so your commands go through {server}:{}.",
+                gateway::PORT
+            ));
+        }
         let password = servers
             .call(&Call::LogIn {
                 ticket: token.ticket,
@@ -162,7 +164,11 @@ impl Login {
             &principal,
             &secret,
         )?;
-        self.store_gateway(&mut Settings::load()?)?;
+        store_gateway(
+            &mut Settings::load()?,
+            name.clone(),
+            &via.unwrap_or_default(),
+        )?;
         say(&format!(
             "Your commands now use the cluster {name}, as {principal}. Try `mesos status`."
         ));
@@ -173,6 +179,36 @@ impl Login {
         }
         Ok(())
     }
+}
+
+/// Changes the way to the current cluster, if a server of it answers there.
+async fn change_gateway(settings: &mut Settings, via: &str) -> Result<()> {
+    let current = settings
+        .current
+        .as_ref()
+        .and_then(|it| settings.clusters.get_key_value(it));
+    let (name, cluster) = current.ok_or("You have no current cluster. Add a token, or --use.")?;
+    if !via.is_empty() {
+        gateway::select(gateway::parse(via)?);
+        let greeted = Servers::new(&cluster.authority, &cluster.servers)?
+            .greet()
+            .await;
+        greeted.map_err(|error| {
+            format!("{via} is no gateway of {name}, so nothing was changed. {error}")
+        })?;
+    }
+    store_gateway(settings, name.clone(), via)
+}
+
+/// Stores the gateway of a cluster. An empty address removes it.
+fn store_gateway(settings: &mut Settings, name: String, via: &str) -> Result<()> {
+    if via.is_empty() {
+        settings.gateways.remove(&name);
+    } else {
+        settings.gateways.insert(name, via.to_owned());
+    }
+    settings.save()?;
+    Ok(())
 }
 
 /// Stores a login in the user's settings, and makes its cluster the current one. Returns the cluster's name.

@@ -53,7 +53,7 @@ impl Desk {
             return refuse(
                 403,
                 format!(
-                    "Only the login '{ADMIN}' and other administrators may do that. On a server, `mesos init` gives that login back to root."
+                    "Only the login '{ADMIN}' and other administrators may do that. Ask one of them."
                 ),
             );
         }
