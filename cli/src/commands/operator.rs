@@ -35,7 +35,10 @@ pub(super) fn call(kind: Type) -> Call {
 pub(super) async fn send(cluster: &Cluster, call: Call) -> Result<Response, Box<dyn Error>> {
     let name = call.r#type().as_str_name();
     cluster.call(call).await.map_err(|error| match error {
-        ClusterError::Refused { status: 403, text } if !cluster.is_from_init() => {
+        ClusterError::Refused { status: 403, text } if cluster.is_from_init() => {
+            format!("The master forbids {name}.\n{text}").into()
+        }
+        ClusterError::Refused { status: 403, text } => {
             let advice = "Set MESOS_PRINCIPAL and MESOS_SECRET to a principal that --acls allows.";
             let message = format!("The master forbids {name}. {advice}\n{text}");
             message.trim_end().into()
