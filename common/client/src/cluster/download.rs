@@ -39,7 +39,9 @@ impl ClusterError {
     /// Returns whether a failover, a restart or an agent that hangs can cause this error.
     pub fn is_temporary(&self) -> bool {
         match self {
-            Self::Unreachable(_) | Self::NotElected(_) | Self::NoLeader => true,
+            Self::Unreachable(_) | Self::NotElected(_) | Self::NoneLeads(_) | Self::NoLeader => {
+                true
+            }
             Self::Refused { status: 404, .. } => !self.is_missing_file(),
             Self::Refused { status, .. } => matches!(status, 502 | 503),
             _ => false,
