@@ -43,7 +43,7 @@ const MARK: &str = "proxy";
 const MEGABYTES: f64 = 128.0;
 
 /// The operator's settings for the proxy.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct ProxyConfig {
     /// The CPUs of each proxy.
     pub cpus: f64,

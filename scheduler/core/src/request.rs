@@ -228,6 +228,16 @@ pub struct Accepted {
     pub run: Option<u64>,
 }
 
+impl Accepted {
+    pub(crate) fn new(version: Version, deployment: Option<Arc<Deployment>>) -> Self {
+        Self {
+            version,
+            deployment,
+            run: None,
+        }
+    }
+}
+
 /// The reason why a request has changed nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Refusal {

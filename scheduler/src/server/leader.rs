@@ -23,7 +23,7 @@ use tracing::{debug, warn};
 use super::Options;
 use super::candidate::{Failed, GroupsChanged};
 use super::effects::ids;
-use super::options::{authority, set_roles, url};
+use super::options::{Auditor, authority, set_roles, url};
 use super::proxies::{Introduced, ListProxies, Proxies, Reported};
 use super::store::{Store, StoreError};
 use super::view::View;
@@ -54,6 +54,7 @@ local_message!(Rivals = "scheduler.Rivals");
 
 pub(super) struct Leader {
     pub(super) core: Scheduler,
+    auditor: Auditor,
     batch: Batch<Effect, State>,
     store: Arc<dyn Store>,
     /// Start of the latest write that the store has confirmed.
@@ -98,6 +99,7 @@ impl Leader {
         Self {
             driver: SchedulerDriver::new(options.driver(&state, url)),
             core: Scheduler::new(options.core.clone(), state, context.wall_time().into()),
+            auditor: options.auditor,
             batch: Batch::new(Arc::clone(&view.snapshot)),
             store,
             confirmed: context.now(),
@@ -301,6 +303,7 @@ impl Actor for Leader {
         }
         self.state_bytes.set(self.store.size() as f64);
         self.feed(Input::Tick, context);
+        (self.auditor)(&self.core, context.wall_time().into());
         self.end_batch(context);
         if !self.batch.is_storing() {
             self.set_tick_timer(context);

@@ -21,7 +21,7 @@ use runtime::Node;
 use scheduler_core::backend::Info;
 use scheduler_core::proxy::ProxyConfig;
 use scheduler_core::state::State;
-use scheduler_core::{Config, Groups, Name};
+use scheduler_core::{Config, Groups, Name, Scheduler, Timestamp};
 
 use super::store::{Export, Keys};
 
@@ -171,6 +171,9 @@ const FLAGS: &[Flag] = &[
     .default("10secs"),
 ];
 
+/// Examines the core at the end of a batch.
+pub(super) type Auditor = fn(&Scheduler, Timestamp);
+
 /// The values of the flags.
 pub struct Options {
     pub(super) common: Common,
@@ -186,6 +189,7 @@ pub struct Options {
     pub(super) is_fresh_start: bool,
     master: MasterLocator,
     detector: Option<Arc<dyn Detector>>,
+    pub(super) auditor: Auditor,
     pub(super) name: String,
     user: String,
     failover_timeout: Duration,
@@ -262,6 +266,7 @@ impl Options {
             public_url: page_url(flags, "public_url")?,
             master_public_url: page_url(flags, "master_public_url")?,
             detector: None,
+            auditor: |_, _| {},
             name: flags.get("name")?,
             user: match flags.get("user")? {
                 Some(user) => user,
@@ -277,6 +282,12 @@ impl Options {
     pub fn with_detector(mut self, detector: Arc<dyn Detector>) -> Self {
         self.detector = Some(detector);
         self
+    }
+
+    /// Shows `auditor` the core at the end of each batch, for simulations.
+    #[must_use]
+    pub fn with_auditor(self, auditor: Auditor) -> Self {
+        Self { auditor, ..self }
     }
 
     pub(super) fn detector(&self) -> Arc<dyn Detector> {

@@ -5,8 +5,9 @@ use model::acls::{Action, PORT_PREFIX};
 use super::host::{HostAccess, Identity, host_access};
 use super::{Rights, has_scheduler_rules};
 use crate::request::{Change, Refusal, Request};
-use crate::spec::{Kind, Spec, Task, Trigger};
-use crate::{Name, Scheduler, Version};
+use crate::scheduler::{Settings, Store};
+use crate::spec::{Spec, Task};
+use crate::{Name, Version};
 
 /// The least memory that agents allow a container.
 const MIN_MEGABYTES: f64 = 32.0;
@@ -14,47 +15,59 @@ const MIN_MEGABYTES: f64 = 32.0;
 /// The advice in place of `deploy_privileged`, which is always wider than the need.
 const WHOLE_MACHINE: &str = ". That right gives the whole machine: change the definition, or let an administrator deploy it";
 
-impl Scheduler {
+/// The parts of the scheduler's state on which rights depend.
+#[derive(Clone, Copy)]
+struct Facts<'a> {
+    store: &'a Store,
+    settings: &'a Settings,
+}
+
+impl Rights {
     /// Checks that a client may make a request. A request for something that doesn't exist passes,
     /// and then fails by itself.
-    pub(crate) fn authorize(&self, request: &Request, rights: &Rights) -> Result<(), Refusal> {
-        if !has_scheduler_rules(&rights.acls) {
-            return rights.check_rules_of_master();
+    pub(crate) fn authorize(
+        &self,
+        request: &Request,
+        store: &Store,
+        settings: &Settings,
+    ) -> Result<(), Refusal> {
+        if !has_scheduler_rules(&self.acls) {
+            return self.check_rules_of_master();
         }
-        let state = self.state();
+        let facts = Facts { store, settings };
         match request {
             Request::Deploy { changes, .. } => {
-                changes.iter().try_for_each(|it| rights.apply(it, self))
+                changes.iter().try_for_each(|it| self.apply(it, facts))
             }
             Request::CancelDeployment { id, .. } => {
-                let deployment = state.deployments.get(id).into_iter();
+                let deployment = store.deployments.get(id).into_iter();
                 deployment.flat_map(|it| it.actions()).try_for_each(|it| {
-                    rights.change(&it.name)?;
+                    self.change(&it.name)?;
                     // Even without `revert`, a cancelled deployment may be undone.
-                    (it.before).map_or(Ok(()), |to| rights.restore(&it.name, Some(to), self))
+                    (it.before).map_or(Ok(()), |to| self.restore(&it.name, Some(to), facts))
                 })
             }
             Request::Kill { ids, .. } => {
-                let mut found = ids.iter().filter_map(|id| self.find_instance(id));
-                found.try_for_each(|(workload, _)| rights.change(&workload.name))
+                let mut found = ids.iter().filter_map(|id| store.find_instance(id));
+                found.try_for_each(|(workload, _)| self.change(&workload.name))
             }
             Request::DestroyVolume(id) => {
-                let mut owners = state.workloads.values().filter(|workload| {
+                let mut owners = store.workloads.values().filter(|workload| {
                     (workload.volume_holders()).any(|it| it.volumes.values().any(|own| own == id))
                 });
-                owners.try_for_each(|it| rights.change(&it.name))
+                owners.try_for_each(|it| self.change(&it.name))
             }
             Request::Trigger {
                 name,
                 arguments,
                 env,
             } => {
-                rights.change(name)?;
+                self.change(name)?;
                 // Arguments and variables can make a job run anything.
                 let has_inputs = arguments.iter().any(|it| !it.is_empty()) || !env.is_empty();
-                let job = state.workload(name).filter(|_| has_inputs);
+                let job = store.workload(name).filter(|_| has_inputs);
                 job.map_or(Ok(()), |it| {
-                    rights.in_team_of(name).run(name, it.spec(), self)
+                    self.in_team_of(name).run(name, it.spec(), facts)
                 })
             }
             Request::Abandon(name)
@@ -63,15 +76,13 @@ impl Scheduler {
             | Request::MarkSuccess(name)
             | Request::KillRuns(name)
             | Request::PutSecret(name, _)
-            | Request::RemoveSecret(name) => rights.change(name),
+            | Request::RemoveSecret(name) => self.change(name),
             // Unknown tasks and volumes may be those of any group.
-            Request::Adopt(name, _) => rights.change(name).and_then(|()| rights.operate()),
-            _ => rights.operate(),
+            Request::Adopt(name, _) => self.change(name).and_then(|()| self.operate()),
+            _ => self.operate(),
         }
     }
-}
 
-impl Rights {
     /// Returns whether the client may change a service or job. A change may need further rights.
     pub fn may_change(&self, name: &Name) -> bool {
         match has_scheduler_rules(&self.acls) {
@@ -85,9 +96,11 @@ impl Rights {
         Ok(self.allow(Action::ViewGroups, name.top_group())?)
     }
 
-    fn apply(&self, change: &Change, core: &Scheduler) -> Result<(), Refusal> {
+    fn apply(&self, change: &Change, facts: Facts<'_>) -> Result<(), Refusal> {
         if let Change::Put { name, .. } | Change::Scale(name, _) = change
-            && core.is_outside_team_role(name)
+            && facts.settings.group_user(name).is_some()
+            && let Some(role) = facts.settings.group_role(name)
+            && *role != facts.settings.role_of(facts.store, name)
         {
             self.change(name)?;
             self.in_team_of(name).exceed_quota(
@@ -98,11 +111,11 @@ impl Rights {
         match change {
             Change::Put { name, spec, .. } => {
                 self.change(name)?;
-                self.define(name, spec, core)
+                self.define(name, spec, facts)
             }
             Change::Rollback(name, to) | Change::Revert(name, to) => {
                 self.change(name)?;
-                self.restore(name, *to, core)
+                self.restore(name, *to, facts)
             }
             Change::PutGroup(name, dependencies) => {
                 self.change(name)?;
@@ -118,17 +131,17 @@ impl Rights {
     }
 
     /// Checks the return to a version, or to any if none is given.
-    fn restore(&self, name: &Name, to: Option<Version>, core: &Scheduler) -> Result<(), Refusal> {
-        let workload = core.state().workloads.get(name).into_iter();
+    fn restore(&self, name: &Name, to: Option<Version>, facts: Facts<'_>) -> Result<(), Refusal> {
+        let workload = facts.store.workloads.get(name).into_iter();
         let all = workload.flat_map(|it| it.revisions.values());
         all.filter(|it| to.is_none_or(|to| it.version == to))
-            .try_for_each(|it| self.define(name, &it.spec, core))
+            .try_for_each(|it| self.define(name, &it.spec, facts))
     }
 
     /// Checks a new definition. Marathon's clients scale a service by sending all of it, so the parts
     /// that stay need no rights.
-    fn define(&self, name: &Name, spec: &Spec, core: &Scheduler) -> Result<(), Refusal> {
-        let present = core.state().workload(name).map(|it| it.spec());
+    fn define(&self, name: &Name, spec: &Spec, facts: Facts<'_>) -> Result<(), Refusal> {
+        let present = facts.store.workload(name).map(|it| it.spec());
         let is_kept = |old: &Spec| {
             spec.has_same_instances(old)
                 && used_services(spec) == used_services(old)
@@ -139,20 +152,20 @@ impl Rights {
             return Ok(());
         }
         let rights = self.in_team_of(name);
-        rights.run(name, spec, core)?;
+        rights.run(name, spec, facts)?;
         // A rollout runs these jobs.
         let mut jobs = spec.service().into_iter().flat_map(|it| &it.jobs);
         jobs.try_for_each(|job| rights.change(job))
     }
 
     /// Checks that the client may run its own commands with all that a definition gives them.
-    fn run(&self, name: &Name, spec: &Spec, core: &Scheduler) -> Result<(), Refusal> {
+    fn run(&self, name: &Name, spec: &Spec, facts: Facts<'_>) -> Result<(), Refusal> {
         self.refer(name, Action::UseSecrets, spec.task.secrets())?;
         self.refer(name, Action::UseServices, used_services(spec))?;
-        if core.has_own_role(name) {
-            self.keep_to_quota(name, &spec.task, core)?;
+        if facts.settings.group_role(name).is_some() {
+            self.keep_to_quota(name, &spec.task, facts)?;
         }
-        let identity = Identity::of(&spec.task, core.group_user(name));
+        let identity = Identity::of(&spec.task, facts.settings.group_user(name));
         for access in host_access(&spec.task, identity, &self.default_user) {
             let (action, object, cause) = match &access {
                 HostAccess::User(user) => (Action::DeployAsUsers, *user, "its user"),
@@ -206,7 +219,7 @@ impl Rights {
     }
 
     /// Checks the use of more than a task's requests, which are all that quota counts.
-    fn keep_to_quota(&self, name: &Name, task: &Task, core: &Scheduler) -> Result<(), Refusal> {
+    fn keep_to_quota(&self, name: &Name, task: &Task, facts: Facts<'_>) -> Result<(), Refusal> {
         let exceeds = |task: &Task| {
             let requests = [("cpus", task.resources.cpus), ("mem", task.resources.mem)];
             let is_above = |(name, request)| {
@@ -219,7 +232,9 @@ impl Rights {
         let mut tasks = task.containers().iter().map(|it| &it.task).chain([task]);
         if tasks.any(exceeds) {
             self.exceed_quota(name, "limits above its requests")
-        } else if core.group_user(name).is_some() && task.total_resources().mem < MIN_MEGABYTES {
+        } else if facts.settings.group_user(name).is_some()
+            && task.total_resources().mem < MIN_MEGABYTES
+        {
             self.exceed_quota(
                 name,
                 "a 'mem' below the 32 MB that an agent gives it anyway",
@@ -264,12 +279,6 @@ impl Rights {
 
 /// Returns the services, groups and jobs that a definition uses or waits for.
 fn used_services(spec: &Spec) -> Vec<&Name> {
-    let awaited = match &spec.kind {
-        Kind::Service(service) => &service.dependencies[..],
-        Kind::Job(job) => match &job.trigger {
-            Trigger::Parents(parents) => &parents[..],
-            Trigger::Manual | Trigger::Schedule(_) => &[],
-        },
-    };
+    let awaited = spec.service().map_or(spec.parents(), |it| &it.dependencies);
     awaited.iter().chain(spec.uses()).collect()
 }

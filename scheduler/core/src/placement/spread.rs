@@ -75,6 +75,10 @@ impl Candidates {
     pub(crate) fn new(agents: Vec<Arc<Agent>>) -> Self {
         Self { agents, cursor: 0 }
     }
+
+    pub(crate) fn add(&mut self, agent: Arc<Agent>) {
+        self.agents.push(agent);
+    }
 }
 
 impl Agent {
@@ -134,6 +138,16 @@ impl<'a> Placing<'a> {
             shortages: BTreeMap::new(),
             is_deferred: false,
         }
+    }
+
+    /// Tells the constraints which agents there are, and whether each has room. Agents with failures are left out.
+    pub(crate) fn limit_groups<'b>(
+        &mut self,
+        agents: impl Iterator<Item = (&'b Agent, bool)>,
+        may_wait: bool,
+    ) {
+        let sound = agents.filter(|(agent, _)| (self.reputation)(&agent.id).failures == 0);
+        self.constraints.limit_groups(sound, may_wait);
     }
 
     /// Places up to `count` launches, each on the best allowed agent.

@@ -47,10 +47,9 @@ pub(super) fn plan(
         (plan.launch, plan.revision) = (canaries.launch, canaries.revision);
     }
     plan.stop.extend(canaries.stop);
-    plan.fail.extend(canaries.fail);
     plan.give_up.extend(canaries.give_up);
     plan.wake = plan.wake.into_iter().chain(canaries.wake).min();
-    plan.awaits_news |= canaries.awaits_news;
+    plan.watches_cluster |= canaries.watches_cluster;
     let is_restarting = (serving.tasks())
         .any(|it| it.config != old.config && old.spec.has_same_instances(workload.spec_of(it)));
     plan.obstacle = match canaries.progress {

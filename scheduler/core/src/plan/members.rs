@@ -57,15 +57,27 @@ impl<'a> Member<'a> {
         self.standing == Standing::Failing && health.all(|it| it.last_failure < resumed)
     }
 
-    /// Returns why it is dead, if it has failed a health check as often as that allows.
+    /// Returns the cause if it has failed a health check as often as that check allows.
     pub(super) fn fatal_failure(&self, workload: &Workload) -> Option<String> {
-        let is_fatal = |(check, health): &(&HealthCheck, &Health)| {
-            (1..=health.failures).contains(&check.max_failures)
-        };
         let checks = workload.spec_of(self.instance).health_checks();
-        let (_, health) = checks.iter().zip(&self.instance.health).find(is_fatal)?;
-        let cause = health.last_failure_cause.as_deref().unwrap_or_default();
-        (self.instance.phase == Phase::Running)
-            .then(|| format!("the health check has failed: {cause}"))
+        let mut results = checks.iter().zip(&self.instance.health);
+        let (_, health) = results.find(|(check, health)| is_fatal(check, health))?;
+        let cause = health.last_failure_cause.clone().unwrap_or_default();
+        (self.instance.phase == Phase::Running).then_some(cause)
     }
+}
+
+/// Iterates over what a plan reads of each health check of an instance. Other changes of its results need no new plan.
+pub(crate) fn health_verdicts(
+    workload: &Workload,
+    instance: &Instance,
+    resumed: Option<Timestamp>,
+) -> impl Iterator<Item = (Option<bool>, bool, bool)> {
+    let checks = workload.spec_of(instance).health_checks().iter();
+    let results = checks.zip(&instance.health);
+    results.map(move |(check, it)| (it.alive, is_fatal(check, it), it.last_failure < resumed))
+}
+
+fn is_fatal(check: &HealthCheck, health: &Health) -> bool {
+    (1..=health.failures).contains(&check.max_failures)
 }

@@ -2,28 +2,31 @@
 //!
 //! A plan says what to launch, what to stop, where requests go and how far a deployment is, all from the same view
 //! of the instances. It is final: the scheduler only carries it out. It has no memory: after a failover, the same
-//! state gives the same plan.
+//! state gives the same plan. `cases.rs` specifies it by examples.
 
 mod backoff;
 mod canary;
+#[cfg(test)]
+mod cases;
 mod members;
 mod routes;
 pub mod runs;
 mod service;
 mod stop_order;
+mod stop_reason;
 mod triggers;
 mod unknown;
 
 pub(crate) use backoff::STABLE_UPTIME;
 pub use backoff::delay_after_end;
-pub(crate) use routes::Ports;
+pub(crate) use members::health_verdicts;
+pub(crate) use routes::PortFacts;
+pub(crate) use stop_reason::StopReason;
 pub(crate) use unknown::Unknown;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-
-use model::AgentId;
 
 use crate::spec::{Count, Kind, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Workload};
@@ -31,30 +34,31 @@ use crate::{InstanceId, Name, Timestamp, proxy};
 use routes::Routes;
 
 /// The facts outside of a workload that its plan depends on.
-#[derive(Clone, Copy)]
+#[derive(Debug, PartialEq)]
 pub(crate) struct Situation<'a> {
     /// The reason why a service's rollout, or a job's next run, can't begin.
-    pub(crate) wait: Option<&'a Wait>,
+    pub(crate) wait: Option<Wait>,
     /// The number of agents for a service with one instance on each. `None` until they are known.
     pub(crate) agents: Option<u32>,
-    /// Returns whether the agent with this ID should be emptied.
-    pub(crate) is_draining: &'a dyn Fn(&AgentId) -> bool,
-    /// Whether the master has reported all tasks of the workload since the scheduler's last outage.
-    pub(crate) is_confirmed: bool,
-    /// Returns whether the master has reported this instance since then, and no unknown task may have replaced it.
-    pub(crate) is_reported: &'a dyn Fn(&Instance) -> bool,
-    /// Returns whether another instance could take the place of this outdated one.
-    pub(crate) successor: &'a dyn Fn(&Instance) -> Successor,
-    /// Returns why this instance can't be launched on its volumes.
-    pub(crate) volume_obstacle: &'a dyn Fn(&Instance) -> Option<Obstacle>,
+    /// The instances on agents that should be emptied.
+    pub(crate) draining: BTreeSet<&'a InstanceId>,
+    /// The instances that the master has not reported since the scheduler's last outage.
+    pub(crate) unconfirmed: BTreeSet<&'a InstanceId>,
+    /// Whether the replacement of each outdated or draining instance would fit.
+    pub(crate) successors: BTreeMap<&'a InstanceId, Successor>,
+    /// The idle instances that can't be launched on their volumes, with the reasons.
+    pub(crate) volume_obstacles: BTreeMap<&'a InstanceId, Obstacle>,
     pub(crate) unknown: Unknown<'a>,
-    pub(crate) ports: Ports<'a>,
+    pub(crate) ports: PortFacts<'a>,
+    /// Time after which a task that does not run yet has failed.
+    pub(crate) launch_timeout: Duration,
     /// The end of the scheduler's last outage. `None` while there is no master.
     pub(crate) resumed: Option<Timestamp>,
     pub(crate) now: Timestamp,
 }
 
 /// The reason why something has not begun.
+#[derive(Debug, PartialEq)]
 pub(crate) enum Wait {
     /// This service has to be rolled out first, or this job has to succeed.
     For(Name),
@@ -63,6 +67,7 @@ pub(crate) enum Wait {
 }
 
 /// The prospects of an instance's replacement.
+#[derive(Debug, PartialEq)]
 pub(crate) enum Successor {
     Fits,
     /// The master has not told yet.
@@ -76,14 +81,14 @@ pub(crate) enum Successor {
 pub(crate) struct Plan {
     /// The number of instances that should run.
     pub(crate) wanted: u32,
-    /// The tasks to launch, once the workload's delay has passed.
+    /// The tasks to launch.
     pub(crate) launch: Vec<Launch>,
+    /// Whether they must wait for the end of the service's backoff.
+    pub(crate) is_delayed: bool,
     /// Their version. `None` if nothing should run.
     pub(crate) revision: Option<Arc<Revision>>,
     /// The instances to stop.
-    pub(crate) stop: Vec<InstanceId>,
-    /// The instances to stop for their health checks, with the reasons.
-    pub(crate) fail: Vec<(InstanceId, String)>,
+    pub(crate) stop: Vec<(InstanceId, StopReason)>,
     /// The instances on unreachable agents to give up.
     pub(crate) give_up: Vec<InstanceId>,
     /// The workload's new [`Workload::spares`], if they change.
@@ -99,8 +104,8 @@ pub(crate) struct Plan {
     pub(crate) progress: Progress,
     /// The next time at which the plan may change by itself.
     pub(crate) wake: Option<Timestamp>,
-    /// Whether it waits for news of agents, quota, proxies or unknown tasks, and must then be made again.
-    pub(crate) awaits_news: bool,
+    /// Whether the plan depends on agents, quota or proxies, and must be made again when they change.
+    pub(crate) watches_cluster: bool,
 }
 
 /// A task to launch.
@@ -128,16 +133,19 @@ pub(crate) enum Progress {
 
 /// Decides what has to change about a workload.
 pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
-    let mut routes = Routes::new(workload, situation.ports, situation.now);
-    let own = plan_instances(workload, situation, &mut routes);
+    let mut routes = Routes::new(workload, &situation.ports, situation.now);
+    let mut own = plan_instances(workload, situation, &mut routes);
+    stop_slow_launches(workload, situation, &mut own);
+    own.is_delayed = (workload.delay).is_some_and(|it| !own.has_come(it.until, situation.now));
     let (launch, unknown) = situation.unknown.admit(workload, own.launch);
-    let at_volumes = on_volumes(workload, &launch).find_map(situation.volume_obstacle);
+    let obstacle = |it: &Instance| situation.volume_obstacles.get(&it.id).cloned();
+    let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
     // Whoever waits for the deployment will connect next.
     let is_unserved =
         own.progress == Progress::Done && workload.stage != Stage::Done && !routes.are_served();
     let at_proxies = is_unserved.then(|| Obstacle::Dependency(proxy::name()));
     let in_cluster = unknown.or(at_volumes).or(at_proxies).or(own.obstacle);
-    let (dependency, progress) = match situation.wait {
+    let (dependency, progress) = match &situation.wait {
         Some(Wait::Failed(reason)) => (None, Progress::Failed(reason.clone())),
         Some(Wait::For(other)) if workload.spec().service().is_some() => {
             (Some(Obstacle::Dependency(other.clone())), own.progress)
@@ -146,13 +154,13 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         _ => (None, own.progress),
     };
     Plan {
-        awaits_news: own.awaits_news
+        watches_cluster: own.watches_cluster
             || !launch.is_empty()
             || routes.contested.is_some()
             || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion),
         launch,
         obstacle: dependency.or(in_cluster),
-        port_fault: routes.fault(situation.ports.used),
+        port_fault: routes.fault(&situation.ports.used),
         routes: routes.into_lists(),
         progress,
         wake: (own.wake.into_iter().chain(situation.unknown.reports_due)).min(),
@@ -181,11 +189,25 @@ fn plan_instances(workload: &Workload, situation: &Situation<'_>, routes: &mut R
     }
 }
 
+/// Stops the tasks that have not started in time, unless the plan stops them already.
+fn stop_slow_launches(workload: &Workload, situation: &Situation<'_>, plan: &mut Plan) {
+    let timeout = situation.launch_timeout;
+    let stopped: BTreeSet<_> = plan.stop.iter().map(|(id, _)| id.clone()).collect();
+    for instance in workload.tasks().filter(|it| it.is_starting()) {
+        let is_ending = instance.is_unwanted() || stopped.contains(&instance.id);
+        // A task that the master has not reported since an outage may well run.
+        let is_confirmed = !situation.unconfirmed.contains(&instance.id);
+        if !is_ending && is_confirmed && plan.has_timed_out(instance.staged, timeout, situation) {
+            plan.end(workload, instance, StopReason::LaunchTimeout(timeout));
+        }
+    }
+}
+
 /// Iterates over the instances that wait to be launched on their volumes.
 pub(crate) fn on_volumes<'a>(
     workload: &'a Workload,
     launches: &'a [Launch],
-) -> impl Iterator<Item = &'a Instance> {
+) -> impl DoubleEndedIterator<Item = &'a Instance> {
     launches.iter().filter_map(|launch| match launch {
         Launch::Again(id) => workload.instances.get(id).map(Arc::as_ref),
         _ => None,
@@ -202,7 +224,7 @@ fn with_count(service: &Service, count: u32) -> Service {
 fn stop_all(workload: &Workload) -> Plan {
     let mut plan = Plan::default();
     for instance in workload.tasks() {
-        plan.end(workload, instance);
+        plan.end(workload, instance, StopReason::Removed { wipes: false });
     }
     if workload.tasks().all(|it| it.phase == Phase::Unreachable) {
         plan.progress = Progress::Done;
@@ -233,13 +255,13 @@ impl Plan {
     }
 
     /// Ends an instance's task. One that can't be reached is killed if it returns.
-    fn end(&mut self, workload: &Workload, instance: &Instance) {
+    fn end(&mut self, workload: &Workload, instance: &Instance, reason: StopReason) {
         match instance.phase {
             Phase::Idle | Phase::Killing => {}
             Phase::Unreachable if !workload.needs_proof_of_end(instance) => {
                 self.give_up.push(instance.id.clone());
             }
-            _ if instance.goal == Goal::Run => self.stop.push(instance.id.clone()),
+            _ if instance.goal == Goal::Run => self.stop.push((instance.id.clone(), reason)),
             _ => {}
         }
     }

@@ -10,14 +10,14 @@ use crate::state::{Goal, Instance, Phase, PortFault, Workload};
 use crate::{Name, Timestamp};
 
 /// The facts about published ports that a plan depends on.
-#[derive(Clone, Copy)]
-pub(crate) struct Ports<'a> {
+#[derive(Debug, PartialEq)]
+pub(crate) struct PortFacts<'a> {
     pub(crate) config: &'a ProxyConfig,
     pub(crate) proxies: &'a Reports,
     /// The service behind each published port.
     pub(crate) owners: &'a BTreeMap<u16, Name>,
     /// The ports of the services that the workload uses.
-    pub(crate) used: &'a [u16],
+    pub(crate) used: Vec<u16>,
 }
 
 /// The routes of a service while its plan is made.
@@ -39,7 +39,7 @@ struct Route<'a> {
 }
 
 impl<'a> Routes<'a> {
-    pub(super) fn new(service: &'a Workload, ports: Ports<'a>, now: Timestamp) -> Self {
+    pub(super) fn new(service: &'a Workload, ports: &PortFacts<'a>, now: Timestamp) -> Self {
         let mut routes = Self {
             service,
             all: BTreeMap::new(),

@@ -41,7 +41,7 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
     };
     for run in runs.active.iter().take(allowed) {
         if !attempted.contains(&run.number) && plan.has_come(run.not_before, now) {
-            match situation.wait {
+            match &situation.wait {
                 Some(Wait::For(used)) => plan.obstacle = Some(Obstacle::Dependency(used.clone())),
                 _ => plan.launch.push(Launch::Run(run.number)),
             }

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use super::members::{Member, Standing};
 use super::routes::Routes;
-use super::{Launch, Plan, Progress, Situation, Successor, stop_order};
+use super::{Launch, Plan, Progress, Situation, StopReason, Successor, stop_order};
 use crate::spec::{Count, Service};
 use crate::state::{Goal, Instance, Obstacle, Phase, Revision, Workload};
 use crate::{Timestamp, proxy};
@@ -46,7 +46,7 @@ pub(super) fn plan(
     let plan = Plan {
         wanted: wanted.unwrap_or(0),
         revision: Some(Arc::clone(target)),
-        awaits_news: service.count == Count::PerAgent,
+        watches_cluster: service.count == Count::PerAgent,
         ..Plan::default()
     };
     let Some(wanted) = wanted else {
@@ -58,6 +58,7 @@ pub(super) fn plan(
         service,
         situation,
         wanted: wanted as usize,
+        knows_all_tasks: !situation.unknown.concerns(workload),
         members: Vec::new(),
         ending: Vec::new(),
         routes,
@@ -69,7 +70,7 @@ pub(super) fn plan(
         false => planner.fill_side_by_side(),
     };
     planner.stop_unhealthy();
-    if situation.is_confirmed {
+    if planner.is_confirmed() {
         planner.stop_outdated(min_available);
         planner.plan.progress = planner.progress(rollout_started);
     }
@@ -85,6 +86,8 @@ struct Planner<'a, 'r> {
     service: &'a Service,
     situation: &'a Situation<'a>,
     wanted: usize,
+    /// Whether no unknown task may have replaced an instance.
+    knows_all_tasks: bool,
     members: Vec<Member<'a>>,
     /// The instances whose tasks are meant to end.
     ending: Vec<&'a Instance>,
@@ -100,9 +103,9 @@ impl<'a> Planner<'a, '_> {
     fn fill_side_by_side(&mut self) -> usize {
         for instance in self.workload.tasks() {
             let must_move = self.service.count != Count::PerAgent
-                && (self.situation.is_draining)(&instance.agent.id);
+                && self.situation.draining.contains(&instance.id);
             if is_ending(instance) {
-                self.end(instance);
+                self.await_end(instance);
             } else if !self.is_written_off(instance) {
                 let member = self.member(instance, must_move);
                 self.members.push(member);
@@ -122,7 +125,7 @@ impl<'a> Planner<'a, '_> {
         let missing = self.wanted.saturating_sub(current.len());
         self.plan.launch = vec![Launch::New; missing.min(room)];
         for member in self.take_surplus(&mut current) {
-            self.retire(member.instance);
+            self.retire(member.instance, StopReason::Surplus);
         }
         self.members.extend(current);
         min_available
@@ -135,9 +138,9 @@ impl<'a> Planner<'a, '_> {
         let ids = BTreeSet::from_iter(placed.iter().map(|it| &it.instance.id));
         for instance in self.workload.tasks() {
             if is_ending(instance) {
-                self.end(instance);
+                self.await_end(instance);
             } else if !ids.contains(&instance.id) {
-                self.retire(instance);
+                self.retire(instance, StopReason::Surplus);
             }
         }
         for member in &placed {
@@ -194,22 +197,30 @@ impl<'a> Planner<'a, '_> {
         plan.has_timed_out(since, timeouts.replace_after, situation)
     }
 
-    /// Ends an instance's task. It counts as ending unless it is given up.
-    fn end(&mut self, instance: &'a Instance) {
-        self.plan.end(self.workload, instance);
-        if instance.phase != Phase::Unreachable || self.workload.needs_proof_of_end(instance) {
-            self.ending.push(instance);
+    /// Returns whether the state of all tasks is known.
+    fn is_confirmed(&self) -> bool {
+        self.knows_all_tasks && self.situation.unconfirmed.is_empty()
+    }
+
+    /// Counts an instance as ending, or gives it up if its agent is unreachable. Returns whether it counts.
+    fn await_end(&mut self, instance: &'a Instance) -> bool {
+        if instance.phase == Phase::Unreachable && !self.workload.needs_proof_of_end(instance) {
+            self.plan.give_up.push(instance.id.clone());
+            return false;
         }
+        self.ending.push(instance);
+        true
     }
 
     /// Ends an instance that may serve, unless a proxy still needs it. Returns whether it ends.
-    fn retire(&mut self, instance: &'a Instance) -> bool {
+    fn retire(&mut self, instance: &'a Instance, reason: StopReason) -> bool {
         let may_end = self.wanted == 0
             || instance.phase == Phase::Unreachable
             || self.routes.release(instance);
-        match may_end {
-            true => self.end(instance),
-            false => (self.awaits_proxy, self.plan.awaits_news) = (true, true),
+        if !may_end {
+            (self.awaits_proxy, self.plan.watches_cluster) = (true, true);
+        } else if self.await_end(instance) {
+            self.plan.stop.push((instance.id.clone(), reason));
         }
         may_end
     }
@@ -219,12 +230,12 @@ impl<'a> Planner<'a, '_> {
         if self.wanted == 0 || instance.phase == Phase::Unreachable {
             return true;
         }
-        match (self.situation.successor)(instance) {
-            Successor::Fits => return true,
-            Successor::Uncertain => {}
-            Successor::Misfit(reason) => _ = self.plan.misfit.get_or_insert(reason),
+        match self.situation.successors.get(&instance.id) {
+            None | Some(Successor::Fits) => return true,
+            Some(Successor::Uncertain) => {}
+            Some(Successor::Misfit(reason)) => _ = self.plan.misfit.get_or_insert(reason.clone()),
         }
-        self.plan.awaits_news = true;
+        self.plan.watches_cluster = true;
         false
     }
 
@@ -232,7 +243,7 @@ impl<'a> Planner<'a, '_> {
     /// is known.
     fn take_surplus(&mut self, members: &mut Vec<Member<'a>>) -> Vec<Member<'a>> {
         let surplus = members.len().saturating_sub(self.wanted);
-        if surplus == 0 || (!self.situation.is_confirmed && self.wanted > 0) {
+        if surplus == 0 || (!self.is_confirmed() && self.wanted > 0) {
             return Vec::new();
         }
         self.sort_for_stopping(members);
@@ -251,14 +262,13 @@ impl<'a> Planner<'a, '_> {
     fn stop_unhealthy(&mut self) {
         let fatal = |it: &Member<'a>| Some((*it, it.fatal_failure(self.workload)?));
         // Doubt about other instances is no reason to keep one that is known to be dead.
+        let is_reported = |id| self.knows_all_tasks && !self.situation.unconfirmed.contains(id);
         let reported = self
             .members
             .iter()
-            .filter(|it| (self.situation.is_reported)(it.instance));
-        let available = reported
-            .clone()
-            .filter(|it| it.standing == Standing::Available)
-            .count();
+            .filter(|it| is_reported(&it.instance.id));
+        let is_available = |it: &&Member<'_>| it.standing == Standing::Available;
+        let available = reported.clone().filter(is_available).count();
         let (mut proven, unproven): (Vec<_>, Vec<_>) = (reported.filter_map(fatal))
             .partition(|(member, _)| member.standing == Standing::Failing);
         let are_most_failing = self.count(Standing::Failing) > available;
@@ -270,8 +280,9 @@ impl<'a> Planner<'a, '_> {
             proven.truncate(allowed);
         }
         let mut failed = BTreeSet::new();
-        for (Member { instance, .. }, reason) in proven.into_iter().chain(unproven) {
-            self.plan.fail.push((instance.id.clone(), reason));
+        for (Member { instance, .. }, cause) in proven.into_iter().chain(unproven) {
+            let reason = StopReason::Unhealthy(cause);
+            self.plan.stop.push((instance.id.clone(), reason));
             self.ending.push(instance);
             failed.insert(&instance.id);
         }
@@ -332,7 +343,13 @@ impl<'a> Planner<'a, '_> {
                 _ if member.is_unchecked(self.situation.resumed) => available < min_available,
                 _ => available + doubtful <= min_available,
             };
-            if !is_needed && self.has_successor(member.instance) && self.retire(member.instance) {
+            let instance = member.instance;
+            let reason = if instance.config == self.target.config {
+                StopReason::Drain
+            } else {
+                StopReason::Outdated
+            };
+            if !is_needed && self.has_successor(instance) && self.retire(instance, reason) {
                 available -= usize::from(member.standing == Standing::Available);
                 doubtful -= usize::from(is_doubtful(&&member));
             }
@@ -413,7 +430,7 @@ impl<'a> Planner<'a, '_> {
         {
             return Some(Obstacle::Ending(ending.agent.host.clone()));
         }
-        match self.situation.is_confirmed {
+        match self.is_confirmed() {
             true => (self.awaits_proxy).then(|| Obstacle::Dependency(proxy::name())),
             false => Some(Obstacle::Unconfirmed),
         }

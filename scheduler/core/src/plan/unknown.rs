@@ -8,13 +8,13 @@ use crate::spec::Service;
 use crate::state::{Obstacle, Restored, Workload, instance_of};
 
 /// The facts about such tasks and volumes.
-#[derive(Clone, Copy)]
+#[derive(Debug, Default, PartialEq)]
 pub(crate) struct Unknown<'a> {
     /// Those that were found, unless the workload has abandoned them.
     pub(crate) restored: Option<&'a Restored>,
     /// Whether a restored scheduler has not heard the master's reports yet.
     pub(crate) is_early: bool,
-    /// The time by which the master will have reported all tasks, while that lies ahead.
+    /// The next time by which the master will have answered a request for all tasks. `None` if all are answered.
     pub(crate) reports_due: Option<Timestamp>,
     /// Whether the master has answered a request for its agents, which have the volumes.
     pub(crate) has_agents: bool,

@@ -12,7 +12,7 @@ use crate::spec::Network;
 use crate::state::{Agent, Instance, PortFault};
 
 /// The proxies that run.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Reports {
     /// By their addresses. Of several agents on one machine, only one proxy can listen on a port, and it serves the
     /// tasks of all.
@@ -25,13 +25,13 @@ pub(crate) struct Reports {
     pub(crate) recovered: Timestamp,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 struct Machine {
     host: String,
     proxies: BTreeMap<TaskId, Proxy>,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq)]
 struct Proxy {
     /// Its latest report to this leader.
     report: Option<Report>,

@@ -14,7 +14,7 @@ use crate::{Name, Timestamp, Version};
 impl Scheduler {
     /// Iterates over the workloads that wait for offers, with the version and number of the launches.
     pub fn launches(&self) -> impl Iterator<Item = (&Name, &Revision, usize)> {
-        let demands = self.demands.iter();
+        let demands = self.launch_queue.iter();
         demands.map(|(name, demand)| (name, &*demand.revision, demand.launches.len()))
     }
 
@@ -27,11 +27,10 @@ impl Scheduler {
         mut take: impl FnMut(&Name, usize) -> bool,
     ) -> Vec<Name> {
         let mut candidates = Candidates::new(offers.iter().map(Agent::of).collect());
-        let mut names = self.demands_by_urgency();
+        let mut names = self.launch_queue.by_urgency(&self.store);
         names.retain(|name| {
-            let Some((workload, demand)) =
-                self.state.workloads.get(name).zip(self.demands.get(name))
-            else {
+            let workload = self.store.workloads.get(name);
+            let Some((workload, demand)) = workload.zip(self.launch_queue.get(name)) else {
                 return false;
             };
             let reputation = |_: &AgentId| Reputation::default();
@@ -53,7 +52,7 @@ impl Scheduler {
         version: Option<Version>,
         now: Timestamp,
     ) {
-        let Some(workload) = self.edit(name).filter(|it| !it.is_removed) else {
+        let Some(workload) = self.store.edit(name).filter(|it| !it.is_removed) else {
             return;
         };
         instance.version = version.unwrap_or(workload.current.version);
@@ -65,29 +64,26 @@ impl Scheduler {
             let due = runs.active.first().map(|run| run.number);
             instance.run = Some(due.unwrap_or_else(|| runs.add(now, None)));
         }
-        self.index_task(name, &instance, now);
-        self.put_instance(name, instance);
+        self.store.add_task(name, instance, now);
     }
 
     /// Drops a task as if it had never been launched. That is no failure, and its run stays due.
     pub fn forget(&mut self, task_id: &TaskId) {
-        if let Some(entry) = self.tasks.remove(task_id)
-            && let Some(workload) = self.edit(&entry.workload)
-        {
-            workload.instances.remove(&entry.instance);
+        if let Some((workload, instance)) = self.store.find_task(task_id) {
+            self.store.remove_instance(&workload.name, &instance);
         }
     }
 
     /// Makes a service's current version the one to which a failed deployment returns.
     pub fn mark_stable(&mut self, name: &Name) {
-        if let Some(workload) = self.edit_quietly(name) {
+        if let Some(workload) = self.store.edit(name) {
             workload.stable = Some(workload.current.version);
         }
     }
 
     /// Counts an earlier success of `parent` toward the next run of the job `child`.
     pub fn credit_success(&mut self, child: &Name, parent: Name) {
-        if let Some(child) = self.edit(child) {
+        if let Some(child) = self.store.edit(child) {
             child.runs.finished_parents.insert(parent);
         }
     }

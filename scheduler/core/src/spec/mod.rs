@@ -20,6 +20,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Name;
+
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
 pub use disk::{DiskChoice, DiskKind};
 pub use file::{File, FileContent, MAX_FILES, MAX_FILES_BYTES};
@@ -61,6 +63,14 @@ pub enum Kind {
 }
 
 impl Spec {
+    /// Returns the jobs after which a job runs.
+    pub(crate) fn parents(&self) -> &[Name] {
+        match self.job().map(|job| &job.trigger) {
+            Some(Trigger::Parents(parents)) => parents,
+            _ => &[],
+        }
+    }
+
     /// Returns the settings of a service, or `None` for a job.
     pub fn service(&self) -> Option<&Service> {
         match &self.kind {

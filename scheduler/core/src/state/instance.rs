@@ -192,6 +192,11 @@ impl Instance {
         !self.volumes.is_empty() && self.goal != Goal::Wipe
     }
 
+    /// Returns whether its tasks should be killed: it was stopped, or it is a pod with a failed container.
+    pub(crate) fn is_unwanted(&self) -> bool {
+        self.goal != Goal::Run || self.containers.iter().any(ContainerTask::is_broken)
+    }
+
     /// Returns whether its task is launched, and does not run yet.
     pub fn is_starting(&self) -> bool {
         matches!(self.phase, Phase::Staging | Phase::Starting)

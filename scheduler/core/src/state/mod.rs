@@ -23,8 +23,8 @@ pub use availability::Availability;
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use gates::Gates;
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
-pub(crate) use restored::instance_of;
 pub use restored::{Restored, UnknownVolume};
+pub(crate) use restored::{instance_of, instance_prefix};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use workload::{
     Counts, Delay, Failure, Obstacle, Revision, Shortage, Stage, Waiting, Workload,

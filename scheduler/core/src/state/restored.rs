@@ -66,7 +66,7 @@ impl Restored {
             rest.and_then(|it| it.rsplit_once(':'))
                 .is_some_and(|it| it.0 == job)
         };
-        let instances = starting_with(format!("{}.instance-", name.as_str().replace('/', "_")));
+        let instances = starting_with(instance_prefix(name));
         instances.chain(starting_with("ct:".to_owned()).filter(is_attempt))
     }
 }
@@ -84,12 +84,23 @@ impl UnknownVolume {
 }
 
 impl State {
+    /// Returns the unknown tasks and volumes, unless a user has let this workload ignore them.
+    pub(crate) fn restored_for(&self, name: &Name) -> Option<&Restored> {
+        let restored = self.restored.as_deref();
+        restored.filter(|it| !it.abandoned.contains(name))
+    }
+
     /// Returns the IDs of the volumes that instances have, or that are to be destroyed.
     pub fn known_volumes(&self) -> BTreeSet<&VolumeId> {
         let instances = self.workloads.values().flat_map(|it| it.instances.values());
         let used = instances.flat_map(|it| it.volumes.values());
         used.chain(self.discarded_volumes.keys()).collect()
     }
+}
+
+/// Returns the beginning of the IDs of a service's instances. Task IDs can't have slashes.
+pub(crate) fn instance_prefix(name: &Name) -> String {
+    format!("{}.instance-", name.as_str().replace('/', "_"))
 }
 
 /// Returns the instance of a service's task, and the number of the task in it.

@@ -92,6 +92,14 @@ pub enum Stage {
     Done,
 }
 
+impl Stage {
+    /// Returns whether the stage ends when its instances are available.
+    pub(crate) fn is_rolling_out(self) -> bool {
+        matches!(self, Self::Started(_))
+            || matches!(self, Self::Canary { is_proven, .. } if !is_proven)
+    }
+}
+
 /// The reason why a service makes no progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
@@ -130,6 +138,17 @@ pub struct Revision {
     /// The user who has asked for it, if that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
+}
+
+impl Revision {
+    pub(crate) fn new(version: Version, config: Version, spec: Spec) -> Self {
+        Self {
+            version,
+            config,
+            spec,
+            author: None,
+        }
+    }
 }
 
 /// The backoff of a service.
@@ -348,6 +367,10 @@ impl Workload {
     pub fn volume_holders(&self) -> impl Iterator<Item = &Instance> {
         let all = self.instances.values().map(Arc::as_ref);
         all.filter(|instance| instance.keeps_volumes())
+    }
+
+    pub(crate) fn has_volumes(&self) -> bool {
+        self.volume_holders().next().is_some()
     }
 
     /// Returns whether an instance with volumes runs, or is meant to.

@@ -323,6 +323,10 @@ impl Cluster {
         for input in self.inputs.drain(..).chain(offers).chain([Input::Tick]) {
             self.scheduler.handle(input, &mut env, &mut effects);
         }
+        // With thousands of workloads, the audits of a test would take a minute.
+        if self.scheduler.state().workloads.len() <= 100 {
+            self.scheduler.audit_plans(self.now).unwrap();
+        }
         let writes = self.scheduler.take_writes();
         if writes.is_empty() {
             return effects.into_iter().for_each(|it| self.carry_out(it));

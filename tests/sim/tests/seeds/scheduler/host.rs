@@ -24,6 +24,11 @@ pub async fn run(number: usize, disk: Disk, site: Site, scene: Scene) -> turmoil
     args.extend(team.map(|group| format!("--group_roles={group}=team")));
     let flags = load(&server::PROGRAM, &args);
     let options = Options::read(&flags, |_| None)?.with_detector(scene.detector(&host));
+    let options = options.with_auditor(|core, now| {
+        if let Err(difference) = core.audit_plans(now) {
+            panic!("planning everything again gives {difference}");
+        }
+    });
     let world = scene.world(&host);
     let mut ports = match scene.zookeeper(&host, "/scheduler") {
         Some(zookeeper) => {

@@ -1,0 +1,52 @@
+//! The reasons for which an instance is stopped, and what follows from each.
+
+use std::time::Duration;
+
+use thiserror::Error;
+
+use crate::state::{Goal, Instance, Phase, Workload};
+
+/// The reason for a stop. Users see its text in the log and in events.
+#[derive(Debug, PartialEq, Error)]
+pub(crate) enum StopReason {
+    #[error("there are more instances than wanted")]
+    Surplus,
+    #[error("another version replaces it")]
+    Outdated,
+    #[error("its agent is being emptied")]
+    Drain,
+    #[error("the health check has failed: {0}")]
+    Unhealthy(String),
+    #[error("the task did not start within {} seconds", .0.as_secs())]
+    LaunchTimeout(Duration),
+    #[error("its service or job was removed")]
+    Removed { wipes: bool },
+    #[error("its volumes are to be destroyed")]
+    Wiped,
+    #[error("a user has killed it")]
+    Killed,
+    #[error("a user has ended its run")]
+    RunKilled,
+}
+
+impl StopReason {
+    /// Returns whether the end counts as a failure, and whether the volumes are destroyed.
+    pub(crate) fn goal(&self) -> Goal {
+        match self {
+            Self::Unhealthy(_) | Self::LaunchTimeout(_) => Goal::Fail(self.to_string()),
+            Self::Wiped | Self::Removed { wipes: true } => Goal::Wipe,
+            _ => Goal::Stop,
+        }
+    }
+
+    /// Returns the time that load balancers get to drop an instance before it is killed.
+    pub(crate) fn handover(&self, workload: &Workload, instance: &Instance) -> Duration {
+        let can_wait = matches!(self, Self::Surplus | Self::Outdated | Self::Drain);
+        let may_serve = instance.phase == Phase::Running
+            && instance.is_healthy() != Some(false)
+            && !instance.ports.is_empty()
+            && instance.volumes.is_empty();
+        let service = workload.spec().service().filter(|_| can_wait && may_serve);
+        service.map_or(Duration::ZERO, |service| service.rollout.handover)
+    }
+}

@@ -1,0 +1,250 @@
+//! Checks the change of one workload, and returns its next version.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::has_failed;
+use super::{Admission, Edits, invalid};
+use crate::name::MAX_NAME_BYTES;
+use crate::request::{Expect, Refusal};
+use crate::scheduler::handle::proxies;
+use crate::spec::{Count, DiskKind, Kind, Problem, Spec, Task};
+use crate::state::{Gates, Goal, Revision, Stage, Workload};
+use crate::{Name, Version};
+
+type Checked = Result<Revision, Refusal>;
+
+impl Admission<'_> {
+    /// Checks a definition that a user has sent.
+    pub(super) fn put(
+        &self,
+        name: &Name,
+        spec: Spec,
+        expect: Expect,
+        edits: &mut Edits,
+    ) -> Checked {
+        // A removed workload keeps its name until its tasks have ended and its volumes are destroyed.
+        if let Some(old) = self.store.workloads.get(name) {
+            check_sizes(old, &spec)?;
+            check_kind(old, &spec)?;
+        }
+        let old = self.store.workload(name);
+        let is_stale = match expect {
+            Expect::Absent if old.is_some() => return Err(Refusal::Exists(name.clone())),
+            Expect::Version(version) => old.is_none_or(|it| it.current.version != version),
+            Expect::Count(count) => old.is_none_or(|it| it.count() != count),
+            Expect::Absent | Expect::Anything => false,
+        };
+        if is_stale {
+            return Err(Refusal::Stale(name.clone()));
+        }
+        let next = self.next_version(name, spec, edits)?;
+        if old.is_none_or(|it| it.current.config != next.config || has_failed(it)) {
+            edits.gates.insert(name.clone(), gates_of(old, &next));
+        }
+        Ok(next)
+    }
+
+    pub(super) fn scale(&self, name: &Name, count: u32, edits: &mut Edits) -> Checked {
+        let mut spec = self.store.service(name)?.spec().clone();
+        if let Kind::Service(service) = &mut spec.kind
+            && service.count != Count::PerAgent
+        {
+            service.count = Count::Fixed(count);
+            return self.next_version(name, spec, edits);
+        }
+        let message = "a service with one instance on each agent can't be scaled";
+        Err(invalid(name, "count", message))
+    }
+
+    /// Gives the same definition a new configuration, which makes all instances outdated.
+    pub(super) fn restart(&self, name: &Name, edits: &mut Edits) -> Checked {
+        let (workload, version) = (self.store.service(name)?, edits.version);
+        // An earlier version that serves gets a new configuration, too.
+        let serving = workload.serving();
+        if serving.config != workload.current.config {
+            let version = version - Duration::from_millis(1);
+            let renewed = Revision::new(version, version, serving.spec.clone());
+            edits.renewed.insert(name.clone(), renewed);
+        }
+        let spec = if workload.is_proxy() {
+            // An earlier release may have defined it.
+            proxies::definition(self.store, self.settings, self.ports)
+        } else {
+            workload.spec().clone()
+        };
+        Ok(Revision::new(version, version, spec))
+    }
+
+    /// Checks the return to a version. That may also bring back a service whose removal is cancelled.
+    /// `keep` copies what stays of the present definition.
+    pub(super) fn roll_back(
+        &self,
+        name: &Name,
+        to: Option<Version>,
+        keep: fn(&mut Spec, &Spec),
+        edits: &mut Edits,
+    ) -> Checked {
+        let workload = self.store.workloads.get(name);
+        let workload = workload.filter(|it| !it.is_removed || to.is_some());
+        let workload = workload.ok_or_else(|| Refusal::UnknownWorkload(name.clone()))?;
+        let differs = |it: &&Arc<Revision>| match workload.spec().kind {
+            Kind::Service(_) => !it.spec.has_same_instances(workload.spec()),
+            Kind::Job(_) => it.spec != *workload.spec(),
+        };
+        let revision = match to {
+            Some(version) => workload.revisions.get(&version),
+            None => workload.revisions.values().rev().find(differs),
+        };
+        let revision = revision.ok_or_else(|| Refusal::UnknownVersion(name.clone()))?;
+        let mut spec = revision.spec.clone();
+        keep(&mut spec, workload.spec());
+        let mut next = self.next_version(name, spec, edits)?;
+        edits.gates.insert(name.clone(), Gates::default());
+        edits.rolled_back.insert(name.clone());
+        // After a restart, two configurations have the same definition.
+        if workload.tasks().any(|it| it.config == revision.config) {
+            next.config = revision.config;
+        }
+        Ok(next)
+    }
+
+    /// Validates a definition, and gives it its service ports and its configuration.
+    fn next_version(&self, name: &Name, mut spec: Spec, edits: &mut Edits) -> Checked {
+        let mut problems = spec.problems();
+        problems.extend(self.problems_in_context(name, &spec.task));
+        if !problems.is_empty() {
+            let name = name.clone();
+            return Err(Refusal::Invalid { name, problems });
+        }
+        self.assign_service_ports(name, &mut spec, edits)?;
+        // Returning to a definition whose instances still run keeps them.
+        let present = self.store.workload(name);
+        let same = present.and_then(|it| version_with_same_instances(it, &spec));
+        if let Some(same) = same {
+            spec.keep_image_rules(&same.spec);
+        }
+        let config = same.map_or(edits.version, |it| it.config);
+        Ok(Revision::new(edits.version, config, spec))
+    }
+
+    /// Returns the mistakes of a task that only the state and the settings reveal.
+    fn problems_in_context(&self, name: &Name, task: &Task) -> Vec<Problem> {
+        let (role, secrets) = (self.settings.role_of(self.store, name), &self.store.secrets);
+        let mut problems = Vec::new();
+        for secret in task.secrets().filter(|it| !secrets.contains_key(*it)) {
+            let message = format!("secret '{secret}' does not exist: set it first");
+            problems.push(Problem::new("secrets", message));
+        }
+        let longest = task.containers().iter().map(|it| it.name.len()).max();
+        if name.as_str().len() + longest.unwrap_or(0) > MAX_NAME_BYTES {
+            let message =
+                format!("must have at most {MAX_NAME_BYTES} characters with a container's");
+            problems.push(Problem::new("name", message));
+        }
+        let is_ours = |it: &String| it == "*" || it == role.as_str();
+        if !task.accepted_roles.is_empty() && !task.accepted_roles.iter().any(is_ours) {
+            let message = format!("must contain '*' or its role at the master, '{role}'");
+            problems.push(Problem::new("accepted_roles", message));
+        }
+        if task.has_persistent_volumes() && role.is_any() {
+            let message = "persistent volumes need a scheduler with a --role";
+            problems.push(Problem::new("volumes", message));
+        }
+        let old = self.store.workloads.get(name);
+        if old.is_some_and(|old| changes_volumes(old, task)) {
+            let message = "persistent volumes can't be added, removed or changed, except that those on \
+                           root and path disks can grow: deploy the service under another name";
+            problems.push(Problem::new("volumes", message));
+        }
+        problems
+    }
+}
+
+/// Refuses to turn one of job, pod and plain service into another.
+fn check_kind(old: &Workload, spec: &Spec) -> Result<(), Refusal> {
+    let (name, kind) = (&old.name, |it: &Spec| (it.job().is_some(), it.is_pod()));
+    if kind(old.spec()) == kind(spec) {
+        Ok(())
+    } else if old.is_removed && old.has_volumes() {
+        let message = format!(
+            "a removed service of another kind has left volumes: \
+             `mesos remove {name} --destroy-volumes` destroys them"
+        );
+        Err(invalid(name, "name", message))
+    } else {
+        Err(Refusal::Exists(name.clone()))
+    }
+}
+
+/// Refuses to shrink a volume. A rollback skips this check, and leaves the volume at its size.
+fn check_sizes(workload: &Workload, spec: &Spec) -> Result<(), Refusal> {
+    for (volume, megabytes) in spec.task.persistent_volumes() {
+        let mut defined = workload.spec().task.persistent_volumes();
+        let is_same = defined.any(|(it, size)| it.path == volume.path && size == megabytes);
+        let holders = workload.volume_holders();
+        let sizes = holders.filter_map(|it| workload.volume_size(it, &volume.path));
+        if let Some(size) = sizes.max().filter(|size| *size > megabytes && !is_same) {
+            let message = format!("'{}' has {size} MB, and can't shrink", volume.path);
+            return Err(invalid(&workload.name, "volumes", message));
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether a task has other volumes than a workload. It would then start on an empty one.
+fn changes_volumes(old: &Workload, task: &Task) -> bool {
+    let mounts = |task: &Task| -> BTreeMap<_, _> {
+        let mounts = task.persistent_volumes().map(|(it, megabytes)| {
+            let disk = task.disk_of(it).clone();
+            let fixed_size = (disk.kind == DiskKind::Mount).then_some(megabytes);
+            (it.path.clone(), (it.read_only, disk, fixed_size))
+        });
+        mounts.collect()
+    };
+    let (before, after) = (mounts(&old.spec().task), mounts(task));
+    // A removed service's volumes return only with a definition that has any.
+    let gets_data_back = old.has_volumes() && !before.is_empty() && !after.is_empty();
+    before != after && (!old.is_removed || gets_data_back)
+}
+
+/// Returns the latest version that is current or runs, and whose instances suit `spec`.
+fn version_with_same_instances<'a>(workload: &'a Workload, spec: &Spec) -> Option<&'a Revision> {
+    let running = workload.tasks().map(|it| it.version);
+    let versions: BTreeSet<_> = running.chain([workload.current.version]).collect();
+    let mut revisions = versions.iter().filter_map(|it| workload.revisions.get(it));
+    Some(revisions.rfind(|it| spec.has_same_instances(&it.spec))?)
+}
+
+/// Returns the gates of a service's next definition.
+fn gates_of(old: Option<&Workload>, next: &Revision) -> Gates {
+    let Some(service) = next.spec.service() else {
+        return Gates::default();
+    };
+    let has_served = |it: &&Workload| {
+        let has_worked = it.stable.is_some() || it.stage == Stage::Done;
+        (has_worked || it.gates.needs_promotion) && it.count() > 0
+    };
+    // As canaries, the instances that an unfinished rollout has left would be too many.
+    let still_serves = |it: &Workload| {
+        let own = it.tasks().filter(|it| it.config == next.config);
+        let running = own.filter(|it| it.goal == Goal::Run).count();
+        it.current.config != next.config && running > service.rollout.canary as usize
+    };
+    let is_new = old.filter(has_served).is_some_and(|it| !still_serves(it));
+    Gates::of(service, is_new && service.count != Count::Fixed(0))
+}
+
+/// Gives an earlier definition the present number of instances, or the present state of a job.
+pub(crate) fn keep_scale(earlier: &mut Spec, present: &Spec) {
+    match (&mut earlier.kind, &present.kind) {
+        (Kind::Service(earlier), Kind::Service(present)) => {
+            if let (Count::Fixed(_), Count::Fixed(_)) = (earlier.count, present.count) {
+                earlier.count = present.count;
+            }
+        }
+        (Kind::Job(earlier), Kind::Job(present)) => earlier.disabled = present.disabled,
+        _ => {}
+    }
+}

@@ -1,0 +1,180 @@
+//! Passes each input to its handlers, with the parts of the state that they need. Nothing is decided here.
+
+use super::handle::{
+    Deployer, Launcher, VolumeHandler, adoption, drains, migrations, offers, probes,
+    reconciliation, restore, rollouts, runs, secrets, stops, subscription, updates,
+};
+use super::parts::DrainCause;
+use super::update::Update;
+use super::{Effect, Input, Scheduler, Timer, Turn};
+use crate::request::{Accepted, Answer, Request};
+
+impl Scheduler {
+    pub(super) fn dispatch(&mut self, input: Input, turn: &mut Turn<'_, '_>) {
+        let (store, session, agents) = (&mut self.store, &mut self.session, &mut self.agents);
+        match input {
+            Input::Request(number, request) => {
+                let answer = self.dispatch_request(request, turn);
+                turn.effects.push(Effect::Answer(number, answer));
+            }
+            Input::ClientRequest(number, request, client) => {
+                let allowed = client.rights.authorize(&request, store, &self.settings);
+                turn.author = Some(client.author);
+                let answer = allowed.and_then(|()| self.dispatch_request(request, turn));
+                turn.effects.push(Effect::Answer(number, answer));
+            }
+            Input::Subscribed(id) => subscription::subscribed(store, session, id, turn),
+            Input::Disconnected => subscription::disconnected(store, session),
+            Input::FrameworkRemoved => subscription::framework_removed(store, session, turn),
+            Input::Offers(offers) => {
+                let mut rooms = offers::read(agents, &self.settings, &offers, turn);
+                // Each step needs plans that include the changes of the one before.
+                self.plan_changed(turn);
+                self.volume_handler().offered(&mut rooms, turn);
+                self.plan_changed(turn);
+                let mut launcher = Launcher::new(&mut self.store, &self.settings, &self.ports);
+                let queue = &mut self.launch_queue;
+                offers::place(
+                    &mut launcher,
+                    queue,
+                    &self.agents,
+                    &self.failures,
+                    rooms,
+                    turn,
+                );
+            }
+            Input::InverseOffers(offers) => drains::inverse_offered(store, agents, offers, turn),
+            Input::Update(status) => {
+                let mut update = Update::parse(&status);
+                updates::received(store, session, &mut self.failures, &mut update, turn);
+                updates::note_lost_agent(store, agents, &mut self.volumes, &update, turn.now);
+                if update.uuid.is_some() {
+                    turn.effects.push(Effect::Acknowledge(status));
+                }
+            }
+            Input::Agents(list) => {
+                if agents.record_list(list, self.settings.roles(), turn.now) {
+                    self.dispatch_agent_list(turn);
+                }
+            }
+            Input::Quotas(quotas) => agents.set_quotas(quotas, self.settings.roles()),
+            Input::Probed(check, result) => probes::answered(store, session, check, result, turn),
+            Input::NotReached(check, reason) => {
+                probes::not_reached(store, session, check, reason, turn)
+            }
+            Input::ProxyReported(task, report) => {
+                if let Some((_, proxy)) = store.find_task(&task) {
+                    self.ports.record_report(&proxy, report, turn.now);
+                }
+            }
+            Input::Groups(groups) => {
+                self.settings.set_groups(groups, store);
+                // The known agents and quotas were filtered by the former roles.
+                agents.expire_list(turn.now);
+            }
+            Input::Tick => {
+                while let Some(timer) = turn.timers.pop_due(turn.now) {
+                    self.dispatch_timer(timer, turn);
+                }
+                self.end_batch(turn);
+            }
+        }
+    }
+
+    fn dispatch_request(&mut self, request: Request, turn: &mut Turn<'_, '_>) -> Answer {
+        let (store, agents) = (&mut self.store, &mut self.agents);
+        match request {
+            Request::Deploy {
+                changes,
+                force,
+                dry_run,
+            } => return self.deployer().deploy(changes, force, dry_run, turn),
+            Request::CancelDeployment { id, revert } => {
+                return self.deployer().cancel(&id, revert, turn);
+            }
+            Request::Kill { ids, then, force } => {
+                return stops::kill(self.deployer(), &ids, then, force, turn);
+            }
+            Request::Promote(name) => return rollouts::promote(store, &name, turn.now),
+            Request::ResetDelay(name) => store.edit_service(&name)?.delay = None,
+            Request::Evacuate(agent) => drains::evacuate(store, agents, &agent, turn),
+            Request::EndEvacuation(agent) => agents.end_drain(&agent, DrainCause::Request),
+            Request::Adopt(name, adoption) => {
+                adoption::adopt(store, agents, &self.ports, &name, adoption, turn)?
+            }
+            Request::Abandon(name) => {
+                stops::abandon_waiting(store, agents, &self.launch_queue, &name, turn)?
+            }
+            Request::DestroyVolume(id) => stops::destroy_volume(store, &id, turn)?,
+            Request::Trigger {
+                name,
+                arguments,
+                env,
+            } => return runs::trigger(store, &name, arguments, env, turn.now),
+            Request::MarkSuccess(name) => runs::mark_success(store, &name, turn)?,
+            Request::KillRuns(name) => runs::kill_all(store, &name, turn)?,
+            Request::PutSecret(name, value) => {
+                secrets::put(store, &self.settings, name, value, turn.now)?
+            }
+            Request::RemoveSecret(name) => secrets::remove(store, name)?,
+        }
+        Ok(Accepted::new(store.version, None))
+    }
+
+    fn dispatch_agent_list(&mut self, turn: &mut Turn<'_, '_>) {
+        migrations::add_agent_ports(&mut self.store, &mut self.agents);
+        self.volume_handler().agents_listed(turn);
+        let (store, agents) = (&mut self.store, &self.agents);
+        migrations::add_disks(store, agents, &self.volumes);
+        reconciliation::ask_about_missing_agents(store, agents, &self.launch_queue, turn);
+        restore::note_absent_agents(store, &mut self.session, agents, turn);
+        restore::note_unknown_volumes(store, agents, turn.now);
+    }
+
+    fn dispatch_timer(&mut self, timer: Timer, turn: &mut Turn<'_, '_>) {
+        match timer {
+            Timer::Plan(name) => self.plan_queue.add([&name]),
+            Timer::Probe(check) => probes::send(&self.store, &self.session, check, turn),
+            Timer::EndDrain(agent, cause) => self.agents.end_drain(&agent, cause),
+            Timer::Revive(_) => self.launch_queue.revive(),
+            Timer::ReconcileAll => {
+                self.failures.expire(turn.now);
+                reconciliation::ask_about_all(&self.store, turn);
+            }
+            Timer::ListAgents | Timer::ReportsDue => {}
+        }
+    }
+
+    /// Tells the parts of a step of the wall clock, and of a pause of the process.
+    pub(super) fn read_clock(&mut self, turn: &mut Turn<'_, '_>) {
+        if let Some(step) = self.clock.read(turn.env.now, turn.now) {
+            turn.timers.shift(step);
+            self.store.shift(step);
+            self.session.shift(step);
+            self.agents.shift(step);
+            self.failures.shift(step);
+            self.ports.shift(step);
+            self.launch_queue.shift(step);
+        }
+        if self.clock.was_paused(turn.timers.next_due(), turn.now) {
+            self.session.resume_after_pause(turn.now);
+        }
+    }
+
+    pub(super) fn deployer(&mut self) -> Deployer<'_> {
+        Deployer {
+            store: &mut self.store,
+            settings: &self.settings,
+            ports: &self.ports,
+        }
+    }
+
+    fn volume_handler(&mut self) -> VolumeHandler<'_> {
+        VolumeHandler {
+            store: &mut self.store,
+            volumes: &mut self.volumes,
+            agents: &self.agents,
+            settings: &self.settings,
+        }
+    }
+}

@@ -1,0 +1,334 @@
+//! Makes instances of the tasks and volumes that a restored state doesn't know.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use messages::v1::TaskState;
+use model::AgentId;
+
+use super::{probes, used_ports};
+use crate::request::{AdoptedTask, Adoption, Refusal};
+use crate::scheduler::parts::{Agents, Ports, Store};
+use crate::scheduler::{TaskRef, Turn};
+use crate::spec::{Count, HostPort, PodContainer, Task};
+use crate::state::{
+    ContainerTask, Goal, Health, Instance, Phase, Restored, Revision, Workload, instance_of,
+    instance_prefix,
+};
+use crate::{InstanceId, Name, Timestamp, VolumeId, shell_word};
+
+/// Gives a service all of these tasks or volumes, or none.
+pub(crate) fn adopt(
+    store: &mut Store,
+    agents: &Agents,
+    ports: &Ports,
+    name: &Name,
+    adoption: Adoption,
+    turn: &mut Turn<'_, '_>,
+) -> Result<(), Refusal> {
+    let adopter = Adopter {
+        agents,
+        restored: &store.restored.clone().unwrap_or_default(),
+        workload: store.existing(name)?,
+        now: turn.now,
+    };
+    let (instances, tasks) = match adoption {
+        Adoption::Tasks(tasks) => (adopter.tasks(tasks.clone()), tasks),
+        Adoption::Volumes(ids) => {
+            let id = format!("{}{}", instance_prefix(name), turn.env.uuid()).into();
+            (adopter.volumes(id, &ids).map(|it| vec![it]), Vec::new())
+        }
+    };
+    let refusal = |reason| Refusal::Conflict(format!("'{name}' has adopted nothing: {reason}"));
+    let instances = instances.map_err(refusal)?;
+    if let Some(workload) = store.edit(name) {
+        make_room(workload, &instances);
+        workload.restart_rollout_clock(turn.now);
+    }
+    for instance in instances {
+        add_instance(store, name, instance, turn);
+    }
+    for task in &tasks {
+        let adopted = store.find_task(&task.id);
+        if adopted.is_some_and(|(owner, _)| owner.name == *name) {
+            used_ports::keep_open(store, ports, task);
+        }
+    }
+    Ok(())
+}
+
+fn add_instance(store: &mut Store, name: &Name, instance: Instance, turn: &mut Turn<'_, '_>) {
+    if let Some(restored) = store.restored_mut() {
+        for task in instance.task_ids() {
+            restored.tasks.remove(task);
+        }
+        for volume in instance.volumes.values() {
+            restored.volumes.remove(volume);
+        }
+    }
+    let instance = store.add_task(name, instance, turn.now);
+    if instance.phase != Phase::Idle {
+        let tasks: Vec<_> = TaskRef::of(&instance).collect();
+        store.mark_unconfirmed(&tasks);
+        turn.reconcile(tasks);
+        probes::start(&mut turn.timers, &instance, turn.now);
+    }
+}
+
+/// Turns other instances with volumes into spares, as far as the service would have too many. The adopted instances
+/// stay, since they have the newest data. Idle instances give way first, and then those that were launched last.
+fn make_room(workload: &mut Workload, adopted: &[Instance]) {
+    let adopted = BTreeSet::from_iter(adopted.iter().map(|it| &it.id));
+    workload.spares.retain(|id| !adopted.contains(id));
+    let mut others = Vec::from_iter(workload.volume_holders().filter(|it| {
+        !it.is_abandoned && !adopted.contains(&it.id) && !workload.spares.contains(&it.id)
+    }));
+    others.sort_by_key(|it| (it.phase == Phase::Idle, it.staged));
+    let room = (workload.count() as usize).saturating_sub(adopted.len());
+    let spares = Vec::from_iter(others.iter().skip(room).map(|it| it.id.clone()));
+    workload.spares.extend(spares);
+}
+
+/// Checks an adoption, and builds its instances. An error is the reason for a user.
+struct Adopter<'a> {
+    agents: &'a Agents,
+    restored: &'a Restored,
+    workload: &'a Workload,
+    now: Timestamp,
+}
+
+impl Adopter<'_> {
+    /// Returns an instance for each unknown task of the workload that the request describes.
+    fn tasks(&self, tasks: Vec<AdoptedTask>) -> Result<Vec<Instance>, String> {
+        let mut described = BTreeMap::from_iter(tasks.into_iter().map(|it| (it.id.clone(), it)));
+        // A pod's instance has a task for each container.
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for (id, agent) in self.restored.tasks_of(&self.workload.name) {
+            if let Some((task, (instance, launches))) = described.remove(id).zip(instance_of(id)) {
+                let group = groups.entry((instance, launches, agent));
+                group.or_default().push(task);
+            }
+        }
+        let instance = |((id, launches, agent), tasks): (_, Vec<_>)| {
+            self.instance_with(&tasks, id, launches, agent)
+        };
+        let instances = groups.into_iter().map(instance);
+        let instances = instances.collect::<Result<Vec<_>, _>>()?;
+        match instances.is_empty() {
+            true => Err("it has no unknown task".to_owned()),
+            false => self.check_room(&instances).map(|()| instances),
+        }
+    }
+
+    /// Refuses instances that the plan would stop at once, other than by a rollout.
+    fn check_room(&self, adopted: &[Instance]) -> Result<(), String> {
+        let workload = self.workload;
+        let name = shell_word(workload.name.as_str());
+        let count = |revision: &Revision| {
+            let all = workload.tasks().filter(|it| it.goal == Goal::Run);
+            let own = all.chain(adopted);
+            own.filter(|it| it.config == revision.config).count()
+        };
+        let (current, target) = (&*workload.current, workload.target());
+        let (service, total) = (current.spec.service(), target.map_or(0, |it| count(it)));
+        if target.is_none_or(|it| it.config != current.config)
+            && adopted.iter().any(|it| it.config == current.config)
+        {
+            match service.filter(|_| workload.canary().is_some()) {
+                Some(it) if count(current) <= it.rollout.canary as usize && total > 0 => {}
+                Some(_) => {
+                    return Err(format!(
+                        "its tasks run a version that waits for its promotion. First run `mesos promote --no-wait {name}`"
+                    ));
+                }
+                None => {
+                    return Err(format!(
+                        "their version waits. `mesos why {name}` says for what: try again after that"
+                    ));
+                }
+            }
+        }
+        match service.map(|it| it.count) {
+            Some(Count::Fixed(count)) if total > count as usize => Err(format!(
+                "it would have {total} instances, and stop some. First run \
+                 `mesos scale --no-wait {name} {total}`, or end tasks with `mesos kill`"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the version that a task runs. A task of an earlier release has no fingerprint, and gets the serving one.
+    fn revision_of(&self, task: &AdoptedTask) -> Option<&Revision> {
+        let Some(fingerprint) = &task.fingerprint else {
+            return Some(self.workload.serving());
+        };
+        let others = self.workload.revisions.values().rev().map(Arc::as_ref);
+        let mut all = [self.workload.serving().as_ref()].into_iter().chain(others);
+        all.find(|it| it.spec.task.fingerprint() == *fingerprint)
+    }
+
+    /// Returns the running instance that consists of `tasks`, if they match a version of the workload.
+    fn instance_with(
+        &self,
+        tasks: &[AdoptedTask],
+        id: InstanceId,
+        launches: u32,
+        agent: &AgentId,
+    ) -> Result<Instance, String> {
+        let first = tasks.first().ok_or("an instance has no task")?;
+        let differs = |part: &str| {
+            let task = &first.id;
+            match self.workload.is_proxy() {
+                true => format!(
+                    "task {task} has a key that the restored state lacks. End it with `mesos kill`, and a new one starts"
+                ),
+                false => format!(
+                    "task {task} has {part} than its definition. First deploy the one that it runs, or end it \
+                     with `mesos kill`"
+                ),
+            }
+        };
+        let before = self.workload.instances.get(&id);
+        if let Some(before) = before.filter(|it| it.phase != Phase::Idle) {
+            let task = &before.task_id;
+            return Err(format!("the end of task {task} is not confirmed yet"));
+        }
+        let revision = self.revision_of(first);
+        let revision = revision.ok_or_else(|| differs("another command or other settings"))?;
+        let (spec, mut ports) = (&revision.spec, vec![None; revision.spec.task.ports.len()]);
+        let mut containers = Vec::new();
+        let mut read_ports = |task: &AdoptedTask, indexes: &[usize]| {
+            find_ports(&spec.task, indexes, &task.ports, &mut ports)
+                .ok_or_else(|| differs("other ports"))
+        };
+        if !spec.is_pod() {
+            read_ports(first, &Vec::from_iter(0..spec.task.ports.len()))?;
+        }
+        for PodContainer { name, ports, .. } in spec.task.containers() {
+            let task_id = format!("{id}.{name}.{launches}").into();
+            let task = tasks.iter().find(|it| it.id == task_id);
+            task.map_or(Ok(()), |it| read_ports(it, ports))?;
+            containers.push(ContainerTask {
+                name: name.clone(),
+                task_id,
+                phase: task.map_or(Phase::Idle, |_| Phase::Running),
+                since: self.now,
+                // Any other end would have ended the whole pod.
+                end: task.is_none().then_some(TaskState::TaskFinished),
+                message: String::new(),
+            });
+        }
+        let volumes = match spec.is_pod() {
+            true => self.volumes_of_pod(&spec.task, before, agent),
+            false => first.volumes.clone(),
+        };
+        if !volumes.keys().eq(spec.task.volume_paths()) {
+            return Err(differs("other volumes"));
+        }
+        let is_own = |volume: &VolumeId| {
+            self.restored.volumes.contains_key(volume)
+                || before.is_some_and(|it| it.volumes.values().any(|own| own == volume))
+        };
+        if let Some(volume) = volumes.values().find(|it| !is_own(it)) {
+            return Err(format!("volume {volume} is not listed as unknown"));
+        }
+        let service = spec.service();
+        Ok(Instance {
+            task_id: (containers.first().map_or(&first.id, |it| &it.task_id)).clone(),
+            launches,
+            ports,
+            volumes,
+            // So its ports lead to it from the first moment.
+            phase: Phase::Running,
+            started: Some(self.now),
+            health: vec![Health::default(); service.map_or(0, |it| it.health_checks.len())],
+            ready: vec![false; service.map_or(0, |it| it.readiness_checks.len())],
+            containers,
+            ..self.instance(id, revision, agent)?
+        })
+    }
+
+    /// Returns the volumes of a pod, which its tasks don't name: its former ones, or else for each path the only
+    /// unknown one on its agent.
+    fn volumes_of_pod(
+        &self,
+        pod: &Task,
+        before: Option<&Arc<Instance>>,
+        agent: &AgentId,
+    ) -> BTreeMap<String, VolumeId> {
+        let find = |path: &String| {
+            let all = self.restored.volumes.iter();
+            let mut similar = all.filter(|(_, it)| it.agent == *agent && it.path == *path);
+            let (id, _) = similar.next().filter(|_| similar.next().is_none())?;
+            Some((path.clone(), id.clone()))
+        };
+        match before {
+            Some(before) => before.volumes.clone(),
+            None => pod.volume_paths().into_iter().filter_map(find).collect(),
+        }
+    }
+
+    /// Returns an idle instance with these volumes.
+    fn volumes(&self, id: InstanceId, ids: &[VolumeId]) -> Result<Instance, String> {
+        if let Some((task, _)) = self.restored.tasks_of(&self.workload.name).next() {
+            return Err(format!("first adopt or end its task {task}"));
+        }
+        let (mut volumes, mut agents) = (BTreeMap::new(), BTreeSet::new());
+        for id in ids {
+            let volume = self.restored.volumes.get(id);
+            let volume = volume.ok_or_else(|| format!("volume {id} is not listed as unknown"))?;
+            volumes.insert(volume.path.clone(), id.clone());
+            agents.insert(&volume.agent);
+        }
+        let paths = self.workload.serving().spec.task.volume_paths();
+        let fits = ids.len() == paths.len() && volumes.keys().eq(paths.iter().copied());
+        match agents.pop_first() {
+            Some(agent) if fits && agents.is_empty() => Ok(Instance {
+                task_id: format!("{id}._app.1").into(),
+                launches: 1,
+                phase: Phase::Idle,
+                volumes,
+                ..self.instance(id, self.workload.serving(), agent)?
+            }),
+            _ => Err(format!(
+                "an instance has one volume for each of the paths {paths:?}, all on one agent"
+            )),
+        }
+    }
+
+    fn instance(
+        &self,
+        id: InstanceId,
+        revision: &Revision,
+        agent: &AgentId,
+    ) -> Result<Instance, String> {
+        let known = self.agents.get(agent);
+        let unlisted = || format!("the master does not list the agent {agent}");
+        Ok(Instance {
+            id,
+            version: revision.version,
+            config: revision.config,
+            agent: Arc::clone(&known.ok_or_else(unlisted)?.agent),
+            has_data: true,
+            created: self.now,
+            staged: self.now,
+            ..Instance::default()
+        })
+    }
+}
+
+/// Fills in the agent's port for each of a definition's ports with these indexes. `discovered` has one for each
+/// protocol.
+fn find_ports(
+    task: &Task,
+    indexes: &[usize],
+    mut discovered: &[u32],
+    found: &mut [Option<u16>],
+) -> Option<()> {
+    for index in indexes {
+        let port = task.ports.get(*index)?;
+        let number = *discovered.split_off(..port.protocols().count())?.first()?;
+        *found.get_mut(*index)? = (number.try_into().ok()).filter(|_| port.host != HostPort::None);
+    }
+    discovered.is_empty().then_some(())
+}

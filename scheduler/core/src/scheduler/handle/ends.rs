@@ -1,0 +1,204 @@
+//! The end of a task, and what it means for its instance, its service or job, and its agent.
+
+use std::time::Duration;
+
+use messages::v1::TaskState;
+use model::task_state::TaskStateExt as _;
+
+use super::runs;
+use crate::Timestamp;
+use crate::plan::{STABLE_UPTIME, delay_after_end};
+use crate::scheduler::Turn;
+use crate::scheduler::parts::{Failures, Store};
+use crate::scheduler::update::{LaunchStage, TerminalUpdate};
+use crate::spec::Job;
+use crate::state::{Failure, FinishedRun, Goal, Instance, Phase, RunResult, Runs, Workload};
+
+/// Time after which a run is launched again that has met a full disk.
+const FULL_DISK_DELAY: Duration = Duration::from_secs(5);
+
+/// The end of an instance's task. `workload` and `instance` are as they were before it.
+pub(crate) struct TaskEnd<'a> {
+    workload: &'a Workload,
+    instance: &'a Instance,
+    update: TerminalUpdate,
+    cause: EndCause,
+    /// Whether the agent is the likely cause, so that the end does not count against a rollout.
+    is_agents_fault: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EndCause {
+    /// The scheduler has stopped the task.
+    Stopped,
+    /// The task has exited with status 0.
+    Finished,
+    /// The task has failed by its own fault.
+    Failed,
+    /// The task was lost with its agent, or was killed by an operator.
+    Lost,
+    /// The launch was lost. That is no attempt.
+    NotLaunched,
+    /// The agent's disk was full. That is no attempt, and no fault of the version.
+    DiskFull,
+}
+
+impl<'a> TaskEnd<'a> {
+    /// Finds the cause of an end.
+    pub(crate) fn new(
+        workload: &'a Workload,
+        instance: &'a Instance,
+        mut update: TerminalUpdate,
+    ) -> Self {
+        // The instance's only task is known to have started, whatever this update says.
+        if instance.has_data && instance.launches <= 1 {
+            update.stage = LaunchStage::MayHaveRun;
+        }
+        let cause = match (&instance.goal, update.state, update.stage) {
+            (Goal::Stop | Goal::Wipe, _, _) => EndCause::Stopped,
+            (Goal::Fail(reason), _, _) => {
+                update.message.clone_from(reason);
+                EndCause::Failed
+            }
+            (_, _, LaunchStage::DiskFull) => EndCause::DiskFull,
+            (_, TaskState::TaskFinished, _) => EndCause::Finished,
+            (_, TaskState::TaskFailed | TaskState::TaskError, _) => EndCause::Failed,
+            (_, _, LaunchStage::NotForwarded | LaunchStage::NotDelivered) => EndCause::NotLaunched,
+            _ => EndCause::Lost,
+        };
+        Self {
+            workload,
+            instance,
+            update,
+            cause,
+            is_agents_fault: false,
+        }
+    }
+
+    /// Describes an end for which no update will come.
+    pub(crate) fn inferred(
+        workload: &'a Workload,
+        instance: &'a Instance,
+        state: TaskState,
+        message: String,
+    ) -> Self {
+        let update = TerminalUpdate {
+            state,
+            message,
+            stage: LaunchStage::MayHaveRun,
+        };
+        Self::new(workload, instance, update)
+    }
+
+    /// Counts the end for or against the agent. The agent is to blame if the workload has failed there before, and
+    /// has tasks elsewhere.
+    pub(crate) fn judge_agent(&mut self, failures: &mut Failures, now: Timestamp) {
+        let (name, own) = (&self.workload.name, self.instance);
+        if self.is_successful_run() || uptime(own, now) >= STABLE_UPTIME {
+            failures.clear(name, &own.agent.id);
+        } else if !matches!(self.cause, EndCause::Stopped | EndCause::Lost)
+            && self.update.stage != LaunchStage::NotForwarded
+        {
+            let is_repeated = failures.add(name, own, now);
+            let mut alike = self.workload.tasks().filter(|it| it.config == own.config);
+            self.is_agents_fault = is_repeated && alike.any(|it| it.agent.id != own.agent.id);
+        }
+    }
+
+    /// Removes the task, and counts its end. The instance stays if it has volumes.
+    pub(crate) fn record(self, store: &mut Store, turn: &mut Turn<'_, '_>) {
+        let (name, instance) = (&self.workload.name, self.instance);
+        let idle = store.put_instance(name, self.idle_instance());
+        if idle.volumes.is_empty() {
+            store.remove_instance(name, &idle);
+        }
+        turn.publish_task(name, idle, self.update.state, self.update.message.clone());
+        let Some(workload) = store.edit(name) else {
+            return;
+        };
+        if !self.is_successful_run() && self.cause != EndCause::Stopped {
+            workload.last_failure = Some(Failure {
+                task_id: instance.task_id.clone(),
+                agent_id: instance.agent.id.clone(),
+                host: instance.agent.host.clone(),
+                state: Some(self.update.state),
+                message: self.update.message.clone(),
+                time: turn.now,
+                version: instance.version,
+            });
+        }
+        let Some(job) = self.workload.spec().job() else {
+            return self.count_for_service(workload, turn.now);
+        };
+        if let Some(run) = self.count_for_job(&mut workload.runs, job, turn.now) {
+            runs::announce_end(store, name, run, turn);
+        }
+    }
+
+    fn idle_instance(&self) -> Instance {
+        let mut idle = self.instance.clone();
+        (idle.phase, idle.unreachable_since) = (Phase::Idle, None);
+        // A new volume that certainly no task has seen need not bind its instance to this agent.
+        if let LaunchStage::NotForwarded | LaunchStage::DiskFull | LaunchStage::NotStarted =
+            self.update.stage
+            && !idle.has_data
+        {
+            idle.goal = Goal::Wipe;
+        }
+        idle.has_data |= self.cause == EndCause::Finished;
+        idle
+    }
+
+    /// Counts a restart. An end that is likely to recur also delays the next launch, and may count against a rollout.
+    fn count_for_service(&self, service: &mut Workload, now: Timestamp) {
+        if let EndCause::Stopped | EndCause::NotLaunched = self.cause {
+            return;
+        }
+        service.restarts += 1;
+        if self.cause == EndCause::Lost {
+            return;
+        }
+        let mut wanted = service.target().into_iter().chain(service.canary());
+        let own = wanted.find(|it| it.config == self.instance.config);
+        if let Some(settings) = own.and_then(|it| it.spec.service()) {
+            let uptime = uptime(self.instance, now);
+            service.delay = delay_after_end(service.delay, settings.backoff, uptime, now);
+        }
+        // Scaling keeps older instances, which say nothing about the change.
+        let is_new = self.instance.version == service.current.version;
+        if is_new && !self.is_agents_fault && self.cause != EndCause::DiskFull {
+            service.rollout_failures = service.rollout_failures.saturating_add(1);
+        }
+    }
+
+    /// Records the end of an attempt. Returns its run if that has ended too.
+    fn count_for_job(&self, runs: &mut Runs, job: &Job, now: Timestamp) -> Option<FinishedRun> {
+        let (attempt, number) = (self.instance, self.instance.run?);
+        let reason = match self.update.message.as_str() {
+            "" => self.update.state.name(),
+            message => message,
+        };
+        match self.cause {
+            EndCause::Finished => runs.finish(number, Some(attempt), RunResult::Succeeded, now),
+            EndCause::Stopped => runs.finish(number, Some(attempt), RunResult::Killed, now),
+            EndCause::NotLaunched => None,
+            EndCause::DiskFull => {
+                let run = runs.active.iter_mut().find(|it| it.number == number)?;
+                run.not_before = now + FULL_DISK_DELAY;
+                None
+            }
+            EndCause::Lost | EndCause::Failed => runs.fail(job, attempt, reason.to_owned(), now),
+        }
+    }
+
+    fn is_successful_run(&self) -> bool {
+        self.cause == EndCause::Finished && self.instance.run.is_some()
+    }
+}
+
+/// Returns the time for which a task has worked. That is zero if it has never been healthy.
+fn uptime(instance: &Instance, now: Timestamp) -> Duration {
+    let was_healthy = instance.health.iter().all(|it| it.first_success.is_some());
+    let started = instance.started.filter(|_| was_healthy);
+    started.map_or(Duration::ZERO, |started| now.since(started))
+}

@@ -1,0 +1,194 @@
+//! Takes a task's resources from an offer, records the task, and adds its launch to the offer's operations.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use messages::v1::TaskState;
+
+use super::used_ports;
+use crate::placement::{
+    Allotment, Room, TaskParts, Variables, task_group, task_info, variable_name,
+};
+use crate::plan::Launch;
+use crate::proxy::Reports;
+use crate::scheduler::Turn;
+use crate::scheduler::parts::{Ports, Settings, Store};
+use crate::spec::{PodContainer, Spec, variable_prefix};
+use crate::state::{
+    Agent, ContainerTask, Health, Instance, Revision, Run, Shortage, Workload, authority,
+};
+use crate::{Name, proxy};
+
+pub(crate) struct Launcher<'a> {
+    pub(super) store: &'a mut Store,
+    pub(super) settings: &'a Settings,
+    proxies: &'a Reports,
+}
+
+impl<'a> Launcher<'a> {
+    pub(crate) fn new(store: &'a mut Store, settings: &'a Settings, ports: &'a Ports) -> Self {
+        Self {
+            store,
+            settings,
+            proxies: ports.reports(),
+        }
+    }
+
+    /// Launches a new instance or an attempt of a run, if it fits.
+    pub(super) fn launch_new(
+        &mut self,
+        name: &Name,
+        revision: &Revision,
+        launch: &Launch,
+        room: &mut Room,
+        turn: &mut Turn<'_, '_>,
+    ) -> Result<(), Shortage> {
+        self.check_proxy(&revision.spec, &room.agent)?;
+        let allotment = room.take(&revision.spec.task, &BTreeMap::new(), turn.env)?;
+        let mut instance = Instance::default();
+        match launch {
+            Launch::Run(number) => instance.run = Some(*number),
+            _ => instance.id = self.store.new_instance_id(name, turn),
+        }
+        instance.created = turn.now;
+        self.launch(name, revision, &instance, allotment, room, turn);
+        Ok(())
+    }
+
+    /// Launches an instance on its volumes. Returns `false` if the offer was used to grow them instead.
+    pub(super) fn relaunch(
+        &mut self,
+        name: &Name,
+        revision: &Revision,
+        instance: &Instance,
+        room: &mut Room,
+        turn: &mut Turn<'_, '_>,
+    ) -> Result<bool, Shortage> {
+        self.check_proxy(&revision.spec, &room.agent)?;
+        if room.grow(&revision.spec.task, &instance.volumes)? {
+            return Ok(false);
+        }
+        let allotment = room.take(&revision.spec.task, &instance.volumes, turn.env)?;
+        self.launch(name, revision, instance, allotment, room, turn);
+        Ok(true)
+    }
+
+    /// Launches the next task of the instance `before`, with resources that were taken from `room`.
+    fn launch(
+        &mut self,
+        name: &Name,
+        revision: &Revision,
+        before: &Instance,
+        allotment: Allotment,
+        room: &mut Room,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let run = self.count_launch(name, before.run);
+        self.store
+            .stamp_launch(run.as_ref().map_or(turn.now, |it| it.due.max(turn.now)));
+        let launches = before.launches + 1;
+        let container = |it: &PodContainer| ContainerTask {
+            name: it.name.clone(),
+            task_id: format!("{}.{}.{launches}", before.id, it.name).into(),
+            since: turn.now,
+            ..ContainerTask::default()
+        };
+        let containers = Vec::from_iter(revision.spec.task.containers().iter().map(container));
+        let task_id = match (&run, containers.first()) {
+            (Some(run), _) => self.store.attempt_id(name, run, turn.now),
+            (None, Some(first)) => first.task_id.clone(),
+            (None, None) => format!("{}._app.{launches}", before.id).into(),
+        };
+        let mut disks = before.disks.clone();
+        disks.extend(allotment.disks);
+        let service = revision.spec.service();
+        let instance = Instance {
+            id: (before.run).map_or_else(|| before.id.clone(), |_| task_id.as_str().into()),
+            task_id,
+            launches,
+            version: revision.version,
+            config: revision.config,
+            agent: Arc::clone(&room.agent),
+            ports: allotment.ports,
+            volumes: allotment.volumes,
+            disks,
+            reserved: allotment.reserved,
+            // Its volumes exist, so an earlier task may have run even if nobody has heard of it.
+            has_data: before.launches > 0,
+            created: before.created,
+            staged: turn.now,
+            health: vec![Health::default(); service.map_or(0, |it| it.health_checks.len())],
+            ready: vec![false; service.map_or(0, |it| it.readiness_checks.len())],
+            run: before.run,
+            containers,
+            ..Instance::default()
+        };
+        let parts = TaskParts {
+            name,
+            revision,
+            instance: &instance,
+            variables: self.proxy_variables(name, &revision.spec, &instance.agent),
+            used_ports: used_ports::of(self.store, revision.spec.uses()).collect(),
+            run: run.as_ref(),
+            secrets: &self.store.secrets,
+            group_user: self.settings.group_user(name),
+        };
+        if revision.spec.is_pod() {
+            let framework_id = self.store.framework_id.as_ref();
+            let (own, containers) = (allotment.resources, allotment.containers);
+            room.launch_group(task_group(&parts, framework_id, own, containers));
+        } else {
+            room.launch(task_info(&parts, allotment.resources));
+        }
+        self.store.claim_addresses(&instance);
+        let instance = self.store.add_task(name, instance, turn.now);
+        turn.publish_task(name, instance, TaskState::TaskStaging, String::new());
+    }
+
+    /// Counts a launch for the job's run with this number, and returns the run.
+    fn count_launch(&mut self, name: &Name, number: Option<u64>) -> Option<Run> {
+        let mut runs = self.store.edit(name)?.runs.active.iter_mut();
+        let run = runs.find(|run| Some(run.number) == number)?;
+        run.launches += 1;
+        Some(run.clone())
+    }
+
+    /// Checks that the proxy on an agent listens on all ports of the services that a definition uses.
+    fn check_proxy(&self, spec: &Spec, agent: &Agent) -> Result<(), Shortage> {
+        for name in spec.uses() {
+            let ports = &self.store.workload(name).ok_or(Shortage::Proxy)?.used_ports;
+            let is_reachable = self.proxies.host(agent, &spec.task.network).is_some();
+            let is_open = |port: &u16| self.proxies.is_listening(agent, *port);
+            if ports.is_empty() || !is_reachable || !ports.values().all(is_open) {
+                return Err(Shortage::Proxy);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the variables by which a task on `agent` finds the services that it uses, or the proxy its program.
+    fn proxy_variables(&self, name: &Name, spec: &Spec, agent: &Agent) -> Variables {
+        let host = self.proxies.host(agent, &spec.task.network);
+        let (mut variables, host) = (Variables::new(), &host.unwrap_or_default());
+        if self.store.workload(name).is_some_and(Workload::is_proxy) {
+            let path = self.settings.config().proxy.search_path.clone();
+            variables.extend(path.map(|path| ("PATH".to_owned(), path)));
+            variables.insert(proxy::IP_VARIABLE.to_owned(), host.to_owned());
+        }
+        for service in spec.uses().filter_map(|it| self.store.workload(it)) {
+            let prefix = variable_prefix(&service.name);
+            let mut set = |name: &str, value| variables.insert(format!("{prefix}_{name}"), value);
+            set("HOST", host.to_owned());
+            let ports = service.serving_spec().task.tcp_ports();
+            let ports = ports.filter_map(|(_, key, _)| service.used_ports.get_key_value(&key));
+            for (index, (key, number)) in ports.enumerate() {
+                set(&format!("PORT_{}", variable_name(key)), number.to_string());
+                if index == 0 {
+                    set("PORT", number.to_string());
+                    set("ADDRESS", authority(host, *number));
+                }
+            }
+        }
+        variables
+    }
+}

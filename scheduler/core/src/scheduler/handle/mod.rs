@@ -1,0 +1,31 @@
+//! The handlers of inputs and plans, one file for each subject. A handler has no state of its own: its parameters are
+//! the parts that it may read or change.
+
+pub(super) mod adoption;
+pub(super) mod definitions;
+pub(super) mod deployments;
+pub(super) mod drains;
+mod ends;
+mod health;
+pub(super) mod launches;
+pub(super) mod migrations;
+pub(super) mod offers;
+pub(super) mod plans;
+mod pods;
+pub(super) mod probes;
+pub(super) mod proxies;
+pub(super) mod reconciliation;
+pub(super) mod restore;
+mod reverts;
+pub(super) mod rollouts;
+pub(super) mod runs;
+pub(super) mod secrets;
+pub(super) mod stops;
+pub(super) mod subscription;
+pub(super) mod updates;
+pub(super) mod used_ports;
+pub(super) mod volumes;
+
+pub(super) use deployments::Deployer;
+pub(super) use launches::Launcher;
+pub(super) use volumes::VolumeHandler;

@@ -1,0 +1,245 @@
+//! Places the waiting launches on a batch of offers, and accepts or declines each offer at once.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use messages::v1::Offer;
+use model::{AgentId, Role};
+
+use super::{Launcher, drains, proxies};
+use crate::placement::{Candidates, Placing, Rank, Room};
+use crate::plan::{Launch, on_volumes};
+use crate::scheduler::parts::launch_queue::REVIVE_DELAY;
+use crate::scheduler::parts::{
+    Agents, Demand, Failures, KnownAgent, LaunchQueue, ListState, Settings,
+};
+use crate::scheduler::{Effect, Timer, Turn};
+use crate::spec::Task;
+use crate::state::{Shortage, Workload};
+use crate::{Name, Timestamp};
+
+/// The offers of one batch to one role.
+struct RoleOffers<'a> {
+    rooms: Vec<Room>,
+    candidates: Candidates,
+    /// The index of each agent's room.
+    by_agent: BTreeMap<AgentId, usize>,
+    agents: &'a Agents,
+}
+
+/// Records what offers tell about their agents, and returns the room in each.
+pub(crate) fn read(
+    agents: &mut Agents,
+    settings: &Settings,
+    offers: &[Offer],
+    turn: &mut Turn<'_, '_>,
+) -> Vec<Room> {
+    let (config, mut rooms) = (settings.config(), Vec::new());
+    for offer in offers {
+        // Only a framework with several roles is told the role of an offer.
+        let allocation = offer.allocation_info.as_ref();
+        let role = allocation.and_then(|it| Role::parse(it.role()).ok());
+        let role = role.as_ref().unwrap_or(&config.role);
+        let room = Room::new(offer, role, config.principal.clone());
+        agents.record_offer(&room.agent);
+        drains::follow_maintenance(agents, &room.agent.id, offer.unavailability.as_ref(), turn);
+        rooms.push(room);
+    }
+    rooms
+}
+
+/// Launches what fits, the most urgent workload first, and answers the offers.
+pub(crate) fn place(
+    launcher: &mut Launcher<'_>,
+    queue: &mut LaunchQueue,
+    agents: &Agents,
+    failures: &Failures,
+    mut rooms: Vec<Room>,
+    turn: &mut Turn<'_, '_>,
+) {
+    proxies::keep_room(launcher.store, queue, &mut rooms, turn);
+    let mut by_role = BTreeMap::new();
+    for room in rooms {
+        let offers = by_role.entry(room.role.clone());
+        offers.or_insert_with(|| RoleOffers::new(agents)).add(room);
+    }
+    for name in queue.by_urgency(launcher.store) {
+        if let Some(offers) = by_role.get_mut(&launcher.settings.role_of(launcher.store, &name))
+            && let Some(workload) = launcher.store.workloads.get(&name).cloned()
+            && let Some(demand) = queue.get_mut(&name)
+        {
+            offers.place(launcher, failures, &workload, demand, turn);
+        }
+    }
+    let mut unused = Vec::new();
+    for room in by_role.into_values().flat_map(|it| it.rooms) {
+        // The call has reached its size limit, and the rest of the offer may still be needed.
+        if room.is_full() {
+            retry_at(turn.now + REVIVE_DELAY, turn);
+        }
+        match (room.offer.clone(), room.into_operations()) {
+            (offer, operations) if operations.is_empty() => unused.push(offer),
+            (offer, operations) => turn.effects.push(Effect::Accept(offer, operations)),
+        }
+    }
+    if !unused.is_empty() {
+        turn.effects.push(Effect::Decline(unused));
+    }
+}
+
+/// Revives offers at `time`, unless that has passed.
+pub(super) fn retry_at(time: Timestamp, turn: &mut Turn<'_, '_>) {
+    if time > turn.now {
+        turn.timers.set(Timer::Revive(time), time);
+    }
+}
+
+impl<'a> RoleOffers<'a> {
+    fn new(agents: &'a Agents) -> Self {
+        Self {
+            rooms: Vec::new(),
+            candidates: Candidates::new(Vec::new()),
+            by_agent: BTreeMap::new(),
+            agents,
+        }
+    }
+
+    fn add(&mut self, room: Room) {
+        self.by_agent
+            .insert(room.agent.id.clone(), self.rooms.len());
+        self.candidates.add(Arc::clone(&room.agent));
+        self.rooms.push(room);
+    }
+
+    /// Places a workload's launches, and leaves the rest in `demand`.
+    fn place(
+        &mut self,
+        launcher: &mut Launcher<'_>,
+        failures: &Failures,
+        workload: &Workload,
+        demand: &mut Demand,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let (name, revision) = (&workload.name, Arc::clone(&demand.revision));
+        let reputation = |agent: &AgentId| failures.reputation(name, revision.config, agent);
+        let is_draining = |agent: &AgentId| self.agents.is_draining(agent);
+        let mut placing = Placing::new(workload, &revision, is_draining, &reputation);
+
+        // An instance with volumes has no choice of agent.
+        let is_bound = |it: &mut Launch| matches!(it, Launch::Again(_));
+        let bound: Vec<_> = demand.launches.extract_if(.., is_bound).collect();
+        let mut unplaced = Vec::new();
+        for instance in on_volumes(workload, &bound).rev() {
+            let index = self.by_agent.get(&instance.agent.id).copied();
+            let room = index.and_then(|it| self.rooms.get_mut(it));
+            let result = room.map(|it| launcher.relaunch(name, &revision, instance, it, turn));
+            match index.zip(result) {
+                Some((_, Ok(true))) => {
+                    placing.used += 1;
+                    continue;
+                }
+                Some((_, Ok(false))) => retry_at(turn.now + REVIVE_DELAY, turn),
+                Some((index, Err(shortage))) => _ = placing.shortages.insert(index, shortage),
+                None => _ = placing.shortages.entry(0).or_insert(Shortage::Volume),
+            }
+            unplaced.push(Launch::Again(instance.id.clone()));
+        }
+        self.spread(launcher, &mut placing, name, demand, turn);
+
+        if let Some(waiting) = launcher.store.waiting_mut(name) {
+            waiting.is_deferred = placing.is_deferred && !demand.launches.is_empty();
+            waiting.offers += placing.used + placing.shortages.len() as u64;
+            for shortage in placing.shortages.into_values() {
+                *waiting.declined.entry(shortage).or_default() += 1;
+                waiting.last_declined = Some(turn.now);
+            }
+        }
+        demand.launches.splice(..0, unplaced.into_iter().rev());
+    }
+
+    /// Places launches that may go to any agent. For some seconds, they hold out for a better one than the offered.
+    fn spread(
+        &mut self,
+        launcher: &mut Launcher<'_>,
+        placing: &mut Placing<'_>,
+        name: &Name,
+        demand: &mut Demand,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let (agents, revision, wait) = (self.agents, &demand.revision, &mut demand.spread_wait);
+        let (task, list) = (&revision.spec.task, agents.list_state());
+        let may_wait = wait.has_time_left(turn.now);
+        let has_groups = placing.constraints.has_groups();
+        let mut count = demand.launches.len();
+        if has_groups && count > 0 && list == ListState::Available {
+            let usable = agents
+                .all_usable()
+                .map(|it| (&*it.agent, it.has_room(task)));
+            placing.limit_groups(usable, may_wait);
+        } else if has_groups && may_wait && list == ListState::Pending {
+            // Only the list tells which groups of a `GROUP_BY` there are.
+            count = 0;
+        }
+
+        let (rooms, used) = (RefCell::new(&mut self.rooms), RefCell::new(BTreeSet::new()));
+        // Under quota, an agent's offer may be too small only because the master has put the rest into another one.
+        let is_rationed = |known: &KnownAgent| {
+            let index = self.by_agent.get(&known.agent.id)?;
+            Some(!used.borrow().contains(index) && !rooms.borrow().get(*index)?.fits(task))
+        };
+        let may_offer_more = |known: &&KnownAgent| is_rationed(known) != Some(false);
+        let best_elsewhere = |placing: &Placing<'_>| match list {
+            _ if !may_wait => None,
+            ListState::Pending => Some(Rank::default()),
+            _ => best_rank(agents.all_usable().filter(may_offer_more), task, placing),
+        };
+        let mut placed = 0;
+        placing.spread(count, &mut self.candidates, best_elsewhere, |index| {
+            let mut rooms = rooms.borrow_mut();
+            let next = rooms.get_mut(index).zip(demand.launches.get(placed));
+            let (room, launch) = next.ok_or(Shortage::Constraint)?;
+            if agents.is_draining(&room.agent.id) {
+                return Err(Shortage::Maintenance);
+            }
+            launcher.launch_new(name, revision, launch, room, turn)?;
+            used.borrow_mut().insert(index);
+            placed += 1;
+            Ok(())
+        });
+        demand.launches.drain(..placed);
+
+        if placing.used > 0 {
+            wait.end();
+        }
+        if (placing.is_deferred || (may_wait && has_groups)) && !demand.launches.is_empty() {
+            let mut usable = agents.all_usable();
+            let is_rationed = usable.any(|it| is_rationed(it) == Some(true) && it.has_room(task));
+            for time in wait.begin(is_rationed, turn.now) {
+                retry_at(time, turn);
+            }
+        }
+    }
+}
+
+/// Returns the rank of the best of `agents` that could take a task.
+fn best_rank<'a>(
+    agents: impl Iterator<Item = &'a KnownAgent>,
+    task: &Task,
+    placing: &Placing<'_>,
+) -> Option<Rank> {
+    let mut best = None;
+    for known in agents {
+        let rank = placing.rank(&known.agent);
+        if best.is_none_or(|best| rank < best)
+            && placing.constraints.allow(&known.agent)
+            && known.has_room(task)
+        {
+            best = Some(rank);
+        }
+        if best == Some(Rank::default()) {
+            break;
+        }
+    }
+    best
+}

@@ -1,0 +1,78 @@
+//! Applies a workload's plan to the store.
+
+use std::sync::Arc;
+
+use super::{rollouts, stops};
+use crate::event::Event;
+use crate::plan::{Plan, Progress, StopReason};
+use crate::scheduler::Turn;
+use crate::scheduler::parts::{PlanQueue, Store};
+use crate::scheduler::situation::fit::Fit;
+use crate::state::{Waiting, Workload};
+use crate::{Name, Timestamp};
+
+/// Stops and gives up the instances that a plan names, and records its spares and a completed rollout.
+pub(crate) fn carry_out(
+    store: &mut Store,
+    workload: &Workload,
+    plan: &Plan,
+    turn: &mut Turn<'_, '_>,
+) {
+    let (name, instances) = (&workload.name, &workload.instances);
+    for (id, reason) in &plan.stop {
+        if let Some(instance) = instances.get(id) {
+            stops::stop(store, workload, instance, reason, turn);
+            if let StopReason::Unhealthy(_) = reason {
+                turn.publish(Event::KilledUnhealthy(name.clone(), Arc::clone(instance)));
+            }
+        }
+    }
+    for instance in plan.give_up.iter().filter_map(|id| instances.get(id)) {
+        stops::give_up(store, workload, instance, turn);
+    }
+    if let Some(spares) = &plan.spares
+        && let Some(workload) = store.edit(name)
+    {
+        workload.spares.clone_from(spares);
+    }
+    if plan.progress == Progress::Done
+        && workload.stage.is_rolling_out()
+        && let Some(workload) = store.edit(name)
+    {
+        rollouts::complete_stage(workload);
+    }
+}
+
+/// Updates what users see of a plan: how many launches wait, and why.
+pub(crate) fn show(store: &mut Store, fit: &Fit<'_>, plan: &Plan, now: Timestamp) {
+    let is_waiting = !plan.launch.is_empty() || plan.misfit.is_some();
+    let revision = plan.revision.as_ref().filter(|_| is_waiting);
+    let before = fit.workload.waiting.as_ref();
+    let waiting = revision.map(|revision| Waiting {
+        count: u32::try_from(plan.launch.len().max(1)).unwrap_or(u32::MAX),
+        since: before.map_or(now, |it| it.since),
+        never_fits: (plan.misfit.clone())
+            .or_else(|| fit.why_never_fits(&revision.spec.task, plan.wanted)),
+        role: fit.role.to_string(),
+        ..before.cloned().unwrap_or_default()
+    });
+    store.set_status(fit.workload, plan, waiting);
+}
+
+/// Frees the service ports of a removed workload, and forgets the workload once nothing is left of it.
+pub(crate) fn drop_if_terminated(
+    store: &mut Store,
+    queue: &mut PlanQueue,
+    name: &Name,
+    turn: &mut Turn<'_, '_>,
+) {
+    let workload = store.workloads.get(name).cloned();
+    if let Some(workload) = workload.filter(|it| it.is_removed && it.deployment.is_none()) {
+        store.release_service_ports(name);
+        if workload.instances.is_empty() {
+            store.drop_workload(name);
+            queue.forget(name);
+            turn.publish(Event::Terminated(name.clone()));
+        }
+    }
+}

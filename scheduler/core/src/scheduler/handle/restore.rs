@@ -1,0 +1,167 @@
+//! A state that is older than its cluster, because it was restored from an export or a backup.
+//!
+//! The cluster then has tasks and volumes that the state doesn't know. They are listed and left alone. A service starts
+//! nothing in their place, and stops nothing for their sake, until a user has adopted or ended them.
+
+use std::time::Duration;
+
+use messages::v1::task_status::Reason;
+use model::{AgentId, TaskId};
+
+use crate::Timestamp;
+use crate::event::Event;
+use crate::scheduler::parts::{Agents, KnownAgent, Presence, Session, Store};
+use crate::scheduler::update::Update;
+use crate::scheduler::{TaskRef, Turn};
+use crate::state::{Instance, Obstacle, Restored, UnknownVolume, Workload, instance_of};
+
+/// Time for which unknown tasks and volumes are looked for, since their agents may be away at first.
+const SEARCH_TIME: Duration = Duration::from_secs(24 * 3600);
+
+/// Asks the master for all tasks, and about the unknown ones that were found before.
+pub(super) fn look_for_unknown_tasks(store: &mut Store, turn: &mut Turn<'_, '_>) {
+    if let Some(restored) = store.restored_mut() {
+        restored.until.get_or_insert(turn.now + SEARCH_TIME);
+        turn.reconcile_all();
+        let found = restored.tasks.iter();
+        turn.reconcile(found.map(|(id, agent)| TaskRef::new(id, agent)).collect());
+    }
+}
+
+/// Returns whether a task that ran has ended without an update to this state. A later state, now lost, may have
+/// acknowledged that update and replaced the task.
+pub(super) fn suggests_lost_state(store: &Store, instance: &Instance, update: &Update) -> bool {
+    update.has_ended()
+        && update.reason == Some(Reason::Reconciliation)
+        && instance.started.is_some()
+        && store.is_unconfirmed(&instance.task_id)
+}
+
+/// Records the status of a task that no instance has. Returns whether the task must be left alone.
+pub(super) fn note_unknown_task(
+    store: &mut Store,
+    session: &mut Session,
+    update: &Update,
+    turn: &mut Turn<'_, '_>,
+) -> bool {
+    let (id, now) = (&update.task_id, turn.now);
+    let is_looking = store.restored.as_ref().is_some_and(|it| it.is_looking(now));
+    if !update.has_ended() && !is_looking && store.is_older_than(id) {
+        turn.publish(Event::OlderState(id.clone()));
+        begin(store, turn);
+        session.await_reports(now);
+    }
+    let Some(restored) = &store.restored else {
+        return false;
+    };
+    let was_listed = restored.tasks.contains_key(id);
+    let is_expected = restored.is_looking(now) && !restored.given_up.contains(id);
+    let is_listed = !update.has_ended() && (was_listed || is_expected);
+    if is_listed != was_listed
+        && let Some(restored) = store.restored_mut()
+    {
+        if is_listed {
+            let agent = update.agent_id.clone().unwrap_or_default();
+            restored.tasks.insert(id.clone(), agent);
+            turn.publish(Event::UnknownTask(id.clone()));
+        } else {
+            restored.tasks.remove(id);
+        }
+        update_owners(store, id, now);
+    }
+    is_listed
+}
+
+/// Begins a restore that nobody has announced.
+fn begin(store: &mut Store, turn: &mut Turn<'_, '_>) {
+    let mut restored = store.restored.as_deref().cloned().unwrap_or_default();
+    (restored.until, restored.absent) = (None, None);
+    store.set_restored(Some(restored));
+    // A task that was only launched at the time of this state has probably run since.
+    for (workload, instance) in store.instances_of(store.workloads.keys()) {
+        store.edit_instance(&workload.name, &instance.id, |it| it.has_data = true);
+    }
+    look_for_unknown_tasks(store, turn);
+}
+
+/// Gives the rollouts that an unknown task holds up their full time again. If it is a later task of a known instance,
+/// counts its launch, so that the next task gets another ID.
+fn update_owners(store: &mut Store, task: &TaskId, now: Timestamp) {
+    let mut only = Restored::default();
+    only.tasks.insert(task.clone(), AgentId::default());
+    for name in store.workloads.clone().keys() {
+        if only.tasks_of(name).next().is_some()
+            && let Some(workload) = store.edit(name)
+        {
+            workload.restart_rollout_clock(now);
+            if let Some((id, launches)) = instance_of(task) {
+                store.edit_instance(name, &id, |it| it.launches = it.launches.max(launches));
+            }
+        }
+    }
+}
+
+/// Records the agents that are away at a restore, and asks for the tasks of those that return.
+pub(crate) fn note_absent_agents(
+    store: &mut Store,
+    session: &mut Session,
+    agents: &Agents,
+    turn: &mut Turn<'_, '_>,
+) {
+    let Some(restored) = &store.restored else {
+        return;
+    };
+    let away = agents.all().filter(|it| it.presence == Presence::Away);
+    let away = away.map(|it| (it.agent.id.clone(), it.agent.host.clone()));
+    let mut absent = restored.absent.clone().unwrap_or_else(|| away.collect());
+    let before = absent.len();
+    // An agent that is no longer listed is unreachable, which proves nothing about its tasks.
+    let is_away = |it: &KnownAgent| it.presence == Presence::Away;
+    absent.retain(|id, _| restored.is_looking(turn.now) && agents.get(id).is_none_or(is_away));
+    if absent.len() < before {
+        turn.reconcile_all();
+        session.await_reports(turn.now);
+    }
+    if restored.absent.as_ref() != Some(&absent)
+        && let Some(restored) = store.restored_mut()
+    {
+        restored.absent = Some(absent);
+    }
+}
+
+/// Records the volumes of the listed agents that no instance has. Ends the restore once nothing is
+/// left or expected.
+pub(crate) fn note_unknown_volumes(store: &mut Store, agents: &Agents, now: Timestamp) {
+    let Some(restored) = &store.restored else {
+        return;
+    };
+    let (known, is_looking) = (store.known_volumes(), restored.is_looking(now));
+    let present = agents.all_active().flat_map(|it| {
+        let describe = |one| UnknownVolume::of(one, &it.agent.id, &it.agent.host);
+        it.total().filter_map(describe)
+    });
+    let present = present.filter(|(id, _)| is_looking || restored.volumes.contains_key(id));
+    let mut volumes = restored.volumes.clone();
+    // A volume stays listed while the resources of its agent are unknown.
+    let lacks_resources = |it: &KnownAgent| it.resources.is_none();
+    volumes.retain(|_, it| agents.active(&it.agent).is_none_or(lacks_resources));
+    volumes.extend(present.filter(|(id, _)| !known.contains(id)));
+    let (has_changed, has_tasks) = (volumes != restored.volumes, !restored.tasks.is_empty());
+    if !is_looking && !has_tasks && volumes.is_empty() {
+        store.set_restored(None);
+    } else if has_changed && let Some(restored) = store.restored_mut() {
+        restored.volumes = volumes;
+    }
+}
+
+/// Returns whether a service waits for an unknown task or volume, or for an absent agent that may have one.
+pub(super) fn holds_up(store: &Store, service: &Workload) -> bool {
+    match (store.restored_for(&service.name), &service.obstacle) {
+        (Some(_), Some(Obstacle::UnknownTask(_) | Obstacle::UnknownVolume(_))) => true,
+        (Some(restored), Some(Obstacle::AgentAway(host))) => {
+            restored.absent_hosts().any(|it| it == host)
+                && service.instances.values().all(|it| it.agent.host != *host)
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,149 @@
+//! The stages of a service's new version. It waits for its dependencies and then for its jobs, runs as canaries until a
+//! user promotes it, is rolled out, and is done.
+
+use crate::plan::Wait;
+use crate::plan::runs::MAX_ACTIVE_RUNS;
+use crate::request::{Accepted, Answer, Refusal};
+use crate::scheduler::admission::Edits;
+use crate::scheduler::parts::Store;
+use crate::state::{Gates, Outcome, RunResult, Stage, Workload};
+use crate::{Name, Timestamp, shell_word};
+
+/// Begins the rollout of a service that waits, or returns why it can't begin.
+pub(crate) fn start_unless_waiting(store: &mut Store, name: &Name, now: Timestamp) -> Option<Wait> {
+    let Stage::Waiting { since, .. } = store.workloads.get(name)?.stage else {
+        return None;
+    };
+    // Another service may have started the runs, and their results are not kept for ever.
+    if let Some(failed @ Wait::Failed(_)) = review_runs(store, name) {
+        return Some(failed);
+    }
+    for dependency in Edits::default().dependencies(store, name) {
+        if let Some(other) = store.unfinished_within(&dependency, name, since) {
+            return Some(Wait::For(other));
+        }
+    }
+    let workload = store.workloads.get(name).cloned()?;
+    let wait = start_jobs(store, &workload, now);
+    if wait.is_none() {
+        end_wait(store.edit(name)?, now);
+    }
+    wait
+}
+
+/// Makes a run due for each job that a service waits for. The services of a deployment share these runs.
+fn start_jobs(store: &mut Store, workload: &Workload, now: Timestamp) -> Option<Wait> {
+    let deployment = store.deployment_of(workload);
+    for (job, _) in workload.gates.jobs.iter().filter(|(_, run)| run.is_none()) {
+        // The deployment is recorded after its changes, and the next plan then starts the runs.
+        let Some(deployment) = &deployment else {
+            return Some(Wait::For(job.clone()));
+        };
+        let number = match store.edit_job(job).map(|it| &mut it.runs) {
+            Ok(runs) if runs.active.len() < MAX_ACTIVE_RUNS => runs.add(now, None),
+            Ok(_) => return Some(Wait::Failed(format!("{job} has too many unfinished runs"))),
+            Err(_) => return Some(Wait::Failed(format!("the job {job} does not exist"))),
+        };
+        for action in deployment.actions() {
+            let other = store.workloads.get(&action.name);
+            if other.is_some_and(|it| it.gates.jobs.get(job) == Some(&None))
+                && let Some(other) = store.edit(&action.name)
+            {
+                other.gates.jobs.insert(job.clone(), Some(number));
+            }
+        }
+    }
+    review_runs(store, &workload.name)
+}
+
+/// Passes the gates whose runs have succeeded. Returns a failure, or a job that still runs.
+pub(crate) fn review_runs(store: &mut Store, name: &Name) -> Option<Wait> {
+    let mut wait = None;
+    for (job, number) in store.workloads.get(name)?.gates.jobs.clone() {
+        let Some(number) = number else {
+            continue;
+        };
+        let runs = store.workload(&job).map(|it| &it.runs);
+        if runs.is_some_and(|it| it.active.iter().any(|run| run.number == number)) {
+            wait = Some(Wait::For(job));
+            continue;
+        }
+        let ended = runs.and_then(|it| it.history.iter().rfind(|run| run.number == number));
+        let failure = match ended.map(|run| &run.result) {
+            Some(RunResult::Succeeded) => {
+                store.edit(name)?.gates.jobs.remove(&job);
+                continue;
+            }
+            Some(RunResult::Failed(reason)) => {
+                let run = format!("{job}@{number}");
+                let run = shell_word(&run);
+                format!("has failed: {reason}. `mesos logs {run}` shows its output")
+            }
+            _ => "was killed or removed".to_owned(),
+        };
+        return Some(Wait::Failed(format!("the job {job} {failure}")));
+    }
+    wait
+}
+
+/// Ends the wait of a service, and begins its canaries or its rollout.
+pub(crate) fn end_wait(workload: &mut Workload, now: Timestamp) {
+    let Stage::Waiting { before, .. } = workload.stage else {
+        return;
+    };
+    let service = workload.current.spec.service();
+    workload.gates.needs_promotion &=
+        before.is_some() && service.is_some_and(|it| it.rollout.canary > 0);
+    workload.gates.kept_count = None;
+    workload.delay = None;
+    workload.stage = match before.filter(|_| workload.gates.needs_promotion) {
+        Some(before) => Stage::Canary {
+            before,
+            since: now,
+            is_proven: false,
+        },
+        None => Stage::Started(now),
+    };
+}
+
+/// Lets the versions of the canaries of a service or group replace the old ones.
+pub(crate) fn promote(store: &mut Store, name: &Name, now: Timestamp) -> Answer {
+    let is_member = |it: &&Workload| it.name.is_within(name);
+    let mut services = match store.workload(name) {
+        Some(_) => vec![store.service(name)?],
+        None => store.services().filter(is_member).collect(),
+    };
+    if services.is_empty() {
+        return Err(Refusal::UnknownWorkload(name.clone()));
+    }
+    services.retain(|it| it.canary().is_some());
+    let latest = services.iter().max_by_key(|it| it.current.version);
+    let latest = latest.ok_or_else(|| Refusal::Conflict(format!("'{name}' has no canary")))?;
+    let accepted = Accepted::new(store.version, store.deployment_of(latest));
+    let names: Vec<_> = services.iter().map(|it| it.name.clone()).collect();
+    for name in names {
+        let service = store.edit_service(&name)?;
+        (service.gates, service.stage) = (Gates::default(), Stage::Started(now));
+        service.rollout_failures = 0;
+    }
+    Ok(accepted)
+}
+
+/// Records that all canaries, or all instances of a rollout, are available.
+pub(crate) fn complete_stage(workload: &mut Workload) {
+    if let Stage::Canary { is_proven, .. } = &mut workload.stage {
+        *is_proven = true;
+        return;
+    }
+    workload.stage = Stage::Done;
+    if workload.is_removed {
+        workload.stable = None;
+        return;
+    }
+    let version = workload.current.version;
+    if !workload.only_stops_a_failure(&workload.current) {
+        workload.stable = Some(version);
+    }
+    // This may replace a failure: a version that has missed its deadline, and was not reverted, can still arrive.
+    workload.outcomes.insert(version, Outcome::Succeeded);
+}

@@ -1,0 +1,173 @@
+//! Stops instances or gives them up, for a plan or on a user's request.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use messages::v1::TaskState;
+
+use super::ends::TaskEnd;
+use super::{Deployer, restore};
+use crate::event::Event;
+use crate::plan::{StopReason, on_volumes};
+use crate::request::{Accepted, AfterKill, Answer, Change, Refusal};
+use crate::scheduler::Turn;
+use crate::scheduler::parts::{Agents, LaunchQueue, ListState, Store};
+use crate::state::{Goal, Instance, Phase, Workload};
+use crate::{Name, Timestamp, VolumeId};
+
+/// Marks an instance as being killed. `reconciliation.rs` sends the kill when it is due.
+pub(crate) fn stop(
+    store: &mut Store,
+    workload: &Workload,
+    old: &Instance,
+    reason: &StopReason,
+    turn: &mut Turn<'_, '_>,
+) {
+    let mut new = old.clone();
+    new.kill_at = turn.now + reason.handover(workload, old);
+    // A later reason to stop must not save the volumes.
+    if old.goal != Goal::Wipe {
+        new.goal = reason.goal();
+    }
+    if !matches!(old.phase, Phase::Idle | Phase::Unreachable) {
+        new.phase = Phase::Killing;
+    }
+    store.claim_addresses(old);
+    let (new, message) = (store.put_instance(&workload.name, new), reason.to_string());
+    if new.phase != old.phase {
+        // The first kill does not wait for the interval after an earlier call.
+        if let Some(entry) = store.task_mut(&old.task_id) {
+            entry.last_call = Timestamp(0);
+        }
+        turn.publish_task(&workload.name, new, TaskState::TaskKilling, message);
+    } else if old.phase == Phase::Unreachable && old.goal == Goal::Run {
+        turn.publish(Event::KilledUnreachable(old.task_id.clone(), message));
+    }
+}
+
+/// Stops waiting for a task whose agent is unreachable. The task is killed if it returns.
+pub(crate) fn give_up(
+    store: &mut Store,
+    workload: &Workload,
+    instance: &Instance,
+    turn: &mut Turn<'_, '_>,
+) {
+    if let Some(restored) = store.restored_mut() {
+        restored.given_up.extend(instance.task_ids().cloned());
+    }
+    let message = format!("the agent on {} is unreachable", instance.agent.host);
+    TaskEnd::inferred(workload, instance, TaskState::TaskUnreachable, message).record(store, turn);
+}
+
+/// Lets another instance take the place of one whose agent is away. Its volumes stay listed.
+pub(crate) fn abandon(
+    store: &mut Store,
+    workload: &Workload,
+    instance: &Instance,
+    turn: &mut Turn<'_, '_>,
+) {
+    if instance.phase == Phase::Unreachable {
+        give_up(store, workload, instance, turn);
+    }
+    store.edit_instance(&workload.name, &instance.id, |it| it.is_abandoned = true);
+}
+
+/// Kills the tasks or instances with these IDs. Scaling their services down is a deployment, which may be refused.
+pub(crate) fn kill(
+    mut deployer: Deployer<'_>,
+    ids: &[String],
+    then: AfterKill,
+    force: bool,
+    turn: &mut Turn<'_, '_>,
+) -> Answer {
+    let mut victims = BTreeMap::new();
+    for id in ids {
+        let found = deployer.store.find_instance(id);
+        let (workload, instance) = found.ok_or_else(|| Refusal::UnknownTask(id.clone()))?;
+        victims.insert(instance.id.clone(), (workload, instance));
+    }
+    let mut accepted = Accepted::new(deployer.store.version, None);
+    if then == AfterKill::Scale {
+        let mut counts = BTreeMap::new();
+        for (workload, instance) in victims.values() {
+            let count = counts.entry(&workload.name).or_insert(workload.count());
+            *count = count.saturating_sub(u32::from(instance.goal == Goal::Run));
+        }
+        let scale = |(name, count): (&Name, u32)| Change::Scale(name.clone(), count);
+        accepted = deployer.deploy(counts.into_iter().map(scale).collect(), force, false, turn)?;
+    }
+    let store = deployer.store;
+    for (workload, mut instance) in victims.into_values() {
+        // Otherwise the plan might start this instance again, and stop another one.
+        if then == AfterKill::Scale
+            && instance.keeps_volumes()
+            && let Some(edited) = store.edit(&workload.name)
+            && !edited.spares.contains(&instance.id)
+        {
+            edited.spares.push(instance.id.clone());
+        }
+        match then {
+            // This is how Marathon's users give up an instance whose agent will not return.
+            AfterKill::Wipe if instance.phase == Phase::Unreachable => {
+                Arc::make_mut(&mut instance).goal = Goal::Wipe;
+                give_up(store, &workload, &instance, turn);
+            }
+            AfterKill::Wipe => stop(store, &workload, &instance, &StopReason::Wiped, turn),
+            _ => stop(store, &workload, &instance, &StopReason::Killed, turn),
+        }
+    }
+    Ok(accepted)
+}
+
+/// Lets a service go on without what it waits for: unknown tasks and volumes, or else instances whose agents are away.
+pub(crate) fn abandon_waiting(
+    store: &mut Store,
+    agents: &Agents,
+    queue: &LaunchQueue,
+    name: &Name,
+    turn: &mut Turn<'_, '_>,
+) -> Result<(), Refusal> {
+    let workload = store.workloads.get(name).cloned();
+    let workload = workload.ok_or_else(|| Refusal::UnknownWorkload(name.clone()))?;
+    if restore::holds_up(store, &workload)
+        && let Some(restored) = store.restored_mut()
+    {
+        restored.abandoned.insert(name.clone());
+        return Ok(());
+    }
+    let launches = queue.get(name).map_or(&[][..], |it| &it.launches);
+    let lacks_list = agents.list_state() == ListState::Refused;
+    let stuck: Vec<_> = on_volumes(&workload, launches)
+        .filter(|it| lacks_list || agents.volume_obstacle(it).is_some())
+        .chain(workload.tasks().filter(|it| it.phase == Phase::Unreachable))
+        .collect();
+    if stuck.is_empty() {
+        let message = format!("'{name}' has no instance whose agent is away");
+        return Err(Refusal::Conflict(message));
+    }
+    for instance in stuck {
+        abandon(store, &workload, instance, turn);
+    }
+    Ok(())
+}
+
+/// Wipes the instance that has this volume, unless the instance is in use.
+pub(crate) fn destroy_volume(
+    store: &mut Store,
+    id: &VolumeId,
+    turn: &mut Turn<'_, '_>,
+) -> Result<(), Refusal> {
+    let owner = store.workloads.values().find_map(|workload| {
+        let mut holders = workload.volume_holders();
+        let instance = holders.find(|it| it.volumes.values().any(|own| own == id))?;
+        Some((Arc::clone(workload), instance.clone()))
+    });
+    let (workload, instance) = owner.ok_or_else(|| Refusal::UnknownVolume(id.clone()))?;
+    if workload.uses_volumes_of(&instance) {
+        let name = &workload.name;
+        let message = format!("'{name}' uses this volume: `mesos scale {name} 0` stops it");
+        return Err(Refusal::Conflict(message));
+    }
+    stop(store, &workload, &instance, &StopReason::Wiped, turn);
+    Ok(())
+}

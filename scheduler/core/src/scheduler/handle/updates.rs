@@ -1,0 +1,127 @@
+//! Status updates of tasks.
+
+use messages::v1::TaskState;
+
+use super::ends::TaskEnd;
+use super::{health, pods, probes, restore};
+use crate::Timestamp;
+use crate::event::Event;
+use crate::scheduler::parts::{Agents, Failures, Session, Store, Volumes};
+use crate::scheduler::update::Update;
+use crate::scheduler::{Effect, TaskRef, Turn};
+use crate::spec::Service;
+use crate::state::{Goal, Instance, Phase};
+
+/// Applies an update to its instance. A task that no instance has is listed after a restore, and otherwise killed.
+pub(crate) fn received(
+    store: &mut Store,
+    session: &mut Session,
+    failures: &mut Failures,
+    update: &mut Update,
+    turn: &mut Turn<'_, '_>,
+) {
+    let Some((workload, old)) = store.find_task(&update.task_id) else {
+        if !restore::note_unknown_task(store, session, update, turn) {
+            kill_stray(update, turn);
+        }
+        return;
+    };
+    if restore::suggests_lost_state(store, &old, update) {
+        session.reconcile_all_once(turn);
+    }
+    // An agent's update may have waited through the outage. Only the master's own are certain to be the latest.
+    if update.uuid.is_none() || update.has_ended() {
+        store.set_unconfirmed(&update.task_id, false);
+    }
+    // The master has forgotten the agent, which may still run the task.
+    if update.state == TaskState::TaskUnknown && workload.needs_proof_of_end(&old) {
+        update.state = TaskState::TaskUnreachable;
+    }
+
+    let (spec, mut new) = (workload.spec_of(&old), Instance::clone(&old));
+    let (phase, check) = if old.containers.is_empty() {
+        if new.goal == Goal::Run && update.was_killed_unhealthy() {
+            new.goal = Goal::Fail("the health check has failed".to_owned());
+        }
+        (
+            update.phase(),
+            spec.service().and_then(Service::agent_check),
+        )
+    } else if let Some(index) = pods::update_container(&mut new, update, turn.now) {
+        let container = spec.task.containers().get(index);
+        (pods::phase(&new), container.and_then(|it| it.health_check))
+    } else {
+        return;
+    };
+    if phase == Phase::Idle {
+        let terminal = pods::explain_end(&mut new, update.terminal());
+        let mut end = TaskEnd::new(&workload, &new, terminal);
+        end.judge_agent(failures, turn.now);
+        return end.record(store, turn);
+    }
+
+    set_phase(&mut new, phase, update, turn.now);
+    if new.started != old.started {
+        probes::start(&mut turn.timers, &new, turn.now);
+        failures.started(&new.agent.id);
+    }
+    if new != *old {
+        let new = store.put_instance(&workload.name, new);
+        if new.phase != old.phase {
+            let state = new.phase.task_state();
+            turn.publish_task(&workload.name, new, state, update.message.clone());
+        }
+    }
+    if let Some(result) = check.and_then(|index| health::read_update(store, index, update)) {
+        health::record(store, session, &update.task_id, result, turn);
+    }
+}
+
+/// Records that a task which has not ended is in the phase `reported`, by Mesos' account.
+fn set_phase(instance: &mut Instance, reported: Phase, update: &Update, now: Timestamp) {
+    instance.phase = match reported {
+        Phase::Unreachable => reported,
+        _ if instance.goal != Goal::Run || instance.phase == Phase::Killing => Phase::Killing,
+        // Reconciliation may have told of a later state than this update.
+        Phase::Staging | Phase::Starting if instance.started.is_some() => Phase::Running,
+        _ => reported,
+    };
+    let since = instance.unreachable_since.unwrap_or(now);
+    instance.unreachable_since = (reported == Phase::Unreachable).then_some(since);
+    instance.has_data |= matches!(reported, Phase::Starting | Phase::Running);
+    if !update.addresses.is_empty() {
+        instance.addresses.clone_from(&update.addresses);
+    }
+    if reported == Phase::Running {
+        instance.started.get_or_insert(now);
+    }
+}
+
+/// Kills a task that was given up while its agent was unreachable.
+fn kill_stray(update: &Update, turn: &mut Turn<'_, '_>) {
+    if let Phase::Staging | Phase::Starting | Phase::Running = update.phase() {
+        let (task_id, agent_id) = (update.task_id.clone(), update.agent_id.clone());
+        turn.publish(Event::KilledStray(task_id.clone()));
+        turn.effects
+            .push(Effect::Kill(TaskRef { task_id, agent_id }));
+    }
+}
+
+/// Records what an update says about the task's agent.
+pub(crate) fn note_lost_agent(
+    store: &Store,
+    agents: &mut Agents,
+    volumes: &mut Volumes,
+    update: &Update,
+    now: Timestamp,
+) {
+    let is_gone = update.state == TaskState::TaskGoneByOperator;
+    let is_lost = is_gone || update.state == TaskState::TaskUnreachable;
+    if is_lost && let Some(agent) = &update.agent_id {
+        agents.record_loss(agent);
+        // The next list tells whether the agent's volumes have appeared under a new ID.
+        if is_gone && volumes.record_gone(agent, store) {
+            agents.expire_list(now);
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! The inputs and effects of the decision core.
+
+use messages::v1::master::response::get_agents;
+use messages::v1::offer::Operation;
+use messages::v1::quota::QuotaConfig;
+use messages::v1::{InverseOffer, Offer, OfferId, TaskStatus};
+use model::{AgentId, FrameworkId, TaskId};
+
+use super::{CheckId, Groups, ProbeRequest, ProbeResult};
+use crate::access::Client;
+use crate::event::Event;
+use crate::proxy::{Report, Routing};
+use crate::request::{Answer, Request};
+use crate::state::Instance;
+
+/// Something that the scheduler learns.
+#[derive(Debug)]
+pub enum Input {
+    /// A user's request, with a number for its answer.
+    Request(u64, Request),
+    /// The same from a client, which needs the rights for it and becomes the author of its versions.
+    ClientRequest(u64, Request, Box<Client>),
+    /// A master has accepted the framework under this ID.
+    Subscribed(FrameworkId),
+    /// The connection to the master is lost.
+    Disconnected,
+    /// The master has removed the framework, and ended all its tasks.
+    FrameworkRemoved,
+    /// Resource offers. Each is accepted or declined at once.
+    Offers(Vec<Offer>),
+    /// Requests to leave agents before their maintenance.
+    InverseOffers(Vec<InverseOffer>),
+    /// The status of a task.
+    Update(Box<TaskStatus>),
+    /// The result of [`Effect::ListAgents`]. `None` if the master did not tell. Agents that have not
+    /// returned to a new master yet are listed as inactive.
+    Agents(Option<Vec<get_agents::Agent>>),
+    /// The quotas that the master had at that time. They come before the agents.
+    Quotas(Vec<QuotaConfig>),
+    /// The result of [`Effect::Probe`].
+    Probed(CheckId, ProbeResult),
+    /// The result of [`Effect::Probe`] if neither the task nor its agent could be reached, with the
+    /// reason. That proves nothing about the task.
+    NotReached(CheckId, String),
+    /// The answer of the proxy with this task to [`Effect::Route`]. `None` if it has stopped answering.
+    ProxyReported(TaskId, Option<Report>),
+    /// Changed settings of the groups. The framework must then have the new [roles](super::Scheduler::roles).
+    Groups(Groups),
+    /// The end of a batch, or the time of [the next timer](super::Scheduler::next_tick).
+    Tick,
+}
+
+/// Something to do once the writes of its batch are stored.
+#[derive(Debug)]
+pub enum Effect {
+    /// Answers the request with this number.
+    Answer(u64, Answer),
+    /// Tells listeners of an event.
+    Publish(Event),
+    /// Uses an offer. If the call can't be sent, its tasks must be reported as dropped.
+    Accept(OfferId, Vec<Operation>),
+    /// Returns offers.
+    Decline(Vec<OfferId>),
+    /// Answers an inverse offer: whether the scheduler will leave the agent.
+    AnswerInverse(OfferId, bool),
+    /// Asks for offers, also for those that were declined. [Idle roles](super::Scheduler::idle_roles) need none.
+    Revive,
+    /// Asks for no more offers.
+    Suppress,
+    /// Kills a task.
+    Kill(TaskRef),
+    /// Asks for the status of tasks, or of all if the list is empty.
+    Reconcile(Vec<TaskRef>),
+    /// Acknowledges a status update.
+    Acknowledge(Box<TaskStatus>),
+    /// Asks the master for its agents.
+    ListAgents,
+    /// Runs a health or readiness check.
+    Probe(CheckId, ProbeRequest),
+    /// Sends the address lists to the proxies, now and whenever one connects anew.
+    Route(Routing),
+}
+
+/// A task on its agent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskRef {
+    /// The task's ID.
+    pub task_id: TaskId,
+    /// The agent's ID, if it is known.
+    pub agent_id: Option<AgentId>,
+}
+
+impl TaskRef {
+    pub(crate) fn new(task_id: &TaskId, agent_id: &AgentId) -> Self {
+        let (task_id, agent_id) = (task_id.clone(), Some(agent_id.clone()));
+        Self { task_id, agent_id }
+    }
+
+    /// Iterates over the tasks of an instance that have not ended.
+    pub(crate) fn of(instance: &Instance) -> impl Iterator<Item = Self> {
+        let single = instance.containers.is_empty().then_some(&instance.task_id);
+        let containers = instance.containers.iter().filter(|it| it.end.is_none());
+        let ids = single.into_iter().chain(containers.map(|it| &it.task_id));
+        ids.map(|id| Self::new(id, &instance.agent.id))
+    }
+}

@@ -1,0 +1,297 @@
+//! The cluster's agents, their drains, and the quotas.
+//!
+//! Offers tell only what is free, so the scheduler also asks the master for its list of agents. If the master refuses
+//! that, offers have to do.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::sync::Arc;
+use std::time::Duration;
+
+use messages::v1::master::response::get_agents;
+use messages::v1::quota::QuotaConfig;
+use model::resources::Resource;
+use model::{AgentId, Role, abilities};
+
+use super::{KnownAgent, Presence};
+use crate::scheduler::{Changed, ClockStep, Effect, Timer, Turn};
+use crate::state::{Agent, Instance, Obstacle};
+use crate::{Timestamp, VolumeId};
+
+/// Interval at which the master is asked for its agents while that list is needed. Each agent adds
+/// a millisecond.
+const LIST_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Time after which a failed request is repeated while rollouts wait for the first list.
+const FIRST_LIST_RETRY: Duration = Duration::from_millis(500);
+
+/// Number of requests for the list that may fail in a row before the scheduler does without it.
+const MAX_LIST_FAILURES: u32 = 3;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Agents {
+    known: BTreeMap<AgentId, KnownAgent>,
+    /// The agents that should be emptied, each with at least one cause.
+    drains: BTreeMap<AgentId, BTreeSet<DrainCause>>,
+    /// The quotas that limit the scheduler's roles, including those of their ancestors.
+    quotas: Vec<QuotaConfig>,
+    list_state: ListState,
+    /// Whether a request for the list is under way.
+    is_listing: bool,
+    /// Number of requests that have failed since the latest list.
+    failures: u32,
+    /// Time of the latest request for the list.
+    requested: Timestamp,
+    listed: Timestamp,
+    next_list: Timestamp,
+    /// Whether instances of an earlier release wait for a list, to learn their agents' ports.
+    are_ports_wanted: bool,
+    changes: BTreeSet<Changed>,
+}
+
+/// Whether the scheduler has the master's list of agents.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum ListState {
+    /// The master has not answered yet.
+    #[default]
+    Pending,
+    Available,
+    /// The master does not tell, so agents are known only from their offers.
+    Refused,
+}
+
+/// The reason for a drain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum DrainCause {
+    Request,
+    Maintenance,
+}
+
+impl Agents {
+    pub(crate) fn new(are_ports_wanted: bool) -> Self {
+        Self {
+            are_ports_wanted,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn list_state(&self) -> ListState {
+        self.list_state
+    }
+
+    /// Returns the time at which the present list was requested. The list is no older than that.
+    pub(crate) fn listed(&self) -> Timestamp {
+        self.listed
+    }
+
+    pub(crate) fn get(&self, id: &AgentId) -> Option<&KnownAgent> {
+        self.known.get(id)
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = &KnownAgent> {
+        self.known.values()
+    }
+
+    /// Returns an agent if the list says that it makes offers.
+    pub(crate) fn active(&self, id: &AgentId) -> Option<&KnownAgent> {
+        self.get(id).filter(|it| self.is_active(it))
+    }
+
+    pub(crate) fn all_active(&self) -> impl Iterator<Item = &KnownAgent> {
+        self.all().filter(|it| self.is_active(it))
+    }
+
+    /// Iterates over the active agents that are not draining.
+    pub(crate) fn all_usable(&self) -> impl Iterator<Item = &KnownAgent> {
+        self.all_active()
+            .filter(|it| !self.is_draining(&it.agent.id))
+    }
+
+    fn is_active(&self, agent: &KnownAgent) -> bool {
+        self.list_state == ListState::Available && agent.takes_tasks()
+    }
+
+    /// Returns whether an agent has left the list, and another one has its address.
+    pub(crate) fn has_successor(&self, former: &Agent) -> bool {
+        let is_there =
+            |it: &KnownAgent| (&it.agent.host, it.agent.port) == (&former.host, former.port);
+        former.port.is_some()
+            && !self.known.contains_key(&former.id)
+            && self.all_active().any(is_there)
+    }
+
+    /// Returns whether an instance's agent is known not to have all its volumes.
+    pub(crate) fn lacks_volumes_of(&self, instance: &Instance) -> bool {
+        let agent = self.active(&instance.agent.id);
+        let Some(agent) = agent.filter(|it| it.resources.is_some()) else {
+            return false;
+        };
+        let present = || agent.total().filter_map(Resource::persistence_id);
+        let is_missing = |id: &VolumeId| !present().any(|it| it == id.as_str());
+        self.listed > instance.staged && instance.volumes.values().any(is_missing)
+    }
+
+    /// Returns why an instance without a task can't be launched on its volumes.
+    pub(crate) fn volume_obstacle(&self, instance: &Instance) -> Option<Obstacle> {
+        let host = instance.agent.host.clone();
+        let known = self.get(&instance.agent.id);
+        match self.active(&instance.agent.id) {
+            None if known.is_some_and(|it| it.presence == Presence::Deactivated) => {
+                Some(Obstacle::AgentDeactivated(host))
+            }
+            None => {
+                (self.list_state() == ListState::Available).then_some(Obstacle::AgentAway(host))
+            }
+            Some(_) => self
+                .lacks_volumes_of(instance)
+                .then_some(Obstacle::VolumeMissing(host)),
+        }
+    }
+
+    pub(crate) fn quotas_of(&self, role: &Role) -> impl Iterator<Item = &QuotaConfig> {
+        self.quotas.iter().filter(|it| limits_role(it, role))
+    }
+
+    pub(crate) fn set_quotas(&mut self, mut quotas: Vec<QuotaConfig>, roles: &BTreeSet<Role>) {
+        quotas.retain(|quota| roles.iter().any(|role| limits_role(quota, role)));
+        self.quotas = quotas;
+        self.changes.insert(Changed::Agents);
+    }
+
+    /// Asks the master for the list as soon as the interval allows.
+    pub(crate) fn request_list(&mut self, turn: &mut Turn<'_, '_>) {
+        if turn.now < self.next_list {
+            turn.timers.set(Timer::ListAgents, self.next_list);
+        } else if !self.is_listing {
+            (self.is_listing, self.requested) = (true, turn.now);
+            turn.effects.push(Effect::ListAgents);
+        }
+    }
+
+    /// Lets the next request go out without waiting for the interval.
+    pub(crate) fn expire_list(&mut self, now: Timestamp) {
+        self.next_list = now;
+    }
+
+    /// Records the master's answer. Returns `false` for a failure that may pass, from which nothing follows.
+    pub(crate) fn record_list(
+        &mut self,
+        list: Option<Vec<get_agents::Agent>>,
+        roles: &BTreeSet<Role>,
+        now: Timestamp,
+    ) -> bool {
+        let (was_requested, before) = (mem::take(&mut self.is_listing), self.list_state);
+        let size = list.as_ref().map_or(0, Vec::len);
+        self.next_list = now + LIST_INTERVAL + Duration::from_millis(size as u64);
+        if let Some(list) = list {
+            (self.list_state, self.failures) = (ListState::Available, 0);
+            self.replace_known(&list, roles);
+        } else {
+            self.failures = self.failures.saturating_add(1);
+            if was_requested && before != ListState::Refused && self.failures < MAX_LIST_FAILURES {
+                if before == ListState::Pending {
+                    self.next_list = now + FIRST_LIST_RETRY;
+                }
+                return false;
+            }
+            self.list_state = ListState::Refused;
+        }
+        if self.list_state != before {
+            self.changes.insert(Changed::AgentList);
+        }
+        self.changes.insert(Changed::Agents);
+        true
+    }
+
+    fn replace_known(&mut self, list: &[get_agents::Agent], roles: &BTreeSet<Role>) {
+        let before = mem::take(&mut self.known);
+        for entry in list {
+            let Some(mut new) = KnownAgent::listed(entry, roles) else {
+                continue;
+            };
+            let id = new.agent.id.clone();
+            // The master has taken over, and keeps tasks away until the agent is reactivated.
+            if entry.drain_info.is_some() {
+                self.end_drain(&id, DrainCause::Request);
+            }
+            // The list does not name abilities, so those from offers are kept until the agent restarts.
+            if let Some(old) = before.get(&id)
+                && old.missing_abilities().is_some()
+            {
+                if old.registered.is_none() || old.registered == new.registered {
+                    new.set_missing_abilities(old.missing_abilities());
+                } else {
+                    self.changes.insert(Changed::AgentRestarted);
+                }
+            }
+            self.known.insert(id, new);
+        }
+        self.listed = self.requested;
+        if self.known != before {
+            self.changes.insert(Changed::AgentList);
+        }
+    }
+
+    /// Records that an agent makes offers, and which abilities it lacks.
+    pub(crate) fn record_offer(&mut self, agent: &Arc<Agent>) {
+        let (id, missing) = (&agent.id, agent.attributes.get(abilities::ATTRIBUTE));
+        match self.known.get_mut(id).filter(|it| it.takes_tasks()) {
+            Some(known) if known.missing_abilities() == missing => return,
+            Some(known) => known.set_missing_abilities(missing),
+            None => _ = self.known.insert(id.clone(), KnownAgent::offering(agent)),
+        }
+        self.changes.insert(Changed::Agents);
+    }
+
+    /// Records that the master has lost an agent. Without the list, nothing else would tell.
+    pub(crate) fn record_loss(&mut self, id: &AgentId) {
+        if self.list_state == ListState::Refused && self.known.remove(id).is_some() {
+            self.changes.insert(Changed::Agents);
+        }
+    }
+
+    pub(crate) fn are_ports_wanted(&self) -> bool {
+        self.are_ports_wanted
+    }
+
+    pub(crate) fn take_ports_wanted(&mut self) -> bool {
+        mem::take(&mut self.are_ports_wanted)
+    }
+
+    pub(crate) fn is_draining(&self, id: &AgentId) -> bool {
+        self.drains.contains_key(id)
+    }
+
+    pub(crate) fn has_drains(&self) -> bool {
+        !self.drains.is_empty()
+    }
+
+    pub(crate) fn begin_drain(&mut self, id: &AgentId, cause: DrainCause) {
+        if !self.is_draining(id) {
+            self.changes.insert(Changed::DrainBegan(id.clone()));
+        }
+        self.drains.entry(id.clone()).or_default().insert(cause);
+    }
+
+    pub(crate) fn end_drain(&mut self, id: &AgentId, cause: DrainCause) {
+        let causes = self.drains.get_mut(id);
+        if causes.is_some_and(|it| it.remove(&cause) && it.is_empty()) {
+            self.drains.remove(id);
+            self.changes.insert(Changed::DrainEnded(id.clone()));
+        }
+    }
+
+    pub(crate) fn shift(&mut self, step: ClockStep) {
+        for time in [&mut self.requested, &mut self.listed, &mut self.next_list] {
+            *time = step.apply(*time);
+        }
+    }
+
+    pub(crate) fn take_changes(&mut self) -> BTreeSet<Changed> {
+        mem::take(&mut self.changes)
+    }
+}
+
+fn limits_role(quota: &QuotaConfig, role: &Role) -> bool {
+    Role::parse(&quota.role).is_ok_and(|own| *role == own || role.is_within(&own))
+}

@@ -1,0 +1,164 @@
+//! The launches that plans have asked for, and that wait for offers. The master makes offers only while there are any.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::Role;
+
+use crate::plan::{Launch, Plan};
+use crate::scheduler::{ClockStep, Effect};
+use crate::state::{Revision, State};
+use crate::{Name, Timestamp};
+
+/// Time for which a launch waits for a better agent than the offered ones.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// The same under quota. The master then offers the rest of it on one agent after the other.
+const RATIONED_SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Time after which such a launch waits anew, because the cluster has changed meanwhile.
+const SPREAD_RETRY: Duration = Duration::from_secs(60);
+
+/// Time after which offers are requested again for something that the last ones could not bring.
+pub(crate) const REVIVE_DELAY: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct LaunchQueue {
+    demands: BTreeMap<Name, Demand>,
+    /// What the master was last told: whether to make offers, and which roles to leave out. `None` if it must be told again.
+    requested: Option<(bool, BTreeSet<Role>)>,
+}
+
+/// The waiting launches of one workload.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Demand {
+    pub(crate) revision: Arc<Revision>,
+    pub(crate) launches: Vec<Launch>,
+    pub(crate) spread_wait: SpreadWait,
+}
+
+/// The wait of launches for an agent that spreads the instances better than the offered ones.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) struct SpreadWait {
+    since: Option<Timestamp>,
+    /// Whether an agent's offer was smaller than its free resources, as under quota.
+    is_rationed: bool,
+}
+
+impl LaunchQueue {
+    /// Replaces a workload's launches by those of its new plan. A further launch revives offers.
+    pub(crate) fn set(&mut self, name: &Name, plan: &Plan) {
+        let before = self.demands.remove(name);
+        let is_due = !plan.launch.is_empty() && !plan.is_delayed;
+        let Some(revision) = plan.revision.as_ref().filter(|_| is_due) else {
+            return;
+        };
+        let before = before.filter(|it| it.revision.version == revision.version);
+        if !before.as_ref().is_some_and(|it| it.includes(&plan.launch)) {
+            self.revive();
+        }
+        let demand = Demand {
+            revision: Arc::clone(revision),
+            launches: plan.launch.clone(),
+            spread_wait: before.map(|it| it.spread_wait).unwrap_or_default(),
+        };
+        self.demands.insert(name.clone(), demand);
+    }
+
+    pub(crate) fn contains(&self, name: &Name) -> bool {
+        self.demands.contains_key(name)
+    }
+
+    pub(crate) fn get(&self, name: &Name) -> Option<&Demand> {
+        self.demands.get(name)
+    }
+
+    pub(crate) fn get_mut(&mut self, name: &Name) -> Option<&mut Demand> {
+        self.demands.get_mut(name)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Name, &Demand)> {
+        self.demands.iter()
+    }
+
+    /// Returns the workloads that wait for offers, in the order in which they get them. Instances on
+    /// their volumes and proxies come first, since they can run nowhere else.
+    pub(crate) fn by_urgency(&self, state: &State) -> Vec<Name> {
+        let mut demands = Vec::from_iter(&self.demands);
+        demands.sort_by_cached_key(|(name, demand)| {
+            let job = demand.revision.spec.job();
+            let workload = state.workloads.get(*name);
+            let is_bound = matches!(demand.launches.first(), Some(Launch::Again(_)))
+                || workload.is_some_and(|it| it.is_proxy());
+            let since = workload.and_then(|it| Some(it.waiting.as_ref()?.since));
+            (!is_bound, !job.is_some_and(|job| job.high_priority), since)
+        });
+        demands.into_iter().map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Repeats the request for offers at the end of the batch, so that the master also makes those that were declined.
+    pub(crate) fn revive(&mut self) {
+        self.requested = None;
+    }
+
+    /// Returns the call that tells the master of the need for offers, unless it knows.
+    pub(crate) fn request_offers(
+        &mut self,
+        needs_all: bool,
+        idle_roles: BTreeSet<Role>,
+    ) -> Option<Effect> {
+        let is_needed = needs_all || !self.demands.is_empty();
+        match self.requested.replace((is_needed, idle_roles)) {
+            before if before == self.requested => None,
+            _ if is_needed => Some(Effect::Revive),
+            _ => Some(Effect::Suppress),
+        }
+    }
+
+    pub(crate) fn shift(&mut self, step: ClockStep) {
+        for wait in self.demands.values_mut().map(|it| &mut it.spread_wait) {
+            wait.since = wait.since.map(|it| step.apply(it));
+        }
+    }
+}
+
+impl Demand {
+    /// Returns whether all of `launches` are waiting already.
+    fn includes(&self, launches: &[Launch]) -> bool {
+        let count_new = |all: &[Launch]| all.iter().filter(|it| **it == Launch::New).count();
+        let known: BTreeSet<_> = self.launches.iter().collect();
+        count_new(launches) <= count_new(&self.launches)
+            && launches.iter().all(|it| known.contains(it))
+    }
+}
+
+impl SpreadWait {
+    pub(crate) fn has_begun(self) -> bool {
+        self.since.is_some()
+    }
+
+    /// Returns whether the launches may still wait. A wait that has timed out long ago begins anew.
+    pub(crate) fn has_time_left(&mut self, now: Timestamp) -> bool {
+        self.since.take_if(|it| now.since(*it) >= SPREAD_RETRY);
+        self.since.is_none_or(|it| now.since(it) < self.timeout())
+    }
+
+    /// Begins or continues the wait. Returns the times at which offers should be tried again.
+    pub(crate) fn begin(&mut self, is_rationed: bool, now: Timestamp) -> [Timestamp; 3] {
+        self.is_rationed |= is_rationed;
+        let since = *self.since.get_or_insert(now);
+        [REVIVE_DELAY, SPREAD_TIMEOUT, self.timeout()].map(|delay| since + delay)
+    }
+
+    pub(crate) fn end(&mut self) {
+        self.since = None;
+    }
+
+    fn timeout(self) -> Duration {
+        match self.is_rationed {
+            true => RATIONED_SPREAD_TIMEOUT,
+            false => SPREAD_TIMEOUT,
+        }
+    }
+}

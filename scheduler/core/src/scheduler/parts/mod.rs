@@ -1,0 +1,37 @@
+//! The parts of the scheduler's state. Each has private fields and keeps its own invariants. None changes another.
+//!
+//! Only [`Store`] is stored. A new leader rebuilds the others from it, and from what the master and the proxies report.
+
+pub(super) mod agents;
+mod failures;
+mod known_agent;
+pub(super) mod launch_queue;
+mod plan_queue;
+mod ports;
+pub(super) mod session;
+pub(super) mod settings;
+pub(super) mod store;
+pub(super) mod volumes;
+
+use std::collections::BTreeSet;
+
+use crate::Name;
+
+pub(crate) use agents::{Agents, DrainCause, ListState};
+pub(crate) use failures::Failures;
+pub(crate) use known_agent::{KnownAgent, Presence};
+pub(crate) use launch_queue::{Demand, LaunchQueue};
+pub(crate) use plan_queue::PlanQueue;
+pub(crate) use ports::Ports;
+pub(crate) use session::Session;
+pub(crate) use settings::Settings;
+pub(crate) use store::Store;
+pub(crate) use volumes::Volumes;
+
+/// Adds a name to a set, or removes it.
+fn set_member(set: &mut BTreeSet<Name>, name: &Name, is_member: bool) {
+    match is_member {
+        true => set.insert(name.clone()),
+        false => set.remove(name),
+    };
+}

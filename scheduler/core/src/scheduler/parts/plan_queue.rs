@@ -1,0 +1,63 @@
+//! The workloads that must be planned again, and the outside facts that the others' plans wait for.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+
+use super::set_member;
+use crate::Name;
+use crate::plan::{Plan, Wait};
+use crate::state::Workload;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct PlanQueue {
+    due: BTreeSet<Name>,
+    /// The workloads whose plans depend on agents, quota or proxies.
+    cluster_watchers: BTreeSet<Name>,
+    /// The workloads that wait for each service or job. An entry is used once, and the next plan adds it again.
+    dependents: BTreeMap<Name, BTreeSet<Name>>,
+}
+
+impl PlanQueue {
+    /// Records what a workload's new plan waits for.
+    pub(crate) fn watch(&mut self, workload: &Workload, wait: Option<&Wait>, plan: &Plan) {
+        let name = &workload.name;
+        set_member(&mut self.cluster_watchers, name, plan.watches_cluster);
+        if let Some(Wait::For(first)) = wait {
+            // The failure of any of its jobs ends the wait, too.
+            for awaited in workload.gates.jobs.keys().chain([first]) {
+                let dependents = self.dependents.entry(awaited.clone()).or_default();
+                dependents.insert(name.clone());
+            }
+        }
+    }
+
+    pub(crate) fn forget(&mut self, name: &Name) {
+        self.cluster_watchers.remove(name);
+    }
+
+    pub(crate) fn watches_cluster(&self) -> bool {
+        !self.cluster_watchers.is_empty()
+    }
+
+    pub(crate) fn add<'a>(&mut self, names: impl IntoIterator<Item = &'a Name>) {
+        self.due.extend(names.into_iter().cloned());
+    }
+
+    pub(crate) fn add_cluster_watchers(&mut self) {
+        self.due.extend(self.cluster_watchers.iter().cloned());
+    }
+
+    pub(crate) fn add_dependents_of(&mut self, name: &Name) {
+        let dependents = self.dependents.remove(name);
+        self.due.extend(dependents.unwrap_or_default());
+    }
+
+    pub(crate) fn add_all_dependents(&mut self) {
+        let all = mem::take(&mut self.dependents);
+        self.due.extend(all.into_values().flatten());
+    }
+
+    pub(crate) fn take_due(&mut self) -> BTreeSet<Name> {
+        mem::take(&mut self.due)
+    }
+}

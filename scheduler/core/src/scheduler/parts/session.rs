@@ -1,0 +1,96 @@
+//! The session with the master: whether there is one, since when, and whether its reports of tasks are complete.
+
+use std::collections::BTreeSet;
+use std::mem;
+use std::time::Duration;
+
+use crate::Timestamp;
+use crate::scheduler::{Changed, ClockStep, Turn};
+
+/// Time in which the master answers a request for all tasks. It doesn't say when it is done.
+const REPORT_TIME: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Session {
+    is_subscribed: bool,
+    resumed: Option<Timestamp>,
+    reports_due: Option<Timestamp>,
+    /// Whether this leader has asked for all tasks on the suspicion that its state is out of date.
+    full_reconcile_sent: bool,
+    changes: BTreeSet<Changed>,
+}
+
+impl Session {
+    pub(crate) fn new(now: Timestamp) -> Self {
+        let mut session = Self::default();
+        session.set_resumed(Some(now));
+        session
+    }
+
+    pub(crate) fn is_subscribed(&self) -> bool {
+        self.is_subscribed
+    }
+
+    /// Returns the end of the scheduler's latest outage, from which timeouts count. `None` while there is no master.
+    pub(crate) fn resumed(&self) -> Option<Timestamp> {
+        self.resumed
+    }
+
+    /// Returns the time by which the master has reported the tasks after that outage.
+    pub(crate) fn first_reports_due(&self) -> Option<Timestamp> {
+        Some(self.resumed.filter(|_| self.is_subscribed)? + REPORT_TIME)
+    }
+
+    /// Returns the time by which the master has answered a later request for all tasks.
+    pub(crate) fn reports_due(&self) -> Option<Timestamp> {
+        self.reports_due
+    }
+
+    pub(crate) fn has_all_reports(&self, now: Timestamp) -> bool {
+        self.first_reports_due().is_some_and(|due| due <= now) && self.reports_due <= Some(now)
+    }
+
+    pub(crate) fn subscribe(&mut self, now: Timestamp) {
+        (self.is_subscribed, self.resumed) = (true, Some(now));
+        self.changes.insert(Changed::Subscribed);
+    }
+
+    pub(crate) fn disconnect(&mut self) {
+        self.is_subscribed = false;
+        self.set_resumed(None);
+    }
+
+    pub(crate) fn resume_after_pause(&mut self, now: Timestamp) {
+        if self.is_subscribed {
+            self.set_resumed(Some(now));
+        }
+    }
+
+    /// Records a request for all tasks. Plans launch nothing until the master has had the time to answer.
+    pub(crate) fn await_reports(&mut self, now: Timestamp) {
+        self.reports_due = Some(now + REPORT_TIME);
+        self.changes.insert(Changed::Session);
+    }
+
+    /// Asks for all tasks and awaits the answer, unless this leader has done so before.
+    pub(crate) fn reconcile_all_once(&mut self, turn: &mut Turn<'_, '_>) {
+        if !mem::replace(&mut self.full_reconcile_sent, true) {
+            turn.reconcile_all();
+            self.await_reports(turn.now);
+        }
+    }
+
+    pub(crate) fn shift(&mut self, step: ClockStep) {
+        self.reports_due = self.reports_due.map(|it| step.apply(it));
+        self.set_resumed(self.resumed.map(|it| step.apply(it)));
+    }
+
+    pub(crate) fn take_changes(&mut self) -> BTreeSet<Changed> {
+        mem::take(&mut self.changes)
+    }
+
+    fn set_resumed(&mut self, time: Option<Timestamp>) {
+        self.resumed = time;
+        self.changes.insert(Changed::Session);
+    }
+}

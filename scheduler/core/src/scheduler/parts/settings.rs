@@ -1,0 +1,116 @@
+//! The operator's settings, and the role and user that each workload gets from them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::time::Duration;
+
+use model::Role;
+
+use crate::Name;
+use crate::proxy::ProxyConfig;
+use crate::scheduler::Changed;
+use crate::state::{State, Workload};
+
+/// The settings of the decision core.
+#[derive(Debug, Clone)]
+pub struct Config {
+    /// The role whose resources are used, and for which volumes are reserved.
+    pub role: Role,
+    /// The roles and users of top-level groups.
+    pub groups: Groups,
+    /// The framework's principal.
+    pub principal: Option<String>,
+    /// The settings of the proxy.
+    pub proxy: ProxyConfig,
+    /// Time after which a task that does not run yet has failed.
+    pub launch_timeout: Duration,
+    /// The reason why no secrets can be stored, if there is one.
+    pub refuse_secrets: Option<String>,
+}
+
+/// The settings of top-level groups, by the groups' names.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Groups {
+    /// The roles that they have instead of the scheduler's.
+    pub roles: BTreeMap<String, Role>,
+    /// The Unix users of their tasks.
+    pub users: BTreeMap<String, String>,
+}
+
+/// The [`Config`], and the framework's roles that follow from it.
+#[derive(Debug, Clone)]
+pub(crate) struct Settings {
+    config: Config,
+    roles: BTreeSet<Role>,
+    changes: BTreeSet<Changed>,
+}
+
+impl Config {
+    /// Returns the framework's roles. Once groups have roles, they include those of all volumes, so
+    /// that a group's new role strands no data.
+    pub fn roles(&self, state: &State) -> BTreeSet<Role> {
+        let mut roles = BTreeSet::from([self.role.clone()]);
+        if !self.groups.roles.is_empty() {
+            roles.extend(self.groups.roles.values().cloned());
+            roles.extend((state.workloads.values()).filter_map(|it| self.role_of_volumes(it)));
+        }
+        roles
+    }
+
+    fn role_of_volumes(&self, workload: &Workload) -> Option<Role> {
+        let disk = workload.volume_holders().next()?.disks.values().next();
+        // The releases that stored no disks had one role.
+        let stored = disk.and_then(|it| Role::parse(&it.role).ok());
+        Some(stored.unwrap_or_else(|| self.role.clone()))
+    }
+}
+
+impl Settings {
+    pub(crate) fn new(config: Config, state: &State) -> Self {
+        Self {
+            roles: config.roles(state),
+            config,
+            changes: BTreeSet::new(),
+        }
+    }
+
+    pub(crate) fn config(&self) -> &Config {
+        &self.config
+    }
+
+    pub(crate) const fn roles(&self) -> &BTreeSet<Role> {
+        &self.roles
+    }
+
+    /// Applies changed settings to the next launches. Running tasks stay as they are.
+    pub(crate) fn set_groups(&mut self, groups: Groups, state: &State) {
+        self.config.groups = groups;
+        self.roles = self.config.roles(state);
+        // Volumes also stay within reach when the last group loses its role.
+        for workload in state.workloads.values() {
+            self.roles.extend(self.config.role_of_volumes(workload));
+        }
+        self.changes.insert(Changed::Groups);
+    }
+
+    /// Returns the Unix user of a workload's group, if it has one.
+    pub(crate) fn group_user(&self, name: &Name) -> Option<&str> {
+        Some(self.config.groups.users.get(name.top_group())?)
+    }
+
+    /// Returns the role of a workload's group, if it has one.
+    pub(crate) fn group_role(&self, name: &Name) -> Option<&Role> {
+        self.config.groups.roles.get(name.top_group())
+    }
+
+    /// Returns the role of a workload's next tasks. A service with volumes keeps the role of the volumes.
+    pub(crate) fn role_of(&self, state: &State, name: &Name) -> Role {
+        let workload = state.workloads.get(name).filter(|_| self.roles.len() > 1);
+        let kept = workload.and_then(|it| self.config.role_of_volumes(it));
+        kept.unwrap_or_else(|| self.group_role(name).unwrap_or(&self.config.role).clone())
+    }
+
+    pub(crate) fn take_changes(&mut self) -> BTreeSet<Changed> {
+        mem::take(&mut self.changes)
+    }
+}

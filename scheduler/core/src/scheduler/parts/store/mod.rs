@@ -1,0 +1,280 @@
+//! The stored [`State`] and its indexes.
+//!
+//! Handlers read the state through `Deref`. They can change it only through these methods, which record what has to
+//! be written and what has [`Changed`].
+
+mod references;
+mod task_ids;
+mod tasks;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::ops::Deref;
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use model::{FrameworkId, TaskId};
+
+use crate::plan::Plan;
+use crate::records::Write;
+use crate::request::Refusal;
+use crate::scheduler::clock::shift_workload;
+use crate::scheduler::{Changed, ClockStep};
+use crate::state::{
+    Deployment, DiscardedVolume, Group, Outcome, Restored, Secret, State, Waiting, Workload,
+};
+use crate::{DeploymentId, Name, Timestamp, Version, VolumeId, records};
+
+/// Number of ended deployments that are kept.
+pub const MAX_PAST_DEPLOYMENTS: usize = 1000;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Store {
+    state: State,
+    /// The state as of the latest [`Self::take_writes`].
+    written: State,
+    /// The workloads that have changed since then.
+    unwritten: BTreeSet<Name>,
+    has_written: bool,
+    /// The workloads that were edited since the latest [`Self::take_changes`], as they were before.
+    edited: BTreeMap<Name, Arc<Workload>>,
+    changes: BTreeSet<Changed>,
+    /// The tasks that have not ended.
+    tasks: BTreeMap<TaskId, tasks::TaskEntry>,
+    references: references::References,
+    launch_times: task_ids::LaunchTimes,
+}
+
+impl Deref for Store {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.state
+    }
+}
+
+impl Store {
+    pub(crate) fn new(state: State, now: Timestamp) -> Self {
+        let mut store = Self {
+            state: state.clone(),
+            written: state.clone(),
+            launch_times: task_ids::LaunchTimes::new(state.launched, now),
+            ..Self::default()
+        };
+        for workload in state.workloads.values() {
+            store.index_definition(workload);
+            store.index_uses(&workload.name);
+            for instance in workload.tasks() {
+                store.index_tasks(&workload.name, instance, Timestamp(0));
+            }
+        }
+        store.mark_unconfirmed(&store.task_refs());
+        store
+    }
+
+    /// Returns a workload that a request names.
+    pub(crate) fn existing(&self, name: &Name) -> Result<&Workload, Refusal> {
+        self.workload(name).ok_or_else(|| unknown(name))
+    }
+
+    /// Returns a service that a request names.
+    pub(crate) fn service(&self, name: &Name) -> Result<&Workload, Refusal> {
+        let service = self.workload(name).filter(|it| it.spec().job().is_none());
+        service.ok_or_else(|| unknown(name))
+    }
+
+    /// Returns the deployment that locks a workload.
+    pub(crate) fn deployment_of(&self, workload: &Workload) -> Option<Arc<Deployment>> {
+        self.deployments.get(workload.deployment.as_ref()?).cloned()
+    }
+
+    /// Returns a workload to change. Its definition and its instances are indexed, and have methods of their own.
+    pub(crate) fn edit(&mut self, name: &Name) -> Option<&mut Workload> {
+        let before = Arc::clone(self.state.workloads.get(name)?);
+        self.edited.entry(name.clone()).or_insert(before);
+        self.edit_unread(name)
+    }
+
+    pub(crate) fn edit_service(&mut self, name: &Name) -> Result<&mut Workload, Refusal> {
+        self.service(name)?;
+        self.edit(name).ok_or_else(|| unknown(name))
+    }
+
+    pub(crate) fn edit_job(&mut self, name: &Name) -> Result<&mut Workload, Refusal> {
+        let job = self.existing(name)?.spec().job();
+        job.ok_or_else(|| unknown(name))?;
+        self.edit(name).ok_or_else(|| unknown(name))
+    }
+
+    /// Returns a workload for a change of fields that no plan reads.
+    fn edit_unread(&mut self, name: &Name) -> Option<&mut Workload> {
+        self.unwritten.insert(name.clone());
+        self.state.workloads.get_mut(name).map(Arc::make_mut)
+    }
+
+    /// Records what users see of a workload's plan.
+    pub(crate) fn set_status(&mut self, old: &Workload, plan: &Plan, waiting: Option<Waiting>) {
+        let is_same = (plan.wanted, &waiting) == (old.wanted, &old.waiting)
+            && (&plan.obstacle, &plan.port_fault) == (&old.obstacle, &old.port_fault);
+        if !is_same && let Some(new) = self.edit_unread(&old.name) {
+            (new.wanted, new.waiting) = (plan.wanted, waiting);
+            (new.obstacle, new.port_fault) = (plan.obstacle.clone(), plan.port_fault.clone());
+            // The count of a per-agent service follows `wanted`, and plans read it.
+            if new.count() != old.count() {
+                self.changes.insert(Changed::Workload(old.name.clone()));
+            }
+        }
+    }
+
+    /// Returns the statistics of a workload's waiting launches.
+    pub(crate) fn waiting_mut(&mut self, name: &Name) -> Option<&mut Waiting> {
+        self.edit_unread(name)?.waiting.as_mut()
+    }
+
+    /// Begins a change of definitions, and applies it to the groups. `None` removes a group and those below it.
+    pub(crate) fn begin_version(
+        &mut self,
+        version: Version,
+        groups: BTreeMap<Name, Option<Group>>,
+    ) {
+        self.state.version = version;
+        self.references.forget_searches();
+        self.changes.insert(Changed::Definitions);
+        for (name, group) in groups {
+            if let Some(group) = group {
+                self.state.groups.insert(name, group);
+                continue;
+            }
+            for (member, _) in references::within(&self.groups.clone(), &name, &name) {
+                self.state.groups.remove(member);
+            }
+        }
+    }
+
+    /// Adds a workload, or replaces it by one with a new definition.
+    pub(crate) fn define(&mut self, workload: Workload) {
+        let name = workload.name.clone();
+        self.release_service_ports(&name);
+        self.index_definition(&workload);
+        self.state.workloads.insert(name.clone(), workload.into());
+        self.edit(&name);
+        self.changes.insert(Changed::Progress(name));
+    }
+
+    /// Forgets a workload that has no instances.
+    pub(crate) fn drop_workload(&mut self, name: &Name) {
+        self.edit(name);
+        self.state.workloads.remove(name);
+    }
+
+    pub(crate) fn put_deployment(&mut self, deployment: &Arc<Deployment>) {
+        let id = deployment.id.clone();
+        self.state.deployments.insert(id, Arc::clone(deployment));
+    }
+
+    /// Moves a deployment to the past ones, and returns it.
+    pub(crate) fn end_deployment(
+        &mut self,
+        id: &DeploymentId,
+        end: (Timestamp, Outcome),
+    ) -> Option<Arc<Deployment>> {
+        let mut ended = self.state.deployments.remove(id)?;
+        Arc::make_mut(&mut ended).end = Some(end);
+        if self.past_deployments.len() >= MAX_PAST_DEPLOYMENTS {
+            self.state.past_deployments.pop_front();
+        }
+        self.state.past_deployments.push_back(Arc::clone(&ended));
+        Some(ended)
+    }
+
+    /// Returns what a restored state doesn't know, for a change.
+    pub(crate) fn restored_mut(&mut self) -> Option<&mut Restored> {
+        let restored = self.state.restored.as_mut()?;
+        self.changes.insert(Changed::Restore);
+        Some(Arc::make_mut(restored))
+    }
+
+    /// Begins a restore, or ends it with `None`.
+    pub(crate) fn set_restored(&mut self, restored: Option<Restored>) {
+        self.state.restored = restored.map(Arc::new);
+        self.changes.insert(Changed::Restore);
+    }
+
+    pub(crate) fn set_framework_id(&mut self, id: Option<FrameworkId>) {
+        self.state.framework_id = id;
+    }
+
+    pub(crate) fn secrets_mut(&mut self) -> &mut OrdMap<Name, Secret> {
+        &mut self.state.secrets
+    }
+
+    pub(crate) fn discarded_mut(&mut self) -> &mut OrdMap<VolumeId, DiscardedVolume> {
+        &mut self.state.discarded_volumes
+    }
+
+    pub(crate) fn shift(&mut self, step: ClockStep) {
+        self.shift_records(step);
+        self.launch_times.clock_stepped(self.state.launched);
+        for entry in self.tasks.values_mut() {
+            entry.last_call = step.apply(entry.last_call);
+        }
+    }
+
+    /// Moves the stored times that begin or end an interval.
+    pub(crate) fn shift_records(&mut self, step: ClockStep) {
+        for (name, old) in self.workloads.clone() {
+            let mut shifted = Workload::clone(&old);
+            shift_workload(&mut shifted, step);
+            if shifted != *old
+                && let Some(workload) = self.edit(&name)
+            {
+                *workload = shifted;
+            }
+        }
+        for (id, mut volume) in self.discarded_volumes.clone() {
+            step.move_past(&mut volume.since);
+            self.state.discarded_volumes.insert(id, volume);
+        }
+    }
+
+    /// Iterates over the workloads that were edited since they were last planned.
+    pub(crate) fn edited(&self) -> impl Iterator<Item = &Name> {
+        self.edited.keys()
+    }
+
+    /// Returns what has changed since the previous call. It compares each edited workload with its former self.
+    pub(crate) fn take_changes(&mut self) -> BTreeSet<Changed> {
+        for (name, old) in mem::take(&mut self.edited) {
+            self.index_uses(&name);
+            let new = self.state.workloads.get(&name);
+            if new.is_none_or(|new| progress(new) != progress(&old)) {
+                self.changes.insert(Changed::Progress(name.clone()));
+            }
+            if new.is_some_and(|new| new.used_ports != old.used_ports) {
+                self.changes.insert(Changed::UsedPorts(name.clone()));
+            }
+            self.changes.insert(Changed::Workload(name));
+        }
+        mem::take(&mut self.changes)
+    }
+
+    /// Returns the records that have changed since the previous call.
+    pub(crate) fn take_writes(&mut self) -> Vec<Write> {
+        let is_first = !self.has_written;
+        let writes = records::changes(&self.written, &self.state, &self.unwritten, is_first);
+        self.has_written |= !writes.is_empty();
+        self.unwritten.clear();
+        self.written = self.state.clone();
+        writes
+    }
+}
+
+/// Returns the fields of a workload that others may wait for.
+fn progress(workload: &Workload) -> impl PartialEq {
+    let runs = (workload.runs.total, workload.runs.active.len());
+    (workload.stage, &workload.deployment, runs)
+}
+
+fn unknown(name: &Name) -> Refusal {
+    Refusal::UnknownWorkload(name.clone())
+}

@@ -1,0 +1,142 @@
+//! The store's indexes of what definitions refer to: used services, parent jobs, service ports and dependencies.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use imbl::OrdMap;
+
+use crate::scheduler::Changed;
+use crate::scheduler::parts::{Store, set_member};
+use crate::spec::Spec;
+use crate::state::{Stage, Workload};
+use crate::{Name, Version};
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct References {
+    /// The services that each workload uses, in any version that runs or may be launched.
+    used: BTreeMap<Name, BTreeSet<Name>>,
+    /// The workloads that use each service.
+    users: BTreeMap<Name, BTreeSet<Name>>,
+    /// The jobs that have, or once had, each job as their parent.
+    children: BTreeMap<Name, BTreeSet<Name>>,
+    service_ports: BTreeMap<u16, Name>,
+    /// The services with one instance on each agent.
+    per_agent: BTreeSet<Name>,
+    /// The latest result of [`Store::unfinished_within`] for each group and version, where the next search begins.
+    /// Many services may wait for the same large group.
+    searches: BTreeMap<(Name, Version), Option<Name>>,
+}
+
+impl References {
+    pub(super) fn forget_searches(&mut self) {
+        self.searches.clear();
+    }
+}
+
+impl Store {
+    pub(crate) fn used_by(&self, user: &Name) -> impl Iterator<Item = &Name> + use<'_> {
+        self.references.used.get(user).into_iter().flatten()
+    }
+
+    pub(crate) fn users_of(&self, service: &Name) -> impl Iterator<Item = &Name> + use<'_> {
+        self.references.users.get(service).into_iter().flatten()
+    }
+
+    /// Iterates over the jobs that have this one as a parent.
+    pub(crate) fn children_of(&self, parent: &Name) -> impl Iterator<Item = &Workload> {
+        let names = self.references.children.get(parent).into_iter().flatten();
+        let jobs = names.filter_map(|name| self.workload(name));
+        jobs.filter(|it| it.spec().parents().contains(parent))
+    }
+
+    /// Returns the service that has each service port.
+    pub(crate) fn service_ports(&self) -> &BTreeMap<u16, Name> {
+        &self.references.service_ports
+    }
+
+    pub(crate) fn has_per_agent_services(&self) -> bool {
+        !self.references.per_agent.is_empty()
+    }
+
+    /// Returns a service in `group`, other than `own`, that has changed at or after `since` and is not rolled out yet.
+    pub(crate) fn unfinished_within(
+        &mut self,
+        group: &Name,
+        own: &Name,
+        since: Version,
+    ) -> Option<Name> {
+        let searches = &mut self.references.searches;
+        // A member of the group leaves itself out, so its result is of no use to others.
+        let key = (!own.is_within(group)).then(|| (group.clone(), since));
+        let first = match key.as_ref().and_then(|key| searches.get(key)) {
+            Some(found) => found.as_ref()?,
+            None => group,
+        };
+        let is_unfinished = |it: &Workload| it.stage != Stage::Done && it.current.version >= since;
+        let found = within(&self.state.workloads, group, first)
+            .find(|(name, it)| *name != own && !it.is_removed && is_unfinished(it))
+            .map(|(name, _)| name.clone());
+        searches.extend(key.map(|key| (key, found.clone())));
+        found
+    }
+
+    pub(super) fn index_definition(&mut self, workload: &Workload) {
+        let (name, spec, index) = (&workload.name, workload.spec(), &mut self.references);
+        if spec.service().is_some() {
+            let ports = spec.task.ports.iter().map(|it| (it.service, name.clone()));
+            index.service_ports.extend(ports);
+        }
+        for parent in spec.parents() {
+            let children = index.children.entry(parent.clone()).or_default();
+            children.insert(name.clone());
+        }
+    }
+
+    /// Frees the service ports of a workload's current definition.
+    pub(crate) fn release_service_ports(&mut self, name: &Name) {
+        let workload = self.state.workloads.get(name);
+        for port in workload.iter().flat_map(|it| &it.spec().task.ports) {
+            if self.references.service_ports.get(&port.service) == Some(name) {
+                self.references.service_ports.remove(&port.service);
+            }
+        }
+    }
+
+    /// Updates the entries that depend on which versions of a workload run.
+    pub(super) fn index_uses(&mut self, name: &Name) {
+        let (workload, index) = (self.state.workloads.get(name), &mut self.references);
+        let is_per_agent = workload.is_some_and(|it| it.is_per_agent());
+        set_member(&mut index.per_agent, name, is_per_agent);
+        let used = workload.map(|it| used_services(it)).unwrap_or_default();
+        let before = index.used.remove(name).unwrap_or_default();
+        for service in used.symmetric_difference(&before) {
+            let users = index.users.entry(service.clone()).or_default();
+            set_member(users, name, used.contains(service));
+            if users.is_empty() {
+                index.users.remove(service);
+            }
+            self.changes.insert(Changed::Workload(service.clone()));
+        }
+        if !used.is_empty() {
+            index.used.insert(name.clone(), used);
+        }
+    }
+}
+
+fn used_services(workload: &Workload) -> BTreeSet<Name> {
+    let defined = [workload.spec(), workload.serving_spec()].into_iter();
+    let running = workload.tasks().map(|it| workload.spec_of(it));
+    let specs = defined.filter(|_| !workload.is_removed).chain(running);
+    specs.flat_map(Spec::uses).cloned().collect()
+}
+
+/// Iterates over the entries at or below `group`, from `first` on.
+pub(super) fn within<'a, T>(
+    map: &'a OrdMap<Name, T>,
+    group: &Name,
+    first: &Name,
+) -> impl Iterator<Item = (&'a Name, &'a T)> {
+    // Names with the same beginning are neighbours, so the others are not visited.
+    map.range(first.clone()..)
+        .take_while(|(name, _)| name.as_str().starts_with(group.as_str()))
+        .filter(|(name, _)| name.is_within(group))
+}

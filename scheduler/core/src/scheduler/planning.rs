@@ -1,0 +1,188 @@
+//! The end of a batch: plans the workloads that its changes affect, and asks the master for what the plans need.
+
+use std::collections::BTreeSet;
+use std::mem;
+use std::time::Duration;
+
+use model::Role;
+use runtime_core::Env;
+
+use super::handle::{
+    deployments, plans, proxies, reconciliation, rollouts, runs, used_ports, volumes,
+};
+use super::parts::ListState;
+use super::situation::fit::Fit;
+use super::{Changed, Clock, Effect, Input, Scheduler, Timer, Turn, situation};
+use crate::plan::{Progress, plan};
+use crate::{Name, Timestamp};
+
+impl Scheduler {
+    pub(super) fn end_batch(&mut self, turn: &mut Turn<'_, '_>) {
+        self.plan_changed(turn);
+        if self.session.has_all_reports(turn.now) {
+            self.ports.narrow_kept(self.store.restored.as_deref());
+        }
+        proxies::define_if_needed(&mut self.store, &self.settings, &self.ports, turn);
+        self.plan_changed(turn);
+        let routing = self.ports.take_routing(&self.store);
+        turn.effects.extend(routing.map(Effect::Route));
+        if self.session.is_subscribed() {
+            if self.needs_agent_list() {
+                self.agents.request_list(turn);
+            }
+            let (needs_all, idle_roles) = (self.needs_all_offers(), self.idle_roles());
+            let call = self.launch_queue.request_offers(needs_all, idle_roles);
+            turn.effects.extend(call);
+        }
+    }
+
+    /// Plans in rounds until nothing changes. Carrying out a plan and ending a deployment are changes, too.
+    pub(super) fn plan_changed(&mut self, turn: &mut Turn<'_, '_>) {
+        let mut touched = BTreeSet::new();
+        loop {
+            self.propagate_changes();
+            let due = self.plan_queue.take_due();
+            if due.is_empty() && touched.is_empty() {
+                return;
+            }
+            // A deployment may have thousands of services, so it is looked at only when their plans have settled.
+            if due.is_empty() {
+                for id in mem::take(&mut touched) {
+                    deployments::advance(&mut self.store, &id, turn);
+                }
+            }
+            for name in due {
+                self.plan_workload(&name, turn);
+                let workload = self.store.workloads.get(&name);
+                touched.extend(workload.and_then(|it| it.deployment.clone()));
+            }
+        }
+    }
+
+    fn propagate_changes(&mut self) {
+        let changes = [
+            self.store.take_changes(),
+            self.settings.take_changes(),
+            self.session.take_changes(),
+            self.agents.take_changes(),
+            self.volumes.take_changes(),
+            self.ports.take_changes(),
+        ];
+        for changed in changes.into_iter().flatten() {
+            changed.queue_plans(&mut self.plan_queue, &self.store, &self.ports);
+            if changed.revives_offers(&self.launch_queue, &self.store, &self.ports) {
+                self.launch_queue.revive();
+            }
+            if let Changed::Address(address) = changed {
+                self.ports.stop_keeping(address);
+            }
+        }
+    }
+
+    /// Brings a workload up to date, makes its plan, and gives each part its share of the plan.
+    fn plan_workload(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
+        let (store, session) = (&mut self.store, &self.session);
+        runs::advance(store, name, turn);
+        volumes::discard_wiped(store, &mut self.volumes, name, turn.now);
+        let wait = rollouts::start_unless_waiting(store, name, turn.now);
+        used_ports::assign(store, &self.ports, name, turn);
+        let Some(workload) = &store.workloads.get(name).cloned() else {
+            return;
+        };
+
+        let fit = Fit::new(workload, self.settings.role_of(store, name), &self.agents);
+        let facts = situation::gather(
+            &fit,
+            store,
+            session,
+            &self.settings,
+            &self.ports,
+            wait,
+            turn.now,
+        );
+        let plan = plan(workload, &facts);
+        self.plan_queue.watch(workload, facts.wait.as_ref(), &plan);
+
+        plans::carry_out(store, workload, &plan, turn);
+        plans::show(store, &fit, &plan, turn.now);
+        if let Progress::Failed(reason) = &plan.progress {
+            self.deployer().fail_version(workload, reason.clone(), turn);
+        }
+        let next_call = reconciliation::repeat_calls(&mut self.store, &self.session, name, turn);
+        let wake = plan.wake.into_iter().chain(next_call).min();
+        turn.timers.set(Timer::Plan(name.clone()), wake);
+        self.launch_queue.set(name, &plan);
+        self.ports.set_routes(name, plan.routes);
+        self.volumes.index(workload);
+        if workload.is_proxy() {
+            proxies::list(&self.store, &self.agents, &mut self.ports, turn.now);
+        }
+        plans::drop_if_terminated(&mut self.store, &mut self.plan_queue, name, turn);
+    }
+
+    /// Returns whether something waits for agents to come or go.
+    fn watches_agents(&self) -> bool {
+        self.store.has_per_agent_services()
+            || self.volumes.has_unreachable()
+            || !self.store.discarded_volumes.is_empty()
+    }
+
+    fn needs_agent_list(&self) -> bool {
+        let is_useful = self.agents.has_drains() || !self.volumes.without_disks().is_empty();
+        self.plan_queue.watches_cluster()
+            || self.store.restored.is_some()
+            || self.watches_agents()
+            || self.agents.are_ports_wanted()
+            || (is_useful && self.agents.list_state() != ListState::Refused)
+    }
+
+    /// Returns whether offers are needed for other things than launches: for volumes, or in place of the list of agents.
+    fn needs_all_offers(&self) -> bool {
+        let lacks_list = self.agents.list_state() == ListState::Refused;
+        self.volumes.need_offers() || (lacks_list && self.watches_agents())
+    }
+
+    /// Returns the roles that need no offers although others do. The master would otherwise offer
+    /// each agent to one idle role after the other.
+    pub fn idle_roles(&self) -> BTreeSet<Role> {
+        if self.roles().len() == 1 || self.needs_all_offers() {
+            return BTreeSet::new();
+        }
+        let mut idle = self.roles().clone();
+        for (name, _) in self.launch_queue.iter() {
+            idle.remove(&self.settings.role_of(&self.store, name));
+        }
+        idle
+    }
+
+    /// Plans all workloads again on a copy, right after a tick at `now`. Tests use this to find a change that has not
+    /// reached a plan that depends on it.
+    ///
+    /// # Errors
+    ///
+    /// Describes the first difference that the new plans make.
+    pub fn audit_plans(&self, now: Timestamp) -> Result<(), String> {
+        let (mut copy, mut effects, mut random) = (self.clone(), Vec::new(), || 0);
+        copy.clock = Clock::default();
+        copy.plan_queue.add(self.store.workloads.keys());
+        let mut env = Env::new(Duration::ZERO, now.since(Timestamp(0)).into(), &mut random);
+        copy.handle(Input::Tick, &mut env, &mut effects);
+        let (old, new) = (
+            (self.state(), &self.launch_queue),
+            (copy.state(), &copy.launch_queue),
+        );
+        if !effects.is_empty() {
+            Err(format!("further effects: {effects:?}"))
+        } else if old != new {
+            let (old, new) = (format!("{old:#?}"), format!("{new:#?}"));
+            let pairs = old.split_whitespace().zip(new.split_whitespace());
+            let rest = pairs.skip_while(|(old, new)| old == new);
+            let (old, new): (String, String) = rest.take(20).unzip();
+            Err(format!("another state: {old} became {new}"))
+        } else if copy.next_tick() < self.next_tick() {
+            Err("an earlier timer".to_owned())
+        } else {
+            Ok(())
+        }
+    }
+}

@@ -1,0 +1,256 @@
+//! Conclusions from the agents' resources: whether a task can ever fit, and whether the successor of
+//! an instance would.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use model::{Role, Scalar, abilities};
+
+use crate::InstanceId;
+use crate::placement::{Constraints, amounts, shortage};
+use crate::plan::Successor;
+use crate::scheduler::parts::{Agents, ListState, Presence};
+use crate::spec::{Operator, Resources, Task};
+use crate::state::{Instance, Phase, Shortage, Stage, Workload};
+
+/// Time before a rollout from which a list of agents is recent enough to stop instances by it.
+const LIST_AGE: Duration = Duration::from_secs(10);
+
+/// Maximum number of attributes that a message lists.
+const MAX_NAMED_ATTRIBUTES: usize = 20;
+
+/// Compares a workload's tasks with the agents and quotas of its role.
+pub(crate) struct Fit<'a> {
+    pub(crate) workload: &'a Workload,
+    pub(crate) role: Role,
+    pub(super) agents: &'a Agents,
+}
+
+impl<'a> Fit<'a> {
+    pub(crate) fn new(workload: &'a Workload, role: Role, agents: &'a Agents) -> Self {
+        Self {
+            workload,
+            role,
+            agents,
+        }
+    }
+
+    /// Returns the prospects of a replacement for each instance that is outdated or on a draining agent.
+    pub(super) fn successors(&self) -> BTreeMap<&'a InstanceId, Successor> {
+        let (workload, target) = (self.workload, self.workload.serving());
+        let task = &target.spec.task;
+        // These visit all agents, and are the same for all instances without volumes.
+        let fits_nowhere = LazyCell::new(|| self.why_never_fits(task, 1));
+        let fits_somewhere = LazyCell::new(|| self.is_known_to_fit(task));
+        let successor = |old: &Instance| {
+            if self.has_nowhere_to_go(old, task) {
+                let reason = format!("no other agent than {} has room", old.agent.host);
+                return Successor::Misfit(reason);
+            }
+            if old.config == target.config {
+                return Successor::Fits;
+            }
+            let (misfit, is_known) = if old.volumes.is_empty() {
+                (fits_nowhere.clone(), *fits_somewhere)
+            } else {
+                // After a failover, the master does not know an agent's resources until it returns.
+                let agent = self.agents.get(&old.agent.id);
+                let misfit = self.why_beyond_quota(task, 1);
+                let misfit = misfit.or_else(|| self.why_not_at_volumes(old, task));
+                (misfit, agent.is_some_and(|it| it.resources.is_some()))
+            };
+            let misfit = misfit.or_else(|| self.why_outgrows_quota(old, task));
+            match (misfit, self.agents.list_state()) {
+                (Some(reason), _) => Successor::Misfit(reason),
+                (None, ListState::Refused) => Successor::Fits,
+                (None, ListState::Available) if is_known && !self.is_list_old() => Successor::Fits,
+                _ => Successor::Uncertain,
+            }
+        };
+        workload
+            .tasks()
+            .filter(|it| it.config != target.config || self.agents.is_draining(&it.agent.id))
+            .map(|it| (&it.id, successor(it)))
+            .collect()
+    }
+
+    fn is_list_old(&self) -> bool {
+        matches!(self.workload.stage, Stage::Started(since) if self.agents.listed() + LIST_AGE < since)
+    }
+
+    /// Returns why the present agents could not run `wanted` such tasks even if they were idle.
+    pub(crate) fn why_never_fits(&self, task: &Task, wanted: u32) -> Option<String> {
+        if self.agents.list_state() != ListState::Available {
+            return None;
+        }
+        if let Some(reason) = self.why_beyond_quota(task, 1) {
+            return Some(reason);
+        }
+        let mut operators = task.constraints.iter().map(|it| &it.operator);
+        let is_unique = operators.any(|it| *it == Operator::Unique);
+        let needed = if is_unique { wanted.max(1) } else { 1 };
+        let mut constraints = Constraints::of(task);
+        let (mut found, mut closest) = (0, None);
+        let known = self.agents.all();
+        for known in known.filter(|it| it.presence != Presence::Deactivated) {
+            let (agent, resources) = (&known.agent, known.resources.as_ref());
+            let shortage = constraints
+                .refusal(agent)
+                .or_else(|| shortage(task, &resources?.total.allocatable_to(&self.role)));
+            closest = closest.max(shortage);
+            if shortage.is_none() {
+                constraints.add(agent);
+                found += 1;
+            }
+            if found >= needed {
+                return None;
+            }
+        }
+        Some(match closest {
+            _ if found > 0 => {
+                format!("{wanted} instances need an agent each, and only {found} can have one")
+            }
+            None => "the cluster has no agents".to_owned(),
+            Some(Shortage::Constraint) => {
+                let cause = self.unknown_attribute(task).unwrap_or_default();
+                format!("no agent satisfies the constraints{cause}")
+            }
+            Some(shortage) => format!("no suitable agent has {}", lacking(task, shortage)),
+        })
+    }
+
+    /// Returns a further clause if a constraint needs an attribute that no agent has.
+    fn unknown_attribute(&self, task: &Task) -> Option<String> {
+        let attributes = self.agents.all().flat_map(|it| it.agent.attributes.keys());
+        let mut known: BTreeSet<_> = attributes.map(String::as_str).collect();
+        let unknown = (task.constraints.iter())
+            .filter(|it| !matches!(it.operator, Operator::Unlike(_)))
+            .map(|it| it.field.as_str())
+            .find(|it| !known.contains(it) && !matches!(*it, "hostname" | "@hostname"))?;
+        known.remove(abilities::ATTRIBUTE);
+        let named = ["hostname"].into_iter().chain(known);
+        let named: Vec<_> = named.take(MAX_NAMED_ATTRIBUTES).collect();
+        Some(format!(
+            ", since none has the attribute '{unknown}'. They have: {}",
+            named.join(", ")
+        ))
+    }
+
+    /// Returns the limit of a quota that `count` of these tasks alone would exceed.
+    fn why_beyond_quota(&self, task: &Task, count: u32) -> Option<String> {
+        let needs = task.total_resources();
+        let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
+        let amounts = [
+            ("cpus", needs.cpus),
+            ("mem", needs.mem),
+            ("disk", needs.disk + volumes as f64),
+            ("gpus", needs.gpus.into()),
+        ];
+        self.agents.quotas_of(&self.role).find_map(|quota| {
+            amounts.iter().find_map(|(resource, amount)| {
+                let (limit, role) = (quota.limits.get(*resource)?.value, &quota.role);
+                let times = if count > 1 { format!("{count} times ") } else { String::new() };
+                (Scalar::round(amount * f64::from(count)) > Scalar::round(limit)).then(|| {
+                    format!("it needs {times}{resource}:{amount}, and the quota of role '{role}' limits {resource} to {limit}")
+                })
+            })
+        })
+    }
+
+    /// Returns the limit of a quota that has room for all instances if they are like `old`, but not if they are like `task`.
+    fn why_outgrows_quota(&self, old: &Instance, task: &Task) -> Option<String> {
+        let excess = |task| self.why_beyond_quota(task, self.workload.count());
+        excess(task).filter(|_| excess(&self.workload.spec_of(old).task).is_none())
+    }
+
+    /// Returns whether a singleton would stop for a drain before any other agent can take it.
+    fn has_nowhere_to_go(&self, old: &Instance, task: &Task) -> bool {
+        let is_moving = old.volumes.is_empty()
+            && self.workload.needs_proof_of_end(old)
+            && old.phase == Phase::Running
+            && self.agents.is_draining(&old.agent.id)
+            && self.workload.tasks().count() <= self.workload.count() as usize;
+        is_moving && self.agents.list_state() != ListState::Refused && {
+            let (constraints, mut others) = (Constraints::of(task), self.agents.all_usable());
+            !others.any(|it| constraints.allow(&it.agent) && it.has_room(task))
+        }
+    }
+
+    /// Returns whether the list has an agent that could run a task if it were idle.
+    fn is_known_to_fit(&self, task: &Task) -> bool {
+        let (constraints, role) = (Constraints::of(task), &self.role);
+        self.agents.all_active().any(|known| {
+            let mut resources = known.resources.iter();
+            constraints.allow(&known.agent)
+                && resources.any(|it| shortage(task, &it.total.allocatable_to(role)).is_none())
+        })
+    }
+
+    /// Returns why a task could not take the place of an instance on its volumes.
+    fn why_not_at_volumes(&self, instance: &Instance, task: &Task) -> Option<String> {
+        let known = self.agents.get(&instance.agent.id)?;
+        let cause = match known.resources.as_ref()? {
+            _ if known.presence == Presence::Deactivated => "is deactivated".to_owned(),
+            _ if self.agents.lacks_volumes_of(instance) => {
+                format!("does not offer them to the role '{}'", self.role)
+            }
+            resources => match (known.agent.missing_ability(task).map(Shortage::Ability))
+                .or_else(|| shortage(task, &resources.total))
+            {
+                Some(shortage) => format!("lacks {}", lacking(task, shortage)),
+                None => {
+                    let growth = growth(self.workload, instance, task);
+                    let free = Resources {
+                        // Volumes may be on other disks than the root disk.
+                        disk: resources.free.disk().to_f64(),
+                        ..amounts(&resources.free)
+                    };
+                    let missing = first_shortage(growth.beyond(free))?;
+                    format!("is too full to give it {}", lacking(task, missing))
+                }
+            },
+        };
+        let host = &instance.agent.host;
+        Some(format!("its volumes are on {host}, which {cause}"))
+    }
+}
+
+/// Returns what a task needs beyond the resources and volumes of an instance.
+fn growth(workload: &Workload, instance: &Instance, task: &Task) -> Resources {
+    let used = workload.spec_of(instance).task.total_resources();
+    let own = instance.reserved.map_or(used, |it| it.max(used));
+    let mut growth = task.total_resources().beyond(own);
+    for (volume, megabytes) in task.persistent_volumes() {
+        let size = workload.volume_size(instance, &volume.path).unwrap_or(0);
+        growth.disk += megabytes.saturating_sub(size) as f64;
+    }
+    growth
+}
+
+fn first_shortage(missing: Resources) -> Option<Shortage> {
+    let amounts = [
+        (missing.cpus, Shortage::Cpus),
+        (missing.mem, Shortage::Mem),
+        (missing.disk, Shortage::Disk),
+        (missing.gpus.into(), Shortage::Gpus),
+    ];
+    let (_, shortage) = amounts.into_iter().find(|(amount, _)| *amount > 0.0)?;
+    Some(shortage)
+}
+
+/// Names what an agent lacks for a task.
+fn lacking(task: &Task, shortage: Shortage) -> String {
+    let needs = task.total_resources();
+    match shortage {
+        Shortage::Ability(ability) => ability.description().to_owned(),
+        Shortage::Cpus => format!("{} CPUs", needs.cpus),
+        Shortage::Mem => format!("{} MB of memory", needs.mem),
+        Shortage::Gpus => format!("{} GPUs", needs.gpus),
+        Shortage::Ports => "these ports in its --resources".to_owned(),
+        _ if !task.disks.is_empty() => {
+            "enough space on the disks that its volumes ask for".to_owned()
+        }
+        _ => "enough disk space".to_owned(),
+    }
+}

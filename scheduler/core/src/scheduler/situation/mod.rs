@@ -1,0 +1,114 @@
+//! Gathers the input of a workload's plan from the parts of the state. It changes nothing.
+
+pub(super) mod fit;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::handle::used_ports;
+use super::parts::{Agents, ListState, Ports, Presence, Session, Settings, Store};
+use crate::placement::Constraints;
+use crate::plan::{PortFacts, Situation, Unknown, Wait};
+use crate::state::{Goal, Instance, Phase, Restored, Stage, Workload};
+use crate::{Name, Timestamp};
+use fit::Fit;
+
+/// Returns all facts outside of `fit`'s workload that its plan depends on.
+pub(super) fn gather<'a>(
+    fit: &Fit<'a>,
+    store: &'a Store,
+    session: &Session,
+    settings: &'a Settings,
+    ports: &'a Ports,
+    wait: Option<Wait>,
+    now: Timestamp,
+) -> Situation<'a> {
+    let (workload, agents, name) = (fit.workload, fit.agents, &fit.workload.name);
+    let select = |test: &dyn Fn(&Instance) -> bool| {
+        let chosen = workload.tasks().filter(|it| test(it));
+        chosen.map(|it| &it.id).collect()
+    };
+    let idle = workload
+        .volume_holders()
+        .filter(|it| it.phase == Phase::Idle);
+    let obstacles = idle.filter_map(|it| Some((&it.id, agents.volume_obstacle(it)?)));
+    let used = used_ports::of(store, store.used_by(name));
+    Situation {
+        wait: wait.or_else(|| new_used_service(store, workload).map(Wait::For)),
+        agents: count_agents(agents, workload),
+        draining: select(&|it| agents.is_draining(&it.agent.id)),
+        unconfirmed: select(&|it| store.has_unconfirmed_task(it)),
+        successors: fit.successors(),
+        volume_obstacles: obstacles.collect(),
+        unknown: unknown(store.restored_for(name), session, agents, now),
+        ports: PortFacts {
+            config: &settings.config().proxy,
+            proxies: ports.reports(),
+            owners: ports.owners(),
+            used: used.map(|it| it.number).collect(),
+        },
+        launch_timeout: settings.config().launch_timeout,
+        resumed: session.resumed(),
+        now,
+    }
+}
+
+/// Returns a service that a job uses, and that is being deployed for the first time. The job's runs wait for it.
+fn new_used_service(store: &Store, job: &Workload) -> Option<Name> {
+    let mut used = job.spec().uses().filter_map(|it| store.workload(it));
+    let is_deployed = |it: &Workload| it.deployment.is_some() && it.stage != Stage::Done;
+    let service = used.find(|it| it.stable.is_none() && is_deployed(it))?;
+    job.spec().job().map(|_| service.name.clone())
+}
+
+/// Returns the number of agents that should have an instance of a per-agent service. An agent
+/// counts until the master says that it is unreachable.
+fn count_agents(agents: &Agents, workload: &Workload) -> Option<u32> {
+    let target = workload.target().filter(|_| workload.is_per_agent())?;
+    if agents.list_state() == ListState::Pending {
+        return None;
+    }
+    let mut constraints = Constraints::of(&target.spec.task);
+    let (mut chosen, mut unlisted) = (BTreeSet::new(), BTreeMap::new());
+    for instance in workload.tasks().filter(|it| it.phase != Phase::Unreachable) {
+        let agent = &instance.agent;
+        if instance.config == target.config && instance.goal == Goal::Run {
+            constraints.add(agent);
+            chosen.insert(&agent.id);
+        } else if agents.get(&agent.id).is_none() {
+            unlisted.insert(&agent.id, agent);
+        }
+    }
+    let known = agents.all();
+    let usable = known.filter(|it| it.presence != Presence::Deactivated);
+    for agent in usable.map(|it| &it.agent).chain(unlisted.into_values()) {
+        let id = &agent.id;
+        if !agents.is_draining(id) && constraints.allow(agent) && chosen.insert(id) {
+            constraints.add(agent);
+        }
+    }
+    // With 0, a mistyped constraint would stop all instances and count as a success.
+    let count = match chosen.len() {
+        0 => workload.tasks().count().max(1),
+        count => count,
+    };
+    u32::try_from(count).ok()
+}
+
+/// Returns the facts about the tasks and volumes that the state may not know.
+fn unknown<'a>(
+    restored: Option<&'a Restored>,
+    session: &Session,
+    agents: &Agents,
+    now: Timestamp,
+) -> Unknown<'a> {
+    let first_due = session.first_reports_due();
+    let is_looking = restored.is_some_and(|it| it.is_looking(now));
+    let is_early = is_looking && first_due.is_none_or(|it| now < it);
+    let due = [first_due.filter(|_| is_early), session.reports_due()];
+    Unknown {
+        restored,
+        is_early,
+        reports_due: due.into_iter().flatten().filter(|it| *it > now).min(),
+        has_agents: agents.list_state() != ListState::Pending,
+    }
+}
