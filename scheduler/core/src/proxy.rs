@@ -141,7 +141,7 @@ impl ProxyConfig {
 }
 
 impl Routing {
-    /// Returns the lists for a proxy that had `inherited` before this leader. Removes from those what is not kept.
+    /// Returns the lists for a proxy that had `inherited` before this leader. First prunes `inherited` by `kept`.
     pub fn lists_with(
         &self,
         inherited: &mut BTreeMap<u16, Vec<String>>,
@@ -212,7 +212,7 @@ pub(crate) fn spec(config: &ProxyConfig, user: Option<&str>, state: &State) -> S
         },
         checker: Checker::Scheduler,
         grace: Duration::from_secs(60),
-        // All requests through a frozen proxy hang. With its kill, it is replaced within 15 seconds.
+        // All requests through a frozen proxy hang. Detection, kill and restart take at most 15 seconds.
         interval: Duration::from_secs(2),
         timeout: Duration::from_secs(3),
         delay: Duration::ZERO,

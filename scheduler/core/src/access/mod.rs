@@ -37,7 +37,7 @@ pub struct Rights {
     pub default_user: String,
 }
 
-/// Returns whether a file has rules for the scheduler's clients. Any other was written for a master.
+/// Returns whether a file has rules for the scheduler's clients. A file without such rules is treated as a master's.
 pub fn has_scheduler_rules(acls: &Acls) -> bool {
     Action::OF_SCHEDULER.iter().any(|it| acls.names(*it))
 }
@@ -52,7 +52,7 @@ impl Rights {
         if !has_scheduler_rules(&self.acls) {
             return self.check_rules_of_master();
         }
-        let action = self.or_change(Action::OperateSchedulers);
+        let action = self.action_or_fallback(Action::OperateSchedulers);
         let allow_all = |action| self.acls.authorize_unknown(self.principal(), action);
         let allowed = allow_all(action).and_then(|()| allow_all(Action::ViewGroups));
         allowed.map_err(|error| {
@@ -85,7 +85,7 @@ impl Rights {
 
     /// Returns `action` if the file names it, or else the stricter `change_groups`. A permissive
     /// file that only protects groups from changes would otherwise give their secrets to everyone.
-    fn or_change(&self, action: Action) -> Action {
+    fn action_or_fallback(&self, action: Action) -> Action {
         match self.acls.names(action) {
             true => action,
             false => Action::ChangeGroups,

@@ -265,7 +265,7 @@ impl Rights {
     ) -> Result<(), Refusal> {
         let foreign = |it: &&Name| it.top_group() != user.top_group();
         used.into_iter().filter(foreign).try_for_each(|it| {
-            self.allow(self.or_change(action), it.top_group())
+            self.allow(self.action_or_fallback(action), it.top_group())
                 .map_err(|error| {
                     let error = error.for_want_of(action);
                     Refusal::Forbidden(format!(

@@ -60,12 +60,12 @@ impl<'a> Constraints<'a> {
     }
 
     /// Limits `GROUP_BY` to the values that these agents have, so that a zone which is down holds up
-    /// no other. Each agent comes with whether it has room. Unless `is_patient`, a value without
-    /// instances holds up others only if the constraint's number asks for more values.
+    /// no other. Each agent comes with whether it has room. Unless `may_wait`, a value without
+    /// instances holds up others only while fewer than the N of `GROUP_BY N` have instances.
     pub(crate) fn limit_groups<'b>(
         &mut self,
         agents: impl Iterator<Item = (&'b Agent, bool)>,
-        is_patient: bool,
+        may_wait: bool,
     ) {
         let is_suitable = |(agent, _): &(&Agent, bool)| {
             let mut others = self.rules.iter().filter(|rule| !rule.is_group());
@@ -82,7 +82,7 @@ impl<'a> Constraints<'a> {
                 let is_used = counts.contains_key(value);
                 // With a number, a full zone is waited for, as in Marathon.
                 let is_required = number.is_some_and(|it| is_used || counts.len() < it as usize);
-                (is_required || (*has_room && (is_used || is_patient))).then(|| value.to_owned())
+                (is_required || (*has_room && (is_used || may_wait))).then(|| value.to_owned())
             };
             rule.groups = Some(agents.iter().filter_map(value).collect());
         }

@@ -21,7 +21,7 @@ the youngest is the surplus          | count=1              | new, new          
 an unavailable one goes before it    | count=1              | new failing, new          | stop a: Surplus
 the choice waits for the master      | count=1              | new, new unconfirmed      | Unconfirmed
 scaling to 0 has no choice to make   | count=0              | new unconfirmed           | stop a: Surplus, Unconfirmed
-a removed service stops              | count=1 removed      | new                       | stop a: Removed
+a removal waits for the last task    | count=1 removed      | new killing               |
 each agent gets an instance          | per-agent agents=2   | new                       | launch
 unknown agents change nothing        | per-agent            | new                       |
 
@@ -78,6 +78,10 @@ unless the job is concurrent         | concurrent runs=2    | new run=1         
 an unreachable attempt is given up   | job runs=1           | new run=1 away=1000       | give up a, done
 ";
 
+/// The words for a workload and its situation.
+const WORDS: &str = "agents back backoff canary concurrent count failures half job per-agent published removed \
+                     runs stalled unknown-task volumes waits";
+
 const NOW: Timestamp = Timestamp(100_000_000);
 const OLD: Timestamp = Timestamp(1);
 const NEW: Timestamp = Timestamp(2);
@@ -103,6 +107,9 @@ struct Case {
 
 impl Case {
     fn new(words: &'static str, instances: &'static str) -> Self {
+        for (word, _) in parse(words) {
+            assert!(WORDS.split(' ').any(|it| it == word), "'{word}' is unknown");
+        }
         let ids = ('a'..).map(|it| it.to_string().into());
         let instances = ids.zip(instances.split_terminator(", ")).collect();
         Self { words, instances }
@@ -242,7 +249,10 @@ impl Case {
 
     fn plan(&self) -> Plan {
         let with = |word| {
-            let chosen = self.instances.iter().filter(move |it| it.1.contains(word));
+            let chosen = self
+                .instances
+                .iter()
+                .filter(move |it| parse(it.1).any(|it| it.0 == word));
             chosen.map(|(id, _)| id)
         };
         let misfits = with("misfit").map(|id| (id, Successor::Misfit(String::new())));

@@ -104,7 +104,8 @@ pub(crate) struct Plan {
     pub(crate) progress: Progress,
     /// The next time at which the plan may change by itself.
     pub(crate) wake: Option<Timestamp>,
-    /// Whether the plan depends on agents, quota or proxies, and must be made again when they change.
+    /// Whether the plan depends on agents, quota, proxies or unknown tasks, and must be made again when they change.
+    /// The scheduler polls the master for agents and quota only while a plan sets this.
     pub(crate) watches_cluster: bool,
 }
 
@@ -138,6 +139,8 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     stop_slow_launches(workload, situation, &mut own);
     own.is_delayed = (workload.delay).is_some_and(|it| !own.has_come(it.until, situation.now));
     let (launch, unknown) = situation.unknown.admit(workload, own.launch);
+    let awaits_reports = unknown.is_some() || situation.unknown.is_early;
+    let reports_due = situation.unknown.reports_due.filter(|_| awaits_reports);
     let obstacle = |it: &Instance| situation.volume_obstacles.get(&it.id).cloned();
     let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
     // Whoever waits for the deployment will connect next.
@@ -163,7 +166,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         port_fault: routes.fault(&situation.ports.used),
         routes: routes.into_lists(),
         progress,
-        wake: (own.wake.into_iter().chain(situation.unknown.reports_due)).min(),
+        wake: own.wake.into_iter().chain(reports_due).min(),
         ..own
     }
 }
@@ -221,10 +224,12 @@ fn with_count(service: &Service, count: u32) -> Service {
     }
 }
 
+/// Plans a workload of which no version should run. A removal has stopped its instances already, so any that still runs
+/// is left from an earlier service of this name.
 fn stop_all(workload: &Workload) -> Plan {
     let mut plan = Plan::default();
     for instance in workload.tasks() {
-        plan.end(workload, instance, StopReason::Removed { wipes: false });
+        plan.end(workload, instance, StopReason::Outdated);
     }
     if workload.tasks().all(|it| it.phase == Phase::Unreachable) {
         plan.progress = Progress::Done;
@@ -254,7 +259,7 @@ impl Plan {
         since.is_some_and(|since| self.has_come(since + timeout, situation.now))
     }
 
-    /// Ends an instance's task. One that can't be reached is killed if it returns.
+    /// Stops an instance, or gives it up if it is unreachable. Use `Planner::retire` for one that may have requests.
     fn end(&mut self, workload: &Workload, instance: &Instance, reason: StopReason) {
         match instance.phase {
             Phase::Idle | Phase::Killing => {}

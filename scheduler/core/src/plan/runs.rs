@@ -35,9 +35,10 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
             plan.give_up.push(instance.id.clone());
         }
     }
-    let allowed = match job.concurrent {
-        true => MAX_ACTIVE_RUNS,
-        false => usize::from(attempted.is_empty()),
+    let allowed = if job.concurrent {
+        MAX_ACTIVE_RUNS
+    } else {
+        usize::from(attempted.is_empty())
     };
     for run in runs.active.iter().take(allowed) {
         if !attempted.contains(&run.number) && plan.has_come(run.not_before, now) {

@@ -65,9 +65,10 @@ pub(super) fn plan(
         awaits_proxy: false,
         plan,
     };
-    let min_available = match target.spec.task.has_persistent_volumes() {
-        true => planner.fill_in_place(),
-        false => planner.fill_side_by_side(),
+    let min_available = if target.spec.task.has_persistent_volumes() {
+        planner.fill_in_place()
+    } else {
+        planner.fill_side_by_side()
     };
     planner.stop_unhealthy();
     if planner.is_confirmed() {
@@ -113,10 +114,10 @@ impl<'a> Planner<'a, '_> {
         }
         let is_rollout = |instance: &Instance| instance.config != self.target.config;
         let (min_available, max_total) =
-            match self.service.is_singleton() || self.workload.tasks().any(is_rollout) {
-                true => self.capacity(),
-                // A drain never lowers the capacity, whatever a rollout may do.
-                false => (self.wanted, usize::MAX),
+            if self.service.is_singleton() || self.workload.tasks().any(is_rollout) {
+                self.capacity()
+            } else {
+                (self.wanted, usize::MAX)
             };
         let (mut current, outdated): (Vec<_>, _) =
             self.members.drain(..).partition(|it| it.is_current);
@@ -430,9 +431,10 @@ impl<'a> Planner<'a, '_> {
         {
             return Some(Obstacle::Ending(ending.agent.host.clone()));
         }
-        match self.is_confirmed() {
-            true => (self.awaits_proxy).then(|| Obstacle::Dependency(proxy::name())),
-            false => Some(Obstacle::Unconfirmed),
+        if self.is_confirmed() {
+            (self.awaits_proxy).then(|| Obstacle::Dependency(proxy::name()))
+        } else {
+            Some(Obstacle::Unconfirmed)
         }
     }
 }

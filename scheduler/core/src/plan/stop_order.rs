@@ -72,9 +72,10 @@ fn group_of<'a>(member: &Member<'a>, field: Option<&str>) -> Option<&'a str> {
 /// Returns the standing by which a member stays. A restart or a failed check must not decide which
 /// data a service goes on with.
 fn worth(member: &Member<'_>) -> Standing {
-    match member.standing != Standing::Unreachable && member.instance.keeps_volumes() {
-        true => Standing::Available,
-        false => member.standing,
+    if member.standing != Standing::Unreachable && member.instance.keeps_volumes() {
+        Standing::Available
+    } else {
+        member.standing
     }
 }
 

@@ -30,12 +30,14 @@ pub(crate) enum StopReason {
 }
 
 impl StopReason {
-    /// Returns whether the end counts as a failure, and whether the volumes are destroyed.
+    /// Returns whether the end counts as a failure, and whether the volumes are destroyed. For a job, `Stop` ends the
+    /// whole run, and `Fail` uses up an attempt.
     pub(crate) fn goal(&self) -> Goal {
         match self {
             Self::Unhealthy(_) | Self::LaunchTimeout(_) => Goal::Fail(self.to_string()),
             Self::Wiped | Self::Removed { wipes: true } => Goal::Wipe,
-            _ => Goal::Stop,
+            Self::Surplus | Self::Outdated | Self::Drain => Goal::Stop,
+            Self::Killed | Self::RunKilled | Self::Removed { wipes: false } => Goal::Stop,
         }
     }
 

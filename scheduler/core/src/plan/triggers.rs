@@ -65,9 +65,10 @@ impl Runs {
         let first = times.first(self.scheduled).unwrap_or(self.scheduled);
         let last = self.last_due().filter(|due| *due >= self.scheduled);
         let next = self.next.or_else(|| times.after(last?)).unwrap_or(first);
-        match next > first || self.remaining != times.count() {
-            true => Schedule::Repeat(repeat.starting_at(next, self.remaining)),
-            false => schedule.clone(),
+        if next > first || self.remaining != times.count() {
+            Schedule::Repeat(repeat.starting_at(next, self.remaining))
+        } else {
+            schedule.clone()
         }
     }
 

@@ -2,11 +2,15 @@
 //!
 //! Each part records a [`Changed`] in the method that makes the change, so no handler has to think of it. If a plan
 //! begins to read a new fact, add the fact here. The tests find a missing one with `Scheduler::audit_plans`.
+//!
+//! Facts about agents and quota are the exception: the scheduler polls the master for them only while some plan sets
+//! `Plan::watches_cluster`. A plan that waits for such a fact must set that flag, which the audit can't check.
 
 use model::AgentId;
 
 use super::parts::{LaunchQueue, PlanQueue, Ports, Store};
 use crate::Name;
+use crate::state::{Instance, Phase, Stage, Workload};
 
 /// A fact that has changed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,24 +27,28 @@ pub(crate) enum Changed {
     Address(String),
     /// The definition of any workload or group.
     Definitions,
-    /// The tasks and volumes that a restored state doesn't know.
+    /// A restore has begun or ended.
     Restore,
+    /// The tasks and volumes that the state doesn't know, or the wait for the master's report of them.
+    Unknown,
     /// A master has accepted the framework.
     Subscribed,
-    /// The times of the session with the master, from which timeouts count.
+    /// The master is lost, or the wall clock was set.
     Session,
+    /// The process has stood still, so timeouts begin anew.
+    Paused,
     /// The roles or users of the groups.
     Groups,
-    /// Any knowledge of agents or quota, if only its age.
+    /// The master or an offer has told something about agents or quota, if only that they are as before.
     Agents,
-    /// The agents in the master's list, or their resources.
-    AgentList,
+    /// The master's new list of agents differs from the last. It always comes with [`Self::Agents`].
+    AgentListDiffers,
     /// An agent that lacked some ability has restarted, perhaps with other flags.
     AgentRestarted,
     DrainBegan(AgentId),
     DrainEnded(AgentId),
     /// A discarded volume has to be found in an offer.
-    VolumeSought,
+    VolumeDiscarded,
     /// The proxies or their lists.
     Proxies,
     /// The state of this published port at some proxy.
@@ -52,10 +60,13 @@ impl Changed {
     pub(super) fn queue_plans(&self, queue: &mut PlanQueue, store: &Store, ports: &Ports) {
         match self {
             Self::Workload(name) => queue.add([name]),
-            Self::Progress(name) | Self::UsedPorts(name) => {
+            Self::Progress(name) => {
                 queue.add_dependents_of(name);
-                queue.add(store.users_of(name));
+                // A job's runs wait for the first deployment of a service that it uses.
+                let users = store.users_of(name).filter_map(|it| store.workload(it));
+                queue.add(users.filter_map(|it| it.spec().job().and(Some(&it.name))));
             }
+            Self::UsedPorts(name) => queue.add(store.users_of(name)),
             // A former port closes with the last task that was given its number.
             Self::TaskEnded(name) => {
                 let used = store.used_by(name).filter_map(|it| store.workload(it));
@@ -66,7 +77,13 @@ impl Changed {
             Self::Restore | Self::Subscribed | Self::Session | Self::Groups => {
                 queue.add(store.workloads.keys())
             }
-            Self::Agents | Self::Proxies => queue.add_cluster_watchers(),
+            // Planning all workloads could take long enough to count as the next pause.
+            Self::Paused => {
+                let all = store.workloads.values();
+                let timed = all.filter(|it| store.restored.is_some() || !is_at_rest(it));
+                queue.add(timed.map(|it| &it.name));
+            }
+            Self::Agents | Self::Proxies | Self::Unknown => queue.add_cluster_watchers(),
             Self::DrainBegan(agent) | Self::DrainEnded(agent) => {
                 queue.add(store.workloads_on(agent));
                 queue.add_cluster_watchers();
@@ -76,7 +93,10 @@ impl Changed {
                     queue.add(store.users_of(owner).chain([owner]));
                 }
             }
-            Self::Address(_) | Self::AgentList | Self::AgentRestarted | Self::VolumeSought => {}
+            Self::Address(_)
+            | Self::AgentListDiffers
+            | Self::AgentRestarted
+            | Self::VolumeDiscarded => {}
         }
     }
 
@@ -84,16 +104,22 @@ impl Changed {
     pub(super) fn revives_offers(&self, queue: &LaunchQueue, store: &Store, ports: &Ports) -> bool {
         let has_waiting_user = |service| store.users_of(service).any(|it| queue.contains(it));
         match self {
-            Self::Subscribed | Self::Groups | Self::VolumeSought => true,
+            Self::Subscribed | Self::Groups | Self::VolumeDiscarded => true,
             Self::AgentRestarted | Self::DrainEnded(_) => true,
             // The workload's constraints may now allow the task's agent.
             Self::TaskEnded(name) => queue.contains(name),
             // The agent for which a launch has held out may now be full or away.
-            Self::AgentList => queue.iter().any(|(_, it)| it.spread_wait.has_begun()),
+            Self::AgentListDiffers => queue.iter().any(|(_, it)| it.spread_wait.has_begun()),
             // A task starts only where the proxy listens on the ports that it uses.
             Self::UsedPorts(service) => has_waiting_user(service),
             Self::Port(number) => ports.owner(*number).is_some_and(has_waiting_user),
             _ => false,
         }
     }
+}
+
+/// Returns whether no timeout can apply to a workload.
+fn is_at_rest(workload: &Workload) -> bool {
+    let is_well = |it: &Instance| it.phase == Phase::Running && it.is_healthy() != Some(false);
+    workload.stage == Stage::Done && workload.tasks().all(is_well)
 }

@@ -103,7 +103,7 @@ impl Scheduler {
                 adoption::adopt(store, agents, &self.ports, &name, adoption, turn)?
             }
             Request::Abandon(name) => {
-                stops::abandon_waiting(store, agents, &self.launch_queue, &name, turn)?
+                stops::unblock_service(store, agents, &self.launch_queue, &name, turn)?
             }
             Request::DestroyVolume(id) => stops::destroy_volume(store, &id, turn)?,
             Request::Trigger {

@@ -11,6 +11,7 @@ mod dispatch;
 mod external;
 mod handle;
 mod interface;
+mod needs;
 mod parts;
 mod planning;
 mod situation;
@@ -68,7 +69,7 @@ impl Scheduler {
         let (mut store, mut ports) = (Store::new(state, now), Ports::new());
         let agents = Agents::new(handle::migrations::lacks_agent_ports(&store));
         handle::migrations::add_outcomes(&mut store);
-        handle::proxies::list(&store, &agents, &mut ports, now);
+        handle::proxies::record_running(&store, &agents, &mut ports, now);
         Self {
             settings: Settings::new(config, &store),
             store,

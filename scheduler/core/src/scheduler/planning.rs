@@ -10,7 +10,7 @@ use runtime_core::Env;
 use super::handle::{
     deployments, plans, proxies, reconciliation, rollouts, runs, used_ports, volumes,
 };
-use super::parts::ListState;
+use super::needs::Needs;
 use super::situation::fit::Fit;
 use super::{Changed, Clock, Effect, Input, Scheduler, Timer, Turn, situation};
 use crate::plan::{Progress, plan};
@@ -22,15 +22,15 @@ impl Scheduler {
         if self.session.has_all_reports(turn.now) {
             self.ports.narrow_kept(self.store.restored.as_deref());
         }
-        proxies::define_if_needed(&mut self.store, &self.settings, &self.ports, turn);
+        proxies::update_service(&mut self.store, &self.settings, &self.ports, turn);
         self.plan_changed(turn);
         let routing = self.ports.take_routing(&self.store);
         turn.effects.extend(routing.map(Effect::Route));
         if self.session.is_subscribed() {
-            if self.needs_agent_list() {
+            if self.needs().agent_list(&self.plan_queue) {
                 self.agents.request_list(turn);
             }
-            let (needs_all, idle_roles) = (self.needs_all_offers(), self.idle_roles());
+            let (needs_all, idle_roles) = (self.needs().all_offers(), self.idle_roles());
             let call = self.launch_queue.request_offers(needs_all, idle_roles);
             turn.effects.extend(call);
         }
@@ -82,6 +82,7 @@ impl Scheduler {
     /// Brings a workload up to date, makes its plan, and gives each part its share of the plan.
     fn plan_workload(&mut self, name: &Name, turn: &mut Turn<'_, '_>) {
         let (store, session) = (&mut self.store, &self.session);
+        // These steps change the workload, and so come before its plan, which only reads it.
         runs::advance(store, name, turn);
         volumes::discard_wiped(store, &mut self.volumes, name, turn.now);
         let wait = rollouts::start_unless_waiting(store, name, turn.now);
@@ -115,44 +116,23 @@ impl Scheduler {
         self.ports.set_routes(name, plan.routes);
         self.volumes.index(workload);
         if workload.is_proxy() {
-            proxies::list(&self.store, &self.agents, &mut self.ports, turn.now);
+            proxies::record_running(&self.store, &self.agents, &mut self.ports, turn.now);
         }
         plans::drop_if_terminated(&mut self.store, &mut self.plan_queue, name, turn);
-    }
-
-    /// Returns whether something waits for agents to come or go.
-    fn watches_agents(&self) -> bool {
-        self.store.has_per_agent_services()
-            || self.volumes.has_unreachable()
-            || !self.store.discarded_volumes.is_empty()
-    }
-
-    fn needs_agent_list(&self) -> bool {
-        let is_useful = self.agents.has_drains() || !self.volumes.without_disks().is_empty();
-        self.plan_queue.watches_cluster()
-            || self.store.restored.is_some()
-            || self.watches_agents()
-            || self.agents.are_ports_wanted()
-            || (is_useful && self.agents.list_state() != ListState::Refused)
-    }
-
-    /// Returns whether offers are needed for other things than launches: for volumes, or in place of the list of agents.
-    fn needs_all_offers(&self) -> bool {
-        let lacks_list = self.agents.list_state() == ListState::Refused;
-        self.volumes.need_offers() || (lacks_list && self.watches_agents())
     }
 
     /// Returns the roles that need no offers although others do. The master would otherwise offer
     /// each agent to one idle role after the other.
     pub fn idle_roles(&self) -> BTreeSet<Role> {
-        if self.roles().len() == 1 || self.needs_all_offers() {
-            return BTreeSet::new();
+        self.needs().idle_roles(&self.launch_queue, &self.settings)
+    }
+
+    fn needs(&self) -> Needs<'_> {
+        Needs {
+            store: &self.store,
+            agents: &self.agents,
+            volumes: &self.volumes,
         }
-        let mut idle = self.roles().clone();
-        for (name, _) in self.launch_queue.iter() {
-            idle.remove(&self.settings.role_of(&self.store, name));
-        }
-        idle
     }
 
     /// Plans all workloads again on a copy, right after a tick at `now`. Tests use this to find a change that has not

@@ -23,7 +23,7 @@ pub struct Instance {
     pub launches: u32,
     /// The version that its task runs.
     pub version: Version,
-    /// The configuration of that version.
+    /// The latest version up to that one that needed new instances. Scaling does not change it.
     pub config: Version,
     /// Its agent.
     pub agent: Arc<Agent>,
@@ -64,8 +64,8 @@ pub struct Instance {
     pub ready: Vec<bool>,
     /// For a job, the number of the run that it attempts.
     pub run: Option<u64>,
-    /// For a pod, the task of each container. [`Self::task_id`] is the first one's ID, and after the
-    /// end that of the one which has caused it.
+    /// For a pod, the task of each container. [`Self::task_id`] is the first one's ID. Once the pod has
+    /// ended, it names the container that caused the end.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<ContainerTask>,
 }

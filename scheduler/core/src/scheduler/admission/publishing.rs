@@ -173,15 +173,16 @@ impl Admission<'_> {
                         Some(job) => format!("{user} -> {job} -> "),
                         None => format!("{user} -> "),
                     };
-                    let names = String::from_iter(steps.map(step));
+                    let names: String = steps.map(step).collect();
                     let message = format!(
                         "leads to a circle, {names}{next}: give one of them a `publish` number in \
                          place of being used, and connect to that at $HOST"
                     );
                     let has_uses = |it: &Spec| it.uses().next().is_some();
-                    let field = match edits.spec(self.store, root).is_some_and(has_uses) {
-                        true => "uses",
-                        false => "dependencies",
+                    let field = if edits.spec(self.store, root).is_some_and(has_uses) {
+                        "uses"
+                    } else {
+                        "dependencies"
                     };
                     return Err(invalid(root, field, message));
                 }

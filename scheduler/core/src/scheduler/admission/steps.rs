@@ -40,9 +40,10 @@ pub(super) fn sort<'a>(all: &Dependencies<'a>) -> Result<Vec<BTreeSet<&'a Name>>
     for (&name, dependencies) in all {
         for other in dependencies {
             let entry = awaited.entry(other).or_default();
-            match name.is_within(other) {
-                true => entry.inside.push(name),
-                false => entry.outside.push(name),
+            if name.is_within(other) {
+                entry.inside.push(name)
+            } else {
+                entry.outside.push(name)
             }
         }
     }

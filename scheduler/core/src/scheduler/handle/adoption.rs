@@ -78,14 +78,17 @@ fn add_instance(store: &mut Store, name: &Name, instance: Instance, turn: &mut T
 /// Turns other instances with volumes into spares, as far as the service would have too many. The adopted instances
 /// stay, since they have the newest data. Idle instances give way first, and then those that were launched last.
 fn make_room(workload: &mut Workload, adopted: &[Instance]) {
-    let adopted = BTreeSet::from_iter(adopted.iter().map(|it| &it.id));
+    let adopted: BTreeSet<_> = adopted.iter().map(|it| &it.id).collect();
     workload.spares.retain(|id| !adopted.contains(id));
-    let mut others = Vec::from_iter(workload.volume_holders().filter(|it| {
-        !it.is_abandoned && !adopted.contains(&it.id) && !workload.spares.contains(&it.id)
-    }));
+    let mut others: Vec<_> = workload
+        .volume_holders()
+        .filter(|it| {
+            !it.is_abandoned && !adopted.contains(&it.id) && !workload.spares.contains(&it.id)
+        })
+        .collect();
     others.sort_by_key(|it| (it.phase == Phase::Idle, it.staged));
     let room = (workload.count() as usize).saturating_sub(adopted.len());
-    let spares = Vec::from_iter(others.iter().skip(room).map(|it| it.id.clone()));
+    let spares: Vec<_> = others.iter().skip(room).map(|it| it.id.clone()).collect();
     workload.spares.extend(spares);
 }
 
@@ -100,7 +103,8 @@ struct Adopter<'a> {
 impl Adopter<'_> {
     /// Returns an instance for each unknown task of the workload that the request describes.
     fn tasks(&self, tasks: Vec<AdoptedTask>) -> Result<Vec<Instance>, String> {
-        let mut described = BTreeMap::from_iter(tasks.into_iter().map(|it| (it.id.clone(), it)));
+        let mut described: BTreeMap<_, _> =
+            tasks.into_iter().map(|it| (it.id.clone(), it)).collect();
         // A pod's instance has a task for each container.
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for (id, agent) in self.restored.tasks_of(&self.workload.name) {
@@ -114,9 +118,10 @@ impl Adopter<'_> {
         };
         let instances = groups.into_iter().map(instance);
         let instances = instances.collect::<Result<Vec<_>, _>>()?;
-        match instances.is_empty() {
-            true => Err("it has no unknown task".to_owned()),
-            false => self.check_room(&instances).map(|()| instances),
+        if instances.is_empty() {
+            Err("it has no unknown task".to_owned())
+        } else {
+            self.check_room(&instances).map(|()| instances)
         }
     }
 
@@ -178,14 +183,15 @@ impl Adopter<'_> {
         let first = tasks.first().ok_or("an instance has no task")?;
         let differs = |part: &str| {
             let task = &first.id;
-            match self.workload.is_proxy() {
-                true => format!(
+            if self.workload.is_proxy() {
+                format!(
                     "task {task} has a key that the restored state lacks. End it with `mesos kill`, and a new one starts"
-                ),
-                false => format!(
+                )
+            } else {
+                format!(
                     "task {task} has {part} than its definition. First deploy the one that it runs, or end it \
-                     with `mesos kill`"
-                ),
+                 with `mesos kill`"
+                )
             }
         };
         let before = self.workload.instances.get(&id);
@@ -202,7 +208,7 @@ impl Adopter<'_> {
                 .ok_or_else(|| differs("other ports"))
         };
         if !spec.is_pod() {
-            read_ports(first, &Vec::from_iter(0..spec.task.ports.len()))?;
+            read_ports(first, &(0..spec.task.ports.len()).collect::<Vec<_>>())?;
         }
         for PodContainer { name, ports, .. } in spec.task.containers() {
             let task_id = format!("{id}.{name}.{launches}").into();
@@ -218,9 +224,10 @@ impl Adopter<'_> {
                 message: String::new(),
             });
         }
-        let volumes = match spec.is_pod() {
-            true => self.volumes_of_pod(&spec.task, before, agent),
-            false => first.volumes.clone(),
+        let volumes = if spec.is_pod() {
+            self.volumes_of_pod(&spec.task, before, agent)
+        } else {
+            first.volumes.clone()
         };
         if !volumes.keys().eq(spec.task.volume_paths()) {
             return Err(differs("other volumes"));

@@ -39,7 +39,8 @@ impl Deployer<'_> {
         if dry_run {
             return Ok(Accepted::new(edits.version, deployment.map(Arc::new)));
         }
-        let stranded = reverts::stranded_by(self.store, &edits);
+        // Services that wait for a version which this change takes back can never start.
+        let orphaned = reverts::orphaned_by(self.store, &edits);
         let is_edited = |name: &Name| edits.workloads.contains_key(name);
         for id in locks {
             if let Some(superseded) = end(self.store, &id, Outcome::Cancelled, turn) {
@@ -49,15 +50,15 @@ impl Deployer<'_> {
         let version = edits.version;
         definitions::apply(self.store, edits, turn);
         let deployment = deployment.map(|it| start(self.store, it, turn));
-        self.end_versions(stranded, turn);
+        self.fail_versions(orphaned, turn);
         Ok(Accepted::new(version, deployment))
     }
 
-    /// Ends a deployment on request. With `revert`, another one undoes it.
+    /// Ends a deployment on request. With `should_revert`, another one undoes it.
     pub(crate) fn cancel(
         &mut self,
         id: &DeploymentId,
-        revert: bool,
+        should_revert: bool,
         turn: &mut Turn<'_, '_>,
     ) -> Answer {
         let deployment = self.store.deployments.get(id).cloned();
@@ -65,18 +66,18 @@ impl Deployer<'_> {
         let service = |action: &Action| self.store.workload(&action.name);
         let mut services = deployment.actions().filter_map(service);
         // A version whose jobs have not succeeded must not start, so it is always reverted.
-        if revert || services.any(|it| !it.gates.jobs.is_empty()) {
+        if should_revert || services.any(|it| !it.gates.jobs.is_empty()) {
             let changes = deployment.actions().map(undo).collect();
             let (edits, revert) = self.check_revert(id, changes, turn)?;
             end(self.store, id, Outcome::Cancelled, turn);
-            let stranded = reverts::stranded_by(self.store, &edits);
+            let orphaned = reverts::orphaned_by(self.store, &edits);
             definitions::apply(self.store, edits, turn);
             let revert = start(self.store, revert, turn);
-            self.end_versions(stranded, turn);
+            self.fail_versions(orphaned, turn);
             return Ok(Accepted::new(self.store.version, Some(revert)));
         }
         end(self.store, id, Outcome::Cancelled, turn);
-        // As in Marathon, nothing waits any longer for the order of a deployment that was dropped.
+        // As in Marathon, the services now start without waiting for their dependencies.
         for action in deployment.actions() {
             if let Some(service) = self.store.edit(&action.name) {
                 rollouts::end_wait(service, turn.now);

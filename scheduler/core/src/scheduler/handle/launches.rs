@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use messages::v1::TaskState;
 
-use super::used_ports;
 use crate::placement::{
     Allotment, Room, TaskParts, Variables, task_group, task_info, variable_name,
 };
@@ -23,6 +22,12 @@ pub(crate) struct Launcher<'a> {
     pub(super) store: &'a mut Store,
     pub(super) settings: &'a Settings,
     proxies: &'a Reports,
+}
+
+pub(super) enum Relaunch {
+    Launched,
+    /// The volumes had to grow first. Mesos must offer them again before a task can use them.
+    VolumesGrown,
 }
 
 impl<'a> Launcher<'a> {
@@ -55,7 +60,7 @@ impl<'a> Launcher<'a> {
         Ok(())
     }
 
-    /// Launches an instance on its volumes. Returns `false` if the offer was used to grow them instead.
+    /// Launches an instance on its volumes.
     pub(super) fn relaunch(
         &mut self,
         name: &Name,
@@ -63,14 +68,14 @@ impl<'a> Launcher<'a> {
         instance: &Instance,
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
-    ) -> Result<bool, Shortage> {
+    ) -> Result<Relaunch, Shortage> {
         self.check_proxy(&revision.spec, &room.agent)?;
         if room.grow(&revision.spec.task, &instance.volumes)? {
-            return Ok(false);
+            return Ok(Relaunch::VolumesGrown);
         }
         let allotment = room.take(&revision.spec.task, &instance.volumes, turn.env)?;
         self.launch(name, revision, instance, allotment, room, turn);
-        Ok(true)
+        Ok(Relaunch::Launched)
     }
 
     /// Launches the next task of the instance `before`, with resources that were taken from `room`.
@@ -93,7 +98,13 @@ impl<'a> Launcher<'a> {
             since: turn.now,
             ..ContainerTask::default()
         };
-        let containers = Vec::from_iter(revision.spec.task.containers().iter().map(container));
+        let containers: Vec<_> = revision
+            .spec
+            .task
+            .containers()
+            .iter()
+            .map(container)
+            .collect();
         let task_id = match (&run, containers.first()) {
             (Some(run), _) => self.store.attempt_id(name, run, turn.now),
             (None, Some(first)) => first.task_id.clone(),
@@ -128,7 +139,7 @@ impl<'a> Launcher<'a> {
             revision,
             instance: &instance,
             variables: self.proxy_variables(name, &revision.spec, &instance.agent),
-            used_ports: used_ports::of(self.store, revision.spec.uses()).collect(),
+            used_ports: self.store.used_ports(revision.spec.uses()).collect(),
             run: run.as_ref(),
             secrets: &self.store.secrets,
             group_user: self.settings.group_user(name),
@@ -140,7 +151,7 @@ impl<'a> Launcher<'a> {
         } else {
             room.launch(task_info(&parts, allotment.resources));
         }
-        self.store.claim_addresses(&instance);
+        self.store.drop_inherited_routes(&instance);
         let instance = self.store.add_task(name, instance, turn.now);
         turn.publish_task(name, instance, TaskState::TaskStaging, String::new());
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use messages::v1::Offer;
 use model::{AgentId, Role};
 
+use super::launches::Relaunch;
 use super::{Launcher, drains, proxies};
 use crate::placement::{Candidates, Placing, Rank, Room};
 use crate::plan::{Launch, on_volumes};
@@ -58,7 +59,7 @@ pub(crate) fn place(
     mut rooms: Vec<Room>,
     turn: &mut Turn<'_, '_>,
 ) {
-    proxies::keep_room(launcher.store, queue, &mut rooms, turn);
+    proxies::reserve_during_backoff(launcher.store, queue, &mut rooms, turn);
     let mut by_role = BTreeMap::new();
     for room in rooms {
         let offers = by_role.entry(room.role.clone());
@@ -89,7 +90,7 @@ pub(crate) fn place(
 }
 
 /// Revives offers at `time`, unless that has passed.
-pub(super) fn retry_at(time: Timestamp, turn: &mut Turn<'_, '_>) {
+fn retry_at(time: Timestamp, turn: &mut Turn<'_, '_>) {
     if time > turn.now {
         turn.timers.set(Timer::Revive(time), time);
     }
@@ -135,11 +136,11 @@ impl<'a> RoleOffers<'a> {
             let room = index.and_then(|it| self.rooms.get_mut(it));
             let result = room.map(|it| launcher.relaunch(name, &revision, instance, it, turn));
             match index.zip(result) {
-                Some((_, Ok(true))) => {
+                Some((_, Ok(Relaunch::Launched))) => {
                     placing.used += 1;
                     continue;
                 }
-                Some((_, Ok(false))) => retry_at(turn.now + REVIVE_DELAY, turn),
+                Some((_, Ok(Relaunch::VolumesGrown))) => retry_at(turn.now + REVIVE_DELAY, turn),
                 Some((index, Err(shortage))) => _ = placing.shortages.insert(index, shortage),
                 None => _ = placing.shortages.entry(0).or_insert(Shortage::Volume),
             }
@@ -184,11 +185,11 @@ impl<'a> RoleOffers<'a> {
 
         let (rooms, used) = (RefCell::new(&mut self.rooms), RefCell::new(BTreeSet::new()));
         // Under quota, an agent's offer may be too small only because the master has put the rest into another one.
-        let is_rationed = |known: &KnownAgent| {
+        let is_quota_limited = |known: &KnownAgent| {
             let index = self.by_agent.get(&known.agent.id)?;
             Some(!used.borrow().contains(index) && !rooms.borrow().get(*index)?.fits(task))
         };
-        let may_offer_more = |known: &&KnownAgent| is_rationed(known) != Some(false);
+        let may_offer_more = |known: &&KnownAgent| is_quota_limited(known) != Some(false);
         let best_elsewhere = |placing: &Placing<'_>| match list {
             _ if !may_wait => None,
             ListState::Pending => Some(Rank::default()),
@@ -213,9 +214,11 @@ impl<'a> RoleOffers<'a> {
             wait.end();
         }
         if (placing.is_deferred || (may_wait && has_groups)) && !demand.launches.is_empty() {
-            let mut usable = agents.all_usable();
-            let is_rationed = usable.any(|it| is_rationed(it) == Some(true) && it.has_room(task));
-            for time in wait.begin(is_rationed, turn.now) {
+            let offered = self.by_agent.keys().filter(|it| !agents.is_draining(it));
+            let mut usable = offered.filter_map(|it| agents.active(it));
+            let is_quota_limited =
+                usable.any(|it| is_quota_limited(it) == Some(true) && it.has_room(task));
+            for time in wait.begin(is_quota_limited, turn.now) {
                 retry_at(time, turn);
             }
         }

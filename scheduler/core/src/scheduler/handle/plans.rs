@@ -5,9 +5,9 @@ use std::sync::Arc;
 use super::{rollouts, stops};
 use crate::event::Event;
 use crate::plan::{Plan, Progress, StopReason};
-use crate::scheduler::Turn;
 use crate::scheduler::parts::{PlanQueue, Store};
 use crate::scheduler::situation::fit::Fit;
+use crate::scheduler::{Timer, Turn};
 use crate::state::{Waiting, Workload};
 use crate::{Name, Timestamp};
 
@@ -72,6 +72,7 @@ pub(crate) fn drop_if_terminated(
         if workload.instances.is_empty() {
             store.drop_workload(name);
             queue.forget(name);
+            turn.timers.set(Timer::Plan(name.clone()), None);
             turn.publish(Event::Terminated(name.clone()));
         }
     }

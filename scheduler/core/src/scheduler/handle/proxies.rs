@@ -13,39 +13,49 @@ use crate::spec::Spec;
 use crate::state::{Phase, Revision, Secret, Workload};
 use crate::{Timestamp, proxy};
 
-/// Defines the proxy for the first published port and after a change of its settings, and removes it after the last port.
-pub(crate) fn define_if_needed(
+/// Creates, changes or removes the proxy's service, as the published ports and the settings require.
+pub(crate) fn update_service(
     store: &mut Store,
     settings: &Settings,
     ports: &Ports,
     turn: &mut Turn<'_, '_>,
 ) {
-    let (name, config) = (proxy::name(), &settings.config().proxy);
-    let version = turn.now.max(store.version + Duration::from_millis(1));
-    let present = store.workload(&name).filter(|it| it.is_proxy());
-    let next = if ports.owners().is_empty() {
-        // Unknown tasks may have ports.
-        if present.is_none() || store.restored.iter().any(|it| !it.tasks.is_empty()) {
-            return;
+    let name = proxy::name();
+    if ports.owners().is_empty() {
+        // After a restore, tasks that are not adopted yet may still publish ports.
+        let has_unknown_tasks = store.restored.iter().any(|it| !it.tasks.is_empty());
+        if service(store).is_some() && !has_unknown_tasks {
+            store.secrets_mut().remove(&name);
+            apply(store, None, turn);
         }
-        store.secrets_mut().remove(&name);
-        None
-    } else {
-        let is_current = present.map(|it| &it.spec().task).is_some_and(|task| {
-            task.resources.cpus == config.cpus && task.user.as_deref() == user(store, config, ports)
-        });
-        let has_key = store.secrets.contains_key(&name);
-        if (is_current && has_key) || is_name_taken(store) {
-            return;
-        }
-        if !has_key {
+    } else if !is_up_to_date(store, settings, ports) && !is_name_taken(store) {
+        // The secret is the key that signs the address lists.
+        store.secrets_mut().entry(name).or_insert_with(|| {
             let key = format!("{}{}", turn.env.uuid().simple(), turn.env.uuid().simple());
             let (value, changed) = (key.into_bytes().into(), turn.now);
-            store.secrets_mut().insert(name, Secret { value, changed });
-        }
-        let spec = definition(store, settings, ports);
-        Some(Revision::new(version, version, spec))
-    };
+            Secret { value, changed }
+        });
+        apply(store, Some(definition(store, settings, ports)), turn);
+    }
+}
+
+fn service(store: &Store) -> Option<&Workload> {
+    store.workload(&proxy::name()).filter(|it| it.is_proxy())
+}
+
+/// Returns whether the proxy's service exists, with its key and the present settings.
+fn is_up_to_date(store: &Store, settings: &Settings, ports: &Ports) -> bool {
+    let config = &settings.config().proxy;
+    let task = service(store).map(|it| &it.spec().task);
+    let present = task.map(|it| (it.resources.cpus, it.user.as_deref()));
+    present == Some((config.cpus, user(store, config, ports)))
+        && store.secrets.contains_key(&proxy::name())
+}
+
+/// Gives the proxy's service a new definition, or removes it.
+fn apply(store: &mut Store, spec: Option<Spec>, turn: &mut Turn<'_, '_>) {
+    let version = turn.now.max(store.version + Duration::from_millis(1));
+    let next = spec.map(|spec| Revision::new(version, version, spec));
     let edits = Edits {
         version,
         workloads: [(proxy::name(), next)].into(),
@@ -60,11 +70,10 @@ pub(crate) fn definition(store: &Store, settings: &Settings, ports: &Ports) -> S
     proxy::spec(config, user(store, config, ports), store)
 }
 
-/// Returns the user that the proxy should have. It keeps one that it has needed, since a change cuts connections.
+/// Returns the user that the proxy should have. Once set, the user stays, because a change restarts the proxy.
 fn user<'a>(store: &Store, config: &'a ProxyConfig, ports: &Ports) -> Option<&'a str> {
     let user = config.user.as_deref()?;
-    let present = store.workload(&proxy::name());
-    let has_user = present.is_some_and(|it| it.spec().task.user.is_some());
+    let has_user = service(store).is_some_and(|it| it.spec().task.user.is_some());
     let has_low_port = ports.owners().range(proxy::SYSTEM_PORTS).next().is_some();
     (!config.is_user_on_demand || has_user || has_low_port).then_some(user)
 }
@@ -78,33 +87,32 @@ pub(crate) fn is_name_taken(store: &Store) -> bool {
 }
 
 /// Tells `ports` which proxies run, and names a host that lacks one.
-pub(crate) fn list(store: &Store, agents: &Agents, ports: &mut Ports, now: Timestamp) {
+pub(crate) fn record_running(store: &Store, agents: &Agents, ports: &mut Ports, now: Timestamp) {
     let workload = store.workloads.get(&proxy::name());
     if let Some(proxy) = workload.filter(|it| it.is_proxy()) {
         let running = proxy.tasks().filter(|it| it.phase == Phase::Running);
         let served: BTreeSet<_> = running.map(|it| &it.agent.host).collect();
         // A first start is no fault: a proxy is missing only if it finds no room or has crashed.
-        let is_short = proxy.waiting.is_some() || proxy.delay.is_some();
+        let cannot_start = proxy.waiting.is_some() || proxy.delay.is_some();
         let mut hosts = agents.all_usable().map(|it| &it.agent.host);
-        let missing = hosts.find(|it| is_short && !served.contains(it));
+        let missing = hosts.find(|it| cannot_start && !served.contains(it));
         ports.set_proxies(proxy, missing.cloned(), store, now);
     }
 }
 
-/// Takes the resources of a missing proxy out of its agent's offer while it waits for its next start. Otherwise
-/// another task might take them for good.
-pub(crate) fn keep_room(
+/// Sets aside the resources of a crashed proxy in its agent's offer until its backoff ends. Otherwise another task might
+/// take them for good.
+pub(crate) fn reserve_during_backoff(
     store: &Store,
     queue: &LaunchQueue,
     rooms: &mut [Room],
     turn: &mut Turn<'_, '_>,
 ) {
-    let is_delayed =
-        |it: &&Workload| it.is_proxy() && it.waiting.is_some() && !queue.contains(&it.name);
-    let Some(proxy) = store.workload(&proxy::name()).filter(is_delayed) else {
+    let is_delayed = |it: &&Workload| it.waiting.is_some() && !queue.contains(&it.name);
+    let Some(proxy) = service(store).filter(is_delayed) else {
         return;
     };
-    let served = BTreeSet::from_iter(proxy.tasks().map(|it| &it.agent.id));
+    let served: BTreeSet<_> = proxy.tasks().map(|it| &it.agent.id).collect();
     for room in rooms.iter_mut().filter(|it| !served.contains(&it.agent.id)) {
         // An offer that is too small has nothing to keep.
         let _ = room.take(&proxy.spec().task, &BTreeMap::new(), turn.env);

@@ -1,4 +1,4 @@
-//! The end of a version that does not arrive. Its service reverts, the changes that wait for it are undone, and the
+//! The failure of a version. Its service reverts, the changes that wait for it are undone, and the
 //! other services of its deployment go on.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,13 +33,13 @@ impl Deployer<'_> {
                 failures.push((action.name.clone(), reason));
             }
         }
-        let failed = BTreeSet::from_iter(failures.iter().map(|(name, _)| name.clone()));
+        let failed: BTreeSet<_> = failures.iter().map(|(name, _)| name.clone()).collect();
         failures.extend(waiting_for(self.store, &failed, "has failed", &failed));
-        self.end_versions(failures, turn);
+        self.fail_versions(failures, turn);
     }
 
     /// Ends the current versions of services, and with them their deployments.
-    pub(crate) fn end_versions(&mut self, failures: FailedVersions, turn: &mut Turn<'_, '_>) {
+    pub(crate) fn fail_versions(&mut self, failures: FailedVersions, turn: &mut Turn<'_, '_>) {
         let mut by_deployment = BTreeMap::<_, FailedVersions>::new();
         for (name, reason) in failures {
             let workload = self.store.workloads.get(&name);
@@ -103,7 +103,7 @@ impl Deployer<'_> {
 }
 
 /// Returns the services that wait for versions which a user's edits take back.
-pub(crate) fn stranded_by(store: &Store, edits: &Edits) -> FailedVersions {
+pub(crate) fn orphaned_by(store: &Store, edits: &Edits) -> FailedVersions {
     let is_withdrawn = |name: &&Name| {
         let old = store.workload(name).filter(|it| it.stage != Stage::Done);
         old.is_some_and(|old| match edits.workloads.get(*name) {
@@ -113,7 +113,12 @@ pub(crate) fn stranded_by(store: &Store, edits: &Edits) -> FailedVersions {
             _ => true,
         })
     };
-    let withdrawn = BTreeSet::from_iter(edits.workloads.keys().filter(is_withdrawn).cloned());
+    let withdrawn: BTreeSet<_> = edits
+        .workloads
+        .keys()
+        .filter(is_withdrawn)
+        .cloned()
+        .collect();
     waiting_for(store, &withdrawn, "was taken back", &edits.named)
 }
 

@@ -15,7 +15,9 @@ use crate::{Name, Timestamp};
 
 /// Makes a run due if its time has come or its parents have finished.
 pub(crate) fn advance(store: &mut Store, name: &Name, turn: &mut Turn<'_, '_>) -> Option<()> {
-    let workload = store.workload(name)?;
+    let may_be_due =
+        |it: &Runs| it.next.is_some_and(|it| it <= turn.now) || !it.finished_parents.is_empty();
+    let workload = store.workload(name).filter(|it| may_be_due(&it.runs))?;
     let (job, mut runs) = (workload.spec().job()?, workload.runs.clone());
     if let Some(skipped) = runs.advance(job, turn.now) {
         turn.publish(Event::RunEnded(name.clone(), skipped));

@@ -1,4 +1,7 @@
 //! Stops instances or gives them up, for a plan or on a user's request.
+//!
+//! To *stop* is to kill the task. To *give up* is to count an unreachable task as ended. To *abandon* is also to go on
+//! without the instance's volumes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,14 +28,14 @@ pub(crate) fn stop(
 ) {
     let mut new = old.clone();
     new.kill_at = turn.now + reason.handover(workload, old);
-    // A later reason to stop must not save the volumes.
+    // A later stop must not cancel a wipe.
     if old.goal != Goal::Wipe {
         new.goal = reason.goal();
     }
     if !matches!(old.phase, Phase::Idle | Phase::Unreachable) {
         new.phase = Phase::Killing;
     }
-    store.claim_addresses(old);
+    store.drop_inherited_routes(old);
     let (new, message) = (store.put_instance(&workload.name, new), reason.to_string());
     if new.phase != old.phase {
         // The first kill does not wait for the interval after an earlier call.
@@ -120,7 +123,7 @@ pub(crate) fn kill(
 }
 
 /// Lets a service go on without what it waits for: unknown tasks and volumes, or else instances whose agents are away.
-pub(crate) fn abandon_waiting(
+pub(crate) fn unblock_service(
     store: &mut Store,
     agents: &Agents,
     queue: &LaunchQueue,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::Name;
-use crate::request::{AdoptedTask, UsedPort};
+use crate::request::AdoptedTask;
 use crate::scheduler::Turn;
 use crate::scheduler::parts::{Ports, Store};
 use crate::spec::SERVICE_PORTS;
@@ -28,7 +28,9 @@ pub(crate) fn assign(store: &mut Store, ports: &Ports, name: &Name, turn: &mut T
                 |it: &u16| ports.is_free(*it, store) && !numbers.values().any(|held| held == it);
             let number = (port.publish)
                 .or_else(|| kept.filter(|it| !was_published(it)))
-                .or_else(|| ports_from_random_start(turn).find(is_free));
+                .or_else(|| {
+                    ports_from_random_start(turn).find(|it| is_free(it) && !was_published(it))
+                });
             numbers.extend(number.map(|it| (key, it)));
         }
         former = former_ports(store, service, &numbers);
@@ -81,19 +83,4 @@ pub(super) fn keep_open(store: &mut Store, ports: &Ports, task: &AdoptedTask) {
             former.users.insert(task.id.clone());
         }
     }
-}
-
-/// Iterates over the numbers that new users of these services get.
-pub(crate) fn of<'a>(
-    store: &'a Store,
-    services: impl Iterator<Item = &'a Name>,
-) -> impl Iterator<Item = UsedPort> {
-    let services = services.filter_map(|it| store.workload(it));
-    services.flat_map(|service| {
-        service.used_ports.iter().map(|(key, number)| UsedPort {
-            service: service.name.clone(),
-            key: key.clone(),
-            number: *number,
-        })
-    })
 }

@@ -57,7 +57,7 @@ impl VolumeHandler<'_> {
             let was_never_created = !instance.has_data
                 && !workload.spec().service().is_some_and(Service::is_singleton)
                 && agents.listed() > instance.staged
-                && agents.has_successor(&instance.agent);
+                && agents.was_replaced(&instance.agent);
             if (was_never_created || gone.contains(&instance.agent.id)) && !instance.is_abandoned {
                 stops::abandon(self.store, &workload, &instance, turn);
             } else if was_never_used(&instance) && self.agents.lacks_volumes_of(&instance) {
@@ -65,7 +65,7 @@ impl VolumeHandler<'_> {
             }
         }
         let listed = present().filter(|it| it.resources.is_some());
-        let listed = Vec::from_iter(listed.map(|it| &*it.agent));
+        let listed: Vec<_> = listed.map(|it| &*it.agent).collect();
         self.review_discarded(&sightings, &listed, agents.listed());
     }
 
@@ -76,7 +76,7 @@ impl VolumeHandler<'_> {
             Sightings::of(all.flat_map(|it| it.bound().map(move |one| (one, &it.agent))));
         self.follow_volumes(&sightings, turn.now + Duration::from_millis(1), turn);
         if self.agents.list_state() == ListState::Refused {
-            let offering = Vec::from_iter(rooms.iter().map(|room| &*room.agent));
+            let offering: Vec<_> = rooms.iter().map(|room| &*room.agent).collect();
             self.review_discarded(&sightings, &offering, turn.now);
             // An offer does not prove that a volume is missing, so it stays listed.
             for (workload, instance) in self.volumes.unused(self.store) {
@@ -92,7 +92,8 @@ impl VolumeHandler<'_> {
             }
         }
         for room in rooms.iter_mut() {
-            for id in BTreeSet::from_iter(room.bound().filter_map(volume_of).map(VolumeId::from)) {
+            let ids = room.bound().filter_map(volume_of).map(VolumeId::from);
+            for id in ids.collect::<BTreeSet<_>>() {
                 if let Some(volume) = self.store.discarded_mut().get_mut(&id) {
                     room.destroy(&id);
                     (volume.since, volume.is_requested) = (turn.now, true);
@@ -134,7 +135,7 @@ impl VolumeHandler<'_> {
 
     /// Seeks the discarded volumes that `agents` had at `time`, and forgets those that are gone.
     fn review_discarded(&mut self, seen: &Sightings<'_>, agents: &[&Agent], time: Timestamp) {
-        let ids = BTreeSet::from_iter(agents.iter().map(|it| &it.id));
+        let ids: BTreeSet<_> = agents.iter().map(|it| &it.id).collect();
         for (id, volume) in self.store.discarded_volumes.clone() {
             if time <= volume.since {
                 continue;
@@ -144,9 +145,10 @@ impl VolumeHandler<'_> {
                 continue;
             }
             self.volumes.stop_seeking(&id);
-            let is_present = match volume.agent.as_str().is_empty() {
-                true => agents.iter().any(|it| it.host == volume.host),
-                false => ids.contains(&volume.agent),
+            let is_present = if volume.agent.as_str().is_empty() {
+                agents.iter().any(|it| it.host == volume.host)
+            } else {
+                ids.contains(&volume.agent)
             };
             let unseen = time.since(volume.since);
             if unseen >= ABSENT_AGENT_TIMEOUT || (is_present && unseen >= DESTROY_CONFIRMATION_TIME)
@@ -202,7 +204,8 @@ pub(crate) fn discard_wiped(store: &mut Store, volumes: &mut Volumes, name: &Nam
     let workload = store.workloads.get(name).into_iter();
     let instances = workload.flat_map(|it| it.instances.values());
     let is_wiped = |it: &&Arc<Instance>| it.phase == Phase::Idle && it.goal == Goal::Wipe;
-    for instance in Vec::from_iter(instances.filter(is_wiped).cloned()) {
+    let instances = instances.filter(is_wiped).cloned();
+    for instance in instances.collect::<Vec<_>>() {
         for id in instance.volumes.values() {
             let volume = DiscardedVolume {
                 host: instance.agent.host.clone(),

@@ -112,7 +112,7 @@ impl Agents {
     }
 
     /// Returns whether an agent has left the list, and another one has its address.
-    pub(crate) fn has_successor(&self, former: &Agent) -> bool {
+    pub(crate) fn was_replaced(&self, former: &Agent) -> bool {
         let is_there =
             |it: &KnownAgent| (&it.agent.host, it.agent.port) == (&former.host, former.port);
         former.port.is_some()
@@ -197,7 +197,7 @@ impl Agents {
             self.list_state = ListState::Refused;
         }
         if self.list_state != before {
-            self.changes.insert(Changed::AgentList);
+            self.changes.insert(Changed::AgentListDiffers);
         }
         self.changes.insert(Changed::Agents);
         true
@@ -228,7 +228,7 @@ impl Agents {
         }
         self.listed = self.requested;
         if self.known != before {
-            self.changes.insert(Changed::AgentList);
+            self.changes.insert(Changed::AgentListDiffers);
         }
     }
 

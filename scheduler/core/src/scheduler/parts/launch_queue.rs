@@ -15,7 +15,7 @@ use crate::{Name, Timestamp};
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The same under quota. The master then offers the rest of it on one agent after the other.
-const RATIONED_SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
+const QUOTA_SPREAD_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Time after which such a launch waits anew, because the cluster has changed meanwhile.
 const SPREAD_RETRY: Duration = Duration::from_secs(60);
@@ -43,7 +43,7 @@ pub(crate) struct Demand {
 pub(crate) struct SpreadWait {
     since: Option<Timestamp>,
     /// Whether an agent's offer was smaller than its free resources, as under quota.
-    is_rationed: bool,
+    is_quota_limited: bool,
 }
 
 impl LaunchQueue {
@@ -85,7 +85,7 @@ impl LaunchQueue {
     /// Returns the workloads that wait for offers, in the order in which they get them. Instances on
     /// their volumes and proxies come first, since they can run nowhere else.
     pub(crate) fn by_urgency(&self, state: &State) -> Vec<Name> {
-        let mut demands = Vec::from_iter(&self.demands);
+        let mut demands: Vec<_> = self.demands.iter().collect();
         demands.sort_by_cached_key(|(name, demand)| {
             let job = demand.revision.spec.job();
             let workload = state.workloads.get(*name);
@@ -145,8 +145,8 @@ impl SpreadWait {
     }
 
     /// Begins or continues the wait. Returns the times at which offers should be tried again.
-    pub(crate) fn begin(&mut self, is_rationed: bool, now: Timestamp) -> [Timestamp; 3] {
-        self.is_rationed |= is_rationed;
+    pub(crate) fn begin(&mut self, is_quota_limited: bool, now: Timestamp) -> [Timestamp; 3] {
+        self.is_quota_limited |= is_quota_limited;
         let since = *self.since.get_or_insert(now);
         [REVIVE_DELAY, SPREAD_TIMEOUT, self.timeout()].map(|delay| since + delay)
     }
@@ -156,9 +156,10 @@ impl SpreadWait {
     }
 
     fn timeout(self) -> Duration {
-        match self.is_rationed {
-            true => RATIONED_SPREAD_TIMEOUT,
-            false => SPREAD_TIMEOUT,
+        if self.is_quota_limited {
+            QUOTA_SPREAD_TIMEOUT
+        } else {
+            SPREAD_TIMEOUT
         }
     }
 }

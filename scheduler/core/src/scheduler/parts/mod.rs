@@ -30,8 +30,9 @@ pub(crate) use volumes::Volumes;
 
 /// Adds a name to a set, or removes it.
 fn set_member(set: &mut BTreeSet<Name>, name: &Name, is_member: bool) {
-    match is_member {
-        true => set.insert(name.clone()),
-        false => set.remove(name),
+    if is_member {
+        set.insert(name.clone())
+    } else {
+        set.remove(name)
     };
 }

@@ -62,14 +62,15 @@ impl Session {
 
     pub(crate) fn resume_after_pause(&mut self, now: Timestamp) {
         if self.is_subscribed {
-            self.set_resumed(Some(now));
+            self.resumed = Some(now);
+            self.changes.insert(Changed::Paused);
         }
     }
 
     /// Records a request for all tasks. Plans launch nothing until the master has had the time to answer.
     pub(crate) fn await_reports(&mut self, now: Timestamp) {
         self.reports_due = Some(now + REPORT_TIME);
-        self.changes.insert(Changed::Session);
+        self.changes.insert(Changed::Unknown);
     }
 
     /// Asks for all tasks and awaits the answer, unless this leader has done so before.

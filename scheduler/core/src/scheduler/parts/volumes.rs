@@ -69,7 +69,7 @@ impl Volumes {
 
     pub(crate) fn seek(&mut self, id: VolumeId) {
         if self.sought.insert(id) {
-            self.changes.insert(Changed::VolumeSought);
+            self.changes.insert(Changed::VolumeDiscarded);
         }
     }
 

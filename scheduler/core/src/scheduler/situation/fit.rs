@@ -52,7 +52,10 @@ impl<'a> Fit<'a> {
                 return Successor::Fits;
             }
             let (misfit, is_known) = if old.volumes.is_empty() {
-                (fits_nowhere.clone(), *fits_somewhere)
+                (
+                    fits_nowhere.clone(),
+                    fits_nowhere.is_none() && *fits_somewhere,
+                )
             } else {
                 // After a failover, the master does not know an agent's resources until it returns.
                 let agent = self.agents.get(&old.agent.id);
@@ -68,9 +71,11 @@ impl<'a> Fit<'a> {
                 _ => Successor::Uncertain,
             }
         };
+        let canary = workload.canary().map(|it| it.config);
+        let is_outdated = |it: &Instance| it.config != target.config && Some(it.config) != canary;
         workload
             .tasks()
-            .filter(|it| it.config != target.config || self.agents.is_draining(&it.agent.id))
+            .filter(|it| is_outdated(it) || self.agents.is_draining(&it.agent.id))
             .map(|it| (&it.id, successor(it)))
             .collect()
     }

@@ -4,7 +4,6 @@ pub(super) mod fit;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::handle::used_ports;
 use super::parts::{Agents, ListState, Ports, Presence, Session, Settings, Store};
 use crate::placement::Constraints;
 use crate::plan::{PortFacts, Situation, Unknown, Wait};
@@ -31,7 +30,7 @@ pub(super) fn gather<'a>(
         .volume_holders()
         .filter(|it| it.phase == Phase::Idle);
     let obstacles = idle.filter_map(|it| Some((&it.id, agents.volume_obstacle(it)?)));
-    let used = used_ports::of(store, store.used_by(name));
+    let used = store.used_ports(store.used_by(name));
     Situation {
         wait: wait.or_else(|| new_used_service(store, workload).map(Wait::For)),
         agents: count_agents(agents, workload),

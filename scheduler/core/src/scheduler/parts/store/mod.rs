@@ -92,7 +92,7 @@ impl Store {
     pub(crate) fn edit(&mut self, name: &Name) -> Option<&mut Workload> {
         let before = Arc::clone(self.state.workloads.get(name)?);
         self.edited.entry(name.clone()).or_insert(before);
-        self.edit_unread(name)
+        self.edit_without_replanning(name)
     }
 
     pub(crate) fn edit_service(&mut self, name: &Name) -> Result<&mut Workload, Refusal> {
@@ -107,7 +107,7 @@ impl Store {
     }
 
     /// Returns a workload for a change of fields that no plan reads.
-    fn edit_unread(&mut self, name: &Name) -> Option<&mut Workload> {
+    fn edit_without_replanning(&mut self, name: &Name) -> Option<&mut Workload> {
         self.unwritten.insert(name.clone());
         self.state.workloads.get_mut(name).map(Arc::make_mut)
     }
@@ -116,7 +116,7 @@ impl Store {
     pub(crate) fn set_status(&mut self, old: &Workload, plan: &Plan, waiting: Option<Waiting>) {
         let is_same = (plan.wanted, &waiting) == (old.wanted, &old.waiting)
             && (&plan.obstacle, &plan.port_fault) == (&old.obstacle, &old.port_fault);
-        if !is_same && let Some(new) = self.edit_unread(&old.name) {
+        if !is_same && let Some(new) = self.edit_without_replanning(&old.name) {
             (new.wanted, new.waiting) = (plan.wanted, waiting);
             (new.obstacle, new.port_fault) = (plan.obstacle.clone(), plan.port_fault.clone());
             // The count of a per-agent service follows `wanted`, and plans read it.
@@ -128,7 +128,7 @@ impl Store {
 
     /// Returns the statistics of a workload's waiting launches.
     pub(crate) fn waiting_mut(&mut self, name: &Name) -> Option<&mut Waiting> {
-        self.edit_unread(name)?.waiting.as_mut()
+        self.edit_without_replanning(name)?.waiting.as_mut()
     }
 
     /// Begins a change of definitions, and applies it to the groups. `None` removes a group and those below it.
@@ -190,7 +190,7 @@ impl Store {
     /// Returns what a restored state doesn't know, for a change.
     pub(crate) fn restored_mut(&mut self) -> Option<&mut Restored> {
         let restored = self.state.restored.as_mut()?;
-        self.changes.insert(Changed::Restore);
+        self.changes.insert(Changed::Unknown);
         Some(Arc::make_mut(restored))
     }
 

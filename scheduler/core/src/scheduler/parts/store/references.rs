@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use imbl::OrdMap;
 
+use crate::request::UsedPort;
 use crate::scheduler::Changed;
 use crate::scheduler::parts::{Store, set_member};
 use crate::spec::Spec;
@@ -39,6 +40,21 @@ impl Store {
 
     pub(crate) fn users_of(&self, service: &Name) -> impl Iterator<Item = &Name> + use<'_> {
         self.references.users.get(service).into_iter().flatten()
+    }
+
+    /// Iterates over the numbers that new users of these services get.
+    pub(crate) fn used_ports<'a>(
+        &'a self,
+        services: impl Iterator<Item = &'a Name>,
+    ) -> impl Iterator<Item = UsedPort> {
+        let services = services.filter_map(|it| self.workload(it));
+        services.flat_map(|service| {
+            service.used_ports.iter().map(|(key, number)| UsedPort {
+                service: service.name.clone(),
+                key: key.clone(),
+                number: *number,
+            })
+        })
     }
 
     /// Iterates over the jobs that have this one as a parent.

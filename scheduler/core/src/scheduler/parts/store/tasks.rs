@@ -121,7 +121,7 @@ impl Store {
         if !old.is_some_and(|old| verdicts(old).eq(verdicts(&new))) {
             self.edit(&workload.name);
         }
-        if let Some(workload) = self.edit_unread(&workload.name) {
+        if let Some(workload) = self.edit_without_replanning(&workload.name) {
             workload.instances.insert(new.id.clone(), new);
         }
     }
@@ -133,8 +133,8 @@ impl Store {
         }
     }
 
-    /// Records that this leader has launched or stopped the task at an instance's ports.
-    pub(crate) fn claim_addresses(&mut self, instance: &Instance) {
+    /// Records that this leader has launched or stopped an instance, so that an earlier leader's routes to it are void.
+    pub(crate) fn drop_inherited_routes(&mut self, instance: &Instance) {
         for port in instance.ports.iter().flatten() {
             let address = authority(instance.agent.address(), *port);
             self.changes.insert(Changed::Address(address));

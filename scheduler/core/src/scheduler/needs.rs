@@ -1,0 +1,50 @@
+//! What the scheduler needs of the master once all plans are made: its list of agents, and offers for which roles.
+
+use std::collections::BTreeSet;
+
+use model::Role;
+
+use super::parts::{Agents, LaunchQueue, ListState, PlanQueue, Settings, Store, Volumes};
+
+pub(super) struct Needs<'a> {
+    pub(super) store: &'a Store,
+    pub(super) agents: &'a Agents,
+    pub(super) volumes: &'a Volumes,
+}
+
+impl Needs<'_> {
+    /// Returns whether to poll the master for its agents and quotas.
+    pub(super) fn agent_list(&self, plans: &PlanQueue) -> bool {
+        let is_useful = self.agents.has_drains() || !self.volumes.without_disks().is_empty();
+        plans.watches_cluster()
+            || self.store.restored.is_some()
+            || self.watches_agents()
+            || self.agents.are_ports_wanted()
+            || (is_useful && self.agents.list_state() != ListState::Refused)
+    }
+
+    /// Returns whether offers are needed for other things than launches: for volumes, or in place of the list of agents.
+    pub(super) fn all_offers(&self) -> bool {
+        let lacks_list = self.agents.list_state() == ListState::Refused;
+        self.volumes.need_offers() || (lacks_list && self.watches_agents())
+    }
+
+    /// Returns the roles without waiting launches, if there are several roles.
+    pub(super) fn idle_roles(&self, launches: &LaunchQueue, settings: &Settings) -> BTreeSet<Role> {
+        if settings.roles().len() == 1 || self.all_offers() {
+            return BTreeSet::new();
+        }
+        let mut idle = settings.roles().clone();
+        for (name, _) in launches.iter() {
+            idle.remove(&settings.role_of(self.store, name));
+        }
+        idle
+    }
+
+    /// Returns whether something waits for agents to come or go.
+    fn watches_agents(&self) -> bool {
+        self.store.has_per_agent_services()
+            || self.volumes.has_unreachable()
+            || !self.store.discarded_volumes.is_empty()
+    }
+}
