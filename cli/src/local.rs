@@ -77,7 +77,9 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
         format!("--log_dir={}", log_dir.display()),
         format!("--quiet={}", !local.verbose),
     ];
-    logging::start(PROGRAM.name, &load(&log_program, &[], log_flags)?)?;
+    // The default folder may belong to another user of this machine.
+    logging::start(PROGRAM.name, &load(&log_program, &[], log_flags)?)
+        .map_err(|error| format!("{error}. Choose a folder of your own with --work_dir"))?;
 
     say(&format!(
         "Starting a cluster in {}",
