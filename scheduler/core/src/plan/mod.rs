@@ -139,7 +139,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     stop_slow_launches(workload, situation, &mut own);
     own.is_delayed = (workload.delay).is_some_and(|it| !own.has_come(it.until, situation.now));
     let (launch, unknown) = situation.unknown.admit(workload, own.launch);
-    let awaits_reports = unknown.is_some() || situation.unknown.is_early;
+    let awaits_reports = unknown.is_some() || situation.unknown.concerns(workload);
     let reports_due = situation.unknown.reports_due.filter(|_| awaits_reports);
     let obstacle = |it: &Instance| situation.volume_obstacles.get(&it.id).cloned();
     let at_volumes = on_volumes(workload, &launch).find_map(obstacle);
