@@ -1,7 +1,6 @@
 //! `mesos`: inspects and operates a cluster.
 
 mod access;
-mod agent_name;
 mod agents;
 mod backup;
 mod batch_log;
@@ -9,7 +8,6 @@ mod doctor;
 mod drain;
 mod exec;
 mod help;
-pub(crate) mod hints;
 mod inspect;
 mod introspection;
 mod inventory;
@@ -35,7 +33,7 @@ mod workloads;
 
 use std::error::Error;
 use std::ffi::OsString;
-use std::io::{self, Write as _};
+use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command as Process, ExitCode};
@@ -47,9 +45,8 @@ use clap_complete::Shell;
 use client::cluster::Cluster;
 use client::login::Login;
 use client::settings::Settings;
-use messages::json;
-use serde::Serialize;
 
+use crate::output::{hints, note, print, print_text};
 use crate::suggest::{did_you_mean, instead_of};
 use help::PROGRAMS;
 
@@ -183,7 +180,7 @@ pub fn main() -> ExitCode {
     let Arguments { master, command } =
         Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     execute(master, command).unwrap_or_else(|error| {
-        operator::note(&error.to_string());
+        note(&error.to_string());
         ExitCode::from(FAILURE)
     })
 }
@@ -306,42 +303,10 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
     }
 }
 
-/// Writes to standard output. A reader that closes its end early, such as `head`, is no error.
-fn print(text: &[u8]) -> Result<(), Box<dyn Error>> {
-    let mut stdout = io::stdout().lock();
-    match stdout.write_all(text).and_then(|()| stdout.flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
-        _ => Ok(()),
-    }
-}
-
-/// Writes a text that may contain names and messages of tasks.
-fn print_text(text: &str) -> Result<(), Box<dyn Error>> {
-    print(printable(text).as_bytes())
-}
-
-/// Writes a message that may name a command to run next.
-fn print_hint(message: &str) -> Result<(), Box<dyn Error>> {
-    print_text(&hints::polish(message))
-}
-
-/// Writes a value as a line of JSON.
-fn print_json<T: Serialize>(value: &T) -> Result<(), Box<dyn Error>> {
-    let mut text = json::to_json(value)?;
-    text.push(b'\n');
-    print(&text)
-}
-
 /// Returns the time in seconds since 1970.
 fn now() -> f64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     now.unwrap_or_default().as_secs_f64()
-}
-
-/// Replaces control characters, which could change what the terminal shows.
-fn printable(text: &str) -> String {
-    let is_unsafe = |character: char| character.is_control() && !matches!(character, '\n' | '\t');
-    text.replace(is_unsafe, "\u{fffd}")
 }
 
 /// Replaces this process by the program `mesos-NAME`, which is beside this one or in the `PATH`.

@@ -1,5 +1,6 @@
 //! The command-line programs: `mesos`, `mesos-execute` and `mesos-local`.
 
+mod agent_name;
 mod arguments;
 mod ask_agents;
 pub mod commands;
@@ -7,7 +8,9 @@ pub mod execute;
 pub mod find;
 mod listed_masters;
 pub mod local;
+mod output;
 mod release;
+mod scheduler;
 mod suggest;
 pub mod table;
 mod terminal;

@@ -10,7 +10,7 @@ use client::cluster::Cluster;
 use messages::v1;
 use messages::v1::{agent, master};
 
-use crate::commands::print_text;
+use crate::output::print_text;
 
 /// Maximum time for an agent's response.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(10);

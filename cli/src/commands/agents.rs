@@ -10,9 +10,10 @@ use messages::v1::master::response::get_agents::Agent;
 use model::Resources;
 use webui::format::{ago, amount, megabytes};
 
-use crate::commands::agent_name::{describe, id_of, missing};
-use crate::commands::operator::some_of;
-use crate::commands::{drain, now, print, print_json, print_text};
+use crate::agent_name::{describe, id_of, missing};
+use crate::commands::{drain, now};
+use crate::output::hints::program;
+use crate::output::{print, print_json, print_text, some_of};
 use crate::table::table;
 
 /// Maximum number of missing agents that are explained below the list.
@@ -136,7 +137,7 @@ async fn explain(cluster: &Cluster, missing: &[MissingAgent]) -> Result<String, 
         write!(
             text,
             "\n`{} agents --missing` lists all {}.",
-            super::hints::program(),
+            program(),
             missing.len()
         )?;
     }

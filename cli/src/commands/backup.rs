@@ -11,7 +11,8 @@ use daemon::store::replace_file;
 use daemon_log::{Contents, Subject, export, restore};
 use webui::format::ago;
 
-use crate::commands::{now, print, print_text};
+use crate::commands::now;
+use crate::output::{print, print_text};
 
 /// Time within which a server of ZooKeeper must respond.
 pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);

@@ -17,8 +17,8 @@ use setup::api::{CallError, operate};
 use setup::protocol::{Listing, Request};
 
 use self::facts::Facts;
-use crate::commands::hints::polish;
-use crate::commands::{print, print_text};
+use crate::output::hints::polish;
+use crate::output::{print, print_text};
 
 /// Checks a cluster.
 #[derive(Debug, Args)]

@@ -17,13 +17,13 @@ use scheduler_core::spec::units::parse_duration;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use super::agent_name::{describe, find_agent, find_missing, id_of, name_of};
-use super::hints::quote;
 use super::maintenance::is_scheduled;
-use super::operator::{POLL_INTERVAL, call, note, send, some_of};
-use super::workloads::evacuate::{Evacuate, Evacuated};
-use super::{print_hint, print_text};
+use super::operator::{POLL_INTERVAL, call, send};
+use crate::agent_name::{describe, find_agent, find_missing, id_of, name_of};
 use crate::find;
+use crate::output::hints::quote;
+use crate::output::{note, print_hint, print_text, some_of};
+use crate::scheduler::evacuate::{Evacuate, Evacuated};
 
 /// Time without progress after which the user is told what a drain can wait for.
 const STALL_NOTE_DELAY: Duration = Duration::from_secs(15);

@@ -6,8 +6,8 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use crate::commands::workloads::by_name;
 use crate::find::{TaskArguments, is_active};
+use crate::scheduler::by_name;
 use crate::terminal::{EndingSignals, Mode, SIGNAL_STATUS};
 use clap::Args;
 use client::agent_client::{AgentClient, Output};

@@ -14,14 +14,16 @@ use model::{Resource, Resources, sandbox, task_reason};
 use serde::Deserialize;
 use webui::format::ago;
 
+use crate::agent_name;
+use crate::agent_name::id_of;
 use crate::ask_agents::address_of;
-use crate::commands::agent_name::id_of;
-use crate::commands::hints::{polish, program};
 use crate::commands::inventory::describe;
 use crate::commands::lists::state_word;
 use crate::commands::usage::{self, Measure, agent_query, task_query};
-use crate::commands::workloads::by_name;
-use crate::commands::{agent_name, drain, now, print_json, print_text};
+use crate::commands::{drain, now};
+use crate::output::hints::{polish, program};
+use crate::output::{print_json, print_text};
+use crate::scheduler::by_name;
 use crate::suggest::did_you_mean;
 use crate::table::table;
 

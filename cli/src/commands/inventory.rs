@@ -13,8 +13,8 @@ use model::{Resource, Resources, Role};
 use tokio::time::{Instant, sleep};
 use webui::format::amounts;
 
-use super::agent_name::find_agent;
 use super::operator::{POLL_INTERVAL, call, send};
+use crate::agent_name::find_agent;
 
 /// Maximum time to wait for an agent to apply an operation.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(30);

@@ -23,11 +23,12 @@ use webui::format::{ago, amount, megabytes};
 use zookeeper::election;
 use zookeeper::health::Candidate;
 
+use crate::agent_name;
 use crate::commands::backup::SESSION_TIMEOUT;
-use crate::commands::operator::note;
-use crate::commands::workloads::by_name::is_listed;
-use crate::commands::{agent_name, connect, now, print_json, print_text};
+use crate::commands::{connect, now};
+use crate::output::{note, print_json, print_text};
 use crate::release;
+use crate::scheduler::by_name::is_listed;
 
 /// The option that all lists share.
 #[derive(Debug, Args)]

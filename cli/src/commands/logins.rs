@@ -13,9 +13,8 @@ use setup::commands::{AddFramework, parse_gateway};
 use setup::people::{ListedPerson, Rank, hash_password};
 use setup::protocol::{FRAMEWORK_PREFIX, Listing, Password, Request};
 
-use super::operator::note;
 use super::teams::with_access;
-use super::{print_hint, print_text};
+use crate::output::{note, print_hint, print_text};
 use crate::table::table;
 use crate::terminal::{EndingSignals, Mode};
 

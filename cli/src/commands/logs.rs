@@ -17,9 +17,9 @@ use task_names::{TaskName, shown};
 use self::file::SandboxFile;
 use self::output::{Closed, Output, Stream};
 use crate::commands::batch_log;
-use crate::commands::operator::note;
-use crate::commands::workloads::by_name::{self, Named};
 use crate::find::{self, TaskArguments};
+use crate::output::note;
+use crate::scheduler::by_name::{self, Named};
 
 /// Maximum number of tasks whose output is merged.
 const MAX_MERGED: usize = 100;

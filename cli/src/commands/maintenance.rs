@@ -18,10 +18,11 @@ use model::agent_name::AgentNames;
 use scheduler_core::spec::units::parse_duration;
 use webui::format::{ago, utc};
 
-use super::agent_name::{self, id_of, ip_of, names, no_agent};
-use super::operator::{ONLY_LISTS_HAVE_JSON, call, send, some_of};
-use super::workloads::evacuate::Evacuate;
-use super::{now, print_json, print_text};
+use super::now;
+use super::operator::{ONLY_LISTS_HAVE_JSON, call, send};
+use crate::agent_name::{self, id_of, ip_of, names, no_agent};
+use crate::output::{print_json, print_text, some_of};
+use crate::scheduler::evacuate::Evacuate;
 use crate::table::table;
 
 const NANOS_PER_SECOND: f64 = 1e9;

@@ -17,9 +17,9 @@ use setup::api::{operate, selected};
 use setup::protocol::{Listing, Request};
 use setup::{TokenKind, defaults};
 
-use super::agent_name::{id_of, missing};
-use super::operator::{call, note, send};
-use super::{print_hint, print_text};
+use super::operator::{call, send};
+use crate::agent_name::{id_of, missing};
+use crate::output::{note, print_hint, print_text};
 use crate::table::table;
 
 /// Makes a token.

@@ -1,8 +1,6 @@
 //! Code that the commands for operators share: making calls and parsing arguments.
 
 use std::error::Error;
-use std::fmt::Write as _;
-use std::io::{self, Write as _};
 use std::time::Duration;
 
 use client::cluster::{Cluster, ClusterError};
@@ -10,18 +8,12 @@ use messages::v1::master::{Call, Response, call::Type};
 use model::resources::advice;
 use model::{Resources, Role};
 
-use crate::commands::hints::polish;
-use crate::commands::printable;
-
 /// Interval for checking whether the cluster has carried out a change.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Error for `--json` together with a change.
 pub(super) const ONLY_LISTS_HAVE_JSON: &str =
     "--json works only for the list, without a subcommand";
-
-/// Maximum number of items that a message names.
-const MAX_NAMED: usize = 10;
 
 /// Returns a call of this type without arguments.
 pub(super) fn call(kind: Type) -> Call {
@@ -47,20 +39,6 @@ pub(super) async fn send(cluster: &Cluster, call: Call) -> Result<Response, Box<
     })
 }
 
-/// Writes a line that is not the command's result to standard error.
-pub(super) fn note(line: &str) {
-    let _ = writeln!(io::stderr(), "{}", printable(&polish(line)));
-}
-
-/// Joins the first few items by commas.
-pub(super) fn some_of(items: &[String]) -> String {
-    let mut text = items.get(..MAX_NAMED).unwrap_or(items).join(", ");
-    if items.len() > MAX_NAMED {
-        let _ = write!(text, ", … ({} in all)", items.len());
-    }
-    text
-}
-
 /// Parses resources such as `cpus:1;mem:32`, and explains common mistakes.
 pub(super) fn parse_resources(text: &str) -> Result<Resources, String> {
     if let Some(advice) = advice(text) {
@@ -75,16 +53,4 @@ pub(super) fn parse_resources(text: &str) -> Result<Resources, String> {
         return Err("the role is an argument of its own: leave it out here".to_owned());
     }
     Ok(resources)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_lists_are_cut() {
-        let items: Vec<_> = (0..12).map(|number| number.to_string()).collect();
-        assert_eq!(some_of(&items[..2]), "0, 1");
-        assert!(some_of(&items).ends_with("8, 9, … (12 in all)"));
-    }
 }

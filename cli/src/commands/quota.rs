@@ -15,7 +15,7 @@ use webui::format::amounts;
 
 use super::operator::{ONLY_LISTS_HAVE_JSON, call, send};
 use super::roles::{self, RoleState, cell};
-use super::{print_json, print_text};
+use crate::output::{print_json, print_text};
 use crate::table::table;
 
 /// Guarantees or limits, by resource name.

@@ -11,7 +11,7 @@ use model::{Resource, Resources, Role};
 
 use super::inventory::{Inventory, describe, principal, take};
 use super::operator::{call, parse_resources};
-use super::print_text;
+use crate::output::print_text;
 use crate::table::table;
 
 /// Reserves resources, or lists the reservations.

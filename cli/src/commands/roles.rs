@@ -14,7 +14,7 @@ use serde_json::Value;
 use webui::format::{amounts, percent};
 
 use super::operator::{ONLY_LISTS_HAVE_JSON, call, send};
-use super::print_text;
+use crate::output::print_text;
 use crate::table::table;
 
 /// Lists roles, or sets a weight.

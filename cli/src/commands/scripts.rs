@@ -11,7 +11,7 @@ use client::http_client::Authorization;
 use messages::v1::master::{Call, call::Type};
 
 use crate::commands::logs::Logs;
-use crate::commands::print_text;
+use crate::output::print_text;
 
 /// Names a file in a task's sandbox.
 #[derive(Debug, Args)]

@@ -14,11 +14,9 @@ use model::task_reason;
 use scheduler_core::spec::units::parse_duration;
 use task_names::TaskName;
 
-use crate::commands::hints::quote;
-use crate::commands::operator::note;
-use crate::commands::print_text;
-use crate::commands::workloads::by_name;
-use crate::commands::workloads::scheduler::Scheduler;
+use crate::output::hints::quote;
+use crate::output::{note, print_text};
+use crate::scheduler::{Scheduler, by_name};
 
 /// Interval for checking whether a task has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

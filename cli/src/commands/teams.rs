@@ -17,8 +17,8 @@ use tokio::time::{sleep, timeout};
 
 use super::logins::{invitation, own_gateway, warn_of_namesakes};
 use super::quota::{Bounds, parse_bounds, remove_if_set, set_limit};
-use super::workloads::scheduler::Scheduler;
-use super::{print_hint, print_text};
+use crate::output::{print_hint, print_text};
+use crate::scheduler::Scheduler;
 use crate::table::table;
 
 /// The member of a new team for which none is named.

@@ -11,13 +11,13 @@ use model::usage::{Amounts, ClusterUsage, TaskUsage};
 use runtime_core::percent::encode;
 use task_names::TaskName;
 
-use crate::commands::agent_name::{find_agent, id_of};
-use crate::commands::hints::program;
-use crate::commands::operator::note;
+use crate::agent_name::{find_agent, id_of};
 use crate::commands::usage::{self, Measure, agent_query, task_query};
-use crate::commands::workloads::by_name::is_listed;
-use crate::commands::{print, print_text, watch};
+use crate::commands::watch;
 use crate::find;
+use crate::output::hints::program;
+use crate::output::{note, print, print_text};
+use crate::scheduler::by_name::is_listed;
 use crate::table::Narrowing;
 
 /// Time between two tables of `--watch`. Agents take a sample as often.

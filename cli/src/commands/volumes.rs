@@ -17,14 +17,14 @@ use scheduler_formats::status::VolumeStatus;
 use task_names::shown;
 use webui::format::megabytes;
 
-use super::agent_name::names;
-use super::hints::quote;
 use super::inventory::{Inventory, describe, disk_root, is_on_disk, principal, take};
-use super::operator::{ONLY_LISTS_HAVE_JSON, call, note, some_of};
+use super::operator::{ONLY_LISTS_HAVE_JSON, call};
 use super::reserve::parse_role;
-use super::workloads::volumes::ServiceVolumes;
-use super::{print_json, print_text};
+use crate::agent_name::names;
 use crate::find;
+use crate::output::hints::quote;
+use crate::output::{note, print_json, print_text, some_of};
+use crate::scheduler::volumes::ServiceVolumes;
 use crate::table::Narrowing;
 
 /// Lists or changes persistent volumes.

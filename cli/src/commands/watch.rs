@@ -10,7 +10,7 @@ use rustix::termios::{LocalModes, SpecialCodeIndex, tcgetpgrp};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
-use crate::commands::printable;
+use crate::output::printable;
 use crate::table::wrap;
 use crate::terminal::{self, EndingSignals, Mode, Size};
 

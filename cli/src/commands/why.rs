@@ -15,11 +15,10 @@ use self::offers::explain_framework;
 use self::task::explain_task;
 use crate::ask_agents::ended_tasks;
 use crate::commands::batch_log;
-use crate::commands::operator::note;
-use crate::commands::print_text;
-use crate::commands::workloads::by_name::{self, Named, Selected};
-use crate::commands::workloads::owners::Owners;
 use crate::find::{self, TaskArguments};
+use crate::output::{note, print_text};
+use crate::scheduler::by_name::{self, Named, Selected};
+use crate::scheduler::owners::Owners;
 use crate::suggest::did_you_mean;
 
 /// Maximum number of tasks that are explained for one name.

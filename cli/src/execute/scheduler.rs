@@ -9,10 +9,10 @@ use model::Resources;
 use runtime::{Actor, Context, Declaration};
 use tokio::sync::mpsc;
 
-use crate::commands::hints::plain_resources;
 use crate::execute::offer::launch;
 use crate::execute::progress::{Progress, describe};
 use crate::execute::work::Work;
+use crate::output::hints::plain_resources;
 
 /// Maximum time until the master accepts the first subscription.
 const SUBSCRIPTION_TIME: Duration = Duration::from_secs(30);

@@ -15,9 +15,9 @@ use super::facts::{Daemon, Facts, HOARDING_SECS, Kind};
 use super::probe::Metrics;
 use super::zookeeper::Ensemble;
 use super::{Finding, Level};
-use crate::commands::agent_name::name_of;
-use crate::commands::hints::quote;
-use crate::commands::operator::some_of;
+use crate::agent_name::name_of;
+use crate::output::hints::quote;
+use crate::output::some_of;
 
 /// Difference between two clocks from which they are reported.
 const MAX_CLOCK_SKEW_SECS: f64 = 2.0;

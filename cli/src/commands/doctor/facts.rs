@@ -18,11 +18,11 @@ use webui::is_scheduler;
 use super::probe::{self, Answer};
 use super::schedulers::{TrustedSchedulers, advertised};
 use super::zookeeper::{self, Candidate, Ensemble};
+use crate::agent_name::{self, id_of};
 use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
-use crate::commands::agent_name::{self, id_of};
 use crate::commands::operator::call;
-use crate::commands::workloads::survey::Survey;
 use crate::release;
+use crate::scheduler::survey::Survey;
 
 /// Maximum time for asking all daemons.
 const PROBES_TIMEOUT: Duration = Duration::from_secs(20);

@@ -5,7 +5,7 @@ use client::http_client::Client;
 
 use super::probe;
 use super::zookeeper::Candidate;
-use crate::commands::workloads::scheduler::named_address;
+use crate::scheduler::named_address;
 
 /// The addresses of the scheduler that the user has named, and of those that stand for election with it.
 pub(super) struct TrustedSchedulers(Vec<String>);

@@ -11,7 +11,8 @@ use runtime::inspect::{ActorView, EventView, NodeView, Party, PeerView, WaitKind
 
 use super::node_client::NodeClient;
 use super::time;
-use crate::commands::{print, print_text, watch};
+use crate::commands::watch;
+use crate::output::{print, print_text};
 use crate::table::{Narrowing, table};
 
 /// Time without an answer from which a peer counts as silent.

@@ -10,7 +10,7 @@ use http::{Method, StatusCode};
 use messages::v1::master::{Call, call::Type};
 use serde::de::DeserializeOwned;
 
-use crate::commands::agent_name::find_agent;
+use crate::agent_name::find_agent;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -23,9 +23,9 @@ use tokio::time::{Instant, sleep};
 
 use super::node_client::NodeClient;
 use super::{actors, waterfall};
-use crate::commands::print_text;
-use crate::commands::workloads::owners::Owners;
 use crate::find::all_tasks;
+use crate::output::print_text;
+use crate::scheduler::owners::Owners;
 
 /// The text before the task's ID in the title of a launch.
 const TITLE: &str = "Launch of ";

@@ -9,8 +9,8 @@ use task_names::shown;
 use tokio::time::{Instant, sleep};
 
 use super::output::Output;
-use crate::commands::operator::note;
 use crate::find::is_active;
+use crate::output::note;
 
 /// Interval for asking for more output.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

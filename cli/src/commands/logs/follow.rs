@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::file::Outage;
 use super::output::Closed;
 use super::{Logs, MAX_MERGED, MISSING_OUTPUT};
-use crate::commands::operator::note;
-use crate::commands::workloads::by_name::Selected;
-use crate::commands::workloads::launches::Launch;
+use crate::output::note;
+use crate::scheduler::by_name::Selected;
+use crate::scheduler::launches::Launch;
 
 /// Minimum time between two requests for the master's tasks.
 const LIST_INTERVAL: Duration = Duration::from_secs(1);

@@ -13,8 +13,9 @@ use model::{Resources, Role};
 use runtime_core::percent;
 use scheduler_formats::status::Demand;
 
-use crate::commands::hints::polish;
-use crate::commands::operator::{call, some_of};
+use crate::commands::operator::call;
+use crate::output::hints::polish;
+use crate::output::some_of;
 use crate::table::table;
 
 /// Maximum number of agents in the table for a service or job. The causes below it cover all.

@@ -10,8 +10,8 @@ use model::task_state::TaskStateExt as _;
 use scheduler_formats::status::FailureStatus;
 use task_names::{TaskName, shown};
 
-use crate::commands::hints::polish;
 use crate::find;
+use crate::output::hints::polish;
 
 /// Number of lines of a failed task's standard error to show.
 const STDERR_LINES: usize = 10;

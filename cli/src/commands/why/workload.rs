@@ -9,10 +9,10 @@ use scheduler_formats::status::{Demand, Status};
 
 use super::offers::explain_offers;
 use super::task::{advice, explain_failure, explain_task};
-use crate::commands::hints::polish;
-use crate::commands::workloads::owners::Owners;
-use crate::commands::workloads::scheduler::Scheduler;
-use crate::commands::workloads::status::{details, overview};
+use crate::output::hints::polish;
+use crate::output::status::{details, overview};
+use crate::scheduler::Scheduler;
+use crate::scheduler::owners::Owners;
 
 /// Maximum number of further workloads that are explained: those waited for, or a group's members.
 const MAX_FURTHER: usize = 10;

@@ -6,9 +6,9 @@ use clap::Args;
 use scheduler_formats::status::InstanceAddresses;
 use task_names::TaskName;
 
-use super::scheduler::Scheduler;
 use super::subject::Subject;
-use crate::commands::print_text;
+use crate::output::print_text;
+use crate::scheduler::Scheduler;
 
 #[derive(Debug, Args)]
 pub(crate) struct Addresses {

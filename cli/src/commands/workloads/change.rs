@@ -10,13 +10,13 @@ use scheduler_formats::status::{Receipt, RunInputs};
 use tokio::time::sleep;
 
 use super::rollout::Watch;
-use super::scheduler::{Scheduler, Selection};
 use super::sources::assignment;
-use super::status::{headline, overview};
 use super::subject::{Subject, whole};
-use crate::commands::hints::quote;
 use crate::commands::operator::POLL_INTERVAL;
-use crate::commands::{print_hint, print_text};
+use crate::output::hints::quote;
+use crate::output::status::{headline, overview};
+use crate::output::{print_hint, print_text};
+use crate::scheduler::{Scheduler, Selection};
 
 #[derive(Debug, Args)]
 pub(crate) struct Scale {

@@ -7,12 +7,11 @@ use http::Method;
 use scheduler_formats::Definitions;
 use scheduler_formats::status::{Receipt, Status};
 
-use super::owners;
 use super::rollout::Watch;
-use super::scheduler::{Scheduler, SchedulerError};
 use super::sources::SourceArguments;
-use crate::commands::operator::note;
-use crate::commands::{print_hint, print_text};
+use crate::output::status::headline;
+use crate::output::{note, print_hint, print_text};
+use crate::scheduler::{Scheduler, SchedulerError, owners};
 
 #[derive(Debug, Args)]
 pub(crate) struct Deploy {
@@ -75,7 +74,7 @@ impl Deploy {
             if status.is_troubled && !status.is_job {
                 troubled.get_or_insert(&definition.name);
             }
-            print_text(&super::status::headline(&status))?;
+            print_text(&headline(&status))?;
             advice.extend(status.advice.map(|it| format!("{it}\n")));
         }
         print_hint(&advice)?;

@@ -1,32 +1,25 @@
 //! The commands for services and jobs, which `mesos-scheduler` runs.
 
 mod addresses;
-pub(super) mod by_name;
 mod change;
 mod deploy;
 mod env_file;
-pub(super) mod evacuate;
-pub(super) mod launches;
 mod local_files;
-pub(super) mod owners;
 mod rollout;
-pub(super) mod scheduler;
 mod secret;
 mod sources;
 mod state;
-pub(super) mod status;
+mod status;
 mod subject;
-pub(super) mod survey;
 mod versions;
-pub(super) mod volumes;
 
 use std::error::Error;
 
 use clap::Subcommand;
 use client::cluster::Cluster;
-
-use scheduler::Scheduler;
 use scheduler_core::Name;
+
+use crate::scheduler::{Scheduler, owners};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {

@@ -11,10 +11,10 @@ use scheduler_core::state::Outcome;
 use scheduler_formats::status::{DeploymentStatus, Status, VersionStatus};
 use tokio::time::{sleep, timeout};
 
-use super::scheduler::Scheduler;
-use crate::commands::operator::{POLL_INTERVAL, note};
+use crate::commands::operator::POLL_INTERVAL;
 use crate::commands::why::task::explain_failure;
-use crate::commands::{print_hint, print_text};
+use crate::output::{note, print_hint, print_text};
+use crate::scheduler::Scheduler;
 
 /// Maximum time for finding the name that a hint needs.
 const HINT_TIMEOUT: Duration = Duration::from_secs(2);

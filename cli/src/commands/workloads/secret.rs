@@ -11,9 +11,9 @@ use scheduler_formats::status::Receipt;
 use serde::Deserialize;
 
 use super::rollout::Watch;
-use super::scheduler::Scheduler;
-use crate::commands::hints::quote;
-use crate::commands::print_text;
+use crate::output::hints::quote;
+use crate::output::print_text;
+use crate::scheduler::Scheduler;
 use crate::table::table;
 
 /// Maximum number of bytes to read. The scheduler's own limit is lower, and it reports that.

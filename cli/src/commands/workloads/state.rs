@@ -20,11 +20,11 @@ use task_names::TaskName;
 use tokio::time::timeout;
 use webui::is_scheduler;
 
-use super::scheduler::Scheduler;
-use super::status::headline;
-use crate::commands::operator::note;
-use crate::commands::{backup, hints, print_hint, print_text};
+use crate::commands::backup;
 use crate::find::is_active;
+use crate::output::status::headline;
+use crate::output::{hints, note, print_hint, print_text};
+use crate::scheduler::Scheduler;
 
 /// Maximum time for which a restore waits for the master. It also works without one.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(15);

@@ -1,25 +1,17 @@
 //! `mesos status`.
 
 use std::error::Error;
-use std::fmt::Write as _;
 
 use clap::Args;
 use scheduler_core::Name;
-use scheduler_formats::status::{InstanceStatus, RunStatus, Status, VolumeStatus};
-use task_names::shown_in;
-use webui::format::megabytes;
+use scheduler_formats::status::Status;
 
-use super::owners::{candidates, workload_of};
-use super::scheduler::{Scheduler, Selection};
-use super::volumes::resolve_folders;
-use crate::commands::hints::polish;
-use crate::commands::operator::{note, some_of};
-use crate::commands::{print_hint, print_text};
+use crate::output::status::{details, overview, row};
+use crate::output::{note, print_hint, print_text};
+use crate::scheduler::owners::{candidates, workload_of};
+use crate::scheduler::volumes::resolve_folders;
+use crate::scheduler::{Scheduler, Selection};
 use crate::table::table;
-use crate::terminal;
-
-/// Number of runs, and of earlier versions, to show. `--json` has all that are kept.
-const MAX_HISTORY: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {
@@ -101,139 +93,4 @@ impl Show {
             all => overview(all),
         })
     }
-}
-
-/// Returns a table with a row for each workload.
-pub(crate) fn overview(all: Vec<Status>) -> String {
-    let rows = Vec::from_iter(all.into_iter().map(row));
-    table(["NAME", "KIND", "STATE"], &rows)
-}
-
-fn row(status: Status) -> [String; 3] {
-    let kind = if status.is_job { "job" } else { "service" };
-    [status.name, kind.to_owned(), polish(&status.summary)]
-}
-
-/// Returns a line with the state and the first addresses.
-pub(super) fn headline(status: &Status) -> String {
-    let running = status
-        .instances
-        .iter()
-        .filter(|it| matches!(&*it.state, "healthy" | "running"));
-    let addresses = running.filter_map(|it| it.addresses.first().filter(|it| it.contains(':')));
-    let addresses = Vec::from_iter(addresses.cloned());
-    let mut text = format!("{} {}", status.name, status.summary);
-    if !addresses.is_empty() {
-        let _ = write!(text, ", at {}", some_of(&addresses));
-        text.extend(published(status).map(|it| format!(" and {it}")));
-    }
-    text + "\n"
-}
-
-fn published(status: &Status) -> Option<String> {
-    let ports = Vec::from_iter(status.published.iter().map(u16::to_string));
-    (!ports.is_empty()).then(|| format!("port {} of every agent", ports.join(", ")))
-}
-
-pub(crate) fn details(status: &Status) -> String {
-    let mut text = format!("{} {}\n", status.name, polish(&status.summary));
-    let earlier = Vec::from_iter(status.versions.iter().skip(1).take(MAX_HISTORY).cloned());
-    let facts = [
-        ("runs", Some(status.command.trim().replace('\n', "; "))),
-        ("published", published(status)),
-        ("when", status.trigger.clone()),
-        ("next run", status.next_run.clone()),
-        ("version", Some(status.version.clone())),
-        ("earlier", (!earlier.is_empty()).then(|| earlier.join(", "))),
-        (
-            "last failure",
-            status
-                .last_failure
-                .as_ref()
-                .map(|it| format!("{} {}", it.time, polish(&it.message))),
-        ),
-    ];
-    for (name, value) in facts
-        .into_iter()
-        .filter_map(|(name, value)| Some((name, value?)))
-    {
-        let _ = writeln!(text, "  {name:<13}{value}");
-    }
-    if !status.instances.is_empty() {
-        let _ = write!(text, "\n{}", instance_table(status));
-    }
-    if let Some(problem) = status.instances.iter().find_map(|it| it.problem.as_ref()) {
-        let _ = writeln!(text, "A health check fails: {problem}");
-    }
-    if !status.volumes.is_empty() {
-        let rows = Vec::from_iter(status.volumes.iter().map(volume_row));
-        let titles = ["VOLUME", "INSTANCE", "STATE", "SIZE", "HOST", "FOLDER"];
-        let _ = write!(text, "\n{}", table(titles, &rows));
-    }
-    if let Some(advice) = &status.advice {
-        let _ = writeln!(text, "\n{}", polish(advice));
-    }
-    if !status.runs.is_empty() {
-        let rows = Vec::from_iter(status.runs.iter().take(MAX_HISTORY).map(run_row));
-        let _ = write!(
-            text,
-            "\n{}",
-            table(["RUN", "DUE", "TOOK", "ATTEMPTS", "RESULT"], &rows)
-        );
-    }
-    text
-}
-
-fn instance_table(status: &Status) -> String {
-    let rows = status.instances.iter();
-    let rows = rows.map(|it| instance_row(&status.name, it));
-    if terminal::size().is_none() {
-        // Scripts expect the state in the first column, and the task's ID in the last.
-        let titles = ["STATE", "ADDRESSES", "AGE", "VERSION", "INSTANCE", "TASK"];
-        return table(titles, &Vec::from_iter(rows));
-    }
-    let rows = rows
-        .map(|[state, addresses, age, version, name, _]| [name, state, addresses, age, version]);
-    let titles = ["INSTANCE", "STATE", "ADDRESSES", "AGE", "VERSION"];
-    table(titles, &Vec::from_iter(rows))
-}
-
-fn instance_row(workload: &str, it: &InstanceStatus) -> [String; 6] {
-    [
-        it.state.clone(),
-        it.addresses.join(" "),
-        it.age.clone(),
-        it.version.clone(),
-        shown_in(workload, it.task_id.as_str()),
-        it.task_id.to_string(),
-    ]
-}
-
-fn volume_row(it: &VolumeStatus) -> [String; 6] {
-    let size = it.megabytes.map(|size| megabytes(size as f64));
-    let folder = match &it.folder {
-        Some(folder) if folder.starts_with('/') => folder.clone(),
-        Some(folder) => format!("WORK_DIR/{folder}"),
-        None => format!("…/{}", it.id),
-    };
-    let (path, state, host) = (it.path.clone(), it.state.clone(), it.host.clone());
-    [
-        path,
-        it.instance_name(),
-        state,
-        size.unwrap_or_default(),
-        host,
-        folder,
-    ]
-}
-
-fn run_row(it: &RunStatus) -> [String; 5] {
-    [
-        &it.number.to_string(),
-        &it.due,
-        &it.took,
-        &it.attempts.to_string(),
-        &polish(&it.result),
-    ]
-    .map(String::clone)
 }

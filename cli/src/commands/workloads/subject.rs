@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use scheduler_core::{BadName, Name};
 
-use super::owners::workload_of;
+use crate::scheduler::owners::workload_of;
 
 /// A service, job or group, or one of its instances or runs.
 #[derive(Debug, Clone)]

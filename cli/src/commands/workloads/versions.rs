@@ -8,11 +8,10 @@ use scheduler_core::{Name, Version};
 use scheduler_formats::Shown;
 use scheduler_formats::status::VersionStatus;
 
-use super::scheduler::{Scheduler, Selection};
 use super::subject::whole;
-use crate::commands::hints::polish;
-use crate::commands::operator::note;
-use crate::commands::print_text;
+use crate::output::hints::polish;
+use crate::output::{note, print_text};
+use crate::scheduler::{Scheduler, Selection};
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {

@@ -1,5 +1,12 @@
 //! A client of the scheduler's `/v1` API. It finds the leading scheduler through the master.
 
+pub(crate) mod by_name;
+pub(crate) mod evacuate;
+pub(crate) mod launches;
+pub(crate) mod owners;
+pub(crate) mod survey;
+pub(crate) mod volumes;
+
 use std::cell::RefCell;
 use std::env;
 use std::time::Duration;
@@ -21,7 +28,7 @@ use webui::is_scheduler;
 use crate::ask_agents::master_flags;
 
 /// The variable that selects one of several schedulers.
-pub(super) const CHOICE: &str = "MESOS_SCHEDULER";
+const CHOICE: &str = "MESOS_SCHEDULER";
 
 /// Time for which a request is repeated, so that another scheduler can take over.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);

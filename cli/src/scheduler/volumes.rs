@@ -13,9 +13,9 @@ use messages::v1::agent::{Call, call};
 use scheduler_core::VolumeId;
 use scheduler_formats::status::VolumeStatus;
 
-use super::scheduler::Scheduler;
+use super::Scheduler;
+use crate::agent_name::id_of;
 use crate::ask_agents::{address_of, login_for_agents, master_flags, within};
-use crate::commands::agent_name::id_of;
 
 /// Maximum time for asking agents for their folders.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -71,7 +71,7 @@ impl<'a> ServiceVolumes<'a> {
 }
 
 /// Makes the folders of volumes absolute, if their agents tell their `--work_dir`.
-pub(super) async fn resolve_folders(cluster: &Cluster, volumes: &mut [VolumeStatus]) {
+pub(crate) async fn resolve_folders(cluster: &Cluster, volumes: &mut [VolumeStatus]) {
     if volumes.is_empty() {
         return;
     }

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use scheduler_formats::status::Status;
 use tokio::time::timeout;
 
-use super::scheduler::{Scheduler, SchedulerError};
+use super::{Scheduler, SchedulerError};
 
 /// Maximum time for a scheduler's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);

@@ -14,11 +14,11 @@ use task_names::{TaskName, shown};
 
 use super::launches::{self, Launch};
 use super::owners::Owners;
-use super::scheduler::{Scheduler, id};
+use super::{Scheduler, id};
 use crate::ask_agents::ended_tasks;
-use crate::commands::hints::quote;
-use crate::commands::operator::{note, some_of};
 use crate::find::{TaskArguments, all_tasks, is_active};
+use crate::output::hints::quote;
+use crate::output::{note, some_of};
 
 /// The meaning of a name.
 pub(crate) enum Named {

@@ -15,11 +15,10 @@ use scheduler_core::spec::units::parse_duration;
 use scheduler_formats::status::Evacuation;
 use tokio::time::{Instant, sleep};
 
-use super::scheduler::{Scheduler, SchedulerError, id};
-use crate::commands::agent_name::id_of;
-use crate::commands::operator::{note, some_of};
-use crate::commands::print_text;
+use super::{Scheduler, SchedulerError, id};
+use crate::agent_name::id_of;
 use crate::find::is_active;
+use crate::output::{note, print_text, some_of};
 
 /// Interval of the requests. Each makes a scheduler avoid the agent for another minute.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

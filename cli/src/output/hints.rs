@@ -11,7 +11,7 @@ const COMMAND: &str = "`mesos ";
 static MASTER_FLAG: OnceLock<String> = OnceLock::new();
 
 /// Records that this command uses another master than the default.
-pub(super) fn set_master(master: &str) {
+pub(crate) fn set_master(master: &str) {
     MASTER_FLAG.get_or_init(|| master_flag(master));
 }
 

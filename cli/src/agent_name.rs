@@ -11,18 +11,18 @@ use serde::Deserialize;
 use crate::suggest::did_you_mean;
 
 /// Returns an agent's ID.
-pub(super) fn id_of(agent: &Agent) -> &str {
+pub(crate) fn id_of(agent: &Agent) -> &str {
     agent.agent_info.id.as_ref().map_or("", |id| &id.value)
 }
 
 /// Returns an agent's IP address.
-pub(super) fn ip_of(agent: &Agent) -> Option<&str> {
+pub(crate) fn ip_of(agent: &Agent) -> Option<&str> {
     let (_, address) = agent.pid().split_once('@')?;
     Some(address.rsplit_once(':')?.0.trim_matches(['[', ']']))
 }
 
 /// Returns the names of a registered agent.
-pub(super) fn names(agent: &Agent) -> AgentNames<'_> {
+pub(crate) fn names(agent: &Agent) -> AgentNames<'_> {
     AgentNames {
         id: id_of(agent),
         hostname: &agent.agent_info.hostname,
@@ -31,7 +31,7 @@ pub(super) fn names(agent: &Agent) -> AgentNames<'_> {
 }
 
 /// Returns the names of a missing agent.
-pub(super) fn names_of_missing(agent: &MissingAgent) -> AgentNames<'_> {
+pub(crate) fn names_of_missing(agent: &MissingAgent) -> AgentNames<'_> {
     AgentNames {
         id: agent.id.as_str(),
         hostname: agent.hostname.as_deref().unwrap_or_default(),
@@ -40,7 +40,7 @@ pub(super) fn names_of_missing(agent: &MissingAgent) -> AgentNames<'_> {
 }
 
 /// Returns the one of these agents that has the name, if any.
-pub(super) fn select<'a>(
+pub(crate) fn select<'a>(
     agents: &'a [Agent],
     name: &str,
 ) -> Result<Option<&'a Agent>, SeveralAgents> {
@@ -49,7 +49,7 @@ pub(super) fn select<'a>(
 }
 
 /// Finds the only registered agent with this name.
-pub(super) async fn find_agent(cluster: &Cluster, name: &str) -> Result<Agent, Box<dyn Error>> {
+pub(crate) async fn find_agent(cluster: &Cluster, name: &str) -> Result<Agent, Box<dyn Error>> {
     let all = cluster.agents().await?.agents;
     if let Some(agent) = select(&all, name)? {
         return Ok(agent.clone());
@@ -59,7 +59,7 @@ pub(super) async fn find_agent(cluster: &Cluster, name: &str) -> Result<Agent, B
 }
 
 /// Returns the message for a name that none of the agents has.
-pub(super) fn no_agent(name: &str, agents: &[Agent]) -> String {
+pub(crate) fn no_agent(name: &str, agents: &[Agent]) -> String {
     let hosts = agents.iter().map(|it| it.agent_info.hostname.as_str());
     format!(
         "No registered agent has the host name or ID '{name}'. `mesos agents` lists them{}",
@@ -69,7 +69,7 @@ pub(super) fn no_agent(name: &str, agents: &[Agent]) -> String {
 
 /// Returns the agents that are missing and may return, the latest first. A master of Apache Mesos
 /// names none.
-pub(super) async fn missing(cluster: &Cluster) -> Result<Vec<MissingAgent>, ClusterError> {
+pub(crate) async fn missing(cluster: &Cluster) -> Result<Vec<MissingAgent>, ClusterError> {
     #[derive(Deserialize)]
     struct Response {
         agents: Vec<MissingAgent>,
@@ -85,7 +85,7 @@ pub(super) async fn missing(cluster: &Cluster) -> Result<Vec<MissingAgent>, Clus
 }
 
 /// Finds the only missing agent with this name. Returns `None` if the name means a connected agent, or none.
-pub(super) async fn find_missing(
+pub(crate) async fn find_missing(
     cluster: &Cluster,
     name: &str,
 ) -> Result<Option<MissingAgent>, Box<dyn Error>> {
@@ -98,12 +98,12 @@ pub(super) async fn find_missing(
 }
 
 /// Returns the host name of a missing agent, or its ID if that is all that the master knows.
-pub(super) fn name_of(agent: &MissingAgent) -> &str {
+pub(crate) fn name_of(agent: &MissingAgent) -> &str {
     agent.hostname.as_deref().unwrap_or(agent.id.as_str())
 }
 
 /// Returns a sentence such as `node1 is unreachable: health check timed out.`
-pub(super) fn describe(agent: &MissingAgent) -> String {
+pub(crate) fn describe(agent: &MissingAgent) -> String {
     let address = agent.address.map(|it| format!(" at {it}"));
     let (name, address) = (name_of(agent), address.unwrap_or_default());
     format!(
@@ -114,7 +114,7 @@ pub(super) fn describe(agent: &MissingAgent) -> String {
 }
 
 /// Describes the missing agent with this name, if there is one.
-pub(super) async fn absence(cluster: &Cluster, name: &str) -> Option<String> {
+pub(crate) async fn absence(cluster: &Cluster, name: &str) -> Option<String> {
     let missing = missing(cluster).await.ok()?;
     let found = missing
         .iter()

@@ -9,7 +9,7 @@ use scheduler_core::Name;
 use scheduler_formats::Definitions;
 use scheduler_formats::status::Status;
 
-use super::scheduler::{CHOICE, Scheduler, SchedulerError, Selection};
+use super::{CHOICE, Scheduler, SchedulerError, Selection};
 
 /// The answers of the schedulers to a name.
 #[derive(Default)]
@@ -21,7 +21,7 @@ pub(crate) struct Owners<'a> {
 }
 
 /// Returns the scheduler that the user has chosen, or else all that are connected.
-pub(super) async fn candidates(cluster: &Cluster) -> Result<Vec<Scheduler<'_>>, ClusterError> {
+pub(crate) async fn candidates(cluster: &Cluster) -> Result<Vec<Scheduler<'_>>, ClusterError> {
     let chosen = Scheduler::optional(cluster);
     let all = match chosen.choice() {
         "" => Scheduler::all(cluster, |it| it.connected).await?,
@@ -32,7 +32,7 @@ pub(super) async fn candidates(cluster: &Cluster) -> Result<Vec<Scheduler<'_>>, 
 
 /// Returns the scheduler for a command about `name`. A command that changes something does not guess
 /// while another scheduler, which may have the same name, is silent.
-pub(super) async fn owner<'a>(
+pub(crate) async fn owner<'a>(
     cluster: &'a Cluster,
     name: &Name,
     is_change: bool,
@@ -59,7 +59,7 @@ pub(super) async fn owner<'a>(
 }
 
 /// Returns the scheduler that has some of the definitions, or else their groups.
-pub(super) async fn for_deployment<'a>(
+pub(crate) async fn for_deployment<'a>(
     cluster: &'a Cluster,
     found: &Definitions,
 ) -> Result<Scheduler<'a>, Box<dyn Error>> {
@@ -147,6 +147,6 @@ impl<'a> Owners<'a> {
 }
 
 /// Parses the name of a service, job or group, or takes it from that of an instance.
-pub(super) fn workload_of(text: &str) -> Result<Name, scheduler_core::BadName> {
+pub(crate) fn workload_of(text: &str) -> Result<Name, scheduler_core::BadName> {
     text.split('@').next().unwrap_or_default().parse()
 }

@@ -1,0 +1,72 @@
+//! Prints the results and messages of commands.
+
+pub(crate) mod hints;
+pub(crate) mod status;
+
+use std::error::Error;
+use std::fmt::Write as _;
+use std::io::{self, Write as _};
+
+use messages::json;
+use serde::Serialize;
+
+/// Maximum number of items that a message names.
+const MAX_NAMED: usize = 10;
+
+/// Writes to standard output. A reader that closes its end early, such as `head`, is no error.
+pub(crate) fn print(text: &[u8]) -> Result<(), Box<dyn Error>> {
+    let mut stdout = io::stdout().lock();
+    match stdout.write_all(text).and_then(|()| stdout.flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Writes a text that may contain names and messages of tasks.
+pub(crate) fn print_text(text: &str) -> Result<(), Box<dyn Error>> {
+    print(printable(text).as_bytes())
+}
+
+/// Writes a message that may name a command to run next.
+pub(crate) fn print_hint(message: &str) -> Result<(), Box<dyn Error>> {
+    print_text(&hints::polish(message))
+}
+
+/// Writes a value as a line of JSON.
+pub(crate) fn print_json<T: Serialize>(value: &T) -> Result<(), Box<dyn Error>> {
+    let mut text = json::to_json(value)?;
+    text.push(b'\n');
+    print(&text)
+}
+
+/// Writes a line that is not the command's result to standard error.
+pub(crate) fn note(line: &str) {
+    let _ = writeln!(io::stderr(), "{}", printable(&hints::polish(line)));
+}
+
+/// Joins the first few items by commas.
+pub(crate) fn some_of(items: &[String]) -> String {
+    let mut text = items.get(..MAX_NAMED).unwrap_or(items).join(", ");
+    if items.len() > MAX_NAMED {
+        let _ = write!(text, ", … ({} in all)", items.len());
+    }
+    text
+}
+
+/// Replaces control characters, which could change what the terminal shows.
+pub(crate) fn printable(text: &str) -> String {
+    let is_unsafe = |character: char| character.is_control() && !matches!(character, '\n' | '\t');
+    text.replace(is_unsafe, "\u{fffd}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_lists_are_cut() {
+        let items: Vec<_> = (0..12).map(|number| number.to_string()).collect();
+        assert_eq!(some_of(&items[..2]), "0, 1");
+        assert!(some_of(&items).ends_with("8, 9, … (12 in all)"));
+    }
+}
