@@ -12,6 +12,7 @@ use messages::internal::{
     ReregisterSlaveMessage, UpdateOperationStatusMessage, UpdateSlaveMessage,
 };
 use messages::v1::OperationState::{OperationError, OperationFailed};
+use messages::v1::{Operation, OperationStatus, Uuid};
 use runtime::{Mail, Pid};
 
 use super::{Findings, Invariant};
@@ -30,6 +31,44 @@ pub struct Registrations {
     counts: BTreeMap<Pid, usize>,
     /// The UUIDs of the operations that have failed.
     failed: BTreeSet<Vec<u8>>,
+    /// Agents whose present registration is one too many, unless an operation has failed. An agent can report that only
+    /// once it is registered again.
+    suspects: BTreeSet<Pid>,
+}
+
+impl Registrations {
+    /// Follows a message of an agent. Returns whether it completes one registration too many.
+    fn is_excess(&mut self, agent: &Pid, message: &dyn Any) -> bool {
+        if let Some(update) = message.downcast_ref::<UpdateSlaveMessage>() {
+            self.complete.insert(agent.clone());
+            for operation in update.operations.iter().flat_map(|it| &it.operations) {
+                self.note_status(agent, &operation.uuid, &operation.latest_status);
+            }
+            return self.suspects.remove(agent);
+        }
+        if message.is::<ReregisterSlaveMessage>() && self.complete.remove(agent) {
+            let count = self.counts.entry(agent.clone()).or_default();
+            *count += 1;
+            if *count > MAX_REGISTRATIONS {
+                self.suspects.insert(agent.clone());
+            }
+        } else if let Some(update) = message.downcast_ref::<UpdateOperationStatusMessage>()
+            && let Some(uuid) = &update.operation_uuid
+        {
+            self.note_status(agent, uuid, &update.status);
+        }
+        false
+    }
+
+    /// Takes the first report of an operation's failure as a cause.
+    fn note_status(&mut self, agent: &Pid, operation: &Uuid, status: &OperationStatus) {
+        if matches!(status.state(), OperationFailed | OperationError)
+            && self.failed.insert(operation.value.to_vec())
+        {
+            self.counts.remove(agent);
+            self.suspects.remove(agent);
+        }
+    }
 }
 
 impl Invariant for Registrations {
@@ -50,20 +89,10 @@ impl Invariant for Registrations {
         found: &mut Findings,
     ) {
         let agent = mail.from;
-        if message.is::<UpdateSlaveMessage>() {
-            self.complete.insert(agent.clone());
-        } else if message.is::<ReregisterSlaveMessage>() && self.complete.remove(agent) {
-            let count = self.counts.entry(agent.clone()).or_default();
-            *count += 1;
-            if *count > MAX_REGISTRATIONS {
-                found.say(format!("{agent} registers {count} times for one cause"));
-            }
-        } else if let Some(update) = message.downcast_ref::<UpdateOperationStatusMessage>()
-            && matches!(update.status.state(), OperationFailed | OperationError)
-            && let Some(uuid) = &update.operation_uuid
-            && self.failed.insert(uuid.value.to_vec())
-        {
-            self.counts.remove(agent);
+        if self.is_excess(agent, message) {
+            found.say(format!(
+                "{agent} registers more than {MAX_REGISTRATIONS} times for one cause"
+            ));
         }
     }
 
@@ -73,4 +102,28 @@ impl Invariant for Registrations {
             agents.any(|it| it.pid() == pid && it.is_connected())
         });
     }
+}
+
+// Seed 705 of the masters' family.
+#[test]
+fn a_failed_operation_explains_the_registration_before_its_report() {
+    let agent: Pid = "slave(1)@127.0.0.1:5051".parse().unwrap();
+    let mut failed = Operation::default();
+    failed.latest_status.set_state(OperationFailed);
+    let mut registrations = Registrations::default();
+    let mut is_excess = |operation: Option<&Operation>| {
+        let mut update = UpdateSlaveMessage::default();
+        update
+            .operations
+            .get_or_insert_default()
+            .operations
+            .extend(operation.cloned());
+        registrations.is_excess(&agent, &ReregisterSlaveMessage::default())
+            || registrations.is_excess(&agent, &update)
+    };
+    assert_eq!([None; 3].map(&mut is_excess), [false; 3]);
+    assert_eq!(
+        [Some(&failed); 4].map(is_excess),
+        [false, false, false, true]
+    );
 }
