@@ -47,10 +47,14 @@ impl Unknown<'_> {
             workload.count() as usize,
             workload.tasks().count() + others.len(),
         );
+        // Placement doesn't see unknown tasks, so a new instance could break a constraint or share their agent. Proxies
+        // start anyway, because an agent without one serves no port.
+        let depends_on_others = !workload.is_proxy()
+            && (workload.is_per_agent() || !workload.spec().task.constraints.is_empty());
         launches.retain(|launch| match launch {
             Launch::Again(id) => !others.remove(id),
             Launch::Run(_) => tasks.is_empty(),
-            Launch::New => true,
+            Launch::New => tasks.is_empty() || !depends_on_others,
         });
         launches.truncate(launches.len().saturating_sub(others.len()));
         // No instance becomes a spare meanwhile, so more than `count` may want to start again.
