@@ -135,14 +135,16 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
         Obstacle::UnknownTask(task) if spec.job().is_some() => {
             // A later run of the restored state may have the same number, so only the ID is certain.
             return Some(format!(
-                "It waits for the end of {}. `mesos kill {}` ends that task.",
+                "It waits for the end of {}. `mesos kill {}` ends that task. \
+                 If its agent will not return, `mesos abandon {name}` stops waiting.",
                 task_name(task),
                 shell_word(task.as_str())
             ));
         }
         Obstacle::UnknownTask(task) => {
             return Some(format!(
-                "`mesos state adopt {name}` keeps them, and `mesos kill {}` ends one of them.",
+                "`mesos state adopt {name}` keeps them, and `mesos kill {}` ends one of them. \
+                 If their agent will not return, `mesos abandon {name}` stops waiting.",
                 task_name(task)
             ));
         }
