@@ -16,6 +16,7 @@ mod publishing;
 mod records;
 mod restored;
 mod rollouts;
+mod seeds;
 mod spreading;
 mod triggers;
 mod volumes;

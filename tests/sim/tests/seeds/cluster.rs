@@ -1,7 +1,6 @@
 //! Runs a simulation: starts the cluster, injects faults, waits for it to recover and checks the
 //! result.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use daemon::store::MemoryStore;
@@ -11,6 +10,7 @@ use turmoil::Sim;
 use zookeeper::model::Ensemble;
 
 use crate::auditor::{Sight, drains, settled};
+use crate::cases::Cases;
 use crate::checkpoints::Disk;
 use crate::faults::{self, Fault, Host, Injector, Kind};
 use crate::hosts::{self, MasterDisk, Scene};
@@ -55,9 +55,6 @@ pub struct Outcome {
     pub hardships: Hardships,
     pub cases: Cases,
 }
-
-/// The numbers of cases that each of the scheduler's rules has judged, and has excused.
-pub type Cases = BTreeMap<&'static str, (u64, u64)>;
 
 /// Runs a plan. If `tells` is set, prints all events.
 pub fn run(plan: &Plan, seams: Seams, tells: bool) -> Outcome {
@@ -121,7 +118,8 @@ fn make_hosts(
         hosts.extend(site.add_hosts(sim, scene));
     }
     let has_operator = |fault: &Fault| matches!(fault.kind, Kind::Gone(_));
-    if plan.faults.iter().any(has_operator) {
+    let late_faults = scene.site.iter().flat_map(|it| &it.plan.late_faults);
+    if plan.faults.iter().chain(late_faults).any(has_operator) {
         let (masters, orders, observer) =
             (plan.masters, scene.orders.clone(), scene.observer.clone());
         sim.host("operator", move || {
@@ -239,6 +237,16 @@ impl Stage<'_> {
             hardships: self.observer.hardships(),
             cases: self.observer.cases(),
         }
+    }
+
+    /// Runs until the last of these faults is over, and heals the cluster. Their times count from now.
+    pub fn run_faults(&mut self, faults: &[Fault]) {
+        let now = self.sim.elapsed();
+        let end = faults.iter().map(|it| it.at + it.lasts).max();
+        self.faults.schedule(faults, now);
+        self.run_until(now + end.unwrap_or_default());
+        self.step();
+        self.heal();
     }
 
     /// Ends all faults.

@@ -2,6 +2,7 @@
 
 mod auditor;
 mod bugs;
+mod cases;
 mod checkpoints;
 mod cluster;
 mod events;
@@ -29,7 +30,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use cluster::{Cases, Outcome};
+use cases::Ceiling;
+use cluster::Outcome;
 use observer::Hardships;
 use plan::Plan;
 use seams::Seams;
@@ -122,8 +124,15 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
 }
 
 /// Runs `usual` seeds, or those that the environment names. From that number on, the `expected`
-/// hardships must occur, and each rule must judge a case. Prints how to repeat a seed that fails with the test `one`.
-fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]) {
+/// hardships must occur, and each rule must judge a case and keep to its ceiling.
+/// Prints how to repeat a seed that fails with the test `one`.
+fn run(
+    simulate: fn(u64) -> Outcome,
+    one: &str,
+    usual: u64,
+    expected: &[&[&str]],
+    ceilings: &[Ceiling],
+) {
     start_logging();
     let began = Instant::now();
     let first = variable("SIM_FIRST").unwrap_or(0);
@@ -131,7 +140,7 @@ fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]
     let max_failures = variable("SIM_MAX_FAILURES").unwrap_or(MAX_FAILURES);
     let failures = Mutex::new(Vec::new());
     let hardships = Mutex::new(Hardships::new());
-    let cases = Mutex::new(Cases::new());
+    let cases = Mutex::new(Vec::new());
     let times = in_parallel(&seeds, |seed| {
         if failures.lock().unwrap().len() as u64 >= max_failures {
             return Duration::ZERO;
@@ -147,11 +156,7 @@ fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]
         for (kind, count) in outcome.hardships {
             *hardships.lock().unwrap().entry(kind).or_default() += count;
         }
-        for (rule, (judged, excused)) in outcome.cases {
-            let mut cases = cases.lock().unwrap();
-            let sum = cases.entry(rule).or_default();
-            *sum = (sum.0 + judged, sum.1 + excused);
-        }
+        cases.lock().unwrap().push(outcome.cases);
         outcome.elapsed
     });
     let hardships = hardships.into_inner().unwrap();
@@ -166,23 +171,23 @@ fn run(simulate: fn(u64) -> Outcome, one: &str, usual: u64, expected: &[&[&str]]
     );
     println!("{hardships:?}");
     let cases = cases.into_inner().unwrap();
-    for (rule, (judged, excused)) in &cases {
-        println!("{rule:>10}: {judged:>7} cases judged, {excused:>7} excused");
-    }
+    let complaints: Vec<_> = ceilings
+        .iter()
+        .filter_map(|it| cases::review(it, &cases))
+        .collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
     if done as u64 >= usual {
         let mut missing = expected.concat();
         missing.retain(|kind| !hardships.contains_key(*kind));
         assert!(missing.is_empty(), "these never occurred: {missing:?}");
-        let idle = Vec::from_iter(cases.iter().filter(|(_, it)| it.0 == 0).map(|it| it.0));
-        assert!(idle.is_empty(), "these rules have judged no case: {idle:?}");
+        assert!(complaints.is_empty(), "{complaints:#?}");
     }
 }
 
 #[test]
 fn seeds() {
     let simulate = |seed| cluster::run(&Plan::new(seed), Seams::default(), false);
-    run(simulate, "one", SEEDS, &[&HARDSHIPS, &TEAMWORK]);
+    run(simulate, "one", SEEDS, &[&HARDSHIPS, &TEAMWORK], &[]);
 }
 
 #[test]

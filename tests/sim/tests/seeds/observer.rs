@@ -11,7 +11,7 @@ use messages::internal::StatusUpdateAcknowledgementMessage;
 use zookeeper::model::Ensemble;
 
 use crate::auditor::{Auditor, Sight};
-use crate::cluster::Cases;
+use crate::cases::Cases;
 use crate::events::Event;
 use crate::plan::Plan;
 use crate::scheduler::Rules;

@@ -1,5 +1,6 @@
 //! Applies faults between steps of the simulation, and restarts hosts like a supervisor.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -80,6 +81,16 @@ impl Injector {
             zookeeper,
             observer,
         }
+    }
+
+    /// Adds faults whose times count from `start`.
+    pub fn schedule(&mut self, faults: &[Fault], start: Duration) {
+        let shift = |it: &Fault| Fault {
+            at: start + it.at,
+            ..it.clone()
+        };
+        self.waiting.extend(faults.iter().map(shift));
+        self.waiting.sort_by_key(|it| Reverse(it.at));
     }
 
     /// Starts and ends faults that are due. Called between steps.

@@ -55,6 +55,10 @@ fn play(stage: &mut Stage<'_>, site: &Site) -> Result<(), (&'static str, String)
         })
     });
     stage.observer.with_rules(|it| it.is_late_work_due = true);
+    if !plan.late_faults.is_empty() {
+        wait_for_operator(stage, |it| !it.are_late_faults_due)?;
+        stage.run_faults(&plan.late_faults);
+    }
     wait_for_operator(stage, |it| it.is_late_work_due)?;
     settle(stage, None)
 }

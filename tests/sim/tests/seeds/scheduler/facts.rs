@@ -38,6 +38,10 @@ pub enum Fact {
     Evacuated(usize),
     /// The scheduler has stored a version with another program.
     Defined(Program),
+    /// The scheduler writes that it launches a run on an agent. The launch may never reach the master.
+    RunAssigned(TaskId, AgentId),
+    /// The scheduler writes a launch that the coming restore will lose.
+    Forgotten(TaskId),
     /// The master has passed a launch on.
     Sent(Launch),
     /// The master has passed the first kill of a task on.
@@ -80,6 +84,8 @@ pub enum Fact {
     Exported,
     /// The operator has stopped the schedulers, and has put that copy in the place of their state.
     Restored,
+    /// A new leader has read the state.
+    TookOver,
     /// A daemon may not know what happens.
     Disturbed,
 }

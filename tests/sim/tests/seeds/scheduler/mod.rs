@@ -91,7 +91,13 @@ fn simulate(seed: u64) -> Outcome {
 
 #[test]
 fn seeds() {
-    crate::run(simulate, "scheduler::one", SEEDS, &[&FAULTS, &WORK]);
+    crate::run(
+        simulate,
+        "scheduler::one",
+        SEEDS,
+        &[&FAULTS, &WORK],
+        &rules::CEILINGS,
+    );
 }
 
 #[test]

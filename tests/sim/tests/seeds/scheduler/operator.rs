@@ -23,6 +23,7 @@ use super::plan::Action;
 use super::rules::Report;
 use super::site::Site;
 use super::store::Disk;
+use super::truth::{Task, Truth};
 use super::workloads::{self, Flaw, Form, Layout, Program, Service, Settings};
 use crate::events::Event;
 use crate::faults;
@@ -83,6 +84,26 @@ fn awaits_promotion(status: &Value) -> bool {
     (status["advice"].as_str()).is_some_and(|it| it.contains("`mesos promote "))
 }
 
+/// Returns whether the operator knows that a service waits in vain for the agent that its advice names.
+fn may_abandon(workload: usize, advice: &str, truth: &Truth) -> bool {
+    // A restored state waits for each agent that was away at the restore, also if the agent has a new ID since.
+    let is_replaced = truth.restored.is_some()
+        && truth.agent_ids.iter().any(|(id, agent)| {
+            truth.is_former(id)
+                && advice.contains(&format!("agent on {} ", faults::agent(*agent)))
+                && truth.agents[*agent]
+                    .usable_since
+                    .is_some_and(|it| it < truth.horizon())
+        });
+    match truth.plan.workloads[workload].layout() {
+        Some(Layout::Singleton) => {
+            truth.is_stranded(workload)
+                || (is_replaced && !truth.tasks_of(workload).any(Task::runs))
+        }
+        _ => is_replaced,
+    }
+}
+
 /// Does the plan's work. Then it undoes what keeps services from running, and watches their status.
 pub async fn run(site: Site, disk: Disk, scene: Scene) -> turmoil::Result {
     let plan = site.plan.clone();
@@ -112,6 +133,10 @@ pub async fn run(site: Site, disk: Disk, scene: Scene) -> turmoil::Result {
                 operator.act(action).await;
             }
             observer.with_rules(|rules| rules.is_late_work_due = false);
+        }
+        // An agent that returns late may bring more unknown tasks.
+        if observer.with_rules(|rules| rules.truth.restored.is_some()) {
+            operator.adopt_all().await;
         }
         if observer.mode() != Mode::Working && operator.review().await.is_some() {
             sleep(STATUS_INTERVAL - PAUSE).await;
@@ -230,6 +255,7 @@ impl Operator {
             Action::Drain(agent, lasts) => self.drain(agent, lasts).await?,
             Action::AwaitRest(workload, longer) => self.await_rest(workload, longer).await,
             Action::Export => self.export(),
+            Action::StartFaults(wait) => self.start_faults(wait).await,
             Action::Restore => self.restore("Restore", true).await,
             Action::PutBack => self.restore("PutBack", false).await,
             Action::Recover(workload, after) => self.recover(workload, after).await,
@@ -493,7 +519,7 @@ impl Operator {
     }
 
     /// Removes the filler in the end, replaces flawed programs, repeats a deployment that has failed
-    /// before it reached a service, promotes canaries, and gives up a singleton whose agent has a new ID.
+    /// before it reached a service, promotes canaries, and adopts volumes, and gives up agents that have a new ID.
     async fn repair(&mut self, workload: usize, status: &Value) -> Option<()> {
         let (plan, observer) = (self.site.plan.clone(), self.scene.observer.clone());
         let (service, name) = (
@@ -501,9 +527,9 @@ impl Operator {
             workloads::name(workload),
         );
         let advice = status["advice"].as_str().unwrap_or_default();
-        if service.layout == Layout::Singleton
-            && advice.contains(&format!("`mesos abandon {name}`"))
-            && observer.with_rules(|it| it.truth.is_stranded(workload))
+        self.adopt_volume(&name, advice).await;
+        if advice.contains(&format!("`mesos abandon {name}`"))
+            && observer.with_rules(|it| may_abandon(workload, advice, &it.truth))
         {
             self.call("POST", format!("/v1/abandon/{name}")).await?;
             self.note_success("Abandon");

@@ -36,6 +36,8 @@ pub struct Plan {
     pub actions: Vec<(Duration, Action)>,
     /// Its work once the daemons have recovered from all faults, when no rule has an excuse.
     pub late_actions: Vec<Action>,
+    /// The faults around a restore. Their times count from [`Action::StartFaults`].
+    pub late_faults: Vec<Fault>,
     /// A trouble that outlasts the other faults.
     pub lasting: Option<Lasting>,
     /// The workload whose group has a role of its own, with a quota.
@@ -74,6 +76,8 @@ pub enum Action {
     AwaitRest(usize, Duration),
     /// Copies the scheduler's state.
     Export,
+    /// Lets the late faults begin, and waits for this long.
+    StartFaults(Duration),
     /// Stops the schedulers, and restores the copy as `mesos state restore` does.
     Restore,
     /// Does the same with the copy as it is, like a backup of the disk or of ZooKeeper.
@@ -103,6 +107,7 @@ impl Plan {
             workloads: workloads(rng),
             actions: Vec::new(),
             late_actions: Vec::new(),
+            late_faults: Vec::new(),
             lasting: None,
             team: None,
             cluster,
@@ -391,13 +396,36 @@ impl Plan {
         }
     }
 
-    fn add_faults_of_daemons(&mut self, rng: &mut StdRng) {
-        let members = Members {
+    fn members(&self) -> Members {
+        Members {
             masters: self.cluster.masters,
             agents: self.cluster.agents.len(),
             frameworks: self.schedulers,
             has_zookeeper: self.cluster.zookeeper.is_some(),
-        };
+        }
+    }
+
+    fn some_fault_of_daemons(&self, rng: &mut StdRng) -> Kind {
+        let members = self.members();
+        let leader = LEADING_SCHEDULER.to_owned();
+        let (agent, cut) = (self.some_agent(rng), choose(rng, &[Cut::Hold, Cut::Lose]));
+        match rng.random_range(0..12) {
+            0 | 1 => Kind::CutFromAgents(leader, cut),
+            2 => Kind::CutFromMasters(leader, cut),
+            3 | 8 if members.has_zookeeper => Kind::CutOff(leader),
+            9 if members.has_zookeeper => choose(rng, &[Kind::Expire(leader), Kind::NoQuorum]),
+            3 | 8 | 9 => choose(rng, &[Kind::Crash(leader.clone()), Kind::PowerLoss(leader)]),
+            10 => Kind::Pause(leader),
+            4 => Kind::NewId(faults::agent(agent)),
+            5 => Kind::CutFromMasters(faults::agent(agent), cut),
+            6 => Kind::Crash(LEADER.to_owned()),
+            7 => Kind::Gone(agent),
+            _ => Kind::PowerLoss(faults::agent(agent)),
+        }
+    }
+
+    fn add_faults_of_daemons(&mut self, rng: &mut StdRng) {
+        let members = self.members();
         if rng.random_bool(0.6) {
             let from = Duration::from_millis(choose(rng, &[0, DEPLOYED, DEPLOYED]));
             for mut fault in faults::draw(rng, &members, self.cluster.quiet_from - from) {
@@ -406,21 +434,7 @@ impl Plan {
             }
         }
         for _ in 0..rng.random_range(0..=2) {
-            let leader = LEADING_SCHEDULER.to_owned();
-            let (agent, cut) = (self.some_agent(rng), choose(rng, &[Cut::Hold, Cut::Lose]));
-            let kind = match rng.random_range(0..12) {
-                0 | 1 => Kind::CutFromAgents(leader, cut),
-                2 => Kind::CutFromMasters(leader, cut),
-                3 | 8 if members.has_zookeeper => Kind::CutOff(leader),
-                9 if members.has_zookeeper => choose(rng, &[Kind::Expire(leader), Kind::NoQuorum]),
-                3 | 8 | 9 => choose(rng, &[Kind::Crash(leader.clone()), Kind::PowerLoss(leader)]),
-                10 => Kind::Pause(leader),
-                4 => Kind::NewId(faults::agent(agent)),
-                5 => Kind::CutFromMasters(faults::agent(agent), cut),
-                6 => Kind::Crash(LEADER.to_owned()),
-                7 => Kind::Gone(agent),
-                _ => Kind::PowerLoss(faults::agent(agent)),
-            };
+            let kind = self.some_fault_of_daemons(rng);
             // A fault is most dangerous while something changes.
             let (action, _) = choose(rng, &self.actions);
             let times = [self.some_time(rng), action + millis(rng, 0, 3_000)];
@@ -608,6 +622,7 @@ impl fmt::Display for Plan {
             writeln!(f, "{action:?}")?;
         }
         writeln!(f, "late: {:?}", self.late_actions)?;
+        writeln!(f, "late faults: {:?}", self.late_faults)?;
         cluster
             .faults
             .iter()

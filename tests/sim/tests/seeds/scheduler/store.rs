@@ -9,6 +9,7 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use scheduler::server::store::{Pending, Store, StoreError};
 use scheduler_core::records::{self, Records, Write};
+use scheduler_core::state::Instance;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -38,7 +39,8 @@ struct Contents {
     records: Records,
     /// The records of the leader's store, whichever that is.
     latest: Records,
-    export: Records,
+    /// The operator's copy, until it has replaced the state.
+    export: Option<Records>,
     /// The records that the next leader finds in place of its own.
     older: Option<Records>,
     rng: StdRng,
@@ -56,7 +58,7 @@ impl Disk {
         let contents = Contents {
             records: Records::new(),
             latest: Records::new(),
-            export: Records::new(),
+            export: None,
             older: None,
             rng: StdRng::seed_from_u64(plan.cluster.seed),
             write_millis: plan.write_millis,
@@ -77,12 +79,16 @@ impl Disk {
 
     pub fn export(&self) {
         let contents = &mut *self.contents();
-        contents.export = contents.latest.clone();
+        contents.export = Some(contents.latest.clone());
     }
 
     /// Stops the schedulers, and puts the export in the place of their state. `is_marked` as a restored one, or not.
     pub fn restore(&self, is_marked: bool) {
-        let mut older = self.contents().export.clone();
+        let mut older = self
+            .contents()
+            .export
+            .clone()
+            .expect("an export comes first");
         if is_marked {
             let state = records::load(&older).expect("a scheduler has written them");
             for write in records::restore(&state) {
@@ -121,6 +127,29 @@ impl Disk {
             }
             result
         })
+    }
+
+    /// Tells the observer if a write has the launch of a run, or a launch that the export lacks.
+    fn note_launch(&self, write: &Write) -> Option<()> {
+        let parse = |bytes: &Vec<u8>| serde_json::from_slice::<Instance>(bytes).ok();
+        let (_, id) = write.key.split_once("@instance/")?;
+        let bytes = write.value.as_ref()?;
+        if id.starts_with("ct:") {
+            let instance = parse(bytes)?;
+            let fact = Fact::RunAssigned(instance.task_id, instance.agent.id.clone());
+            self.observer.note(Event::Fact(fact));
+        }
+        let exported = self
+            .contents()
+            .export
+            .as_ref()?
+            .get(&write.key)
+            .and_then(parse);
+        let task = parse(bytes)?.task_id;
+        if exported.is_none_or(|it| it.task_id != task) {
+            self.observer.note(Event::Fact(Fact::Forgotten(task)));
+        }
+        Some(())
     }
 
     /// Counts a write. If it is fatal, returns whether it has an effect.
@@ -170,8 +199,10 @@ impl Store for FaultyStore {
                 let all = records.keys().chain(older.keys());
                 store.commit(all.map(write).collect()).await?;
                 (records, disk.contents().older) = (older, None);
+                disk.contents().export = None;
             }
             disk.contents().latest = records.clone();
+            disk.observer.note(Event::Fact(Fact::TookOver));
             Ok(records)
         })
     }
@@ -180,6 +211,9 @@ impl Store for FaultyStore {
         let Self(store, disk) = self;
         if writes.is_empty() {
             return disk.timed(store.commit(writes));
+        }
+        for write in &writes {
+            disk.note_launch(write);
         }
         disk.seams.pass(Seam::Records(&mut writes));
         let Some(has_effect) = disk.count_write() else {

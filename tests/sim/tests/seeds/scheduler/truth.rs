@@ -14,7 +14,7 @@ use model::task_state::TaskStateExt as _;
 use super::facts::{Address, Change, Fact, Launch};
 use super::plan::Plan;
 use super::workloads::{Flaw, Layout, Program, Service};
-use crate::cluster::Cases;
+use crate::cases::Cases;
 use crate::events::Event;
 use crate::faults;
 
@@ -39,9 +39,14 @@ pub struct Truth {
     pub pods: BTreeMap<TaskId, TaskId>,
     /// The proxies that run.
     pub proxies: BTreeMap<TaskId, Proxy>,
-    /// Times of the operator's export, and of its restore.
-    pub exported: Option<Duration>,
+    /// Time of the operator's restore.
     pub restored: Option<Duration>,
+    /// The tasks that were launched between the export and the restore.
+    forgotten: BTreeSet<TaskId>,
+    /// The agent that the scheduler has chosen for each task of a run.
+    pub assigned: BTreeMap<TaskId, AgentId>,
+    /// The agents that the master has ever given up waiting for.
+    pub unreachable: BTreeSet<AgentId>,
     /// The volumes on which a task was launched, by their IDs.
     pub volumes: BTreeMap<String, Volume>,
     pub agents: Vec<Agent>,
@@ -180,7 +185,9 @@ impl Truth {
             tasks: BTreeMap::new(),
             pods: BTreeMap::new(),
             proxies: BTreeMap::new(),
-            exported: None,
+            forgotten: BTreeSet::new(),
+            assigned: BTreeMap::new(),
+            unreachable: BTreeSet::new(),
             restored: None,
             volumes: BTreeMap::new(),
             agents: vec![Agent::default(); plan.cluster.agents.len()],
@@ -216,12 +223,28 @@ impl Truth {
         self.disturbance.is_none_or(|it| it.1 <= time.min(self.now))
     }
 
-    /// Counts a case of a rule as judged or as excused, and returns `is_judged`.
-    pub fn judges(&self, rule: &'static str, is_judged: bool) -> bool {
-        let mut cases = self.cases.borrow_mut();
-        let (judged, excused) = cases.entry(rule).or_default();
-        *(if is_judged { judged } else { excused }) += 1;
-        is_judged
+    /// Counts a case of a rule, under the first excuse that applies. Returns whether none does.
+    pub fn judges(&self, rule: &'static str, excuses: &[(bool, &'static str)]) -> bool {
+        let excuse = excuses.iter().find(|it| it.0).map(|it| it.1);
+        *self.cases.borrow_mut().entry((rule, excuse)).or_default() += 1;
+        excuse.is_none()
+    }
+
+    /// Returns whether a restore has lost the record of a task's launch.
+    pub fn is_forgotten(&self, task: &Task) -> bool {
+        self.restored.is_some() && self.forgotten.contains(&task.launch.task)
+    }
+
+    /// Returns whether the master may have been unable to report a forgotten task, because its agent was away.
+    pub fn is_hidden(&self, task: &Task) -> bool {
+        let back = self.agents[task.launch.agent].usable_since;
+        self.is_forgotten(task)
+            && back.is_none_or(|it| Some(it) > self.restored && it >= self.horizon())
+    }
+
+    /// Returns whether an agent will never return under this ID.
+    pub fn is_former(&self, id: &AgentId) -> bool {
+        self.gone.contains(id) || self.agents.iter().all(|it| it.id.as_ref() != Some(id))
     }
 
     /// Protects the tasks again that were unreachable or frozen, and have been back for long enough.
@@ -542,12 +565,14 @@ impl Truth {
                 let proxy = self.proxies.get_mut(task).into_iter();
                 proxy.for_each(|it| it.lists.clone_from(lists));
             }
-            Fact::Exported => self.exported = Some(now),
+            Fact::RunAssigned(task, agent) => _ = self.assigned.insert(task.clone(), agent.clone()),
+            Fact::Forgotten(task) => _ = self.forgotten.insert(task.clone()),
             Fact::Restored => {
                 self.restored = Some(now);
                 self.disturb(now);
             }
             Fact::Unreachable(agent) => {
+                self.unreachable.insert(agent.clone());
                 self.lose_proxies(agent);
                 self.change(|_, it| it.launch.agent_id == *agent, |it| it.lose(now))
             }
@@ -576,6 +601,8 @@ impl Truth {
             | Fact::Established(_)
             | Fact::Evacuated(_)
             | Fact::Probed(_)
+            | Fact::Exported
+            | Fact::TookOver
             | Fact::FailedCheck(_) => {}
         }
     }

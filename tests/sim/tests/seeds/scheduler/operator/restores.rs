@@ -47,6 +47,13 @@ impl Operator {
         self.note_success("Export");
     }
 
+    pub(super) async fn start_faults(&self, wait: Duration) {
+        self.scene
+            .observer
+            .with_rules(|it| it.are_late_faults_due = true);
+        sleep(wait).await;
+    }
+
     pub(super) async fn restore(&self, action: &'static str, is_marked: bool) {
         self.note(Fact::Restored);
         self.disk.restore(is_marked);
@@ -84,10 +91,33 @@ impl Operator {
         }
     }
 
-    /// Tries to adopt the unknown tasks of all services. Returns how many there were.
-    async fn adopt_all(&mut self) -> Option<usize> {
+    async fn abandon_if_advised(&mut self, name: &str) -> Option<()> {
+        let status = self.call("GET", format!("/v1/workloads/{name}")).await?;
+        let advice = status["advice"].as_str()?;
+        if advice.contains(&format!("will not return, `mesos abandon {name}`")) {
+            self.call("POST", format!("/v1/abandon/{name}")).await?;
+            self.note_success("Abandon");
+        }
+        Some(())
+    }
+
+    /// Adopts the unknown volume that a service's status advises to use, if any.
+    pub(super) async fn adopt_volume(&mut self, name: &str, advice: &str) -> Option<()> {
+        let (id, _) = advice.split_once(" --volume=")?.1.split_once('`')?;
+        let mut adopt = request("POST", format!("/v1/adopt/{name}"));
+        adopt.body = json!(Adoption::Volumes(vec![id.into()]));
+        let reply = self.send(adopt).await;
+        matches!(reply, Reply::Answered(200..=299, _)).then(|| self.note_success("AdoptVolume"))
+    }
+
+    /// Tries to adopt the unknown tasks of all services, and abandons those whose agents are lost. Returns
+    /// how many there were.
+    pub(super) async fn adopt_all(&mut self) -> Option<usize> {
         let unknown = self.call("GET", "/v1/unknown".to_owned()).await?;
         let unknown: Restored = serde_json::from_value(unknown).ok()?;
+        if unknown.tasks.is_empty() {
+            return Some(0);
+        }
         let leader = self.scene.visible.leader()?.number;
         let master = format!("{}:5050", faults::master(leader));
         let tasks = Cluster::on(self.node.clone(), &master, None).tasks().await;
@@ -98,6 +128,14 @@ impl Operator {
             let is_own = |it: &&Task| ids.contains(&&TaskId::from(&it.task_id));
             let own = Vec::from_iter(tasks.iter().filter(is_own));
             if own.is_empty() {
+                let mut agents = unknown.tasks_of(&name.parse().ok()?).map(|it| it.1);
+                let are_lost = self
+                    .scene
+                    .observer
+                    .with_rules(|it| agents.all(|id| it.truth.is_former(id)));
+                if !ids.is_empty() && are_lost {
+                    self.abandon_if_advised(&name).await;
+                }
                 continue;
             }
             let describe = |it: &&Task| {

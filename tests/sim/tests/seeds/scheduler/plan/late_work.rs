@@ -1,4 +1,5 @@
-//! Draws the operator's work after the recovery from all faults: one more change, or a restore.
+//! Draws the operator's work after the recovery from the faults: one more change, or a restore, which may have
+//! faults of its own.
 
 use std::time::Duration;
 
@@ -6,8 +7,12 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 
 use super::{Action, Plan};
+use crate::faults::{self, Fault};
 use crate::plan::{choose, millis};
-use crate::scheduler::workloads::{Flaw, Layout, Trigger};
+use crate::scheduler::workloads::{Flaw, Layout};
+
+/// Time within which the faults around a restore begin and end, in milliseconds.
+const LATE_FAULTS_MILLIS: u64 = 40_000;
 
 impl Plan {
     /// Adds changes of a service that follow the recovery.
@@ -46,18 +51,36 @@ impl Plan {
             _ => (Action::DeployAgain(workload), vec![deploy]),
         };
         let rest = |seconds| Action::AwaitRest(workload, Duration::from_secs(seconds));
-        // A restored state repeats the runs of a schedule under the same task IDs, which the auditor can't tell apart.
-        let is_periodic = |it: &usize| {
-            (self.workloads[*it].job()).is_some_and(|it| it.trigger == Trigger::Periodic)
-        };
-        let periodic = (0..self.workloads.len()).filter(is_periodic);
-        let removals = Vec::from_iter(periodic.map(Action::Remove));
-        self.late_actions = [removals, vec![before, rest(0), Action::Export], lost].concat();
-        self.late_actions.extend([
-            rest(10),
-            choose(rng, &[Action::Restore, Action::PutBack]),
-            Action::Recover(workload, millis(rng, 0, 50_000)),
-        ]);
+        self.late_actions = [vec![before, rest(0), Action::Export], lost, vec![rest(10)]].concat();
+        let restore = choose(rng, &[Action::Restore, Action::PutBack]);
+        let recover = Action::Recover(workload, millis(rng, 0, 50_000));
+        if rng.random_bool(0.5) {
+            self.add_late_faults(rng);
+        }
+        self.late_actions.extend([restore, recover]);
+    }
+
+    /// Adds faults that begin before or after the restore, and may last into the adoption.
+    fn add_late_faults(&mut self, rng: &mut StdRng) {
+        let half = LATE_FAULTS_MILLIS / 2;
+        self.late_actions
+            .push(Action::StartFaults(millis(rng, 0, half)));
+        if rng.random_bool(0.5) {
+            let end = Duration::from_millis(LATE_FAULTS_MILLIS);
+            self.late_faults = faults::draw(rng, &self.members(), end);
+        }
+        for _ in 0..rng.random_range(1..=2) {
+            let (at, lasts) = (millis(rng, 0, half), millis(rng, 0, half));
+            let kind = self.some_fault_of_daemons(rng);
+            self.late_faults.push(Fault { at, lasts, kind });
+        }
+    }
+
+    /// Returns whether the restore is one that the scheduler has to notice by itself.
+    pub fn has_put_back(&self) -> bool {
+        self.late_actions
+            .iter()
+            .any(|it| matches!(it, Action::PutBack))
     }
 
     /// Returns whether the late work has a restore.

@@ -20,10 +20,10 @@ fn counts(task: &Task, truth: &Truth) -> bool {
 
 fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
     let workload = victim.workload();
-    let (service, count) = (truth.service(workload)?, truth.least_count(workload)?);
+    let (service, count) = (truth.service(workload)?, truth.count(workload)?);
     let others = Vec::from_iter(truth.tasks_of(workload).filter(|it| counts(it, truth)));
     let share = |count: usize| (count as f64 * service.min_healthy).ceil() as usize;
-    let minimum = match service.layout {
+    let minimum_of = |count: usize| match service.layout {
         Layout::Anywhere | Layout::Zones | Layout::Unique => share(count),
         Layout::PerAgent if truth.is_draining(victim.launch.agent) => 0,
         Layout::PerAgent => {
@@ -34,10 +34,27 @@ fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
         Layout::Volumes => share(count).min(count.saturating_sub(1)),
         Layout::Singleton | Layout::Filler => 0,
     };
-    let is_judged = minimum > 0
-        && victim.serves_from.is_some()
-        && truth.judges("capacity", truth.is_established(victim));
-    (is_judged && others.len() < minimum).then(|| {
+    let minimum = minimum_of(count);
+    if minimum == 0 || victim.serves_from.is_none() {
+        return None;
+    }
+    let is_short = others.iter().filter(|it| it.serves()).count() < minimum;
+    let earlier = truth.least_count(workload).map_or(0, minimum_of);
+    let excuses = [
+        (
+            !truth.is_established(victim),
+            "the stopped task may not have looked available",
+        ),
+        (
+            is_short && others.len() >= minimum,
+            "the loss of another task may be unknown",
+        ),
+        (
+            is_short && others.len() >= earlier,
+            "the stop may follow an earlier request",
+        ),
+    ];
+    (truth.judges("capacity", &excuses) && is_short).then(|| {
         let (task, rest) = (&victim.launch.task, truth.describe(workload));
         format!("{task} was stopped, which leaves fewer than {minimum}: {rest}")
     })
@@ -52,7 +69,7 @@ impl Rule for Capacity {
         match event {
             Event::Fact(Fact::KillSent(task)) => check_stop(&truth.tasks[task], truth),
             // The drain that follows stops all that is left.
-            Event::Fact(Fact::Evacuated(agent)) if truth.is_calm_since(truth.horizon()) => {
+            Event::Fact(Fact::Evacuated(agent)) => {
                 let mut left = truth
                     .tasks
                     .values()
@@ -60,7 +77,12 @@ impl Rule for Capacity {
                 let task = left.find(|it| {
                     let is_wanted = truth.least_count(it.workload()).is_some();
                     is_wanted && truth.service(it.workload()).is_some_and(Service::can_move)
-                })?;
+                });
+                let excuses = [(
+                    !truth.is_calm_since(truth.horizon()),
+                    "an agent was emptied during a disturbance",
+                )];
+                let task = truth.judges("capacity", &excuses).then_some(task)??;
                 Some(format!(
                     "agent {agent} is called empty, and has {}",
                     task.launch.task

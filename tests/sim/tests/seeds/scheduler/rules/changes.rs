@@ -37,7 +37,14 @@ fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
             triggers + removals + 1,
         ),
     };
-    truth.judges("changes", true);
+    let is_extra = job.trigger == Trigger::Daily && count <= allowed && runs.len() > allowed;
+    truth.judges(
+        "changes",
+        &[(
+            is_extra,
+            "a step of the clock may have made a daily run due",
+        )],
+    );
     if count > allowed {
         return Some(format!(
             "w{workload} has {count} runs after {triggers} triggers: {runs:?}"
@@ -53,11 +60,20 @@ fn check_run(launch: &Launch, job: Job, truth: &Truth) -> Option<String> {
             _ => false,
         });
     let was_paused = pauses.next() == Some(true) && pauses.all(|it| it);
-    let is_scheduled = job.trigger == Trigger::Periodic
-        && !truth.was_triggered(workload)
-        && !truth.has_clock_stepped;
     let began = truth.wishes_since(workload, due).first()?.answered?;
-    (is_scheduled && was_paused && began < due)
+    let excuses = [
+        (
+            truth.has_clock_stepped,
+            "a step of the clock hides whether a run was due in a pause",
+        ),
+        (
+            truth.was_triggered(workload),
+            "a run in a pause may have been triggered",
+        ),
+    ];
+    let is_scheduled =
+        job.trigger == Trigger::Periodic && (run.is_scheduled() || !truth.was_triggered(workload));
+    (is_scheduled && was_paused && began < due && truth.judges("changes", &excuses))
         .then(|| format!("{} was due while its job was paused", launch.task))
 }
 
@@ -91,7 +107,7 @@ impl Rule for Changes {
                 .service(workload)
                 .filter(|it| it.layout != Layout::PerAgent)?;
             let shown = status["availability"]["wanted"].as_u64()?;
-            truth.judges("changes", true);
+            truth.judges("changes", &[]);
             (shown != count as u64)
                 .then(|| format!("w{workload} has the count {shown} instead of {count}"))
         })

@@ -23,14 +23,23 @@ fn check_retry(launch: &Launch, truth: &Truth) -> Option<String> {
     let attempts = truth
         .tasks_of(launch.program.workload)
         .filter(|it| it.launch.run == Some(run));
-    // The scheduler may have given an attempt up before it ended.
-    let ended = attempts
-        .filter(|it| it.started.is_some() && !truth.gone.contains(&it.launch.agent_id))
-        .filter_map(|it| it.ended)
-        .max()?;
-    truth.judges("clocks", true);
-    let (delay, tick) = (truth.now - ended, truth.plan.cluster.tick);
-    (delay + tick < RETRY_DELAY).then(|| format!("{} is a retry after only {delay:?}", launch.task))
+    let mut earlier = attempts.filter(|it| it.started.is_some());
+    let is_new = !truth.is_forgotten(&truth.tasks[&launch.task]);
+    earlier.find_map(|attempt| {
+        let (delay, tick) = (truth.now - attempt.ended?, truth.plan.cluster.tick);
+        let excuses = [
+            (
+                truth.gone.contains(&attempt.launch.agent_id),
+                "the attempt was given up with its agent",
+            ),
+            (
+                is_new && truth.is_forgotten(attempt),
+                "a restore has lost the attempt",
+            ),
+        ];
+        (truth.judges("clocks", &excuses) && delay + tick < RETRY_DELAY)
+            .then(|| format!("{} is a retry after only {delay:?}", launch.task))
+    })
 }
 
 impl Rule for Clocks {
@@ -42,7 +51,13 @@ impl Rule for Clocks {
         match event {
             Event::Fact(Fact::Probed(task)) => {
                 let last = self.probed.insert(task.clone(), truth.now)?;
-                truth.judges("clocks", truth.is_calm_since(last));
+                truth.judges(
+                    "clocks",
+                    &[(
+                        !truth.is_calm_since(last),
+                        "a disturbance may delay a check",
+                    )],
+                );
                 None
             }
             Event::Fact(Fact::Sent(launch)) => check_retry(launch, truth),
@@ -68,12 +83,7 @@ impl Rule for Clocks {
     }
 
     fn unmet(&self, expectation: &Expectation, _: &Report, truth: &Truth) -> Option<String> {
-        let mut workloads = truth
-            .plan
-            .workloads
-            .iter()
-            .enumerate()
-            .filter(|_| expectation.despite.is_none());
+        let mut workloads = truth.plan.workloads.iter().enumerate();
         workloads.find_map(|(workload, it)| {
             it.job().filter(|it| it.trigger == Trigger::Periodic)?;
             truth.count(workload)?;
@@ -88,8 +98,14 @@ impl Rule for Clocks {
             let mut runs = truth
                 .tasks_of(workload)
                 .filter(|it| it.sent > expectation.since);
-            (!is_paused && !runs.any(|it| it.launch.run.is_some_and(|it| it.is_scheduled())))
-                .then(|| format!("the schedule of w{workload} has stopped"))
+            let excuses = [(
+                expectation.despite.is_some(),
+                "a lasting trouble may hold up a schedule",
+            )];
+            (!is_paused
+                && truth.judges("clocks", &excuses)
+                && !runs.any(|it| it.launch.run.is_some_and(|it| it.is_scheduled())))
+            .then(|| format!("the schedule of w{workload} has stopped"))
         })
     }
 }

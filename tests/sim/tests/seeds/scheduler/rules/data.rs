@@ -42,27 +42,39 @@ impl Rule for Data {
             return None;
         };
         let volume = truth.volumes.get(id).filter(|it| it.has_data)?;
-        truth.judges("data", true);
-        (!may_be_deleted(id, volume, truth))
-            .then(|| format!("{id} had data, and was deleted unasked"))
+        let is_allowed = may_be_deleted(id, volume, truth);
+        let is_unclear = is_allowed && !must_be_deleted(id, volume, truth);
+        truth.judges(
+            "data",
+            &[(is_unclear, "a removal may have meant the volume")],
+        );
+        (!is_allowed).then(|| format!("{id} had data, and was deleted unasked"))
     }
 
     fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
-        let volumes = truth
-            .volumes
-            .iter()
-            .filter(|_| expectation.despite.is_none());
+        let volumes = truth.volumes.iter();
         volumes
             .filter(|(_, it)| it.has_data && !it.is_deleted)
             .find_map(|(id, volume)| {
-                if must_be_deleted(id, volume, truth) && !volume.is_given_up {
+                let is_due = must_be_deleted(id, volume, truth);
+                let excuses = [
+                    (
+                        expectation.despite.is_some(),
+                        "a lasting trouble may hide the volume",
+                    ),
+                    (
+                        is_due && volume.is_given_up,
+                        "the agent of a volume to delete is gone",
+                    ),
+                ];
+                if truth.judges("data", &excuses) && is_due {
                     return Some(format!("{id} is not deleted, as was asked"));
                 }
                 let is_left = truth.count(volume.workload).is_none() || volume.is_given_up;
                 let mut tasks = truth.tasks_of(volume.workload);
                 let is_used = tasks.any(|it| it.runs() && it.launch.volume.as_ref() == Some(id));
                 let is_listed = report.volumes.to_string().contains(id);
-                (is_left && !is_used && !is_listed)
+                (expectation.despite.is_none() && is_left && !is_used && !is_listed)
                     .then(|| format!("{id} was left, and is not in {}", report.volumes))
             })
     }

@@ -5,13 +5,13 @@
 use super::Rule;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
-use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::truth::{LAG, Task, Truth};
 use crate::scheduler::workloads::{Flaw, Layout};
 
 pub struct Doubt;
 
 /// Returns whether the scheduler may have seen more than `count` instances of a kind.
-pub(super) fn is_surplus(
+fn may_be_surplus(
     victim: &Task,
     count: usize,
     is_of_kind: impl Fn(&Task) -> bool,
@@ -42,6 +42,50 @@ pub(super) fn is_surplus(
     }
 }
 
+/// Judges the stop of a task that only a failure, a removal, a drain or a surplus of its kind would justify. Returns
+/// whether it has no such reason, and no excuse. `excuses` are the rule's own.
+pub(super) fn is_groundless(
+    rule: &'static str,
+    victim: &Task,
+    is_of_kind: impl Fn(&Task) -> bool,
+    excuses: &[(bool, &'static str)],
+    truth: &Truth,
+) -> bool {
+    let workload = victim.workload();
+    let is_surplus = truth.service(workload).is_some()
+        && truth
+            .least_count(workload)
+            .is_some_and(|count| may_be_surplus(victim, count, &is_of_kind, truth));
+    let staying = truth
+        .tasks_of(workload)
+        .filter(|it| is_of_kind(it) && it.killed.or(it.ending).is_none());
+    let has_reason = victim.ending.is_some()
+        || victim.is_sick
+        || victim.launch.program.flaw != Flaw::None
+        || truth.was_removed_since(workload, victim.sent)
+        || truth.agents[victim.launch.agent]
+            .drained
+            .is_some_and(|it| truth.now < it + LAG)
+        || (is_surplus && Some(staying.count()) >= truth.count(workload));
+    if has_reason {
+        truth.judges(rule, &[]);
+        return false;
+    }
+    let common = [
+        (victim.lost.is_some(), "the stopped task was out of reach"),
+        (
+            truth.was_removed_since(workload, truth.horizon()),
+            "the stop may follow an earlier removal",
+        ),
+        (
+            truth.is_draining(victim.launch.agent),
+            "the stop may follow an earlier drain",
+        ),
+        (is_surplus, "the scheduler may have seen a surplus"),
+    ];
+    truth.judges(rule, &[&common, excuses].concat())
+}
+
 impl Rule for Doubt {
     fn name(&self) -> &'static str {
         "doubt"
@@ -53,7 +97,11 @@ impl Rule for Doubt {
         };
         let victim = &truth.tasks[task];
         let (workload, program) = (victim.workload(), victim.launch.program);
-        let (count, defined) = (truth.least_count(workload)?, truth.defined[workload]?);
+        let is_service = truth.service(workload).is_some();
+        if is_service && Some(program) != truth.defined[workload] {
+            truth.judges("doubt", &[]);
+            return None;
+        }
         // Within a step, the kill can be seen before the version that is its reason.
         let mut wishes = truth.wishes[workload].iter().rev();
         let last =
@@ -68,18 +116,17 @@ impl Rule for Doubt {
             .replaced
             .get(&program)
             .is_some_and(|it| *it >= launched);
-        truth
-            .judges("doubt", !is_changing && victim.lost.is_none())
-            .then_some(())?;
-        let has_reason = victim.ending.is_some()
-            || program.flaw != Flaw::None
-            || truth.was_removed_since(workload, launched)
-            || truth.is_draining(victim.launch.agent)
-            || (truth.service(workload).is_some()
-                && (program != defined
-                    || was_outdated
-                    || is_surplus(victim, count, |_| true, truth)));
-        (!has_reason).then(|| {
+        let excuses = [
+            (
+                is_changing,
+                "the stop may follow a request that is not answered yet",
+            ),
+            (
+                is_service && was_outdated,
+                "the stop may be older than a rollback",
+            ),
+        ];
+        is_groundless("doubt", victim, |_| true, &excuses, truth).then(|| {
             format!(
                 "{task} was stopped without a reason: {}",
                 truth.describe(workload)

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Rule;
-use super::doubt::is_surplus;
+use super::doubt::is_groundless;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact};
 use crate::scheduler::truth::{Task, Truth};
-use crate::scheduler::workloads::{Flaw, Program};
+use crate::scheduler::workloads::Program;
 
 #[derive(Default)]
 pub struct Gates {
@@ -29,7 +29,7 @@ fn check_job(task: &Task, truth: &Truth) -> Option<String> {
     let job = truth.service(workload)?.job?;
     let mut wishes = truth.wishes[workload].iter();
     let asked = wishes.find(|it| it.program() == Some(program))?.asked;
-    truth.judges("gates", true);
+    truth.judges("gates", &[]);
     let mut attempts = truth.tasks_of(job);
     (!attempts.any(|it| it.sent >= asked && it.has_succeeded)).then(|| {
         format!(
@@ -69,16 +69,28 @@ impl Gates {
         let first = wishes.find(|it| it.program() == Some(program))?;
         let has_paused = first.attempts > 1
             || wishes.any(|it| it.program() == Some(program) || it.count < Some(allowed as u32));
+        let runs = |it: &&Task| {
+            it.launch.program == program && it.runs() && it.killed.or(it.ending).is_none()
+        };
         let stays = |it: &&Task| {
-            it.launch.program == program
-                && it.runs()
-                && it.lost.or(it.killed).or(it.ending).is_none()
+            it.lost.is_none()
                 && truth.agents[it.launch.agent]
                     .drained
                     .is_none_or(|at| at < first.asked && !truth.is_draining(it.launch.agent))
         };
-        let count = truth.tasks_of(workload).filter(stays).count();
-        (self.is_on_trial(program, truth) && truth.judges("gates", !has_paused) && count > allowed)
+        let count = truth.tasks_of(workload).filter(runs).count();
+        let staying = truth.tasks_of(workload).filter(runs).filter(stays).count();
+        let excuses = [
+            (
+                has_paused,
+                "the kill of an earlier canary may be on its way",
+            ),
+            (
+                count > allowed && staying <= allowed,
+                "a canary may replace a lost or drained one",
+            ),
+        ];
+        (self.is_on_trial(program, truth) && truth.judges("gates", &excuses) && count > allowed)
             .then(|| {
                 format!(
                     "{count} tasks run before a promotion: {}",
@@ -90,26 +102,20 @@ impl Gates {
     /// Returns why a task of the version that serves beside canaries must not be stopped.
     fn check_stop(&self, victim: &Task, truth: &Truth) -> Option<String> {
         let (workload, program) = (victim.workload(), victim.launch.program);
-        let (count, history) = (truth.least_count(workload)?, self.history.get(&workload)?);
+        let history = self.history.get(&workload)?;
         let is_on_trial = |it: Program| self.is_on_trial(it, truth);
         let is_own_or_on_trial = |it: Program| it == program || is_on_trial(it);
         let mut later = history.iter().skip_while(|it| **it != program);
         let mut wishes = truth.wishes_since(workload, truth.horizon()).iter();
         let is_serving = !is_on_trial(program)
             && is_on_trial(*history.last()?)
-            && later.all(|it| is_own_or_on_trial(*it))
-            && wishes.all(|it| {
-                matches!(it.change, Change::Scale(_))
-                    || it.program().is_some_and(is_own_or_on_trial)
-            });
-        let has_reason = || {
-            victim.lost.or(victim.ending).is_some()
-                || program.flaw != Flaw::None
-                || truth.was_removed_since(workload, victim.sent.min(truth.horizon()))
-                || truth.is_draining(victim.launch.agent)
-                || is_surplus(victim, count, |it| it.launch.program == program, truth)
-        };
-        (is_serving && !has_reason()).then(|| {
+            && later.all(|it| is_own_or_on_trial(*it));
+        let is_in_force = wishes.all(|it| {
+            matches!(it.change, Change::Scale(_)) || it.program().is_some_and(is_own_or_on_trial)
+        });
+        let excuses = [(!is_in_force, "the stop may follow another request")];
+        let is_alike = |it: &Task| it.launch.program == program;
+        (is_serving && is_groundless("gates", victim, is_alike, &excuses, truth)).then(|| {
             let (task, rest) = (&victim.launch.task, truth.describe(workload));
             format!("{task} was stopped before a promotion: {rest}")
         })

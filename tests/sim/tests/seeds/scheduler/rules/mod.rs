@@ -1,4 +1,6 @@
 //! The scheduler's rules, as invariants. Each has its own file.
+//!
+//! A rule returns early only where it promises nothing. Whatever it forgives goes through [`Truth::judges`].
 
 mod capacity;
 mod changes;
@@ -33,10 +35,28 @@ use super::facts::{self, Fact, Launch};
 use super::plan::{Lasting, Plan};
 use super::truth::Truth;
 use crate::auditor::Sight;
+use crate::cases::Ceiling;
 use crate::events::{Event, Request};
 
 /// Time between two looks at the whole cluster.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The percentage of its cases that each rule may excuse, a little above that of a long run.
+pub const CEILINGS: [Ceiling; 13] = [
+    ("capacity", 48.0),
+    ("changes", 1.0),
+    ("clocks", 61.0),
+    ("data", 14.0),
+    ("doubt", 2.0),
+    ("gates", 4.0),
+    ("once", 4.0),
+    ("places", 2.0),
+    ("requests", 69.0),
+    ("restores", 10.0),
+    ("spread", 63.0),
+    ("versions", 5.0),
+    ("waits", 12.0),
+];
 
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
@@ -87,9 +107,11 @@ pub struct Rules {
     pub is_work_done: bool,
     /// Whether the operator has yet to do the work that follows the recovery.
     pub is_late_work_due: bool,
+    /// Whether that work has reached the point at which the late faults begin.
+    pub are_late_faults_due: bool,
     /// The operator's latest look at the status.
     pub report: Option<Report>,
-    all: Vec<Box<dyn Rule>>,
+    all: [Box<dyn Rule>; CEILINGS.len()],
     next_look: Duration,
 }
 
@@ -97,12 +119,13 @@ type Broken = Vec<(&'static str, String)>;
 
 impl Rules {
     pub fn new(plan: Arc<Plan>) -> Self {
-        let rules = Self {
+        Self {
             truth: Truth::new(plan),
             is_work_done: false,
             is_late_work_due: false,
+            are_late_faults_due: false,
             report: None,
-            all: vec![
+            all: [
                 Box::new(restores::Restores::default()),
                 Box::new(capacity::Capacity),
                 Box::new(doubt::Doubt),
@@ -118,10 +141,7 @@ impl Rules {
                 Box::new(requests::Requests::default()),
             ],
             next_look: Duration::ZERO,
-        };
-        let none = rules.all.iter().map(|it| (it.name(), (0, 0)));
-        rules.truth.cases.replace(none.collect());
-        rules
+        }
     }
 
     pub fn event(&mut self, at: Duration, event: &Event) -> Broken {

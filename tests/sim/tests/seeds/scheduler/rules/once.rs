@@ -26,15 +26,20 @@ impl Rule for Once {
                 && it.started.is_some()
                 && !truth.was_removed_since(workload, since)
         };
-        let mut others = truth.tasks_of(workload).filter(is_related);
+        let others = truth.tasks_of(workload).filter(is_related);
         match &truth.plan.workloads[workload] {
             Workload::Service(service) if service.layout == Layout::Singleton => {
                 // With MARK_AGENT_GONE, the operator vouches for the end of the agent's tasks.
                 let is_vouched_for = |it: &Task| truth.gone.contains(&it.launch.agent_id);
-                let other = others.find(|it| it.runs() && !is_vouched_for(it));
-                let other = truth
-                    .judges("once", !is_vouched_for(task))
-                    .then_some(other)??;
+                let running: Vec<_> = others.filter(|it| it.runs()).collect();
+                let other = running
+                    .iter()
+                    .find(|it| !is_vouched_for(it) && !is_vouched_for(task));
+                let excuses = [(
+                    !running.is_empty() && other.is_none(),
+                    "the operator has marked a singleton's agent as gone",
+                )];
+                let other = truth.judges("once", &excuses).then_some(other)??;
                 Some(format!("{id} has started while {} runs", other.launch.task))
             }
             Workload::Service(_) => None,
@@ -42,19 +47,31 @@ impl Rule for Once {
                 let run = task.launch.run?;
                 // After a step of the clock, a time of the schedule can come again.
                 let are_times_unique = !truth.has_clock_stepped && !truth.was_triggered(workload);
-                // A run that the restored state doesn't know is due again.
-                let is_forgotten = |it: &Task| {
-                    (truth.restored).is_some_and(|at| (it.sent..=task.sent).contains(&at))
-                };
-                let is_same = |it: &&Task| {
-                    !is_forgotten(it)
-                        && it.launch.run.is_some_and(|it| {
-                            it.number == run.number || (it.due == run.due && are_times_unique)
-                        })
-                };
-                truth.judges("once", true);
-                let starts = others.filter(is_same).count() + 1;
-                (starts > job.retries as usize + 1)
+                let has_number =
+                    |it: &Task| it.launch.run.is_some_and(|it| it.number == run.number);
+                let has_time = |it: &Task| it.launch.run.is_some_and(|it| it.due == run.due);
+                let mut earlier: Vec<_> =
+                    others.filter(|it| has_number(it) || has_time(it)).collect();
+                let (starts, retries) = (earlier.len() + 1, job.retries as usize);
+                let is_excess = earlier.len() > retries;
+                earlier.retain(|it| has_number(it) || are_times_unique);
+                let may_differ = is_excess && earlier.len() <= retries;
+                // Both the lost and the restored state know the starts from before the export.
+                earlier.retain(|it| {
+                    if truth.is_forgotten(task) {
+                        truth.is_forgotten(it) || Some(it.sent) < truth.restored
+                    } else {
+                        !truth.is_forgotten(it)
+                    }
+                });
+                let excuses = [
+                    (may_differ, "two runs may have the same due time"),
+                    (
+                        is_excess && earlier.len() <= retries,
+                        "a restore has lost the earlier start",
+                    ),
+                ];
+                (truth.judges("once", &excuses) && is_excess)
                     .then(|| format!("{id} is start {starts} of {run:?}"))
             }
         }

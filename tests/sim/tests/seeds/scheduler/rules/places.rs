@@ -38,7 +38,7 @@ impl Rule for Places {
             launch.program.workload,
             launch.volume.as_ref()?,
         );
-        truth.judges("places", true);
+
         if !launch.is_reserved {
             return Some(format!("the CPUs or the memory of {task} are not reserved"));
         }
@@ -46,7 +46,11 @@ impl Rule for Places {
         let wishes = truth.wishes_since(workload, truth.horizon());
         let count = wishes.iter().filter_map(|it| it.count).max()? as usize;
         let is_new = volume.first_sent == truth.now && !volume.has_data;
-        (is_new && count > 0 && kept_volumes(workload, truth) >= count)
+        let kept = kept_volumes(workload, truth);
+        let is_needless = |count: usize| is_new && count > 0 && kept >= count;
+        let is_late = !is_needless(count) && truth.count(workload).is_some_and(is_needless);
+        let excuses = [(is_late, "the launch may follow an earlier count")];
+        (truth.judges("places", &excuses) && is_needless(count))
             .then(|| format!("{task} gets the empty {id}, despite {:?}", truth.volumes))
     }
 
@@ -58,12 +62,13 @@ impl Rule for Places {
         let workload = workloads
             .iter()
             .position(|it| it.layout() == Some(Layout::Volumes))?;
-        // The reservations end with the service.
-        if truth.was_removed_since(workload, Duration::ZERO) {
-            return None;
-        }
+        let count = truth.count(workload)?;
+        let excuses = [(
+            truth.was_removed_since(workload, Duration::ZERO),
+            "a removal has ended the reservations",
+        )];
         let serving = truth.tasks_of(workload).filter(|it| it.serves()).count();
-        (serving < truth.count(workload)?.min(kept_volumes(workload, truth)))
+        (truth.judges("places", &excuses) && serving < count.min(kept_volumes(workload, truth)))
             .then(|| truth.describe(workload))
     }
 }

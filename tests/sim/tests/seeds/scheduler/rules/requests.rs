@@ -53,9 +53,28 @@ fn leads_to(proxy: &Proxy, number: u16, task: &Task) -> bool {
     list.any(|it| Some(*it) == address)
 }
 
-/// Returns whether a task answers, or has stopped too recently for the scheduler to know.
-fn may_answer(task: &Task, truth: &Truth) -> bool {
-    task.answers() || task.lost.is_some_and(|it| it >= truth.horizon())
+/// Judges a request through a proxy. Returns whether it reaches none of the `receivers`, without
+/// an excuse.
+fn fails<'a>(
+    (number, proxy): (u16, &Proxy),
+    receivers: impl Iterator<Item = &'a Task>,
+    excuse: (bool, &'static str),
+    truth: &Truth,
+) -> bool {
+    let (mut is_answered, mut is_just_lost) = (false, false);
+    for task in receivers.filter(|it| leads_to(proxy, number, it)) {
+        is_answered |= task.answers();
+        is_just_lost |= task.lost.is_some_and(|it| it >= truth.horizon());
+    }
+    let excuses = [
+        excuse,
+        (proxy.lost.is_some(), "the proxy was out of reach"),
+        (
+            !is_answered && is_just_lost,
+            "the loss of a listed task may be unknown",
+        ),
+    ];
+    truth.judges("requests", &excuses) && !is_answered
 }
 
 /// Returns whether the scheduler must count on a task. It never gives up one that needs proof of its end.
@@ -70,16 +89,19 @@ fn is_due(task: &Task, truth: &Truth) -> bool {
 fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
     let (workload, number) = (victim.workload(), published(victim, truth)?);
     // Other services have no instance for a while in any case.
-    (truth.service(workload)?.can_move() && truth.least_count(workload)? > 0).then_some(())?;
+    (truth.service(workload)?.can_move() && truth.count(workload)? > 0).then_some(())?;
+    let excuse = if truth.least_count(workload) > Some(0) {
+        (
+            !truth.is_established(victim),
+            "the stopped task may not have looked available",
+        )
+    } else {
+        (true, "the stop may follow an earlier request")
+    };
     let others = || (truth.tasks_of(workload)).filter(|it| it.launch.task != victim.launch.task);
     let mut proxies = truth.proxies.values();
     let proxy = proxies.find(|proxy| {
-        leads_to(proxy, number, victim)
-            && truth.judges(
-                "requests",
-                truth.is_established(victim) && proxy.lost.is_none(),
-            )
-            && !others().any(|it| may_answer(it, truth) && leads_to(proxy, number, it))
+        leads_to(proxy, number, victim) && fails((number, proxy), others(), excuse, truth)
     })?;
     let task = &victim.launch.task;
     Some(format!(
@@ -101,15 +123,20 @@ impl Rule for Requests {
 
     fn look(&mut self, truth: &Truth) -> Option<String> {
         let horizon = truth.horizon();
-        for task in truth.tasks.values().filter(|it| is_due(it, truth)) {
+        for task in truth.tasks.values().filter(|it| it.serves()) {
             for (number, proxy) in requests_for(task, truth) {
-                let is_known = task.serves_from < Some(horizon)
-                    && proxy.started < horizon
-                    && proxy.lost.is_none();
-                let mut all = truth.tasks_of(task.workload());
-                if truth.judges("requests", is_known)
-                    && !all.any(|it| may_answer(it, truth) && leads_to(proxy, number, it))
-                {
+                let is_known = task.serves_from < Some(horizon) && proxy.started < horizon;
+                let excuse = if is_due(task, truth) {
+                    (!is_known, "the task or the proxy may be too new")
+                } else {
+                    (true, "the task was out of reach")
+                };
+                if fails(
+                    (number, proxy),
+                    truth.tasks_of(task.workload()),
+                    excuse,
+                    truth,
+                ) {
                     let (now, id) = (truth.now, &task.launch.task);
                     let text =
                         || format!("at {now:?}, {id} served, but not port {number} of {proxy:?}");
@@ -119,12 +146,21 @@ impl Rule for Requests {
                 }
             }
         }
-        self.failed.retain(|id, _| is_due(&truth.tasks[id], truth));
+        self.failed.retain(|id, _| {
+            is_due(&truth.tasks[id], truth)
+                || truth.judges("requests", &[(true, "the task was about to end")])
+        });
         let certain = self.failed.values().find(|(at, _)| *at < horizon);
         certain.map(|(_, text)| text.clone())
     }
 
     fn unmet(&self, expectation: &Expectation, report: &Report, truth: &Truth) -> Option<String> {
+        // The simulation must not end before a failed request is either certain or excused.
+        if let Some((_, text)) = self.failed.values().next()
+            && expectation.despite.is_none()
+        {
+            return Some(text.clone());
+        }
         let serving = truth.tasks.values().filter(|it| it.serves());
         let mut serving = serving.filter_map(|it| Some((it, published(it, truth)?)));
         serving.find_map(|(task, number)| {

@@ -5,19 +5,112 @@ use std::collections::BTreeMap;
 
 use super::Rule;
 use crate::events::Event;
-use crate::scheduler::facts::Fact;
-use crate::scheduler::truth::Truth;
+use crate::scheduler::facts::{Fact, Launch};
+use crate::scheduler::truth::{Task, Truth};
+
+const OUT_OF_REACH: &str = "the unknown task was sick or out of reach";
 
 #[derive(Default)]
 pub struct Restores {
     /// The count of each service that was complete at the export. From the restore on, the greater of that one and the
-    /// present one, if it was complete then, too.
+    /// present one.
     counts: BTreeMap<usize, usize>,
+    /// Number of leaders since the restore.
+    leaders: usize,
 }
 
 fn count_at_rest(workload: usize, truth: &Truth) -> Option<usize> {
     (truth.service(workload).is_some() && truth.is_complete(workload))
         .then(|| truth.count(workload).unwrap_or(0))
+}
+
+/// Returns whether a service has left a program since the restore, so that a rollout replaces its tasks.
+fn is_replaced(task: &Task, truth: &Truth) -> bool {
+    let program = task.launch.program;
+    truth.defined[task.workload()] != Some(program)
+        || truth.replaced.get(&program).copied() > truth.restored
+}
+
+impl Restores {
+    fn check_stop(&self, victim: &Task, truth: &Truth) -> Option<String> {
+        if !truth.is_forgotten(victim) || victim.ending.is_some() {
+            return None;
+        }
+        let (workload, id) = (victim.workload(), &victim.launch.task);
+        // The restored state may have started others, if it wanted more.
+        let is_alike = |it: &&Task| it.launch.program == victim.launch.program && it.serves();
+        let is_needed = victim.launch.run.is_some()
+            || truth.tasks_of(workload).filter(is_alike).count() < truth.count(workload)?;
+        // The manual names these limits of an older file. Both begin with the older state's first launch.
+        let has_launched = truth
+            .tasks
+            .values()
+            .any(|it| Some(it.sent) > truth.restored);
+        let is_unnoticed = truth.plan.has_put_back()
+            && has_launched
+            && (victim.launch.run.is_some() || (self.leaders > 1 && truth.is_hidden(victim)));
+        let excuses = [
+            (victim.lost.is_some(), OUT_OF_REACH),
+            (
+                is_unnoticed,
+                "an older file was put back, and the task was reported too late",
+            ),
+            (
+                is_replaced(victim, truth),
+                "a rollout may replace the task after its adoption",
+            ),
+        ];
+        (truth.judges("restores", &excuses) && is_needed)
+            .then(|| format!("{id} is newer than the restored state, and was stopped"))
+    }
+
+    fn check_launch(&self, launch: &Launch, truth: &Truth) -> Option<String> {
+        let (workload, restored) = (launch.program.workload, truth.restored?);
+        truth.service(workload)?;
+        // The operator scales a service up if that is the advice for an adoption.
+        let allowed = self
+            .counts
+            .get(&workload)
+            .map(|it| truth.count(workload).unwrap_or(0).max(*it));
+        let is_meant_to_run =
+            |it: &&Task| (it.runs() || it.sent > restored) && it.killed.or(it.ending).is_none();
+        let tasks: Vec<_> = truth.tasks_of(workload).filter(is_meant_to_run).collect();
+        let is_excess = Some(tasks.len()) > allowed;
+        let fits_without = |is_left_out: &dyn Fn(&Task) -> bool| {
+            is_excess && Some(tasks.iter().filter(|it| !is_left_out(it)).count()) <= allowed
+        };
+        let is_missing = |it: &Task| {
+            it.lost.is_some()
+                || truth.is_hidden(it)
+                || (!it.has_arrived
+                    && it.sent < truth.now
+                    && truth.agents[it.launch.agent]
+                        .usable_since
+                        .is_none_or(|back| back > it.sent))
+        };
+        let is_outdated = |it: &Task| it.launch.program != launch.program && is_replaced(it, truth);
+        let excuses = [
+            (
+                allowed.is_none(),
+                "the service was incomplete at the export",
+            ),
+            (
+                fits_without(&is_missing),
+                "a launch may replace a task that is out of reach",
+            ),
+            (
+                fits_without(&|it| is_missing(it) || is_outdated(it)),
+                "a launch may belong to a rollout",
+            ),
+        ];
+        (truth.judges("restores", &excuses) && is_excess).then(|| {
+            format!(
+                "{} is one too many: {}",
+                launch.task,
+                truth.describe(workload)
+            )
+        })
+    }
 }
 
 impl Rule for Restores {
@@ -34,54 +127,23 @@ impl Rule for Restores {
                 None
             }
             Event::Fact(Fact::Restored) => {
-                self.counts.retain(|workload, count| {
-                    let present = count_at_rest(*workload, truth);
-                    *count = present.unwrap_or(0).max(*count);
-                    present.is_some()
-                });
-                let unknown = truth
+                for (workload, count) in &mut self.counts {
+                    *count = truth.count(*workload).unwrap_or(0).max(*count);
+                }
+                for task in truth
                     .tasks
                     .values()
-                    .filter(|it| it.runs() && Some(it.sent) > truth.exported);
-                for task in unknown.filter(|it| it.launch.run.is_none()) {
-                    truth.judges("restores", self.counts.contains_key(&task.workload()));
+                    .filter(|it| it.runs() && truth.is_forgotten(it))
+                {
+                    truth.judges("restores", &[(task.lost.is_some(), OUT_OF_REACH)]);
                 }
                 None
             }
-            Event::Fact(Fact::KillSent(id)) => {
-                let victim = &truth.tasks[id];
-                self.counts.get(&victim.workload())?;
-                let was_unknown = (truth.exported?..truth.restored?).contains(&victim.sent);
-                // The restored state may have started others, if it wanted more.
-                let others = truth.tasks_of(victim.workload()).filter(|it| it.serves());
-                let like = others.filter(|it| it.launch.program == victim.launch.program);
-                (was_unknown
-                    && victim.lost.is_none()
-                    && like.count() < truth.count(victim.workload())?)
-                .then(|| format!("{id} is newer than the restored state, and was stopped"))
-            }
-            Event::Fact(Fact::Sent(launch)) => {
-                let workload = launch.program.workload;
-                let allowed = *self
-                    .counts
-                    .get(&workload)
-                    .filter(|_| truth.restored.is_some())?;
-                let stays = truth
-                    .tasks_of(workload)
-                    .filter(|it| it.runs() || Some(it.sent) > truth.restored)
-                    .filter(|it| it.killed.or(it.ending).is_none());
-                // A rollout may then replace what the restored state has started.
-                let mut later = truth
-                    .tasks_of(workload)
-                    .filter(|it| Some(it.sent) > truth.restored);
-                let has_old = later.any(|it| it.launch.program != launch.program);
-                (stays.count() > allowed && !has_old).then(|| {
-                    format!(
-                        "{} is one too many: {}",
-                        launch.task,
-                        truth.describe(workload)
-                    )
-                })
+            Event::Fact(Fact::KillSent(id)) => self.check_stop(&truth.tasks[id], truth),
+            Event::Fact(Fact::Sent(launch)) => self.check_launch(launch, truth),
+            Event::Fact(Fact::TookOver) => {
+                self.leaders += usize::from(truth.restored.is_some());
+                None
             }
             _ => None,
         }

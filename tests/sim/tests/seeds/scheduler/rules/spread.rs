@@ -69,10 +69,15 @@ fn check_launch(launch: &Launch, truth: &Truth) -> Option<String> {
         .filter(|it| *it + REPORTED_WITHIN < now && now < *it + AVOIDED_FOR)
         .count();
     let other = (0..truth.agents.len()).find(|it| is_good(*it, truth.horizon(), truth))?;
-    let is_judged = now < truth.agents[agent].broken_until
-        && truth.is_calm_since(truth.horizon())
-        && !truth.was_filled();
-    (is_judged && failures >= AVOIDED_AFTER).then(|| {
+    let excuses = [
+        (
+            !truth.is_calm_since(truth.horizon()),
+            "the daemons were disturbed",
+        ),
+        (truth.was_filled(), "the cluster was full"),
+    ];
+    let is_broken = now < truth.agents[agent].broken_until;
+    (is_broken && failures >= AVOIDED_AFTER && truth.judges("spread", &excuses)).then(|| {
         format!(
             "{} goes to agent {agent} after {failures} failures there, and not to {other}",
             launch.task
@@ -102,14 +107,24 @@ impl Spread {
             .agents
             .iter()
             .any(|it| it.last_loss.is_some_and(|it| it >= since));
-        let is_excused = now.wishes > before.wishes + 1
-            || has_losses
-            || !truth.is_calm_since(since)
-            || truth.was_filled();
-        if now.agents != before.agents || now.program != before.program {
-            truth.judges("spread", !is_excused);
-        }
-        if is_excused {
+        let excuses = [
+            (
+                now.wishes > before.wishes + 1,
+                "several changes have overlapped",
+            ),
+            (has_losses, "a task was lost during the change"),
+            (!truth.is_calm_since(since), "the daemons were disturbed"),
+            (truth.was_filled(), "the cluster was full"),
+            (
+                (0..truth.agents.len())
+                    .filter(|it| is_good(*it, before.at, truth))
+                    .count()
+                    < 2,
+                "fewer than two agents were free of trouble",
+            ),
+        ];
+        let has_changed = now.agents != before.agents || now.program != before.program;
+        if !has_changed || !truth.judges("spread", &excuses) {
             return None;
         }
         let skew = |rest: &Rest| skew(&rest.agents, layout, before.at, truth);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::Rule;
-use super::doubt::is_surplus;
+use super::doubt::is_groundless;
 use crate::events::Event;
 use crate::scheduler::facts::{Change, Fact, Launch};
 use crate::scheduler::truth::{Task, Truth, Wish};
@@ -38,7 +38,7 @@ impl Versions {
             |it: &Wish| it.change == Change::Rollback && it.answered.is_none_or(|it| it >= horizon);
         let is_rollback = wishes.iter().any(is_rollback);
         if is_asked_for(program, truth) {
-            truth.judges("versions", true);
+            truth.judges("versions", &[]);
             return None;
         }
         let was_defined = wishes.iter().any(|it| it.program() == Some(program));
@@ -53,9 +53,17 @@ impl Versions {
                     "'{present}' had succeeded, and was reverted to '{program}'"
                 ));
             }
-            if !truth.has_had_own_trouble(workload)
-                && truth.judges("versions", !truth.has_had_common_trouble())
-            {
+            let excuses = [
+                (
+                    truth.has_had_own_trouble(workload),
+                    "a revert may follow a trouble of the service",
+                ),
+                (
+                    truth.has_had_common_trouble(),
+                    "a revert may follow a trouble of the cluster",
+                ),
+            ];
+            if present.flaw == Flaw::None && truth.judges("versions", &excuses) {
                 return Some(format!(
                     "'{present}' was reverted to '{program}' without a failure of its own"
                 ));
@@ -70,7 +78,8 @@ impl Versions {
             true => &history[latest..],
             false => &history[latest..=latest],
         };
-        (truth.judges("versions", is_seen) && allowed.iter().all(|it| it.0 != program))
+        let excuses = [(!is_seen, "a success without instances may have gone unseen")];
+        (truth.judges("versions", &excuses) && allowed.iter().all(|it| it.0 != program))
             .then(|| format!("w{workload} returns to '{program}' after {history:?}"))
     }
 
@@ -95,7 +104,8 @@ impl Versions {
             .filter(|it| it.launch.program == awaited);
         let has_arrived = self.established.contains(&awaited)
             && (since.any(|it| it.count == Some(0)) || tasks.any(|it| it.serves_from.is_some()));
-        (truth.judges("versions", is_in_force) && !has_arrived).then(|| {
+        let excuses = [(!is_in_force, "a later request may have ended the wait")];
+        (truth.judges("versions", &excuses) && !has_arrived).then(|| {
             format!(
                 "{} has started before '{awaited}' was rolled out",
                 launch.task
@@ -114,22 +124,17 @@ impl Versions {
             && self.established.contains(&program)
             // The operator lifts the quota afterwards.
             && truth.now < truth.plan.cluster.quiet_from;
-        let has_reason = victim.lost.or(victim.ending).is_some()
-            || truth.is_draining(victim.launch.agent)
-            || truth.was_removed_since(workload, truth.horizon())
-            || is_surplus(
-                victim,
-                truth.least_count(workload)?,
-                |it| it.launch.program == program,
-                truth,
-            );
-        (is_case && !has_reason && truth.judges("versions", truth.is_calm_since(Duration::ZERO)))
-            .then(|| {
-                format!(
-                    "{} was stopped for a version that can't fit",
-                    victim.launch.task
-                )
-            })
+        let excuses = [(
+            !truth.is_calm_since(Duration::ZERO),
+            "a disturbance may have hidden the quota",
+        )];
+        let is_alike = |it: &Task| it.launch.program == program;
+        (is_case && is_groundless("versions", victim, is_alike, &excuses, truth)).then(|| {
+            format!(
+                "{} was stopped for a version that can't fit",
+                victim.launch.task
+            )
+        })
     }
 }
 

@@ -4,16 +4,19 @@
 
 use std::collections::BTreeSet;
 
+use model::ids::AgentId;
 use serde_json::{Value, json};
 
 use super::{Expectation, Report, Rule};
 use crate::scheduler::facts::Change;
 use crate::scheduler::plan::Lasting;
 use crate::scheduler::truth::{Task, Truth};
-use crate::scheduler::workloads::{Layout, Service};
+use crate::scheduler::workloads::{self, Layout, Service};
 
 /// Words of which a summary has one if it says why instances are missing.
 const REASONS: [&str; 3] = ["waiting for", "can't fit", "failing"];
+
+const LASTING_TROUBLE: &str = "a lasting trouble may hold it up";
 
 pub struct Waits;
 
@@ -35,10 +38,8 @@ fn check_service(
     let service = truth.service(workload)?;
     let running = || truth.tasks_of(workload).filter(|it| it.runs());
     let describe = || format!("{}. Its status is {status}", truth.describe(workload));
-    if !truth.judges(
-        "waits",
-        despite.is_none_or(|it| !may_wait(service, it, truth)),
-    ) {
+    let is_held = despite.is_some_and(|it| may_wait(service, it, truth));
+    if !truth.judges("waits", &[(is_held, LASTING_TROUBLE)]) {
         // One instance on each agent means on each that is there.
         let is_short =
             service.layout != Layout::PerAgent && running().count() < truth.count(workload)?;
@@ -55,24 +56,42 @@ fn check_service(
 }
 
 /// Returns a run that the scheduler has accepted, and that has not reached an agent.
-fn check_runs(workload: usize, truth: &Truth) -> Option<String> {
+fn check_runs(workload: usize, despite: Option<Lasting>, truth: &Truth) -> Option<String> {
     let wishes = truth.wishes[workload].iter();
     let mut triggers = wishes
         .filter(|it| it.change == Change::Trigger && !truth.was_removed_since(workload, it.asked));
-    // An agent that has lost its ID can't prove that a launch never arrived.
-    let has_lost_agents = truth.agent_ids.len() > truth.agents.len();
+    let retries = truth.plan.workloads[workload].job()?.retries as usize;
     triggers.find_map(|wish| {
-        let number = wish.run?;
-        // Nor can an agent that stays away for longer than the scheduler waits for it.
-        let is_given_up =
-            |it: &Task| truth.plan.lasting == Some(Lasting::DeadZone) && it.lost.is_some();
         let is_attempt = |it: &Task| {
-            (it.has_arrived || is_given_up(it))
-                && it.launch.run.is_some_and(|it| it.number == number)
+            it.has_arrived && it.sent >= wish.asked && it.launch.run.map(|it| it.number) == wish.run
         };
-        (!truth.tasks_of(workload).any(is_attempt) && !has_lost_agents)
-            .then(|| format!("run {number} of w{workload} has not started"))
+        let is_missing = !truth.tasks_of(workload).any(is_attempt);
+        let is_spent = |run| count_unproven(workload, run, truth) > retries;
+        let excuses = [
+            (wish.run.is_none(), "the answer to a trigger was lost"),
+            (is_missing && despite.is_some(), LASTING_TROUBLE),
+            (
+                is_missing && wish.run.is_some_and(is_spent),
+                "each attempt of a run went to an agent that was lost",
+            ),
+        ];
+        (truth.judges("waits", &excuses) && is_missing).then_some(())?;
+        Some(format!("run {} of w{workload} has not started", wish.run?))
     })
+}
+
+/// Counts the launches of a run whose agents can't prove that they never arrived: an agent that has lost its ID, or
+/// whose zone stays down for longer than the scheduler waits.
+fn count_unproven(workload: usize, run: u64, truth: &Truth) -> usize {
+    let suffix = format!(":{}:{run}", workloads::name(workload).replace('/', ":"));
+    let has_dead_zone = truth.plan.lasting == Some(Lasting::DeadZone);
+    let is_lost = |agent: &AgentId| {
+        truth.is_former(agent) || (has_dead_zone && truth.unreachable.contains(agent))
+    };
+    let launches = truth.assigned.iter();
+    launches
+        .filter(|(task, agent)| task.as_str().ends_with(&suffix) && is_lost(agent))
+        .count()
 }
 
 fn has_left_volumes(workload: usize, truth: &Truth) -> bool {
@@ -93,7 +112,9 @@ impl Rule for Waits {
             .iter()
             .enumerate()
             .find_map(|(workload, status)| match (truth.count(workload), status) {
-                (None, _) if despite.is_some() => None,
+                (None, _) if !truth.judges("waits", &[(despite.is_some(), LASTING_TROUBLE)]) => {
+                    None
+                }
                 // A service that has left volumes stays in the list.
                 (None, status) if status.is_none() || has_left_volumes(workload, truth) => {
                     (!truth.is_complete(workload)).then(|| truth.describe(workload))
@@ -103,7 +124,7 @@ impl Rule for Waits {
                 (Some(_), Some(status)) if truth.service(workload).is_some() => {
                     check_service(workload, status, despite, truth)
                 }
-                (Some(_), Some(_)) => check_runs(workload, truth).filter(|_| despite.is_none()),
+                (Some(_), Some(_)) => check_runs(workload, despite, truth),
             })
     }
 }

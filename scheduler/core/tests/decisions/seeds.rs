@@ -1,0 +1,61 @@
+//! Cases that the simulator's seeds have found. Any change of timing redraws a seed, so each case is kept here.
+
+use std::time::Duration;
+
+use scheduler_core::records;
+use scheduler_core::request::{Change, Request};
+use scheduler_core::spec::{Constraint, Count, Operator, Spec};
+
+use crate::cluster::{Cluster, name, put, service};
+
+/// Returns a cluster of two agents whose restored state knows no task of the service `web`.
+fn with_unknown_tasks(spec: Spec) -> Cluster {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("web", spec));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Restart(name("web")));
+    cluster.records = export;
+    for write in records::restore(&records::load(&cluster.records).unwrap()) {
+        write.apply_to(&mut cluster.records);
+    }
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(30);
+    cluster
+}
+
+// Seeds 219 and 701.
+#[test]
+fn a_per_agent_service_starts_nothing_beside_an_unknown_task() {
+    let mut cluster = with_unknown_tasks(service("web", 0, |it| it.count = Count::PerAgent));
+    cluster.add_agent();
+    cluster.withheld.insert("a2".to_owned());
+    cluster.pass(60);
+    assert_eq!(cluster.agents(), ["a0", "a1"]);
+}
+
+// Seed 378.
+#[test]
+fn a_unique_service_starts_nothing_beside_an_unknown_task() {
+    let mut spec = service("web", 2, |_| {});
+    spec.task.constraints.push(Constraint {
+        field: "hostname".to_owned(),
+        operator: Operator::Unique,
+    });
+    let mut cluster = with_unknown_tasks(spec);
+    cluster.start(Change::Scale(name("web"), 3));
+    cluster.pass(60);
+    assert_eq!(cluster.agents(), ["a0", "a1"]);
+}
+
+// Seeds 312 and 624.
+#[test]
+fn abandoning_ends_the_wait_for_an_unknown_task_whose_agent_is_lost() {
+    let mut cluster = with_unknown_tasks(service("web", 1, |_| {}));
+    let agent = cluster.agents()[0].to_owned();
+    cluster.take_out(&agent);
+    cluster.pass(60);
+    assert_eq!(cluster.count("web"), 0);
+    cluster.request(Request::Abandon(name("web"))).unwrap();
+    cluster.pass(30);
+    assert_eq!(cluster.count("web"), 1);
+}
