@@ -22,6 +22,9 @@ const VERSION_INDEX: usize = 14;
 /// The position of the time in a UUID's text.
 const STAMP_INDEX: usize = 24;
 
+/// Number of launch stamps that a new leader skips if its clock is behind the state's latest launch.
+const SKIPPED_STAMPS: u64 = 10_000;
+
 /// The time between the state's latest launch and this leader's first one. Only a lost state can have launched a task
 /// in it.
 #[derive(Debug, Clone)]
@@ -65,7 +68,10 @@ impl Gap {
 impl Scheduler {
     /// Records a launch, and returns its timestamp. Each is later than the one before, whatever the clock says.
     pub(super) fn stamp_launch(&mut self, time: Timestamp) -> Timestamp {
-        let stamp = time.max(Timestamp(self.state.launched.0 + 1));
+        // While the clock is behind, stamps only count up. The first one must leave room for those of a lost state.
+        let needs_room = self.gap.before.is_none() && time < self.state.launched;
+        let step = if needs_room { SKIPPED_STAMPS } else { 1 };
+        let stamp = time.max(Timestamp(self.state.launched.0 + step));
         self.state.launched = stamp;
         self.gap.before.get_or_insert(stamp);
         stamp
