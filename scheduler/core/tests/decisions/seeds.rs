@@ -59,3 +59,19 @@ fn abandoning_ends_the_wait_for_an_unknown_task_whose_agent_is_lost() {
     cluster.pass(30);
     assert_eq!(cluster.count("web"), 1);
 }
+
+// Seed 2565.
+#[test]
+fn an_older_state_is_noticed_after_the_clock_was_set_back() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("old", service("old", 1, |_| {})));
+    cluster.now = cluster.now - Duration::from_secs(86_400);
+    cluster.pass(1);
+    let older = cluster.records.clone();
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    cluster.records = older;
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.deploy(Change::Scale(name("old"), 2));
+    cluster.pass(700);
+    assert_eq!(cluster.count("web"), 1);
+}
