@@ -17,6 +17,9 @@ const VERSION_INDEX: usize = 14;
 /// The position of the time in a UUID's text.
 const STAMP_INDEX: usize = 24;
 
+/// Number of launch stamps that a new leader skips if its clock is behind the state's latest launch.
+const SKIPPED_STAMPS: u64 = 10_000;
+
 /// The launches around this leader's takeover. A task from between the two was launched by a state that is lost.
 #[derive(Debug, Clone, Default)]
 pub(super) struct LaunchTimes {
@@ -46,7 +49,10 @@ impl LaunchTimes {
 impl Store {
     /// Records a launch, and returns its timestamp. Each is later than the one before, whatever the clock says.
     pub(crate) fn stamp_launch(&mut self, time: Timestamp) -> Timestamp {
-        let stamp = time.max(Timestamp(self.state.launched.0 + 1));
+        // While the clock is behind, stamps only count up. The first one must leave room for those of a lost state.
+        let needs_room = self.launch_times.first_own.is_none() && time < self.state.launched;
+        let step = if needs_room { SKIPPED_STAMPS } else { 1 };
+        let stamp = time.max(Timestamp(self.state.launched.0 + step));
         self.state.launched = stamp;
         self.launch_times.first_own.get_or_insert(stamp);
         stamp
