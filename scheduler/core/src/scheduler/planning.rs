@@ -8,7 +8,7 @@ use model::Role;
 use runtime_core::Env;
 
 use super::handle::{
-    deployments, plans, proxies, reconciliation, rollouts, runs, used_ports, volumes,
+    deployments, plans, proxies, reconciliation, restore, rollouts, runs, used_ports, volumes,
 };
 use super::needs::Needs;
 use super::situation::fit::Fit;
@@ -32,6 +32,9 @@ impl Scheduler {
             }
             let (needs_all, idle_roles) = (self.needs().all_offers(), self.idle_roles());
             let call = self.launch_queue.request_offers(needs_all, idle_roles);
+            if let Some(Effect::Revive) = call {
+                restore::check_before_singletons(&mut self.session, &self.launch_queue, turn);
+            }
             turn.effects.extend(call);
         }
     }

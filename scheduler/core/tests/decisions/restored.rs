@@ -148,7 +148,7 @@ fn a_task_that_is_given_up_after_the_restore_is_killed_when_it_returns() {
     assert_eq!((cluster.count("web"), unknown(&cluster)), (0, (0, 0)));
 }
 
-fn singleton() -> Spec {
+pub(crate) fn singleton() -> Spec {
     service("one", 1, |it| {
         it.unreachable = None;
         (it.rollout.min_healthy, it.rollout.max_over) = (0.0, 0.0);

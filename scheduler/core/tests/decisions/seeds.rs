@@ -7,6 +7,8 @@ use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{Constraint, Count, Operator, Spec};
 
 use crate::cluster::{Cluster, name, put, service};
+use crate::restored::singleton;
+use crate::volumes::database;
 
 /// Returns a cluster of two agents whose restored state knows no task of the service `web`.
 fn with_unknown_tasks(spec: Spec) -> Cluster {
@@ -14,13 +16,17 @@ fn with_unknown_tasks(spec: Spec) -> Cluster {
     cluster.deploy(put("web", spec));
     let export = cluster.records.clone();
     cluster.deploy(Change::Restart(name("web")));
+    restore(&mut cluster, export);
+    cluster
+}
+
+fn restore(cluster: &mut Cluster, export: records::Records) {
     cluster.records = export;
     for write in records::restore(&records::load(&cluster.records).unwrap()) {
         write.apply_to(&mut cluster.records);
     }
     cluster.restart_after(Duration::from_secs(60));
     cluster.pass(30);
-    cluster
 }
 
 // Seeds 219 and 701.
@@ -74,4 +80,34 @@ fn an_older_state_is_noticed_after_the_clock_was_set_back() {
     cluster.deploy(Change::Scale(name("old"), 2));
     cluster.pass(700);
     assert_eq!(cluster.count("web"), 1);
+}
+
+// Seed 3176.
+#[test]
+fn an_older_state_does_not_double_a_singleton_that_was_not_reported_at_first() {
+    let mut cluster = Cluster::new(2);
+    let older = cluster.records.clone();
+    cluster.deploy(put("one", singleton()));
+    cluster.records = older;
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(20);
+    cluster.start(put("one", singleton()));
+    cluster.pass(60);
+    assert_eq!(cluster.launched.len(), 1);
+}
+
+// Seed 1027.
+#[test]
+fn a_restored_state_does_not_reuse_the_id_of_a_task_that_has_ended() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("db", database("db", 1)));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Restart(name("db")));
+    cluster.deploy(Change::Scale(name("db"), 0));
+    restore(&mut cluster, export);
+    let numbers = cluster
+        .launched
+        .iter()
+        .filter_map(|it| it.task_id.value.rsplit('.').next());
+    assert_eq!(numbers.collect::<Vec<_>>(), ["1", "2", "102"]);
 }

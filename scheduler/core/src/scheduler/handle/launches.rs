@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use messages::v1::TaskState;
 
+use super::restore;
 use crate::placement::{
     Allotment, Room, TaskParts, Variables, task_group, task_info, variable_name,
 };
@@ -91,7 +92,7 @@ impl<'a> Launcher<'a> {
         let run = self.count_launch(name, before.run);
         self.store
             .stamp_launch(run.as_ref().map_or(turn.now, |it| it.due.max(turn.now)));
-        let launches = before.launches + 1;
+        let launches = restore::next_launch_number(self.store, before);
         let container = |it: &PodContainer| ContainerTask {
             name: it.name.clone(),
             task_id: format!("{}.{}.{launches}", before.id, it.name).into(),

@@ -10,13 +10,40 @@ use model::{AgentId, TaskId};
 
 use crate::Timestamp;
 use crate::event::Event;
-use crate::scheduler::parts::{Agents, KnownAgent, Presence, Session, Store};
+use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
 use crate::scheduler::update::Update;
 use crate::scheduler::{TaskRef, Turn};
+use crate::spec::Service;
 use crate::state::{Instance, Obstacle, Restored, UnknownVolume, Workload, instance_of};
 
 /// Time for which unknown tasks and volumes are looked for, since their agents may be away at first.
 const SEARCH_TIME: Duration = Duration::from_secs(24 * 3600);
+
+/// Number of an instance's task IDs that are left to a lost state.
+const SKIPPED_LAUNCHES: u32 = 100;
+
+/// Returns the number in the ID of an instance's next task. A lost state may have used the next numbers for tasks that
+/// have ended, and that nobody reports.
+pub(super) fn next_launch_number(store: &Store, instance: &Instance) -> u32 {
+    let until = store.restored.as_ref().and_then(|it| it.until);
+    let is_from_export = instance.launches > 0 && Some(instance.staged + SEARCH_TIME) < until;
+    instance.launches + 1 + if is_from_export { SKIPPED_LAUNCHES } else { 0 }
+}
+
+/// Asks for all tasks before offers are requested for a singleton. Agents may have returned since the subscription, with a
+/// task that shows the state to be out of date. The master reports that task before it makes the offers.
+pub(crate) fn check_before_singletons(
+    session: &mut Session,
+    queue: &LaunchQueue,
+    turn: &mut Turn<'_, '_>,
+) {
+    let mut services = queue
+        .iter()
+        .filter_map(|(_, it)| it.revision.spec.service());
+    if services.any(Service::is_singleton) && session.take_recheck(turn.now) {
+        turn.reconcile_all();
+    }
+}
 
 /// Asks the master for all tasks, and about the unknown ones that were found before.
 pub(super) fn look_for_unknown_tasks(store: &mut Store, turn: &mut Turn<'_, '_>) {

@@ -10,6 +10,9 @@ use crate::scheduler::{Changed, ClockStep, Turn};
 /// Time in which the master answers a request for all tasks. It doesn't say when it is done.
 const REPORT_TIME: Duration = Duration::from_secs(5);
 
+/// Time after an outage in which agents may return whose tasks the master could not report at first.
+const RETURN_TIME: Duration = Duration::from_secs(600);
+
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Session {
     is_subscribed: bool,
@@ -17,6 +20,8 @@ pub(crate) struct Session {
     reports_due: Option<Timestamp>,
     /// Whether this leader has asked for all tasks on the suspicion that its state is out of date.
     full_reconcile_sent: bool,
+    /// Time of the latest [`Self::take_recheck`] that was granted.
+    rechecked: Timestamp,
     changes: BTreeSet<Changed>,
 }
 
@@ -81,7 +86,18 @@ impl Session {
         }
     }
 
+    /// Returns whether to ask for all tasks once more: an outage is recent, and the last such request has been answered.
+    pub(crate) fn take_recheck(&mut self, now: Timestamp) -> bool {
+        let is_recent = self.resumed.is_some_and(|it| now.since(it) < RETURN_TIME);
+        let is_due = is_recent && now.since(self.rechecked) >= REPORT_TIME;
+        if is_due {
+            self.rechecked = now;
+        }
+        is_due
+    }
+
     pub(crate) fn shift(&mut self, step: ClockStep) {
+        self.rechecked = step.apply(self.rechecked);
         self.reports_due = self.reports_due.map(|it| step.apply(it));
         self.set_resumed(self.resumed.map(|it| step.apply(it)));
     }
