@@ -42,6 +42,9 @@ const MARK: &str = "proxy";
 /// The proxy's memory. Half of it is for the buffers of its connections, at their limit.
 const MEGABYTES: f64 = 128.0;
 
+/// Number of failed health checks after which a proxy counts as dead. One may only be the beginning of a partition.
+const MAX_FAILURES: u32 = 2;
+
 /// The operator's settings for the proxy.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ProxyConfig {
@@ -216,7 +219,7 @@ pub(crate) fn spec(config: &ProxyConfig, user: Option<&str>, state: &State) -> S
         interval: Duration::from_secs(2),
         timeout: Duration::from_secs(3),
         delay: Duration::ZERO,
-        max_failures: 2,
+        max_failures: MAX_FAILURES,
     };
     let service = Service {
         count: Count::PerAgent,

@@ -33,6 +33,7 @@ a lower minimum stops some at once   | count=2 half         | old, old          
 unless no successor can fit          | count=2 half         | old misfit, old misfit    | misfit
 or that is not known yet             | count=2 half         | old unsure, old unsure    |
 one that never worked is not needed  | count=1              | old starting              | launch, stop a: Outdated
+one without a result yet may serve   | count=2 half         | old fresh, old fresh      | stop b: Outdated
 the end of the last old one counts   | count=1              | old killing, new          |
 too many failures end a rollout      | count=1 failures=3   | old                       | launch, failed
 so does a lack of progress           | count=1 stalled      | old                       | launch, failed
@@ -68,6 +69,7 @@ scaling down keeps the data          | count=1 volumes      | new, new          
 # Published ports and restores
 requests go to available instances   | count=2 published    | new, new failing          | route a:80
 or else to those that may run        | count=1 published    | new failing               | route a:80
+an adopted one needs no check first  | count=2 published    | new away=1, new adopted   | route a:80 b:80, AgentAway
 a rollout waits for a proxy          | count=1 published    | new                       | route a:80, Dependency
 an unknown task keeps its place      | count=2 unknown-task |                           | launch, UnknownTask
 
@@ -217,7 +219,7 @@ impl Case {
         if self.has("volumes") {
             it.volumes.insert("data".to_owned(), id.as_str().into());
         }
-        let mut failures = 0;
+        let (mut failures, mut is_checked) = (0, true);
         for (word, number) in parse(words) {
             match word {
                 "old" => (it.version, it.config) = (OLD, OLD),
@@ -230,6 +232,8 @@ impl Case {
                     it.phase = Phase::Unreachable;
                     it.unreachable_since = Some(NOW - seconds(number));
                 }
+                "fresh" => is_checked = false,
+                "adopted" => (it.staged, is_checked) = (NEW, false),
                 "failing" => failures = 1,
                 "dead" => failures = 3,
                 "run" => it.run = Some(number.into()),
@@ -237,10 +241,11 @@ impl Case {
                 _ => panic!("'{word}' does not describe an instance"),
             }
         }
+        let first_success = it.started.filter(|_| is_checked);
         it.health.push(Health {
-            alive: it.started.map(|_| failures == 0),
+            alive: first_success.map(|_| failures == 0),
             failures,
-            first_success: it.started,
+            first_success,
             last_failure: (failures > 0).then_some(NOW),
             ..Health::default()
         });

@@ -51,6 +51,20 @@ impl<'a> Member<'a> {
         }
     }
 
+    /// Returns whether it may serve although it does not count as available. That includes a running instance whose
+    /// first result of a health check may still be on its way.
+    pub(super) fn is_doubtful(&self) -> bool {
+        let lacks_result = |it: &Health| it.alive.is_none() && it.last_failure.is_none();
+        match self.standing {
+            Standing::Unreachable | Standing::Failing => true,
+            Standing::Unproven => {
+                self.instance.phase == Phase::Running
+                    && self.instance.health.iter().any(lacks_result)
+            }
+            Standing::Available => false,
+        }
+    }
+
     /// Returns whether it was failing before an outage, and has had no result since. It may have recovered.
     pub(super) fn is_unchecked(&self, resumed: Option<Timestamp>) -> bool {
         let mut health = self.instance.health.iter();

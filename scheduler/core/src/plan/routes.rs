@@ -139,7 +139,8 @@ fn numbers(service: &Workload, config: &ProxyConfig) -> BTreeMap<u16, String> {
     former.chain(used).chain(own).collect()
 }
 
-/// Returns the available instances. Without any, returns those that may run, and prefers those that have worked.
+/// Returns the available instances. Without any, returns those that may run, and prefers those that have worked,
+/// as an adopted one has.
 fn choose_receivers(service: &Workload, now: Timestamp) -> Vec<&Instance> {
     let may_run = |it: &&Instance| {
         it.goal == Goal::Run
@@ -149,7 +150,7 @@ fn choose_receivers(service: &Workload, now: Timestamp) -> Vec<&Instance> {
     let rank = |it: &Instance| {
         (
             service.is_available(it, now),
-            service.proven_at(it).is_some(),
+            service.proven_at(it).is_some() || it.was_adopted(),
         )
     };
     let best = service.tasks().filter(may_run).map(rank).max();

@@ -305,16 +305,14 @@ impl<'a> Planner<'a, '_> {
     }
 
     /// Stops outdated members. An available one stops only if `min_available` available ones remain.
-    /// A failing or unreachable one stops only if that many remain, counting the others like it.
+    /// A doubtful one stops only if that many remain, counting the others like it.
     fn stop_outdated(&mut self, min_available: usize) {
         let mut available = self.count(Standing::Available);
         let (current, mut outdated): (Vec<_>, Vec<_>) =
             self.members.iter().copied().partition(|it| it.is_current);
         // The volumes of an unreachable instance can't be used for its next version.
         outdated.retain(|it| it.standing != Standing::Unreachable || !it.instance.keeps_volumes());
-        let is_doubtful =
-            |it: &&Member<'_>| matches!(it.standing, Standing::Unreachable | Standing::Failing);
-        let mut doubtful = outdated.iter().filter(is_doubtful).count();
+        let mut doubtful = outdated.iter().filter(|it| it.is_doubtful()).count();
 
         // Where a successor serves on the same agent, stopping changes nothing about the spread.
         let successors = current
@@ -339,7 +337,7 @@ impl<'a> Planner<'a, '_> {
 
         for member in outdated {
             let is_needed = match member.standing {
-                Standing::Unproven => false,
+                Standing::Unproven if !member.is_doubtful() => false,
                 Standing::Available => available <= min_available,
                 _ if member.is_unchecked(self.situation.resumed) => available < min_available,
                 _ => available + doubtful <= min_available,
@@ -352,7 +350,7 @@ impl<'a> Planner<'a, '_> {
             };
             if !is_needed && self.has_successor(instance) && self.retire(instance, reason) {
                 available -= usize::from(member.standing == Standing::Available);
-                doubtful -= usize::from(is_doubtful(&&member));
+                doubtful -= usize::from(member.is_doubtful());
             }
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::TaskId;
 
-use super::Report;
+use super::{MAX_FAILURES, Report};
 use crate::Timestamp;
 use crate::spec::Network;
 use crate::state::{Agent, Instance, PortFault};
@@ -39,7 +39,7 @@ struct Proxy {
     is_silent: bool,
     /// Whether an earlier leader may have given it lists.
     is_inherited: bool,
-    /// Whether it fails its health check, although its agent can be reached. It then serves nobody.
+    /// Whether it has reached the limit of its health check, although its agent can be reached. It then serves nobody.
     is_failing: bool,
 }
 
@@ -93,7 +93,7 @@ impl Reports {
                 is_inherited: is_inherited(task_id),
                 ..Proxy::default()
             });
-            let is_failing = instance.is_healthy() == Some(false);
+            let is_failing = instance.health.iter().any(|it| it.failures >= MAX_FAILURES);
             if std::mem::replace(&mut proxy.is_failing, is_failing) != is_failing {
                 (has_changed, self.recovered) = (true, now);
             }

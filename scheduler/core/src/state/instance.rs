@@ -197,6 +197,11 @@ impl Instance {
         self.goal != Goal::Run || self.containers.iter().any(ContainerTask::is_broken)
     }
 
+    /// Returns whether its task ran already when it was recorded.
+    pub(crate) fn was_adopted(&self) -> bool {
+        self.started == Some(self.staged)
+    }
+
     /// Returns whether its task is launched, and does not run yet.
     pub fn is_starting(&self) -> bool {
         matches!(self.phase, Phase::Staging | Phase::Starting)

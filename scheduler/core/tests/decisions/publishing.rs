@@ -423,3 +423,25 @@ fn references_take_the_addresses_and_leave_other_text() {
         "5432 15432 ${HOST} ${PORT}"
     );
 }
+
+// Seed 20028.
+#[test]
+fn one_failed_check_of_a_proxy_does_not_release_its_last_instance() {
+    let cluster = &mut Cluster::new(2);
+    cluster.start(put("web", server("old", Some(8000), &[])));
+    serve(cluster, 20, None);
+    let task_id = proxy_on(cluster, "a1");
+    cluster.is_cut_from_agents = true;
+    cluster.step();
+    let check = scheduler_core::CheckId {
+        task_id: task_id.clone(),
+        check: scheduler_core::CheckRef::Health(0),
+    };
+    cluster.feed(Input::Probed(check, Err("no response".to_owned())));
+    cluster.start(put("web", server("new", Some(8000), &[])));
+    for _ in 0..30 {
+        cluster.routing.proxies.remove(&task_id);
+        serve(cluster, 1, None);
+    }
+    assert_eq!((cluster.count("old"), cluster.count("new")), (1, 2));
+}
