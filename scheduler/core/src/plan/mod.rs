@@ -160,6 +160,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
         watches_cluster: own.watches_cluster
             || !launch.is_empty()
             || routes.contested.is_some()
+            || (workload.canary().is_some() && !routes.is_empty())
             || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion),
         launch,
         obstacle: dependency.or(in_cluster),

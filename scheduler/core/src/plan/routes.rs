@@ -98,6 +98,10 @@ impl<'a> Routes<'a> {
         true
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
     /// Returns the last time at which a silent proxy may have held up a stop.
     pub(super) fn recovered(&self) -> Option<Timestamp> {
         (!self.all.is_empty()).then_some(self.proxies.recovered)

@@ -82,6 +82,7 @@ impl Changed {
                 let all = store.workloads.values();
                 let timed = all.filter(|it| store.restored.is_some() || !is_at_rest(it));
                 queue.add(timed.map(|it| &it.name));
+                queue.add_cluster_watchers();
             }
             Self::Agents | Self::Proxies | Self::Unknown => queue.add_cluster_watchers(),
             Self::DrainBegan(agent) | Self::DrainEnded(agent) => {

@@ -31,7 +31,7 @@ pub(crate) struct Update {
     pub(crate) healthy: Option<bool>,
     /// The IP addresses of the container.
     pub(crate) addresses: Vec<String>,
-    stage: LaunchStage,
+    pub(crate) stage: LaunchStage,
 }
 
 /// The facts about a task's end.

@@ -445,3 +445,26 @@ fn one_failed_check_of_a_proxy_does_not_release_its_last_instance() {
     }
     assert_eq!((cluster.count("old"), cluster.count("new")), (1, 2));
 }
+
+// Seed 22897.
+#[test]
+fn a_proven_canary_shows_that_a_proxy_is_starting() {
+    let cluster = &mut Cluster::new(2);
+    cluster.start(put("web", server("old", Some(8000), &[])));
+    serve(cluster, 20, None);
+    let mut next = server("new", Some(8000), &[]);
+    if let Kind::Service(service) = &mut next.kind {
+        service.rollout.canary = 1;
+    }
+    cluster.start(put("web", next));
+    serve(cluster, 20, None);
+    assert_eq!(cluster.workload("web").obstacle, Some(Obstacle::Promotion));
+    cluster.is_silent = true;
+    cluster.end(
+        proxy_on(cluster, "a1").as_str(),
+        messages::v1::TaskState::TaskFailed,
+    );
+    cluster.pass(5);
+    let awaited = Obstacle::Dependency(name("mesos-proxy"));
+    assert_eq!(cluster.workload("web").obstacle, Some(awaited));
+}

@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
+use messages::v1::TaskState;
 use scheduler_core::records;
 use scheduler_core::request::{Change, Request};
-use scheduler_core::spec::{Constraint, Count, Operator, Spec};
+use scheduler_core::spec::{Constraint, Count, Job, Operator, Spec};
 
-use crate::cluster::{Cluster, name, put, service};
+use crate::cluster::{Cluster, job, name, put, service};
 use crate::restored::singleton;
 use crate::volumes::database;
 
@@ -111,4 +112,53 @@ fn a_restored_state_does_not_reuse_the_id_of_a_task_that_has_ended() {
         .iter()
         .filter_map(|it| it.task_id.value.rsplit('.').next());
     assert_eq!(numbers.collect::<Vec<_>>(), ["1", "2", "102"]);
+}
+
+/// Lets an older state take over. The master's report of all tasks comes after its first offers.
+fn put_back(cluster: &mut Cluster, older: records::Records) {
+    cluster.records = older;
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(2);
+    for task in cluster.running.clone().keys() {
+        cluster.report(task, TaskState::TaskRunning);
+    }
+    cluster.pass(60);
+}
+
+// Seed 23175.
+#[test]
+fn a_singleton_waits_for_the_reports_to_a_new_leader() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("one", singleton()));
+    cluster.end(&cluster.tasks_on("a0")[0], TaskState::TaskKilled);
+    cluster.step();
+    let older = cluster.records.clone();
+    cluster.pass(30);
+    cluster.wants_offers = true;
+    put_back(&mut cluster, older);
+    assert_eq!((cluster.launched.len(), cluster.running.len()), (2, 1));
+}
+
+// Seed 22618.
+#[test]
+fn an_older_state_does_not_repeat_an_attempt_that_it_had_only_launched() {
+    let mut cluster = Cluster::new(1);
+    let once = Job {
+        retries: 0,
+        ..Job::default()
+    };
+    cluster.change(vec![put("job", job("work", once))]).unwrap();
+    let trigger = Request::Trigger {
+        name: name("job"),
+        arguments: None,
+        env: [].into(),
+    };
+    cluster.request(trigger).unwrap();
+    cluster.step();
+    assert_eq!(cluster.launched.len(), 1);
+    let older = cluster.records.clone();
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    put_back(&mut cluster, older);
+    assert_eq!(cluster.launched.len(), 2);
+    assert!(cluster.workload("job").runs.active.is_empty());
 }

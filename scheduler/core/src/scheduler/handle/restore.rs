@@ -5,13 +5,14 @@
 
 use std::time::Duration;
 
+use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
 use model::{AgentId, TaskId};
 
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, KnownAgent, LaunchQueue, Presence, Session, Store};
-use crate::scheduler::update::Update;
+use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{TaskRef, Turn};
 use crate::spec::Service;
 use crate::state::{Instance, Obstacle, Restored, UnknownVolume, Workload, instance_of};
@@ -61,6 +62,21 @@ pub(super) fn suggests_lost_state(store: &Store, instance: &Instance, update: &U
     update.has_ended()
         && update.reason == Some(Reason::Reconciliation)
         && instance.started.is_some()
+        && store.is_unconfirmed(&instance.task_id)
+}
+
+/// Returns whether the agent of a job's attempt doesn't know it. Either its launch was lost, or it has ended and a
+/// later state has acknowledged that.
+pub(super) fn may_have_run_in_lost_state(
+    store: &Store,
+    instance: &Instance,
+    update: &Update,
+) -> bool {
+    let is_unknown =
+        update.state == TaskState::TaskGone && update.stage == LaunchStage::NotDelivered;
+    is_unknown
+        && instance.run.is_some()
+        && !instance.has_data
         && store.is_unconfirmed(&instance.task_id)
 }
 

@@ -26,6 +26,12 @@ pub(crate) fn received(
         }
         return;
     };
+    // The master is asked about this task again, when its reports have shown whether the state is out of date.
+    if restore::may_have_run_in_lost_state(store, &old, update)
+        && !session.has_all_reports(turn.now)
+    {
+        return;
+    }
     if restore::suggests_lost_state(store, &old, update) {
         session.reconcile_all_once(turn);
     }

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::parts::{Agents, ListState, Ports, Presence, Session, Settings, Store};
 use crate::placement::Constraints;
 use crate::plan::{PortFacts, Situation, Unknown, Wait};
-use crate::state::{Goal, Instance, Phase, Restored, Stage, Workload};
+use crate::spec::Service;
+use crate::state::{Goal, Instance, Phase, Stage, Workload};
 use crate::{Name, Timestamp};
 use fit::Fit;
 
@@ -38,7 +39,7 @@ pub(super) fn gather<'a>(
         unconfirmed: select(&|it| store.has_unconfirmed_task(it)),
         successors: fit.successors(),
         volume_obstacles: obstacles.collect(),
-        unknown: unknown(store.restored_for(name), session, agents, now),
+        unknown: unknown(store, workload, session, agents, now),
         ports: PortFacts {
             config: &settings.config().proxy,
             proxies: ports.reports(),
@@ -95,15 +96,20 @@ fn count_agents(agents: &Agents, workload: &Workload) -> Option<u32> {
 
 /// Returns the facts about the tasks and volumes that the state may not know.
 fn unknown<'a>(
-    restored: Option<&'a Restored>,
+    store: &'a Store,
+    workload: &Workload,
     session: &Session,
     agents: &Agents,
     now: Timestamp,
 ) -> Unknown<'a> {
+    let restored = store.restored_for(&workload.name);
     let first_due = session.first_reports_due();
     let is_looking = restored.is_some_and(|it| it.is_looking(now));
     let is_early = is_looking && first_due.is_none_or(|it| now < it);
-    let due = [first_due.filter(|_| is_early), session.reports_due()];
+    // A lost state may have replaced a singleton's instance, and a new session's first offers come before its reports.
+    let is_singleton = workload.spec().service().is_some_and(Service::is_singleton);
+    let awaits_first = is_early || (is_singleton && workload.stable.is_some());
+    let due = [first_due.filter(|_| awaits_first), session.reports_due()];
     Unknown {
         restored,
         is_early,
