@@ -242,6 +242,17 @@ impl Truth {
             && back.is_none_or(|it| Some(it) > self.restored && it >= self.horizon())
     }
 
+    /// Returns whether an older file was put back, and the master can report no instance that reveals this.
+    pub fn is_put_back_invisible(&self) -> bool {
+        let mut instances = self
+            .tasks
+            .values()
+            .filter(|it| it.runs() && it.launch.run.is_none());
+        self.plan.has_put_back()
+            && self.restored.is_some()
+            && !instances.any(|it| self.is_forgotten(it) && !self.is_hidden(it))
+    }
+
     /// Returns whether an agent will never return under this ID.
     pub fn is_former(&self, id: &AgentId) -> bool {
         self.gone.contains(id) || self.agents.iter().all(|it| it.id.as_ref() != Some(id))

@@ -49,7 +49,13 @@ impl Rule for Places {
         let kept = kept_volumes(workload, truth);
         let is_needless = |count: usize| is_new && count > 0 && kept >= count;
         let is_late = !is_needless(count) && truth.count(workload).is_some_and(is_needless);
-        let excuses = [(is_late, "the launch may follow an earlier count")];
+        let excuses = [
+            (is_late, "the launch may follow an earlier count"),
+            (
+                is_needless(count) && truth.is_put_back_invisible(),
+                "no task reveals that an older file was put back",
+            ),
+        ];
         (truth.judges("places", &excuses) && is_needless(count))
             .then(|| format!("{task} gets the empty {id}, despite {:?}", truth.volumes))
     }

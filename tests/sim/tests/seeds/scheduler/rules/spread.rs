@@ -40,8 +40,13 @@ fn is_good(agent: usize, since: Duration, truth: &Truth) -> bool {
     agent.usable_since.is_some_and(|it| it <= since) && agent.last_loss.is_none()
 }
 
-/// Returns by how many instances the fullest of the good agents or their zones exceeds the emptiest.
-fn skew(agents: &[usize], layout: Layout, since: Duration, truth: &Truth) -> usize {
+/// Returns by how many instances the fullest of the chosen agents or their zones exceeds the emptiest.
+fn skew(
+    agents: &[usize],
+    layout: Layout,
+    is_chosen: &dyn Fn(usize) -> bool,
+    truth: &Truth,
+) -> usize {
     let zone = |agent: usize| truth.plan.cluster.agents[agent].zone;
     let count = |agent: usize| {
         let is_near =
@@ -49,7 +54,7 @@ fn skew(agents: &[usize], layout: Layout, since: Duration, truth: &Truth) -> usi
         agents.iter().filter(is_near).count()
     };
     let counts = (0..truth.agents.len())
-        .filter(|it| is_good(*it, since, truth))
+        .filter(|it| is_chosen(*it))
         .map(count);
     counts.clone().max().unwrap_or(0) - counts.min().unwrap_or(0)
 }
@@ -107,6 +112,14 @@ impl Spread {
             .agents
             .iter()
             .any(|it| it.last_loss.is_some_and(|it| it >= since));
+        if now.agents == before.agents && now.program == before.program {
+            return None;
+        }
+        let is_worse_among = |is_chosen: &dyn Fn(usize) -> bool| {
+            let skew = |rest: &Rest| skew(&rest.agents, layout, is_chosen, truth);
+            skew(now) > 1 && (now.program != before.program || skew(now) > skew(&before))
+        };
+        let is_worse = is_worse_among(&|it| is_good(it, before.at, truth));
         let excuses = [
             (
                 now.wishes > before.wishes + 1,
@@ -122,18 +135,12 @@ impl Spread {
                     < 2,
                 "fewer than two agents were free of trouble",
             ),
+            (
+                !is_worse && is_worse_among(&|_| true),
+                "only agents with trouble are out of balance",
+            ),
         ];
-        let has_changed = now.agents != before.agents || now.program != before.program;
-        if !has_changed || !truth.judges("spread", &excuses) {
-            return None;
-        }
-        let skew = |rest: &Rest| skew(&rest.agents, layout, before.at, truth);
-        let allowed = if now.program == before.program {
-            skew(&before)
-        } else {
-            0
-        };
-        (skew(now) > allowed.max(1))
+        (truth.judges("spread", &excuses) && is_worse)
             .then(|| format!("after {:?}, {}", before.agents, truth.describe(workload)))
     }
 }
