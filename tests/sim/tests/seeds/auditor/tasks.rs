@@ -9,10 +9,13 @@ use model::ids::TaskId;
 
 use super::{Findings, Invariant};
 use crate::events::{Event, Update};
+use crate::scheduler::Fact;
 
 #[derive(Default)]
 pub struct Tasks {
     asked: BTreeSet<TaskId>,
+    /// The tasks that a restored scheduler doesn't know. If it launches one of these IDs, its rule `restores` judges that.
+    forgotten: BTreeSet<TaskId>,
     launched: BTreeMap<TaskId, String>,
     ended: BTreeMap<TaskId, Update>,
 }
@@ -30,9 +33,15 @@ impl Invariant for Tasks {
     fn event(&mut self, _: Duration, event: &Event, found: &mut Findings) {
         match event {
             Event::Accepted(_, _, tasks, _) => {
-                self.asked
-                    .extend(tasks.iter().map(|(task, _)| task.clone()));
+                for (task, _) in tasks {
+                    self.asked.insert(task.clone());
+                    if self.launched.contains_key(task) && self.forgotten.remove(task) {
+                        self.launched.remove(task);
+                        self.ended.remove(task);
+                    }
+                }
             }
+            Event::Fact(Fact::Forgotten(task)) => _ = self.forgotten.insert(task.clone()),
             Event::Launched {
                 container, task, ..
             } => {

@@ -80,6 +80,8 @@ pub struct Wish {
 pub struct Task {
     pub launch: Launch,
     pub sent: Duration,
+    /// Whether a task that a restore has forgotten was started under the same ID.
+    pub reuses_id: bool,
     pub has_arrived: bool,
     container: Option<String>,
     pub started: Option<Duration>,
@@ -667,7 +669,9 @@ impl Truth {
             });
             volume.last_sent = now;
         }
+        let earlier = self.tasks.get(&launch.task).and_then(|it| it.started);
         let task = Task {
+            reuses_id: earlier.is_some() && self.forgotten.remove(&launch.task),
             launch: launch.clone(),
             sent: now,
             has_arrived: false,

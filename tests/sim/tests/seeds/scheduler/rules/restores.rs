@@ -66,7 +66,7 @@ impl Restores {
 
     fn check_launch(&self, launch: &Launch, truth: &Truth) -> Option<String> {
         let (workload, restored) = (launch.program.workload, truth.restored?);
-        truth.service(workload)?;
+        let has_canaries = truth.service(workload)?.canary > 0;
         // The operator scales a service up if that is the advice for an adoption.
         let allowed = self
             .counts
@@ -88,7 +88,11 @@ impl Restores {
                         .usable_since
                         .is_none_or(|back| back > it.sent))
         };
-        let is_outdated = |it: &Task| it.launch.program != launch.program && is_replaced(it, truth);
+        // The restored state's own canaries run beside all instances of its version.
+        let is_canary = |it: &Task| has_canaries && it.sent > restored;
+        let is_other_version = |it: &Task| {
+            it.launch.program != launch.program && (is_replaced(it, truth) || is_canary(it))
+        };
         let excuses = [
             (
                 allowed.is_none(),
@@ -99,7 +103,7 @@ impl Restores {
                 "a launch may replace a task that is out of reach",
             ),
             (
-                fits_without(&|it| is_missing(it) || is_outdated(it)),
+                fits_without(&|it| is_missing(it) || is_other_version(it)),
                 "a launch may belong to a rollout",
             ),
         ];
@@ -140,6 +144,15 @@ impl Rule for Restores {
                 None
             }
             Event::Fact(Fact::KillSent(id)) => self.check_stop(&truth.tasks[id], truth),
+            Event::Fact(Fact::Sent(launch)) if truth.tasks[&launch.task].reuses_id => {
+                let is_invisible = launch.volume.is_some() && truth.is_put_back_invisible();
+                let excuses = [(
+                    is_invisible,
+                    "no task reveals that an older file was put back",
+                )];
+                (truth.judges("restores", &excuses))
+                    .then(|| format!("the lost state has used the ID {}", launch.task))
+            }
             Event::Fact(Fact::Sent(launch)) => self.check_launch(launch, truth),
             Event::Fact(Fact::TookOver) => {
                 self.leaders += usize::from(truth.restored.is_some());
