@@ -23,6 +23,8 @@ the choice waits for the master      | count=1              | new, new unconfirm
 scaling to 0 has no choice to make   | count=0              | new unconfirmed           | stop a: Surplus, Unconfirmed
 a removal waits for the last task    | count=1 removed      | new killing               |
 each agent gets an instance          | per-agent agents=2   | new                       | launch
+also if another has two              | per-agent agents=2   | new, new beside-a         | launch
+of which one then stops              | per-agent agents=2   | new, new beside-a, new    | stop b: Surplus
 unknown agents change nothing        | per-agent            | new                       |
 
 # Rollouts
@@ -34,6 +36,7 @@ unless no successor can fit          | count=2 half         | old misfit, old mi
 or that is not known yet             | count=2 half         | old unsure, old unsure    |
 one that never worked is not needed  | count=1              | old starting              | launch, stop a: Outdated
 one without a result yet may serve   | count=2 half         | old fresh, old fresh      | stop b: Outdated
+but only for some seconds            | count=1              | old unchecked             | launch, stop a: Outdated
 the end of the last old one counts   | count=1              | old killing, new          |
 too many failures end a rollout      | count=1 failures=3   | old                       | launch, failed
 so does a lack of progress           | count=1 stalled      | old                       | launch, failed
@@ -232,7 +235,9 @@ impl Case {
                     it.phase = Phase::Unreachable;
                     it.unreachable_since = Some(NOW - seconds(number));
                 }
-                "fresh" => is_checked = false,
+                "unchecked" => is_checked = false,
+                "fresh" => (it.started, is_checked) = (Some(NOW), false),
+                "beside-a" => Arc::make_mut(&mut it.agent).id = "a".into(),
                 "adopted" => (it.staged, is_checked) = (NEW, false),
                 "failing" => failures = 1,
                 "dead" => failures = 3,

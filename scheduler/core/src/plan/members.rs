@@ -1,17 +1,24 @@
 //! The instances of a service, by what is known of their ability to serve.
 
+use std::time::Duration;
+
 use super::Plan;
 use crate::Timestamp;
 use crate::spec::HealthCheck;
 use crate::state::{Health, Instance, Phase, Workload};
+
+/// Time after an instance's start in which the first success of its health check may still be on its way.
+const FIRST_RESULT_TIME: Duration = Duration::from_secs(10);
 
 /// An instance that is meant to run.
 #[derive(Clone, Copy)]
 pub(super) struct Member<'a> {
     pub(super) instance: &'a Instance,
     pub(super) standing: Standing,
-    /// Whether it has the target's configuration, and is not on a draining agent.
+    /// Whether it has the target's configuration, and need not move to another agent.
     pub(super) is_current: bool,
+    /// Whether it may serve, although it does not count as available.
+    pub(super) is_doubtful: bool,
 }
 
 /// An instance's ability to serve. The lowest is stopped first.
@@ -44,24 +51,19 @@ impl<'a> Member<'a> {
             Phase::Running if is_proven => Standing::Failing,
             _ => Standing::Unproven,
         };
+        let is_doubtful = match (standing, instance.started) {
+            (Standing::Unreachable | Standing::Failing, _) => true,
+            (Standing::Unproven, Some(started)) if !is_current => {
+                instance.health.iter().any(|it| it.alive.is_none())
+                    && !plan.has_come(started + FIRST_RESULT_TIME, now)
+            }
+            _ => false,
+        };
         Self {
             instance,
             standing,
             is_current,
-        }
-    }
-
-    /// Returns whether it may serve although it does not count as available. That includes a running instance whose
-    /// first result of a health check may still be on its way.
-    pub(super) fn is_doubtful(&self) -> bool {
-        let lacks_result = |it: &Health| it.alive.is_none() && it.last_failure.is_none();
-        match self.standing {
-            Standing::Unreachable | Standing::Failing => true,
-            Standing::Unproven => {
-                self.instance.phase == Phase::Running
-                    && self.instance.health.iter().any(lacks_result)
-            }
-            Standing::Available => false,
+            is_doubtful,
         }
     }
 

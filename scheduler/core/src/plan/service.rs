@@ -102,12 +102,18 @@ impl<'a> Planner<'a, '_> {
     /// Finds the members, surplus and launches of a service without persistent volumes, whose new
     /// instances can start beside the old. Returns how many must stay available.
     fn fill_side_by_side(&mut self) -> usize {
+        let mut served = BTreeSet::new();
         for instance in self.workload.tasks() {
-            let must_move = self.service.count != Count::PerAgent
-                && self.situation.draining.contains(&instance.id);
             if is_ending(instance) {
                 self.await_end(instance);
             } else if !self.is_written_off(instance) {
+                let must_move = match self.service.count {
+                    // An adoption can leave two instances on one agent.
+                    Count::PerAgent => {
+                        instance.config == self.target.config && !served.insert(&instance.agent.id)
+                    }
+                    Count::Fixed(_) => self.situation.draining.contains(&instance.id),
+                };
                 let member = self.member(instance, must_move);
                 self.members.push(member);
             }
@@ -312,7 +318,7 @@ impl<'a> Planner<'a, '_> {
             self.members.iter().copied().partition(|it| it.is_current);
         // The volumes of an unreachable instance can't be used for its next version.
         outdated.retain(|it| it.standing != Standing::Unreachable || !it.instance.keeps_volumes());
-        let mut doubtful = outdated.iter().filter(|it| it.is_doubtful()).count();
+        let mut doubtful = outdated.iter().filter(|it| it.is_doubtful).count();
 
         // Where a successor serves on the same agent, stopping changes nothing about the spread.
         let successors = current
@@ -337,20 +343,20 @@ impl<'a> Planner<'a, '_> {
 
         for member in outdated {
             let is_needed = match member.standing {
-                Standing::Unproven if !member.is_doubtful() => false,
+                Standing::Unproven if !member.is_doubtful => false,
                 Standing::Available => available <= min_available,
                 _ if member.is_unchecked(self.situation.resumed) => available < min_available,
                 _ => available + doubtful <= min_available,
             };
             let instance = member.instance;
-            let reason = if instance.config == self.target.config {
-                StopReason::Drain
-            } else {
-                StopReason::Outdated
+            let reason = match self.service.count {
+                _ if instance.config != self.target.config => StopReason::Outdated,
+                Count::PerAgent => StopReason::Surplus,
+                Count::Fixed(_) => StopReason::Drain,
             };
             if !is_needed && self.has_successor(instance) && self.retire(instance, reason) {
                 available -= usize::from(member.standing == Standing::Available);
-                doubtful -= usize::from(member.is_doubtful());
+                doubtful -= usize::from(member.is_doubtful);
             }
         }
     }

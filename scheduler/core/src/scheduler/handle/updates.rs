@@ -26,14 +26,13 @@ pub(crate) fn received(
         }
         return;
     };
-    // The master is asked about this task again, when its reports have shown whether the state is out of date.
-    if restore::may_have_run_in_lost_state(store, &old, update)
-        && !session.has_all_reports(turn.now)
-    {
-        return;
-    }
-    if restore::suggests_lost_state(store, &old, update) {
+    let may_have_run = restore::may_have_run_in_lost_state(store, &old, update);
+    if may_have_run || restore::suggests_lost_state(store, &old, update) {
         session.reconcile_all_once(turn);
+    }
+    // The master is asked about this task again, when its reports have shown whether the state is out of date.
+    if may_have_run && !session.has_all_reports(turn.now) {
+        return;
     }
     // An agent's update may have waited through the outage. Only the master's own are certain to be the latest.
     if update.uuid.is_none() || update.has_ended() {
