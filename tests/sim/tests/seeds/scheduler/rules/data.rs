@@ -74,8 +74,22 @@ impl Rule for Data {
                 let mut tasks = truth.tasks_of(volume.workload);
                 let is_used = tasks.any(|it| it.runs() && it.launch.volume.as_ref() == Some(id));
                 let is_listed = report.volumes.to_string().contains(id);
-                (expectation.despite.is_none() && is_left && !is_used && !is_listed)
-                    .then(|| format!("{id} was left, and is not in {}", report.volumes))
+                let mut users = truth
+                    .tasks
+                    .values()
+                    .filter(|it| it.launch.volume.as_ref() == Some(id));
+                let is_unknown =
+                    truth.is_put_back_invisible() && users.all(|it| truth.is_forgotten(it));
+                let excuses = [(
+                    is_unknown,
+                    "no task reveals that an older file was put back",
+                )];
+                (expectation.despite.is_none()
+                    && is_left
+                    && !is_used
+                    && !is_listed
+                    && truth.judges("data", &excuses))
+                .then(|| format!("{id} was left, and is not in {}", report.volumes))
             })
     }
 }
