@@ -17,7 +17,7 @@ use crate::state::{Instance, Phase, Stage, Workload};
 pub(crate) enum Changed {
     /// A workload, one of its instances, or the set of its users.
     Workload(Name),
-    /// What others may wait for: a service's stage or deployment, or a job's runs.
+    /// A service's stage or deployment, or a job's runs. Other workloads may wait for these.
     Progress(Name),
     /// The port numbers that a service gives its users.
     UsedPorts(Name),

@@ -1,4 +1,4 @@
-//! What the scheduler needs of the master once all plans are made: its list of agents, and offers for which roles.
+//! Decides, once all plans are made, whether the scheduler needs the master's list of agents, and which roles need offers.
 
 use std::collections::BTreeSet;
 

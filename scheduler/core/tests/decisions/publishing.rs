@@ -468,3 +468,23 @@ fn a_proven_canary_shows_that_a_proxy_is_starting() {
     let awaited = Obstacle::Dependency(name("mesos-proxy"));
     assert_eq!(cluster.workload("web").obstacle, Some(awaited));
 }
+
+// Seed 31028. The audit after each step judges this.
+#[test]
+fn a_removed_proxy_is_not_missed_on_an_agent_that_appears() {
+    let cluster = &mut Cluster::new(2);
+    cluster.start(put("web", server("web", Some(8000), &[])));
+    serve(cluster, 20, None);
+    cluster.end(
+        proxy_on(cluster, "a1").as_str(),
+        messages::v1::TaskState::TaskFailed,
+    );
+    serve(cluster, 5, None);
+    cluster.away.extend(["a0".to_owned(), "a1".to_owned()]);
+    cluster.start(Change::Remove(name("web")));
+    cluster.start(put("other", service("other", 1, |_| {})));
+    cluster.pass(10);
+    cluster.add_agent();
+    cluster.pass(10);
+    assert_eq!(cluster.tasks_on("a2").len(), 1);
+}

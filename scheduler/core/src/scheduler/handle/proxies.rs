@@ -93,7 +93,7 @@ pub(crate) fn record_running(store: &Store, agents: &Agents, ports: &mut Ports, 
         let running = proxy.tasks().filter(|it| it.phase == Phase::Running);
         let served: BTreeSet<_> = running.map(|it| &it.agent.host).collect();
         // A first start is no fault: a proxy is missing only if it finds no room or has crashed.
-        let cannot_start = proxy.waiting.is_some() || proxy.delay.is_some();
+        let cannot_start = !proxy.is_removed && (proxy.waiting.is_some() || proxy.delay.is_some());
         let mut hosts = agents.all_usable().map(|it| &it.agent.host);
         let missing = hosts.find(|it| cannot_start && !served.contains(it));
         ports.set_proxies(proxy, missing.cloned(), store, now);

@@ -26,7 +26,7 @@ pub(crate) const REVIVE_DELAY: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct LaunchQueue {
     demands: BTreeMap<Name, Demand>,
-    /// What the master was last told: whether to make offers, and which roles to leave out. `None` if it must be told again.
+    /// The latest request to the master: whether to make offers, and which roles to leave out. `None` if it must be repeated.
     requested: Option<(bool, BTreeSet<Role>)>,
 }
 

@@ -11,7 +11,7 @@ use crate::scheduler::{Changed, TaskRef};
 use crate::state::{Instance, Phase, Workload, authority};
 use crate::{InstanceId, Name, Timestamp};
 
-/// What this leader knows of a task beyond its instance's record.
+/// The facts about a task that only this leader has. They are not stored.
 #[derive(Debug, Clone)]
 pub(crate) struct TaskEntry {
     workload: Name,
