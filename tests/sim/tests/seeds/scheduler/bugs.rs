@@ -42,12 +42,12 @@ macro_rules! planted {
 
 const BUGS: &[Planted] = planted![
     ignores_min_healthy at 5 with ["Short"] => "capacity",
-    kills_after_one_failed_check at 22 with ["Scheduler", "Hiccup"] => "doubt",
+    kills_after_one_failed_check at 98 with ["Scheduler", "Hiccup"] => "doubt",
     forgets_its_instances at 58 with ["Service", "true)"] => "doubt",
     destroys_what_a_group_leaves_out at 21 with ["Retire"] => "data",
     replaces_an_unreachable_singleton at 12 with ["App, layout: Singleton", "Masters(\"agent"] => "once",
     forgets_its_runs at 16 with ["Job"] => "once",
-    acts_before_storing at 87 with ["Singleton"] => "once",
+    acts_before_storing at 261 with ["Singleton"] => "once",
     gives_no_reason at 18 with ["FullCluster"] => "waits",
     reserves_only_the_disk at 10 with ["Volumes"] => "places",
     ignores_zones at 39 with ["Short, layout: Zones"] => "spread",

@@ -79,7 +79,10 @@ impl Operator {
             self.define("DeployAgain", &all).await;
             sleep(REPORT_TIME).await;
             let defined = observer.with_rules(|it| it.truth.defined[workload]);
-            if job.is_none() || defined == all.first().map(|it| it.program) {
+            // A service that the restored state lacks is removed again if its job fails.
+            let path = format!("/v1/workloads/{}", workloads::name(workload));
+            let is_defined = defined == all.first().map(|it| it.program);
+            if job.is_none() || (is_defined && self.call("GET", path).await.is_some()) {
                 break;
             }
         }
