@@ -479,7 +479,7 @@ fn a_removed_proxy_is_not_missed_on_an_agent_that_appears() {
         proxy_on(cluster, "a1").as_str(),
         messages::v1::TaskState::TaskFailed,
     );
-    serve(cluster, 5, None);
+    cluster.pass(5);
     cluster.away.extend(["a0".to_owned(), "a1".to_owned()]);
     cluster.start(Change::Remove(name("web")));
     cluster.start(put("other", service("other", 1, |_| {})));
