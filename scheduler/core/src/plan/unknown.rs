@@ -12,7 +12,7 @@ use crate::state::{Obstacle, Restored, Workload, instance_of};
 pub(crate) struct Unknown<'a> {
     /// Those that were found, unless the workload has abandoned them.
     pub(crate) restored: Option<&'a Restored>,
-    /// Whether a restored scheduler has not heard the master's reports yet.
+    /// Whether the master has not begun its report of all tasks or, after a restore, may not have ended it.
     pub(crate) is_early: bool,
     /// The next time by which the master will have answered a request for all tasks. `None` if all are answered.
     pub(crate) reports_due: Option<Timestamp>,

@@ -33,7 +33,7 @@ pub(crate) enum Changed {
     Unknown,
     /// A master has accepted the framework.
     Subscribed,
-    /// The master is lost, or the wall clock was set.
+    /// The master is lost or has begun to report the tasks, or the wall clock was set.
     Session,
     /// The process has stood still, so timeouts begin anew.
     Paused,

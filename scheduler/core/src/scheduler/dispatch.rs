@@ -2,7 +2,7 @@
 
 use super::handle::{
     Deployer, Launcher, VolumeHandler, adoption, drains, migrations, offers, probes,
-    reconciliation, restore, rollouts, runs, secrets, stops, subscription, updates,
+    reconciliation, reports, restore, rollouts, runs, secrets, stops, subscription, updates,
 };
 use super::parts::DrainCause;
 use super::update::Update;
@@ -46,6 +46,7 @@ impl Scheduler {
             Input::InverseOffers(offers) => drains::inverse_offered(store, agents, offers, turn),
             Input::Update(status) => {
                 let mut update = Update::parse(&status);
+                reports::note_marker(session, &update, turn);
                 updates::received(store, session, &mut self.failures, &mut update, turn);
                 updates::note_lost_agent(store, agents, &mut self.volumes, &update, turn.now);
                 if update.uuid.is_some() {
@@ -141,6 +142,7 @@ impl Scheduler {
                 self.failures.expire(turn.now);
                 reconciliation::ask_about_all(&self.store, turn);
             }
+            Timer::RepeatReports => reports::repeat(&mut self.store, &self.session, turn),
             Timer::ListAgents | Timer::ReportsDue => {}
         }
     }

@@ -19,7 +19,11 @@ use crate::{Name, Timestamp};
 impl Scheduler {
     pub(super) fn end_batch(&mut self, turn: &mut Turn<'_, '_>) {
         self.plan_changed(turn);
-        if self.session.has_all_reports(turn.now) {
+        let has_all_agents = self
+            .session
+            .last_reports_due()
+            .is_some_and(|it| it <= turn.now);
+        if has_all_agents && self.session.has_all_reports(turn.now) {
             self.ports.narrow_kept(self.store.restored.as_deref());
         }
         proxies::update_service(&mut self.store, &self.settings, &self.ports, turn);

@@ -37,6 +37,8 @@ pub(crate) enum Timer {
     ListAgents,
     /// Causes a tick when a new master has had the time to report all tasks.
     ReportsDue,
+    /// Repeats a new session's request for all tasks.
+    RepeatReports,
 }
 
 /// The timers that are set. Setting a timer again moves it.

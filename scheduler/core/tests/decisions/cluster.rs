@@ -39,6 +39,8 @@ pub(crate) struct Cluster {
     pub(crate) is_silent: bool,
     /// Whether the operations on offers are lost.
     pub(crate) loses_calls: bool,
+    /// Whether requests for the status of tasks are lost.
+    pub(crate) loses_questions: bool,
     /// The executor of each task of a group.
     pub(crate) executors: BTreeMap<String, ExecutorInfo>,
     /// The attribute `zone` of each agent that has one.
@@ -143,6 +145,7 @@ impl Cluster {
             fails_over: false,
             is_silent: false,
             loses_calls: false,
+            loses_questions: false,
             executors: BTreeMap::new(),
             inputs: VecDeque::from([Input::Subscribed("F".into())]),
             zones: BTreeMap::new(),
@@ -448,6 +451,7 @@ impl Cluster {
                 self.wants_offers = true;
                 self.filtered.clear();
             }
+            Effect::Reconcile(_) if self.loses_questions => {}
             Effect::Reconcile(tasks) if tasks.is_empty() => {
                 for (id, task) in self.running.clone() {
                     if self.is_present(&task.agent_id.value) {
@@ -457,7 +461,13 @@ impl Cluster {
             }
             Effect::Reconcile(tasks) => {
                 for task in tasks {
-                    self.answer_for(task.task_id.as_str(), task.agent_id.unwrap().as_str());
+                    match (task.task_id.as_str(), task.agent_id) {
+                        (_, None) if !self.away.is_empty() => {}
+                        (id, Some(agent)) if id != agent.as_str() => {
+                            self.answer_for(id, agent.as_str())
+                        }
+                        (id, _) => self.report(id, TaskState::TaskUnknown),
+                    }
                 }
             }
             Effect::Kill(task)

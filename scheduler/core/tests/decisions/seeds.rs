@@ -162,3 +162,34 @@ fn an_older_state_does_not_repeat_an_attempt_that_it_had_only_launched() {
     assert_eq!(cluster.launched.len(), 2);
     assert!(cluster.workload("job").runs.active.is_empty());
 }
+
+// Seeds 40038 and 40707.
+#[test]
+fn a_new_leader_launches_nothing_until_the_master_reports_its_tasks() {
+    let mut cluster = Cluster::new(2);
+    let older = cluster.records.clone();
+    cluster.deploy(put("db", database("db", 1)));
+    (cluster.records, cluster.loses_questions) = (older, true);
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.start(put("db", database("db", 1)));
+    cluster.pass(60);
+    cluster.loses_questions = false;
+    cluster.pass(60);
+    assert!(cluster.scheduler.state().restored.is_some());
+    assert_eq!((cluster.launched.len(), cluster.volumes().len()), (1, 1));
+}
+
+// Seed 31261.
+#[test]
+fn an_older_state_is_noticed_by_the_task_of_an_agent_that_returns_late() {
+    let mut cluster = Cluster::new(1);
+    let older = cluster.records.clone();
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    cluster.records = older;
+    cluster.away.insert("a0".to_owned());
+    cluster.restart_after(Duration::from_secs(60));
+    cluster.pass(30);
+    cluster.away.clear();
+    cluster.pass(10);
+    assert!(cluster.scheduler.state().restored.is_some());
+}

@@ -15,6 +15,7 @@ mod pods;
 pub(super) mod probes;
 pub(super) mod proxies;
 pub(super) mod reconciliation;
+pub(super) mod reports;
 pub(super) mod restore;
 mod reverts;
 pub(super) mod rollouts;

@@ -4,7 +4,7 @@ use messages::v1::TaskState;
 use model::FrameworkId;
 
 use super::ends::TaskEnd;
-use super::restore;
+use super::{reports, restore};
 use crate::scheduler::parts::{Session, Store};
 use crate::scheduler::{ClockStep, Timer, Turn};
 use crate::state::Phase;
@@ -16,12 +16,19 @@ pub(crate) fn subscribed(
     turn: &mut Turn<'_, '_>,
 ) {
     session.subscribe(turn.now);
+    if store.framework_id.is_some() {
+        reports::request(session, turn);
+    } else {
+        // A new framework has no tasks.
+        session.record_answer(turn.now);
+        session.record_agents_returned(turn.now);
+    }
     store.set_framework_id(Some(id));
     store.mark_unconfirmed(&store.task_refs());
     // The previous leader's clock may have been ahead.
     store.shift_records(ClockStep::zero(turn.now));
     turn.timers
-        .set(Timer::ReportsDue, session.first_reports_due());
+        .set(Timer::ReportsDue, session.last_reports_due());
     restore::look_for_unknown_tasks(store, turn);
 }
 

@@ -136,8 +136,9 @@ impl Ports {
 
     /// Tells the proxies not to keep an address from an earlier leader, since this one knows the task there.
     pub(crate) fn stop_keeping(&mut self, address: String) {
-        if let Some(kept) = &mut self.routing.kept {
-            kept.except_addresses.insert(address);
+        if let Some(kept) = &mut self.routing.kept
+            && kept.except_addresses.insert(address).is_none()
+        {
             self.is_unsent |= !self.routing.proxies.is_empty();
         }
     }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use crate::Timestamp;
 use crate::scheduler::{Changed, ClockStep, Turn};
 
-/// Time in which the master answers a request for all tasks. It doesn't say when it is done.
-const REPORT_TIME: Duration = Duration::from_secs(5);
+/// Time in which the master sends all tasks, once it has begun. It doesn't say when it is done.
+pub(crate) const REPORT_TIME: Duration = Duration::from_secs(5);
 
 /// Time after an outage in which agents may return whose tasks the master could not report at first.
 const RETURN_TIME: Duration = Duration::from_secs(600);
@@ -17,6 +17,10 @@ const RETURN_TIME: Duration = Duration::from_secs(600);
 pub(crate) struct Session {
     is_subscribed: bool,
     resumed: Option<Timestamp>,
+    /// Time at which the master first answered a request for all tasks in this session.
+    answered: Option<Timestamp>,
+    /// Time at which it first said that it expects no further agents.
+    agents_returned: Option<Timestamp>,
     reports_due: Option<Timestamp>,
     /// Whether this leader has asked for all tasks on the suspicion that its state is out of date.
     full_reconcile_sent: bool,
@@ -43,7 +47,34 @@ impl Session {
 
     /// Returns the time by which the master has reported the tasks after that outage.
     pub(crate) fn first_reports_due(&self) -> Option<Timestamp> {
-        Some(self.resumed.filter(|_| self.is_subscribed)? + REPORT_TIME)
+        Some(self.resumed?.max(self.answered?) + REPORT_TIME)
+    }
+
+    pub(crate) fn awaits_answer(&self) -> bool {
+        self.is_subscribed && self.answered.is_none()
+    }
+
+    pub(crate) fn awaits_agents(&self) -> bool {
+        self.is_subscribed && self.agents_returned.is_none()
+    }
+
+    /// Returns the time by which the master has also reported the tasks of the last agent that returned.
+    pub(crate) fn last_reports_due(&self) -> Option<Timestamp> {
+        Some(
+            self.first_reports_due()?
+                .max(self.agents_returned? + REPORT_TIME),
+        )
+    }
+
+    pub(crate) fn record_answer(&mut self, now: Timestamp) {
+        if self.awaits_answer() {
+            self.answered = Some(now);
+            self.changes.insert(Changed::Session);
+        }
+    }
+
+    pub(crate) fn record_agents_returned(&mut self, now: Timestamp) {
+        self.agents_returned.get_or_insert(now);
     }
 
     /// Returns the time by which the master has answered a later request for all tasks.
@@ -57,11 +88,12 @@ impl Session {
 
     pub(crate) fn subscribe(&mut self, now: Timestamp) {
         (self.is_subscribed, self.resumed) = (true, Some(now));
+        (self.answered, self.agents_returned) = (None, None);
         self.changes.insert(Changed::Subscribed);
     }
 
     pub(crate) fn disconnect(&mut self) {
-        self.is_subscribed = false;
+        (self.is_subscribed, self.answered) = (false, None);
         self.set_resumed(None);
     }
 
@@ -98,7 +130,13 @@ impl Session {
 
     pub(crate) fn shift(&mut self, step: ClockStep) {
         self.rechecked = step.apply(self.rechecked);
-        self.reports_due = self.reports_due.map(|it| step.apply(it));
+        for time in [
+            &mut self.answered,
+            &mut self.agents_returned,
+            &mut self.reports_due,
+        ] {
+            *time = time.map(|it| step.apply(it));
+        }
         self.set_resumed(self.resumed.map(|it| step.apply(it)));
     }
 

@@ -105,8 +105,8 @@ fn unknown<'a>(
     let restored = store.restored_for(&workload.name);
     let first_due = session.first_reports_due();
     let is_looking = restored.is_some_and(|it| it.is_looking(now));
-    let is_early = is_looking && first_due.is_none_or(|it| now < it);
-    // A lost state may have replaced a singleton's instance, and a new session's first offers come before its reports.
+    let is_early = session.awaits_answer() || (is_looking && first_due.is_none_or(|it| now < it));
+    // A lost state may have replaced a singleton's instance, and a long report may still be on its way.
     let is_singleton = workload.spec().service().is_some_and(Service::is_singleton);
     let awaits_first = is_early || (is_singleton && workload.stable.is_some());
     let due = [first_due.filter(|_| awaits_first), session.reports_due()];

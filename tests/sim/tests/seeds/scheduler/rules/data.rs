@@ -78,12 +78,17 @@ impl Rule for Data {
                     .tasks
                     .values()
                     .filter(|it| it.launch.volume.as_ref() == Some(id));
-                let is_unknown =
-                    truth.is_put_back_invisible() && users.all(|it| truth.is_forgotten(it));
-                let excuses = [(
-                    is_unknown,
-                    "no task reveals that an older file was put back",
-                )];
+                let is_forgotten = users.all(|it| truth.is_forgotten(it));
+                let excuses = [
+                    (
+                        is_forgotten && volume.is_given_up,
+                        "only a lost state knew the volume, and its agent is gone",
+                    ),
+                    (
+                        is_forgotten && truth.is_put_back_invisible(),
+                        "no task reveals that an older file was put back",
+                    ),
+                ];
                 (expectation.despite.is_none()
                     && is_left
                     && !is_used
