@@ -217,6 +217,7 @@ impl Peer {
         let limits = &peers.limits;
         let connect = timeout(limits.connect_time, peers.platform.connect(self.address));
         let socket = tokio::select! {
+            biased;
             connected = connect => connected.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??,
             () = self.replaced.notified() => return Ok(End::Replaced),
         };
@@ -276,6 +277,7 @@ impl Peer {
         let limits = &peers.limits;
         loop {
             tokio::select! {
+                biased;
                 () = sleep_until(self.deadline(limits)) => {}
                 () = self.replaced.notified() => continue,
             }

@@ -107,6 +107,7 @@ impl Session {
         context.run(
             async move {
                 tokio::select! {
+                    biased;
                     end = exchange.run::<E>(subscribe, outgoing) => end,
                     _ = closed => SessionEnd::Dismissed,
                 }
