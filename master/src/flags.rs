@@ -142,7 +142,12 @@ const FLAGS: &[Flag] = &[
     .default("cpus:0.01|mem:32"),
     Flag::duration("offer_timeout", "Time after which an unanswered offer is rescinded. By default offers don't\n\
          expire."),
+    Flag::duration("idle_offer_timeout", "Time after which an unanswered offer counts as declined, if another\n\
+         framework wants offers. By default, and with 0secs, there is no limit."),
     Flag::integer("port", "Port to listen on.").default("5050"),
+    Flag::bool("preemption", "Kill preemptible tasks, such as the commands of `mesos run`, when a service or\n\
+         job needs their room.")
+        .default("false"),
     Flag::bool("publish_per_framework_metrics", "Publish separate metrics for each framework.")
         .default("true"),
     Flag::text(

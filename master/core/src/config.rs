@@ -29,6 +29,10 @@ pub struct Config {
     pub agent_removal_interval: Option<Duration>,
     /// `--offer_timeout`: time after which an unanswered offer is rescinded, if limited.
     pub offer_timeout: Option<Duration>,
+    /// `--idle_offer_timeout`: time after which an unanswered offer goes to other frameworks, if limited.
+    pub idle_offer_timeout: Option<Duration>,
+    /// `--preemption`: whether preemptible tasks are killed for urgent claims.
+    pub preemption: bool,
     /// `--registry_gc_interval`.
     pub registry_gc_interval: Duration,
     /// `--registry_max_agent_age`, also for removed frameworks.
@@ -86,6 +90,8 @@ impl Default for Config {
             recovery_agent_removal_limit: 1.0,
             agent_removal_interval: None,
             offer_timeout: None,
+            idle_offer_timeout: None,
+            preemption: false,
             registry_gc_interval: Duration::from_secs(15 * 60),
             registry_max_agent_age: Duration::from_secs(14 * 24 * 60 * 60),
             registry_max_agent_count: 100 * 1024,

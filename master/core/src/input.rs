@@ -243,6 +243,22 @@ pub enum Timer {
         /// The offer.
         offer: OfferId,
     },
+    /// Time to look for offers that have reached `--idle_offer_timeout`.
+    IdleOffers,
+    /// Time to free the places that were kept for long enough.
+    KeptPlaces,
+    /// Time to answer a framework's claims.
+    ClaimReport {
+        /// The framework.
+        framework: FrameworkId,
+    },
+    /// Time at which a framework's claims end.
+    ClaimExpiry {
+        /// The framework.
+        framework: FrameworkId,
+        /// Time of its latest claims when the timer was set.
+        renewed: std::time::Duration,
+    },
     /// Time after which an inverse offer is rescinded: `--offer_timeout`.
     InverseOffer {
         /// The inverse offer.
@@ -268,6 +284,10 @@ impl Timer {
             Self::Heartbeat { .. } => "scheduler heartbeat",
             Self::OperatorHeartbeat { .. } => "operator heartbeat",
             Self::Offer { .. } => "offer timeout",
+            Self::IdleOffers => "idle offers",
+            Self::KeptPlaces => "kept places",
+            Self::ClaimReport { .. } => "answer to claims",
+            Self::ClaimExpiry { .. } => "expiry of claims",
             Self::InverseOffer { .. } => "inverse offer timeout",
             Self::InverseOfferFilter { .. } => "inverse offer filter",
         }

@@ -13,6 +13,7 @@ pub mod allocator;
 mod amounts;
 pub mod bounded;
 mod checks;
+mod claims;
 mod config;
 pub mod connection;
 mod counts;

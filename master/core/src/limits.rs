@@ -61,6 +61,15 @@ pub const MAX_CONFIGURED_ROLES: usize = 10_000;
 /// Maximum number of guarantees in a role's quota, and of limits.
 pub const MAX_RESOURCES_PER_QUOTA: usize = 64;
 
+/// Maximum number of a framework's claims that are not urgent. These need no right.
+pub const MAX_FAIR_CLAIMS: usize = 10;
+
+/// Maximum size of the name of a claim, and of a resource in it.
+pub const MAX_CLAIM_NAME_BYTES: usize = 512;
+
+/// Maximum number of resources in a claim.
+pub const MAX_CLAIMED_RESOURCES: usize = 16;
+
 /// Maximum number of machines in the maintenance schedule.
 pub const MAX_SCHEDULED_MACHINES: usize = 100_000;
 

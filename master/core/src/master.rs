@@ -1,6 +1,6 @@
 //! The master's state, and the dispatch of inputs to their handlers.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use model::ids::{AgentId, FrameworkId, OfferId};
 use runtime_core::{Env, Time};
 
 use crate::agents::Agents;
+use crate::claims::{Claimant, Holds};
 use crate::config::Config;
 use crate::connection::{Connection, Outcome};
 use crate::effect::Effect;
@@ -46,6 +47,11 @@ pub struct Master {
     pub(crate) frameworks: Frameworks,
     pub(crate) offers: Offers,
     pub(crate) inverse_offers: InverseOffers,
+    pub(crate) claimants: BTreeMap<FrameworkId, Claimant>,
+    /// Number of the claims of all claimants.
+    pub(crate) open_claims: usize,
+    pub(crate) holds: Holds,
+    pub(crate) sweeps: Sweeps,
     pub(crate) operations: Operations,
     pub(crate) maintenance: Arc<Maintenance>,
     pub(crate) quotas: Quotas,
@@ -62,6 +68,13 @@ pub struct Master {
     pub(crate) busy: BTreeSet<Connection>,
     pub(crate) metrics: Arc<Metrics>,
     ids: Ids,
+}
+
+/// Whether the timer of each sweep is set. A sweep runs only while it has something to watch.
+#[derive(Debug, Default)]
+pub(crate) struct Sweeps {
+    pub(crate) of_offers: bool,
+    pub(crate) of_places: bool,
 }
 
 /// The numbers of the next IDs.
@@ -85,6 +98,10 @@ impl Master {
             frameworks: Frameworks::new(config.max_completed_frameworks),
             offers: Offers::default(),
             inverse_offers: InverseOffers::default(),
+            claimants: BTreeMap::new(),
+            open_claims: 0,
+            holds: Holds::default(),
+            sweeps: Sweeps::default(),
             operations: Operations::default(),
             maintenance: Arc::default(),
             quotas: Quotas::new(),
@@ -149,6 +166,7 @@ impl Master {
             acls: Arc::clone(&self.config.acls),
             operator_streams: self.operators.len(),
             waiting_changes: self.waiting_changes.len(),
+            open_claims: self.open_claims,
             framework_bytes: self.frameworks.shares().total().bytes,
             interned_bytes: self.task_decoder.bytes(),
             metrics: Arc::clone(&self.metrics),
@@ -242,6 +260,12 @@ impl Master {
             Timer::Heartbeat { framework, stream } => self.heartbeat(turn, &framework, stream),
             Timer::OperatorHeartbeat { stream } => self.operator_heartbeat(turn, stream),
             Timer::Offer { offer } => self.rescind(turn, &offer),
+            Timer::IdleOffers => self.sweep_idle_offers(turn),
+            Timer::KeptPlaces => self.sweep_places(turn),
+            Timer::ClaimReport { framework } => self.report_claims(turn, &framework),
+            Timer::ClaimExpiry { framework, renewed } => {
+                self.expire_claims(turn, &framework, renewed)
+            }
             Timer::InverseOffer { offer } => self.inverse_offer_expired(turn, &offer),
             Timer::InverseOfferFilter { agent } => self.make_inverse_offers(turn, &[agent]),
         }

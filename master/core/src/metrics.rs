@@ -31,6 +31,12 @@ macro_rules! counters {
 counters! {
     /// Operations and operators' changes that were refused because of a limit of the master.
     calls_over_limit = "calls_over_limit",
+    /// Claims that were invalid or not allowed, and messages of claims that were over a limit or too early.
+    claims_refused = "claims_refused",
+    /// Offers that have reached `--idle_offer_timeout`.
+    idle_offers_rescinded = "idle_offers_rescinded",
+    /// Tasks that were killed for a claim.
+    preemptions = "preemptions",
     /// Dropped messages, for example before the registry was recovered.
     dropped_messages = "dropped_messages",
     /// Messages of executors to unknown frameworks.

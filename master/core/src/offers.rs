@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use imbl::OrdMap;
 use model::ids::{AgentId, FrameworkId, OfferId};
@@ -21,6 +22,8 @@ pub struct Offer {
     pub(crate) agent: AgentId,
     pub(crate) role: Role,
     pub(crate) resources: Resources,
+    /// Time of its creation, on the monotonic clock.
+    pub(crate) made: Duration,
 }
 
 impl Offer {

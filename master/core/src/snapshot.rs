@@ -58,6 +58,8 @@ pub struct Snapshot {
     pub operator_streams: usize,
     /// Number of operators' changes that wait for an earlier one to be stored.
     pub waiting_changes: usize,
+    /// Number of all frameworks' claims.
+    pub open_claims: usize,
     /// Approximate memory of the frameworks that are not completed.
     pub(crate) framework_bytes: usize,
     /// Approximate memory of the parts of reported tasks that are kept for later reports.
@@ -186,6 +188,7 @@ impl Snapshot {
             ),
             ("outstanding_operations", self.operations.all().count()),
             ("roles_with_quota", self.quotas.len()),
+            ("claims", self.open_claims),
             ("roles_with_weight", self.weights.len()),
             ("waiting_operator_changes", self.waiting_changes),
         ] {

@@ -1,6 +1,7 @@
 //! Tasks.
 
 pub(crate) mod encoding;
+mod preemption;
 mod statuses;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use model::secrets::Secrets as _;
 use model::task_state::TaskStateExt as _;
 use uuid::Uuid;
 
+use self::preemption::Preempted;
 use self::statuses::Statuses;
 use crate::limits::{FREE_TASK_BYTES, RECORD_BYTES};
 
@@ -33,6 +35,7 @@ pub struct Task {
     /// Timestamp of the latest update that this master has passed on, or 0.
     passed_on: f64,
     is_acknowledged: bool,
+    preempted: Preempted,
     resources: Arc<Resources>,
     statuses: Statuses,
     /// Time of the latest status, so that lists can be sorted without decoding statuses.
@@ -156,6 +159,7 @@ impl Task {
             unacknowledged: None,
             passed_on: 0.0,
             is_acknowledged: false,
+            preempted: Preempted::No,
             resources: Arc::new(resources),
             statuses: Statuses::default(),
             detail_bytes: details.bytes(),
@@ -195,6 +199,7 @@ impl Task {
             unacknowledged,
             passed_on: 0.0,
             is_acknowledged: false,
+            preempted: Preempted::Unknown,
             resources,
             statuses: Statuses::new(&task.statuses),
             details,

@@ -58,6 +58,10 @@ pub(super) fn master(
         recovery_agent_removal_limit: fraction(flags)?,
         agent_removal_interval: removal_interval(flags)?,
         offer_timeout,
+        idle_offer_timeout: flags
+            .get::<Option<Duration>>("idle_offer_timeout")?
+            .filter(|it| !it.is_zero()),
+        preemption: flags.get("preemption")?,
         registry_gc_interval: flags.get("registry_gc_interval")?,
         registry_max_agent_age: flags.get("registry_max_agent_age")?,
         registry_max_agent_count: flags.get("registry_max_agent_count")?,

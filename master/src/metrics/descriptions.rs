@@ -61,6 +61,26 @@ pub(super) const PROCESS: &[Description] = &[
         "Estimated memory of frameworks, with their tasks and executors.",
     ),
     Description::gauge(
+        "master/claims",
+        "master_claims",
+        "Open claims of all frameworks.",
+    ),
+    Description::counter(
+        "master/claims_refused",
+        "master_claims_refused_total",
+        "Claims that were invalid, not allowed or over a limit.",
+    ),
+    Description::counter(
+        "master/preemptions",
+        "master_preemptions_total",
+        "Tasks that were killed to make room for a claim.",
+    ),
+    Description::counter(
+        "master/idle_offers_rescinded",
+        "master_idle_offers_rescinded_total",
+        "Offers that have reached --idle_offer_timeout.",
+    ),
+    Description::gauge(
         "master/interned_bytes",
         "master_interned_bytes",
         "Estimated memory of reported resources and labels that are kept for later reports.",

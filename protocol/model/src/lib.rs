@@ -8,6 +8,7 @@ pub mod acls;
 pub mod agent_name;
 pub mod attributes;
 pub mod capabilities;
+pub mod claims;
 pub mod docker_variables;
 pub mod endpoint;
 pub mod executor_words;

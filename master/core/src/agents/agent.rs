@@ -304,6 +304,10 @@ impl Agent {
         }
     }
 
+    pub(crate) fn killed(&self) -> impl Iterator<Item = &(FrameworkId, TaskId)> {
+        self.killed.iter()
+    }
+
     pub(crate) fn was_killed(&self, framework: &FrameworkId, task: &TaskId) -> bool {
         self.killed.contains(&(framework.clone(), task.clone()))
     }

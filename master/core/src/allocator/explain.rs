@@ -133,6 +133,15 @@ impl Allocator {
                 offered = format!("{offered}; {cause}");
             }
         }
+        let earmarked = self
+            .earmarks
+            .before(Some(&framework.id), agent, &Quantities::new());
+        if let Some(earmarked) = earmarked.filter(|it| !it.is_empty()) {
+            offered = format!(
+                "{offered}; another framework has claimed {}",
+                earmarked.quantities()
+            );
+        }
         let offered = shorten(offered);
         AgentExplanation {
             agent_id: agent.id.to_string(),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1;
-use model::{AgentId, FrameworkId, Resources, Role};
+use model::{AgentId, FrameworkId, Quantities, Resources, Role};
 
 use super::facts::{AgentFacts, FrameworkFacts};
 use super::quota::Quota;
@@ -215,6 +215,35 @@ pub struct UpdateWhitelist {
     pub hosts: BTreeSet<String>,
 }
 
+/// The room that claims hold on an agent. Replaces the previous list. The agent may be added later.
+#[derive(Debug, Clone, PartialEq)]
+pub struct UpdateEarmarks {
+    /// The agent.
+    pub agent_id: AgentId,
+    /// The earmarks, in the order in which they get what is free.
+    pub earmarks: Vec<Earmark>,
+}
+
+/// Amounts of an agent that are offered only to one framework. They need not be free yet.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Earmark {
+    /// The framework.
+    pub framework_id: FrameworkId,
+    /// The role that must be able to use the resources.
+    pub role: Role,
+    /// The amounts.
+    pub amounts: Quantities,
+}
+
+/// The urgent claims of a framework, which give it the first turn on all agents. Replaces the previous ones.
+#[derive(Debug, Clone, PartialEq)]
+pub struct UpdateUrgentNeeds {
+    /// The framework.
+    pub framework_id: FrameworkId,
+    /// The least that an agent must have free to be of use, by role.
+    pub needs: BTreeMap<Role, Quantities>,
+}
+
 /// Resources of one agent, offered to one framework for one role.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Offered {
@@ -271,6 +300,8 @@ pub enum Input {
     UpdateQuota(UpdateQuota),
     UpdateMaintenance(UpdateMaintenance),
     AwaitAgents(AwaitAgents),
+    UpdateEarmarks(UpdateEarmarks),
+    UpdateUrgentNeeds(UpdateUrgentNeeds),
 }
 
 macro_rules! inputs {
@@ -303,4 +334,6 @@ inputs!(
     UpdateQuota,
     UpdateMaintenance,
     AwaitAgents,
+    UpdateEarmarks,
+    UpdateUrgentNeeds,
 );

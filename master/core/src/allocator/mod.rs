@@ -5,7 +5,8 @@
 //! free resources acceptable to a framework must set a mark. Otherwise the framework gets no offer
 //! before the next [`Allocator::run_batch`].
 //!
-//! Fair sharing (`sorter`) decides whose turn it is, and `quota` how much a role may have.
+//! Fair sharing (`sorter`) decides whose turn it is, and `quota` how much a role may have. Claims come
+//! before fair shares (`earmarks`).
 //!
 //! Agents, frameworks and roles are identified by small numbers internally (`slots`). `holdings` is
 //! the only module that allocates and frees resources, which keeps agents, shares and totals
@@ -13,6 +14,7 @@
 
 mod agents;
 mod config;
+mod earmarks;
 mod explain;
 pub mod facts;
 mod figures;
@@ -44,10 +46,12 @@ pub use facts::{AgentCapabilities, AgentFacts, FactsError, FrameworkCapabilities
 pub use figures::{Amounts, Figures, QuotaFigures};
 pub use holdings::NotHeld;
 pub use messages::*;
+pub(crate) use quota::smaller;
 pub use quota::{Limits, Quota};
 pub use sorter::SorterKind;
 
 use agents::Agent;
+use earmarks::Earmarks;
 use filters::Expiry;
 use frameworks::Framework;
 use held_back::HeldBack;
@@ -115,6 +119,7 @@ pub struct Allocator {
     expiry: Expiry,
     marks: Marks,
     held_back: HeldBack,
+    earmarks: Earmarks,
     /// Set while allocation is paused.
     awaited: Option<AwaitedAgents>,
     /// Sum of the free resources that are subject to quota, on agents that may be offered.
@@ -137,6 +142,7 @@ impl Allocator {
             marks: Marks::default(),
             accounts: Accounts::default(),
             held_back: HeldBack::default(),
+            earmarks: Earmarks::default(),
             awaited: None,
             free: Quantities::default(),
             held: Quantities::default(),
@@ -174,6 +180,14 @@ impl Allocator {
                 Ok(())
             }
             Input::UpdateMaintenance(message) => self.update_maintenance(message),
+            Input::UpdateEarmarks(message) => {
+                self.update_earmarks(message);
+                Ok(())
+            }
+            Input::UpdateUrgentNeeds(message) => {
+                self.earmarks.set_urgent(message);
+                Ok(())
+            }
             Input::AwaitAgents(AwaitAgents { count, timeout }) => {
                 let until = now.saturating_add(timeout);
                 self.awaited =

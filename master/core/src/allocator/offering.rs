@@ -50,6 +50,12 @@ impl<'a> Left<'a> {
         self.resources.is_empty()
     }
 
+    pub(super) fn set_aside(&mut self, earmarked: Option<Resources>) {
+        if let Some(earmarked) = earmarked {
+            *self.resources.to_mut() -= earmarked;
+        }
+    }
+
     /// Returns the resources that a role may use, or `None` if there are none. Only agents with the
     /// HIERARCHICAL_ROLE capability can be offered to nested roles.
     pub(super) fn offering(&self, role: &Role) -> Option<Offering<'a>> {

@@ -103,6 +103,11 @@ impl Accounts {
         !self.unmet.is_empty()
     }
 
+    /// Returns the amounts that all guarantees lack.
+    pub(super) fn unmet(&self) -> &Quantities {
+        &self.unmet
+    }
+
     /// Iterates over the roles that have a quota.
     pub(super) fn quotas(&self) -> impl Iterator<Item = (&str, &Quota)> {
         let all = self.by_role.iter();
@@ -266,7 +271,7 @@ fn lineage(role: &Role) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the smaller amount of each resource.
-fn smaller(a: Quantities, b: &Quantities) -> Quantities {
+pub(crate) fn smaller(a: Quantities, b: &Quantities) -> Quantities {
     let excess = a.clone() - b;
     a - &excess
 }

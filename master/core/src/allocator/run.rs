@@ -12,6 +12,7 @@ use rand::Rng;
 use rand::seq::SliceRandom;
 
 use super::Allocator;
+use super::agents::Agent;
 use super::marks::{Clients, Look};
 use super::messages::Offered;
 use super::offering::{Grant, Grants, Left, Offering};
@@ -46,6 +47,8 @@ enum Audience<'a> {
     Entitled,
     /// The relieved ones, and those of the marked clients.
     Relieved(&'a Clients),
+    /// A role of this framework, which may have its earmarked resources.
+    Claimant(Slot),
     /// All that get a turn.
     Anyone,
 }
@@ -77,6 +80,9 @@ impl Allocator {
             }
         }
         looks.shuffle(rng);
+        for (agent, _) in &looks {
+            self.meet_claims(&mut run, *agent, rng);
+        }
         for (agent, look) in &looks {
             self.share(&mut run, *agent, look, rng);
         }
@@ -163,6 +169,14 @@ impl Allocator {
         self.offer_agent(run, agent, turns, audience, rng);
     }
 
+    /// Offers an agent to the frameworks with claims, whatever their shares are.
+    fn meet_claims(&mut self, run: &mut Run, agent: Slot, rng: &mut impl Rng) {
+        for key in self.claimants_of(agent) {
+            let turns = self.turns_of(&Clients::from_slice(&[key]));
+            self.offer_agent(run, agent, turns, Audience::Claimant(key.framework), rng);
+        }
+    }
+
     fn offer_agent(
         &mut self,
         run: &mut Run,
@@ -204,7 +218,14 @@ impl Allocator {
             return Grants::new();
         };
         let mut left = Left::new(agent, run.shared.get(&slot));
+        left.set_aside(self.earmarked(agent, audience));
         let mut free = self.free.clone();
+        // If earmarks counted as headroom, others would take the real headroom, and the claimant could have nothing.
+        if self.accounts.has_unmet_guarantees()
+            && matches!(audience, Audience::Anyone | Audience::Relieved(_))
+        {
+            free -= self.earmarks.total();
+        }
         while !left.is_empty()
             && let Some(role) = turns.next_role(&mut self.roles, rng)
         {
@@ -236,6 +257,17 @@ impl Allocator {
         left.into_grants()
     }
 
+    /// Returns the resources of an agent that claims keep from an audience. They keep nothing from a guarantee.
+    fn earmarked(&self, agent: &Agent, audience: Audience<'_>) -> Option<Resources> {
+        let (claimant, spared) = match audience {
+            Audience::Claimant(slot) => (self.frameworks.get(slot), &Quantities::new()),
+            Audience::Entitled => (None, self.accounts.unmet()),
+            Audience::Anyone | Audience::Relieved(_) => (None, &Quantities::new()),
+        };
+        self.earmarks
+            .before(claimant.map(|it| &it.id), agent, spared)
+    }
+
     /// Returns what a role may have of an agent's resources, and the amounts that quota holds back.
     /// Returns `None` if the role is not in the audience.
     fn offering<'a>(
@@ -249,10 +281,10 @@ impl Allocator {
         let name = &self.roles.entries.get(role)?.role;
         let allowance = || self.accounts.allowance(name, free);
         let allowance = match audience {
-            Audience::Anyone if !self.accounts.has_quota() => {
+            Audience::Anyone | Audience::Claimant(_) if !self.accounts.has_quota() => {
                 return Some((left.offering(name)?, Quantities::new()));
             }
-            Audience::Anyone => allowance(),
+            Audience::Anyone | Audience::Claimant(_) => allowance(),
             Audience::Relieved(marked) if marked.iter().any(|key| key.role == role) => allowance(),
             Audience::Relieved(_) => {
                 let allowance = run.relieved.contains(&role).then(allowance)?;

@@ -106,6 +106,7 @@ impl Master {
             return Outcome::Conflict("Agent removed while processing the call".to_owned());
         }
         self.agents.set_deactivation(id, deactivation);
+        self.keep_room_on_new_agent(turn, id);
         self.tell_allocator_of_maintenance(turn, id);
         if deactivation.is_some() {
             self.rescind_all_offers(turn, id);

@@ -59,7 +59,7 @@ impl Master {
         turn.answer(token, Outcome::Ok);
     }
 
-    fn kill_at(
+    pub(super) fn kill_at(
         &mut self,
         turn: &mut Turn<'_, '_>,
         framework: &FrameworkId,

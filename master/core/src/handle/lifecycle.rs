@@ -77,6 +77,14 @@ impl Master {
                 agent.use_resources(task.framework(), &task.resources_shared());
             }
         }
+        if live && !self.holds.on(task.agent()).is_empty() {
+            self.holds.consume(
+                turn,
+                task.agent(),
+                task.framework(),
+                task.resources().quantities(),
+            );
+        }
         self.tell_of_task(turn, &task, || v1::master::Event {
             task_added: Some(operator_event::TaskAdded {
                 task: task.to_proto(),
@@ -154,6 +162,7 @@ impl Master {
             if let Some(agent) = self.agents.get_mut(&agent_id) {
                 agent.release(framework_id, &resources);
             }
+            self.keep_place(turn, (framework_id, task_id), &agent_id, &resources);
             self.free(turn, framework_id, &agent_id, &resources);
             // The status may describe an earlier state than the latest one, and then its reason
             // does not explain the task's end.

@@ -37,6 +37,7 @@ impl Master {
             self.tell(turn, &framework, event, DriverDetail::Agents(pids));
         }
         self.make_inverse_offers(turn, &scheduled);
+        self.watch_idle_offers(turn);
     }
 
     fn make_offer(
@@ -101,6 +102,7 @@ impl Master {
             agent: agent_id,
             role,
             resources,
+            made: turn.env.now,
         };
         self.offers.insert(Arc::new(offer));
         Some((event, pid))

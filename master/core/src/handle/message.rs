@@ -11,13 +11,16 @@ use crate::master::Master;
 use crate::turn::Turn;
 
 impl Master {
-    /// Handles MESSAGE: forwards a framework's message to the executor's agent.
+    /// Handles MESSAGE: forwards a framework's message to the executor's agent, unless it has claims.
     pub(crate) fn framework_message(
         &mut self,
         turn: &mut Turn<'_, '_>,
         framework: &FrameworkId,
         call: Message,
     ) {
+        if call.agent_id.value == model::claims::ADDRESS {
+            return self.claim(turn, framework, &call.data);
+        }
         self.metrics_mut().messages_framework_to_executor += 1;
         let agent = self.agents.get(&AgentId::from(&call.agent_id));
         let Some(agent) = agent.filter(|agent| agent.is_connected()) else {

@@ -3,6 +3,7 @@
 mod accept;
 mod acknowledge;
 mod agent_update;
+mod claims;
 mod configure;
 mod conversion;
 mod decline;
@@ -10,7 +11,9 @@ mod drain;
 mod executor;
 mod framework_exit;
 mod gone;
+mod idle_offers;
 mod inverse_offers;
+mod kept_places;
 mod kill;
 mod launch;
 mod launch_group;

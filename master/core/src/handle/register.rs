@@ -111,6 +111,7 @@ impl Master {
     /// passes its resources to the allocator.
     pub(crate) fn begin_with_agent(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
         self.look_up_unavailability(id);
+        self.keep_room_on_new_agent(turn, id);
         let Some(agent) = self.agents.get(id) else {
             return;
         };

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use messages::internal::StatusUpdateMessage;
 use messages::v1::TaskState;
+use messages::v1::task_status::Reason;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use runtime_core::Pid;
 use tracing::debug;
@@ -66,6 +67,7 @@ impl Master {
         let framework_id = FrameworkId::from(&update.framework_id);
         let task_id = TaskId::from(&status.task_id);
         let is_awaited = agent.awaited_by(&framework_id, &task_id).is_some();
+        let was_killed = agent.was_killed(&framework_id, &task_id);
         // The master's clock may have been set back, too.
         let now = turn.env.time;
         let has_just_returned = (agent.reregistered())
@@ -80,6 +82,11 @@ impl Master {
             if has_just_returned && task.has_passed_on_later(update.timestamp) {
                 debug!(task = %task_id, "ignoring an update that a later one has overtaken");
                 return false;
+            }
+            if task.is_preemption(&status, was_killed) {
+                status.set_reason(Reason::ContainerPreempted);
+                status.message =
+                    Some("Preempted: a more urgent task needs its resources".to_owned());
             }
             // Needed even if the framework is disconnected: when it returns, the agent continues
             // with this update.

@@ -117,6 +117,7 @@ impl Master {
         turn.allocator(RemoveFramework {
             framework_id: id.clone(),
         });
+        self.forget_claims(turn, id);
         self.forget_inverse_offers_to(id);
         self.complete_framework(turn, id, since, verdict);
         self.settle_operations_of(turn, id);

@@ -4,6 +4,7 @@
 mod agents;
 mod capabilities;
 mod drf;
+mod earmarks;
 mod explain;
 mod figures;
 mod filters;

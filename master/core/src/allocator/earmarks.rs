@@ -1,0 +1,137 @@
+//! The allocator's part of claims. The master decides where a claim gets room. The allocator keeps that room out of
+//! the offers to other frameworks, and gives the claimant the first turn.
+
+use std::collections::BTreeMap;
+
+use model::claims::is_claimable;
+use model::resources::{Value, ValueRef};
+use model::{AgentId, FrameworkId, Quantities, Resource, Resources, Role, Scalar};
+
+use super::Allocator;
+use super::agents::Agent;
+use super::marks::Clients;
+use super::messages::{Earmark, UpdateEarmarks, UpdateUrgentNeeds};
+use super::roles::ClientKey;
+use super::slots::Slot;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Earmarks {
+    by_agent: BTreeMap<AgentId, Vec<Earmark>>,
+    /// Sum of all earmarks.
+    total: Quantities,
+    urgent: BTreeMap<FrameworkId, BTreeMap<Role, Quantities>>,
+}
+
+impl Earmarks {
+    pub(super) fn total(&self) -> &Quantities {
+        &self.total
+    }
+
+    pub(super) fn set_urgent(&mut self, message: UpdateUrgentNeeds) {
+        if message.needs.is_empty() {
+            self.urgent.remove(&message.framework_id);
+        } else {
+            self.urgent.insert(message.framework_id, message.needs);
+        }
+    }
+
+    /// Returns the free resources of an agent that are earmarked before those of a framework, or with `None` all that
+    /// are. The amounts in `spared` stay free in any case. Returns `None` if the agent has no earmarks.
+    pub(super) fn before(
+        &self,
+        framework: Option<&FrameworkId>,
+        agent: &Agent,
+        spared: &Quantities,
+    ) -> Option<Resources> {
+        let earmarks = self.by_agent.get(&agent.id)?.iter();
+        let mut rest = agent.available().clone();
+        for earmark in earmarks.take_while(|it| Some(&it.framework_id) != framework) {
+            let mut missing = super::smaller(rest.quantities() - spared, &earmark.amounts);
+            for resource in &rest.filter(|it| is_claimable(it, &earmark.role)) {
+                let part = Resources::from_iter(part_of(resource, missing.get(resource.name())));
+                missing -= &part.quantities();
+                rest -= part;
+            }
+        }
+        Some(agent.available() - &rest)
+    }
+}
+
+/// Returns up to `amount` of a resource. Of ranges, these are the first numbers. A set has no parts.
+fn part_of(resource: &Resource, amount: Scalar) -> Option<Resource> {
+    match resource.value() {
+        _ if amount.is_zero() => None,
+        ValueRef::Scalar(all) => Some(resource.with_amount(all.min(amount))),
+        ValueRef::Ranges(ranges) => {
+            let mut missing = amount.to_f64().ceil() as u64;
+            let parts = ranges.as_slice().iter().map_while(|&(first, last)| {
+                let further = (last - first).min(missing.checked_sub(1)?);
+                missing -= further + 1;
+                Some((first, first + further))
+            });
+            let mut part = Resource::new(resource.name(), Value::Ranges(parts.collect()));
+            part.set_reservations(resource.reservations().to_vec());
+            Some(part)
+        }
+        ValueRef::Set(_) => Some(resource.clone()),
+    }
+}
+
+impl Allocator {
+    pub(super) fn update_earmarks(
+        &mut self,
+        UpdateEarmarks { agent_id, earmarks }: UpdateEarmarks,
+    ) {
+        if let Some(slot) = self.agents.slot(&agent_id) {
+            self.marks.agent(slot);
+        }
+        let all = &mut self.earmarks;
+        for old in all.by_agent.remove(&agent_id).unwrap_or_default() {
+            all.total -= &old.amounts;
+        }
+        for new in &earmarks {
+            all.total += &new.amounts;
+        }
+        if !earmarks.is_empty() {
+            all.by_agent.insert(agent_id, earmarks);
+        }
+    }
+
+    /// Returns the clients that get a turn on an agent before all others, in their order.
+    pub(super) fn claimants_of(&self, agent: Slot) -> Clients {
+        let mut clients = Clients::new();
+        let Some(agent) = self.agents.get(agent) else {
+            return clients;
+        };
+        let mut add = |framework: &FrameworkId, role: Option<Slot>| {
+            let slots = self.frameworks.slot(framework).zip(role);
+            let key = slots.map(|(framework, role)| ClientKey { role, framework });
+            clients.extend(key.filter(|it| !clients.contains(it)));
+        };
+        let earmarks = || self.earmarks.by_agent.get(&agent.id).into_iter().flatten();
+        for earmark in earmarks() {
+            add(
+                &earmark.framework_id,
+                self.roles.entries.slot(&earmark.role),
+            );
+        }
+        for (framework, needs) in &self.earmarks.urgent {
+            let free = agent.available().quantities();
+            for (role, _) in needs.iter().filter(|(_, it)| free.contains(it)) {
+                add(framework, self.roles.entries.slot(role));
+            }
+        }
+        // A framework may also use its room for its other roles.
+        for Earmark { framework_id, .. } in earmarks() {
+            let framework = self
+                .frameworks
+                .slot(framework_id)
+                .and_then(|it| self.frameworks.get(it));
+            let roles = framework
+                .iter()
+                .flat_map(|it| it.clients.keys().filter(|role| it.may_be_offered(**role)));
+            roles.for_each(|role| add(framework_id, Some(*role)));
+        }
+        clients
+    }
+}

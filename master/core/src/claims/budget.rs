@@ -1,0 +1,143 @@
+//! The bounds that quota sets to the claims of one message. The allocator enforces quota in any case. These bounds
+//! prevent holds and kills for room that it would not offer.
+
+use std::collections::BTreeMap;
+
+use model::claims::{Claim, ClaimState, ClaimStatus};
+use model::{Quantities, Role};
+
+use crate::master::Master;
+use crate::quotas::Quotas;
+use crate::task::Task;
+
+#[derive(Clone)]
+pub(super) struct Budget<'a> {
+    quotas: &'a Quotas,
+    /// The consumption of each role that has a quota, with the holds so far.
+    consumed: BTreeMap<Role, Quantities>,
+    /// The part of that which belongs to tasks that are being killed.
+    ending: BTreeMap<Role, Quantities>,
+    /// The unreserved resources of the cluster that no task uses. Only known if there are guarantees.
+    unused: Quantities,
+}
+
+impl<'a> Budget<'a> {
+    pub(super) fn new(master: &'a Master) -> Self {
+        let (quotas, mut consumed) = (&master.quotas, BTreeMap::new());
+        if !quotas.is_empty() {
+            consumed = master.snapshot().consumed_scalars();
+            consumed.retain(|role, _| quotas.contains_key(role));
+        }
+        let mut budget = Self {
+            quotas,
+            consumed,
+            ending: BTreeMap::new(),
+            unused: Quantities::new(),
+        };
+        if quotas.values().any(|it| !it.guarantees.is_empty()) {
+            for agent in master
+                .agents
+                .view()
+                .registered()
+                .values()
+                .filter(|it| it.is_active())
+            {
+                let free = agent.total() - &agent.total_used().unallocated();
+                budget.unused += &free.unreserved().non_revocable().scalar_quantities();
+                let killed = agent
+                    .killed()
+                    .filter_map(|(framework, task)| master.frameworks.get(framework)?.task(task));
+                killed
+                    .filter(|it| it.is_live())
+                    .for_each(|it| budget.count_as_ending(it));
+            }
+        }
+        budget
+    }
+
+    /// Checks that quota allows a further task of a claim. Returns how much of the task's needs may come from
+    /// unused resources. The rest must come from tasks that end, since guarantees keep some resources unused.
+    pub(super) fn admit(&self, claim: &Claim) -> Result<Quantities, ClaimStatus> {
+        let refuse = |message| Err(ClaimStatus::new(ClaimState::OverQuota, message));
+        let (unmet, mut allowed) = (self.unmet_beside(&claim.role), claim.needs.clone());
+        for (name, amount) in claim.needs.iter() {
+            for role in lineage(&claim.role) {
+                let limit = self.quotas.get(&role).and_then(|it| it.limits.get(name));
+                if let Some(limit) =
+                    limit.filter(|it| self.consumed(&role).get(name) + amount > **it)
+                {
+                    return refuse(format!(
+                        "the quota of role '{role}' limits {name} to {limit}"
+                    ));
+                }
+            }
+            let (unmet, unused) = (unmet.get(name), self.unused.get(name));
+            if unmet > unused {
+                return refuse(format!("the guarantees of other roles get the next {name}"));
+            } else if !unmet.is_zero() {
+                allowed.sub_amount(name, amount.saturating_sub(unused.saturating_sub(unmet)));
+            }
+        }
+        Ok(allowed)
+    }
+
+    /// Counts a task of a claim, of which the amounts in `unused` may come from unused resources.
+    pub(super) fn charge(&mut self, claim: &Claim, unused: &Quantities) {
+        self.unused -= unused;
+        for role in lineage(&claim.role).filter(|it| self.quotas.contains_key(it)) {
+            *self.consumed.entry(role).or_default() += &claim.needs;
+        }
+    }
+
+    /// Returns whether a task's role and its ancestors keep their guarantees without the task.
+    pub(super) fn can_spare(&self, task: &Task) -> bool {
+        let amounts = task.resources().scalar_quantities();
+        task.role().into_iter().flat_map(lineage).all(|role| {
+            let rest = self.consumed(&role)
+                - &amounts
+                - &self.ending.get(&role).cloned().unwrap_or_default();
+            let mut guarantees = self
+                .quotas
+                .get(&role)
+                .into_iter()
+                .flat_map(|it| it.guarantees.iter());
+            guarantees.all(|(name, least)| amounts.get(name).is_zero() || rest.get(name) >= least)
+        })
+    }
+
+    pub(super) fn count_as_ending(&mut self, task: &Task) {
+        for role in task
+            .role()
+            .into_iter()
+            .flat_map(lineage)
+            .filter(|it| self.quotas.contains_key(it))
+        {
+            *self.ending.entry(role).or_default() += &task.resources().scalar_quantities();
+        }
+    }
+
+    fn consumed(&self, role: &Role) -> Quantities {
+        self.consumed.get(role).cloned().unwrap_or_default()
+    }
+
+    /// Returns what the guarantees of other roles lack. A role's guarantee includes those below it.
+    fn unmet_beside(&self, own: &Role) -> Quantities {
+        let counts = |role: &Role| {
+            !own.is_within(role)
+                && self
+                    .quotas
+                    .get(role)
+                    .is_some_and(|it| !it.guarantees.is_empty())
+        };
+        let highest = self
+            .quotas
+            .iter()
+            .filter(|(role, _)| counts(role) && !role.ancestors().any(|it| counts(&it)));
+        let unmet = highest.map(|(role, quota)| quota.guarantees.clone() - &self.consumed(role));
+        unmet.fold(Quantities::new(), |sum, it| sum + &it)
+    }
+}
+
+fn lineage(role: &Role) -> impl Iterator<Item = Role> {
+    [role.clone()].into_iter().chain(role.ancestors())
+}

@@ -1,0 +1,43 @@
+//! Claims: the room that the master collects for frameworks on a full cluster.
+//!
+//! Each message with claims is planned anew (`planner`), on what the agents have (`room`) and what quota allows (`budget`).
+//! The result is a [`Hold`] for each task, which the allocator enforces. None of this is stored: frameworks repeat their
+//! claims every second.
+
+mod budget;
+mod holds;
+mod planner;
+mod room;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use model::claims::ClaimReport;
+use model::{AgentId, Quantities};
+
+pub(crate) use holds::{Hold, Holds, Purpose};
+pub(crate) use planner::{Decisions, Planner};
+
+/// A framework that has sent claims.
+#[derive(Debug, Default)]
+pub(crate) struct Claimant {
+    pub(crate) histories: BTreeMap<String, ClaimHistory>,
+    /// Time of its latest message.
+    pub(crate) renewed: Duration,
+    /// The answer to that message, until it is sent.
+    pub(crate) report: Option<ClaimReport>,
+    pub(crate) per_new_agent: Quantities,
+    /// Whether it has ever made an urgent claim. If not, it counts as a batch.
+    pub(crate) is_urgent: bool,
+}
+
+/// The part of a claim's state that lasts from one message to the next.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ClaimHistory {
+    since: Duration,
+    /// The last agent that was examined. On a large cluster, the next search goes on after it.
+    cursor: AgentId,
+    /// The agents on which the framework has left the room unused, and the time until which that counts.
+    unused: BTreeSet<AgentId>,
+    unused_until: Duration,
+}

@@ -1,0 +1,318 @@
+//! Chooses an agent for each task of a framework's claims, and the offers and tasks that must make way. It changes nothing.
+//!
+//! The oldest claim chooses first. Each task goes to the agent with the best [`Prospect`].
+
+mod search;
+mod statuses;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use model::claims::{Claim, ClaimState, ClaimStatus, MAX_CLAIMS};
+use model::{AgentId, FrameworkId, OfferId, Quantities, Role, TaskId};
+use runtime_core::{Env, Time};
+
+use self::search::{Choice, Prospect};
+use super::budget::Budget;
+use super::room::{Room, claimable};
+use super::{ClaimHistory, Hold, Purpose};
+use crate::agents::Agent;
+use crate::allocator::{Earmark, smaller};
+use crate::frameworks::Framework;
+use crate::master::Master;
+use crate::offers::Offer;
+use crate::task::Task;
+
+/// Age at which a claim may preempt. Short tasks end by themselves meanwhile.
+const PREEMPTION_DELAY: Duration = Duration::from_secs(2);
+
+/// Time that a framework has to answer an offer before a claim may rescind it.
+const ANSWER_TIME: Duration = Duration::from_secs(2);
+
+/// Time after which a claim loses room that its framework doesn't use.
+const UNUSED_TIMEOUT: Duration = Duration::from_secs(45);
+
+/// Time for which such a claim then avoids that agent, and preempts nothing.
+const UNUSED_PENALTY: Duration = Duration::from_secs(300);
+
+/// Number of agents that the claims of one message examine together, beside those on which they hold room.
+const MAX_EXAMINED: usize = 4 * MAX_CLAIMS;
+
+/// The result of planning.
+#[derive(Default)]
+pub(crate) struct Decisions {
+    pub(crate) holds: BTreeMap<AgentId, Vec<Hold>>,
+    pub(crate) rescinded: BTreeSet<OfferId>,
+    pub(crate) victims: Vec<(FrameworkId, TaskId)>,
+    /// The least needs of the urgent claims that hold room, by role.
+    pub(crate) urgent_needs: BTreeMap<Role, Quantities>,
+    pub(crate) statuses: BTreeMap<String, ClaimStatus>,
+    pub(crate) histories: BTreeMap<String, ClaimHistory>,
+}
+
+pub(crate) struct Planner<'a> {
+    master: &'a Master,
+    framework: &'a Framework,
+    now: Duration,
+    time: Time,
+    budget: Budget<'a>,
+    agents: BTreeMap<&'a AgentId, AgentPlan<'a>>,
+    /// The framework's resources, with the holds so far.
+    share: Quantities,
+    holds_left: usize,
+    decisions: Decisions,
+}
+
+/// The decisions about one agent so far.
+#[derive(Default)]
+struct AgentPlan<'a> {
+    rooms: BTreeMap<Role, Room<'a>>,
+    /// Sum of the holds that will fit within seconds.
+    taken: Quantities,
+    /// Sum of the other holds. They don't stand in the way of a smaller task that can start sooner.
+    awaited: Quantities,
+    victims: Vec<&'a Task>,
+}
+
+/// A claim while it is planned.
+struct Request<'a> {
+    name: &'a str,
+    claim: &'a Claim,
+    history: ClaimHistory,
+    /// The agents on which it has held room, each with the time since which that was ready.
+    held: BTreeMap<&'a AgentId, Option<Duration>>,
+}
+
+impl<'a> Planner<'a> {
+    pub(crate) fn new(master: &'a Master, framework: &'a Framework, env: &Env<'_>) -> Self {
+        Self {
+            master,
+            framework,
+            now: env.now,
+            time: env.time,
+            budget: Budget::new(master),
+            agents: BTreeMap::new(),
+            share: framework.used().scalar_quantities(),
+            holds_left: MAX_CLAIMS,
+            decisions: Decisions::default(),
+        }
+    }
+
+    pub(crate) fn plan(mut self, claims: &'a BTreeMap<String, Claim>) -> Decisions {
+        let mut requests = self.requests(claims);
+        requests.sort_by_key(|it| (!it.claim.urgent, it.history.since));
+        let mut cursor = AgentId::default();
+        for (index, mut request) in requests.into_iter().enumerate() {
+            // New claims begin their searches at different agents.
+            if request.history.since == self.now {
+                request.history.cursor = cursor;
+            }
+            let candidates = self.candidates(&mut request, MAX_EXAMINED / claims.len());
+            cursor = request.history.cursor.clone();
+            // Each later claim can hold room for one task at least.
+            let most = self.holds_left.saturating_sub(claims.len() - index - 1);
+            let status = self.place(
+                &request,
+                &candidates,
+                most.min(request.claim.count as usize),
+            );
+            self.decisions
+                .statuses
+                .insert(request.name.to_owned(), status);
+            self.decisions
+                .histories
+                .insert(request.name.to_owned(), request.history);
+        }
+        self.decisions
+    }
+
+    /// Joins the claims with their past.
+    fn requests(&self, claims: &'a BTreeMap<String, Claim>) -> Vec<Request<'a>> {
+        let (id, mut requests) = (self.framework.id(), BTreeMap::new());
+        for (name, claim) in claims {
+            let known = self
+                .master
+                .claimants
+                .get(id)
+                .and_then(|it| it.histories.get(name));
+            let mut history = known.cloned().unwrap_or(ClaimHistory {
+                since: self.now,
+                ..ClaimHistory::default()
+            });
+            if history.unused_until <= self.now {
+                history.unused.clear();
+            }
+            requests.insert(
+                name,
+                Request {
+                    name,
+                    claim,
+                    history,
+                    held: BTreeMap::new(),
+                },
+            );
+        }
+        for (agent, hold) in self
+            .master
+            .holds
+            .iter()
+            .filter(|it| it.1.earmark.framework_id == *id)
+        {
+            if let Purpose::Claim { name, ready, .. } = &hold.purpose
+                && let Some(request) = requests.get_mut(name)
+            {
+                request.held.entry(agent).or_insert(*ready);
+                if ready.is_some_and(|it| it + UNUSED_TIMEOUT <= self.now)
+                    && request.history.unused.len() < MAX_CLAIMS
+                {
+                    request.history.unused.insert(agent.clone());
+                    request.history.unused_until = self.now + UNUSED_PENALTY;
+                }
+            }
+        }
+        requests.into_values().collect()
+    }
+
+    /// Holds room for up to `count` tasks of a claim. Returns the status of the first.
+    fn place(
+        &mut self,
+        request: &Request<'a>,
+        candidates: &[&'a Agent],
+        count: usize,
+    ) -> ClaimStatus {
+        let mut allowed = match self.budget.admit(request.claim) {
+            Ok(allowed) => allowed,
+            Err(status) => return status,
+        };
+        let choices = candidates
+            .iter()
+            .filter_map(|it| self.examine(request, it, 0, &allowed));
+        let mut queue: BTreeMap<_, _> = choices.map(|it| (it.rank, it)).collect();
+        let (mut status, mut placed) = (None, 0);
+        while placed < count
+            && let Some((
+                _,
+                Choice {
+                    agent, load, rank, ..
+                },
+            )) = queue.pop_first()
+        {
+            // The tasks before have changed the budget and the share, so the agent may have become worse.
+            let Some(choice) = self.examine(request, agent, load, &allowed) else {
+                continue;
+            };
+            if choice.rank > rank {
+                queue.insert(choice.rank, choice);
+                continue;
+            }
+            status.get_or_insert_with(|| self.describe(&choice));
+            self.hold(request, &choice);
+            self.budget.charge(request.claim, &allowed);
+            let Ok(next) = self.budget.admit(request.claim) else {
+                break;
+            };
+            (allowed, placed) = (next, placed + 1);
+            if !request.claim.distinct && placed < count {
+                queue.extend(
+                    self.examine(request, agent, load + 1, &allowed)
+                        .map(|it| (it.rank, it)),
+                );
+            }
+        }
+        status.unwrap_or_else(|| self.describe_failure(request, candidates))
+    }
+
+    fn hold(&mut self, request: &Request<'a>, choice: &Choice<'a>) {
+        let (claim, since, agent) = (request.claim, request.history.since, choice.agent);
+        let plan = self.agents.entry(agent.id()).or_default();
+        if choice.prospect.state() == ClaimState::Waiting {
+            plan.awaited += &claim.needs;
+        } else {
+            plan.taken += &claim.needs;
+        }
+        for victim in &choice.victims {
+            plan.victims.push(victim.task);
+            plan.rooms.clear();
+            self.budget.count_as_ending(victim.task);
+            if since + PREEMPTION_DELAY <= self.now {
+                self.decisions
+                    .victims
+                    .push((victim.task.framework().clone(), victim.task.id().clone()));
+            }
+        }
+        let wanted = plan.taken.clone() + &plan.awaited;
+        let is_due = !(claim.urgent && claim.deferred);
+        let is_ready = is_due && choice.prospect == Prospect::Ready;
+        self.rescind_offers(agent, &claim.role, wanted, is_ready);
+        if claim.urgent && is_due {
+            let least = self
+                .decisions
+                .urgent_needs
+                .entry(claim.role.clone())
+                .or_insert_with(|| claim.needs.clone());
+            *least = smaller(claim.needs.clone(), least);
+        }
+
+        let ready = is_ready.then(|| {
+            request
+                .held
+                .get(agent.id())
+                .copied()
+                .flatten()
+                .unwrap_or(self.now)
+        });
+        let hold = Hold {
+            earmark: Earmark {
+                framework_id: self.framework.id().clone(),
+                role: claim.role.clone(),
+                amounts: claim.needs.clone(),
+            },
+            purpose: Purpose::Claim {
+                name: request.name.to_owned(),
+                is_urgent: claim.urgent,
+                ready,
+            },
+            since,
+        };
+        self.decisions
+            .holds
+            .entry(agent.id().clone())
+            .or_default()
+            .push(hold);
+        self.share += &claim.needs;
+        self.holds_left -= 1;
+    }
+
+    /// Rescinds the idle offers that have a part of the wanted amounts. A task that is ready may also need a certain
+    /// port or disk, so all of them make way for it.
+    fn rescind_offers(
+        &mut self,
+        agent: &'a Agent,
+        role: &Role,
+        wanted: Quantities,
+        is_ready: bool,
+    ) {
+        let offers: Vec<_> = self
+            .idle_offers(agent)
+            .map(|it| (it.id(), claimable(it.resources(), role)))
+            .collect();
+        if offers.is_empty() {
+            return;
+        }
+        let unused = claimable(agent.total(), role) - &claimable(&agent.total_used(), role);
+        let missing = wanted - &offers.iter().fold(unused, |rest, it| rest - &it.1);
+        let needed = offers
+            .into_iter()
+            .filter(|it| is_ready || missing.clone() - &it.1 != missing);
+        self.decisions
+            .rescinded
+            .extend(needed.map(|it| it.0.clone()));
+    }
+
+    /// Iterates over an agent's offers that other frameworks have not answered in time.
+    fn idle_offers(&self, agent: &Agent) -> impl Iterator<Item = &'a Offer> + use<'a> {
+        let (own, now) = (self.framework.id(), self.now);
+        let offers = self.master.offers.on_agent(agent.id());
+        offers.filter(move |it| it.framework() != own && it.made + ANSWER_TIME <= now)
+    }
+}

@@ -1,0 +1,201 @@
+//! The search for the agent on which a task of a claim gets room soonest.
+
+use std::ops::Bound;
+
+use messages::v1::DomainInfo;
+use messages::v1::framework_info::capability::Type;
+use model::claims::{AgentSet, Claim, ClaimState};
+use model::{AgentId, FrameworkId, Quantities, Role};
+
+use super::{Planner, Request};
+use crate::agents::Agent;
+use crate::allocator::smaller;
+use crate::claims::holds::Precedence;
+use crate::claims::room::{Room, Victim};
+
+/// The way in which a task would get its room, the best first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Prospect {
+    Ready,
+    /// Tasks are being killed already.
+    Ending,
+    Preempting,
+    AfterBatches,
+    AfterOthers,
+}
+
+/// An agent on which a task could get room.
+pub(super) struct Choice<'a> {
+    pub(super) agent: &'a Agent,
+    /// Number of the claim's tasks that hold room there already.
+    pub(super) load: u32,
+    pub(super) prospect: Prospect,
+    pub(super) victims: Vec<Victim<'a>>,
+    pub(super) rank: Rank<'a>,
+}
+
+/// The criteria for an agent, the most important first. The least is the best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rank<'a> {
+    prospect: Prospect,
+    crowding: u32,
+    /// A claim that waits for tasks stays on its agent, or it would lose what it has collected.
+    is_move: bool,
+    /// The work of the victims, or else the fraction of the needs that is missing, in thousandths.
+    cost: u64,
+    agent: &'a AgentId,
+}
+
+impl Prospect {
+    pub(super) fn state(self) -> ClaimState {
+        match self {
+            Self::Ready => ClaimState::Ready,
+            Self::Ending | Self::Preempting => ClaimState::Clearing,
+            Self::AfterBatches | Self::AfterOthers => ClaimState::Waiting,
+        }
+    }
+}
+
+impl<'a> Planner<'a> {
+    /// Returns the suitable ones of the agents on which a claim holds room, and of the next `count` agents.
+    pub(super) fn candidates(&self, request: &mut Request<'a>, count: usize) -> Vec<&'a Agent> {
+        let (all, cursor) = (
+            self.master.agents.view().registered(),
+            request.history.cursor.clone(),
+        );
+        let (after, before) = (
+            (Bound::Excluded(cursor.clone()), Bound::Unbounded),
+            ..=cursor,
+        );
+        let mut ids: Vec<_> = match &request.claim.agents {
+            AgentSet::Only(ids) => ids
+                .range(after)
+                .chain(ids.range(before))
+                .take(count)
+                .collect(),
+            AgentSet::Except(_) => all
+                .range(after)
+                .chain(all.range(before))
+                .map(|it| it.0)
+                .take(count)
+                .collect(),
+        };
+        request.history.cursor = ids.last().copied().cloned().unwrap_or_default();
+        ids.retain(|it| !request.held.contains_key(it));
+        ids.extend(request.held.keys());
+        ids.retain(|it| request.claim.agents.contains(it) && !request.history.unused.contains(*it));
+        let agents = ids
+            .into_iter()
+            .filter_map(|it| all.get(it))
+            .map(AsRef::as_ref);
+        agents.filter(|it| self.may_be_offered(it)).collect()
+    }
+
+    fn may_be_offered(&self, agent: &Agent) -> bool {
+        let region =
+            |domain: Option<&DomainInfo>| Some(domain?.fault_domain.as_ref()?.region.clone());
+        let is_local = region(agent.info().domain())
+            .is_none_or(|it| Some(it) == region(self.master.info.domain.as_ref()));
+        let has = |capability| self.framework.capabilities().has(capability);
+        agent.is_active()
+            && (is_local || has(Type::RegionAware))
+            && (agent.total().gpus().is_zero() || has(Type::GpuResources))
+    }
+
+    /// Returns how a further task of a claim would get room on an agent, if it can. `allowed` is the part of its needs
+    /// that may come from unused resources.
+    pub(super) fn examine(
+        &mut self,
+        request: &Request<'a>,
+        agent: &'a Agent,
+        load: u32,
+        allowed: &Quantities,
+    ) -> Option<Choice<'a>> {
+        let (claim, own) = (request.claim, self.framework.id());
+        let plan = self.agents.entry(agent.id()).or_default();
+        let survey = || {
+            Room::new(
+                self.master,
+                agent,
+                (own, &claim.role),
+                &plan.victims,
+                self.time,
+            )
+        };
+        plan.rooms.entry(claim.role.clone()).or_insert_with(survey);
+        let plan = self.agents.get(agent.id())?;
+        let room = plan.rooms.get(&claim.role)?;
+
+        let precedence = (Precedence::of_claim(claim.urgent), request.history.since);
+        let holds = self.master.holds.on(agent.id()).iter();
+        let ahead = holds.filter(|it| it.earmark.framework_id != *own && it.rank() <= precedence);
+        let taken = ahead.fold(plan.taken.clone(), |sum, it| sum + &it.earmark.amounts);
+        // Only the resources that this task needs matter.
+        let add = |sum: &Quantities, more: &Quantities| -> Quantities {
+            sum.iter()
+                .map(|(name, it)| (name, it + more.get(name)))
+                .collect()
+        };
+        let wanted = add(&claim.needs, &taken);
+        let unused = smaller(taken + allowed, &room.unused);
+        let missing = wanted.clone() - &unused - &room.ending;
+
+        let may_preempt = claim.urgent && request.history.unused.is_empty() && !missing.is_empty();
+        let victims = may_preempt
+            .then(|| room.victims(&missing, &self.budget))
+            .flatten();
+        let is_held = request.held.contains_key(agent.id());
+        let prospect = if unused.contains(&wanted) {
+            // Free room is a matter of fair shares, unless the claim has collected it or an offer blocks it.
+            (claim.urgent || (is_held && load == 0) || self.idle_offers(agent).next().is_some())
+                .then_some(Prospect::Ready)?
+        } else if claim.urgent && missing.is_empty() {
+            Prospect::Ending
+        } else if victims.is_some() {
+            Prospect::Preempting
+        } else {
+            let rest = add(&wanted, &plan.awaited) - &unused - &room.ending;
+            let richer = room
+                .of_batches
+                .iter()
+                .filter(|(id, _)| claim.urgent || self.is_poorer(claim, id, &room.total));
+            match richer.fold(rest, |rest, (_, it)| rest - it) {
+                rest if rest.is_empty() => Prospect::AfterBatches,
+                rest if claim.urgent && room.of_others.contains(&rest) => Prospect::AfterOthers,
+                _ => return None,
+            }
+        };
+        let work = victims
+            .as_ref()
+            .map(|all| all.iter().map(|it| it.work).sum());
+        let rank = Rank {
+            prospect,
+            crowding: load + u32::from(!claim.preferred.contains(agent.id())),
+            is_move: !is_held && prospect != Prospect::Preempting,
+            cost: (1000.0 * work.unwrap_or_else(|| missing.largest_fraction_of(&claim.needs)))
+                as u64,
+            agent: agent.id(),
+        };
+        Some(Choice {
+            agent,
+            load,
+            prospect,
+            victims: victims.unwrap_or_default(),
+            rank,
+        })
+    }
+
+    /// Returns whether the framework has nothing, or even with a further task no greater share than another one.
+    /// Shares are weighted, and their dominant resource is that on an agent with the amounts `total`.
+    fn is_poorer(&self, claim: &Claim, other: &FrameworkId, total: &Quantities) -> bool {
+        let share = |amounts: Quantities, role: Option<&Role>| {
+            let weight = role.and_then(|it| self.master.weights.get(it));
+            amounts.largest_fraction_of(total) / weight.unwrap_or(&1.0)
+        };
+        let own = share(self.share.clone() + &claim.needs, Some(&claim.role));
+        let other = self.master.frameworks.get(other);
+        self.share.is_empty()
+            || other
+                .is_some_and(|it| own <= share(it.used().scalar_quantities(), it.roles().first()))
+    }
+}

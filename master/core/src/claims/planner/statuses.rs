@@ -1,0 +1,108 @@
+//! The statuses of claims, in words.
+
+use std::collections::BTreeSet;
+
+use model::FrameworkId;
+use model::claims::{ClaimState, ClaimStatus};
+
+use super::search::{Choice, Prospect};
+use super::{Planner, Request};
+use crate::agents::Agent;
+use crate::claims::room::claimable;
+
+/// Maximum number of frameworks that a message names, and of characters in each name.
+const MAX_NAMES: usize = 3;
+const MAX_NAME_CHARS: usize = 60;
+
+impl Planner<'_> {
+    pub(super) fn describe(&self, choice: &Choice<'_>) -> ClaimStatus {
+        let (agent, host) = (choice.agent, choice.agent.hostname());
+        let message = match choice.prospect {
+            Prospect::Ready if self.idle_offers(agent).next().is_some() => {
+                let names = self.names(self.idle_offers(agent).map(|it| it.framework()));
+                format!("the master takes back unanswered offers to {names} on {host}")
+            }
+            Prospect::Ready => format!("room is kept on {host}"),
+            Prospect::Ending => {
+                format!(
+                    "tasks of {} on {host} have their grace period to end",
+                    self.names(agent.killed().map(|it| &it.0))
+                )
+            }
+            Prospect::Preempting => {
+                let names = self.names(choice.victims.iter().map(|it| it.task.framework()));
+                format!("the master preempts tasks of {names} on {host}")
+            }
+            Prospect::AfterBatches | Prospect::AfterOthers => {
+                let names = self.names(agent.used().keys().filter(|it| *it != self.framework.id()));
+                let cause = if self.master.config.preemption {
+                    "they can't be preempted"
+                } else {
+                    "preemption is off"
+                };
+                format!("it is next on {host}, when running tasks of {names} end ({cause})")
+            }
+        };
+        ClaimStatus::new(choice.prospect.state(), message)
+    }
+
+    /// Says why a claim holds no room.
+    pub(super) fn describe_failure(
+        &self,
+        request: &Request<'_>,
+        candidates: &[&Agent],
+    ) -> ClaimStatus {
+        let (role, needs) = (&request.claim.role, &request.claim.needs);
+        let large = candidates
+            .iter()
+            .find(|it| claimable(it.total(), role).contains(needs));
+        let (state, message) = match large {
+            _ if !request.history.unused.is_empty() => (
+                ClaimState::NoRoom,
+                "it has not used the room that was kept for it".to_owned(),
+            ),
+            None => (
+                ClaimState::NeverFits,
+                format!("the master has found no suitable agent with {needs} for role '{role}'"),
+            ),
+            Some(_) if !request.claim.urgent => (
+                ClaimState::NoRoom,
+                "no batch with a greater share is in its way".to_owned(),
+            ),
+            Some(agent) => {
+                let names = self.names(agent.used().keys());
+                (
+                    ClaimState::NoRoom,
+                    format!(
+                        "running tasks of {names}, or earlier claims, fill the suitable agents"
+                    ),
+                )
+            }
+        };
+        ClaimStatus::new(state, message)
+    }
+
+    /// Lists those of some frameworks that the claimant may see.
+    fn names<'b>(&self, ids: impl Iterator<Item = &'b FrameworkId>) -> String {
+        let viewer = self
+            .master
+            .viewer(self.framework.info().principal.as_deref());
+        let infos = ids
+            .filter_map(|it| self.master.frameworks.get(it))
+            .map(|it| it.info());
+        let names: BTreeSet<_> = infos
+            .filter(|it| viewer.sees_framework(it))
+            .map(|it| &it.name)
+            .collect();
+        let shown: Vec<_> = names
+            .iter()
+            .take(MAX_NAMES)
+            .map(|it| format!("'{}'", format!("{it:.MAX_NAME_CHARS$}").escape_debug()))
+            .collect();
+        if shown.is_empty() {
+            "other frameworks".to_owned()
+        } else {
+            shown.join(" and ")
+        }
+    }
+}
