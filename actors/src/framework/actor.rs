@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use messages::v1::scheduler::event::Failure;
 use messages::v1::{FrameworkId, InverseOffer, Offer, OfferId, OperationStatus, TaskStatus};
+use model::claims::ClaimReport;
 use runtime::{Actor, Context, Declaration};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -192,6 +193,12 @@ impl<S: Scheduler> SchedulerActor for Framework<S> {
     fn inverse_rescinded(&mut self, offer: OfferId, context: &mut Context<'_, Self>) {
         self.call(context, |scheduler, driver| {
             scheduler.inverse_rescinded(offer, driver)
+        });
+    }
+
+    fn claims_reported(&mut self, report: ClaimReport, context: &mut Context<'_, Self>) {
+        self.call(context, |scheduler, driver| {
+            scheduler.claims_reported(report, driver)
         });
     }
 

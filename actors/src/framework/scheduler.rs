@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use messages::v1::scheduler::event::Failure;
 use messages::v1::{FrameworkId, InverseOffer, Offer, OfferId, OperationStatus, TaskStatus};
+use model::claims::ClaimReport;
 use runtime::Instant;
 
 use super::timers::{Timer, Timers};
@@ -49,6 +50,13 @@ pub trait Scheduler: Send + 'static {
 
     /// Called when the master has withdrawn an inverse offer.
     fn inverse_rescinded(&mut self, _offer: OfferId, _driver: &mut Driver<'_>) {}
+
+    /// Called when the status of the framework's [claims](SchedulerDriver::set_claims) has changed.
+    fn claims_reported(&mut self, report: ClaimReport, _driver: &mut Driver<'_>) {
+        for (claim, status) in report.claims {
+            tracing::info!(claim, "{}", status.message);
+        }
+    }
 
     /// Called when an agent, or one executor on it, is gone.
     fn failure(&mut self, _failure: Failure, _driver: &mut Driver<'_>) {}

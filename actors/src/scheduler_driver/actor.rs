@@ -6,6 +6,7 @@ use messages::v1::{
     AgentId, ExecutorId, FrameworkId, InverseOffer, Offer, OfferId, OperationStatus, TaskId,
     TaskStatus,
 };
+use model::claims::ClaimReport;
 use runtime::{Actor, Context};
 use tracing::{error, warn};
 
@@ -72,6 +73,9 @@ pub trait SchedulerActor: Actor {
         _context: &mut Context<'_, Self>,
     ) {
     }
+
+    /// Called when the status of the framework's [claims](SchedulerDriver::set_claims) has changed.
+    fn claims_reported(&mut self, _report: ClaimReport, _context: &mut Context<'_, Self>) {}
 
     /// Called when an agent, or one executor on it, is gone.
     fn failure(&mut self, _failure: event::Failure, _context: &mut Context<'_, Self>) {}

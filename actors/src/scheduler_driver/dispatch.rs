@@ -263,6 +263,7 @@ fn handle<A: SchedulerActor>(actor: &mut A, input: Input, context: &mut Context<
                     refuse_seconds: Some(0.0),
                 }));
                 actor.driver().held.clear();
+                actor.driver().claimer.begin_session();
                 actor.subscribed(&id, context);
                 if again && actor.driver().reconcile {
                     let mut tasks = actor.tasks();
@@ -283,6 +284,7 @@ fn handle<A: SchedulerActor>(actor: &mut A, input: Input, context: &mut Context<
             }
         }
     }
+    actor.driver().send_claims();
 }
 
 fn reconcile<A: SchedulerActor>(
@@ -319,7 +321,11 @@ fn handle_event<A: SchedulerActor>(actor: &mut A, event: Event, context: &mut Co
     } else if let Some(event) = event.update_operation_status {
         operation_update(actor, event.status, context);
     } else if let Some(event) = event.message {
-        actor.message(event.agent_id, event.executor_id, event.data, context);
+        if event.agent_id.value != model::claims::ADDRESS {
+            actor.message(event.agent_id, event.executor_id, event.data, context);
+        } else if let Some(report) = actor.driver().claimer.record_report(&event.data) {
+            actor.claims_reported(report, context);
+        }
     } else if let Some(event) = event.failure {
         actor.failure(event, context);
     } else {

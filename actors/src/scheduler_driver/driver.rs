@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use zookeeper::detector::Detector;
 
 use super::call_result::{CallError, CallId, Caller};
+use super::claims::Claimer;
 use super::config::{Acknowledgements, SchedulerConfig, Transport};
 use super::core::Core;
 use super::held_offers::HeldOffers;
@@ -28,6 +29,7 @@ pub struct SchedulerDriver {
     pub(super) acknowledgements: Acknowledgements,
     pub(super) core: Core,
     pub(super) held: HeldOffers,
+    pub(super) claimer: Claimer,
     pub(super) recent_updates: RecentUpdates,
     pub(super) launched: LaunchedTasks,
     pub(super) reconciler: Reconciler,
@@ -65,6 +67,7 @@ impl SchedulerDriver {
             acknowledgements,
             core: Core::new(subscribe, backoff),
             held: HeldOffers::default(),
+            claimer: Claimer::default(),
             recent_updates: RecentUpdates::default(),
             launched: LaunchedTasks::default(),
             reconciler: Reconciler::default(),

@@ -104,6 +104,7 @@
 mod actor;
 mod call_result;
 mod calls;
+mod claims;
 mod config;
 mod core;
 mod dispatch;
