@@ -66,6 +66,9 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("POST", ["abandon", path @ ..]) => {
             Ok(Reply::empty_after(Request::Abandon(service(state, path)?)))
         }
+        ("POST", ["rebalance", path @ ..]) => Ok(Reply::empty_after(Request::Rebalance(service(
+            state, path,
+        )?))),
         ("GET", ["unknown"]) => {
             call.require_operator()?;
             let restored = state.restored.clone().unwrap_or_default();

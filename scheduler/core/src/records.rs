@@ -449,6 +449,8 @@ fn load_workload(
         waiting: None,
         obstacle: None,
         port_fault: None,
+        imbalance: None,
+        rebalance: None,
     };
     if record.stage.is_none() {
         migrate_workload(&mut workload, records)?;

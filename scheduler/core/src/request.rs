@@ -49,6 +49,8 @@ pub enum Request {
     /// Gives up the instances of a service that wait for their agents, so that others start. Their
     /// volumes stay listed.
     Abandon(Name),
+    /// Moves instances of a service, one at a time, until it is evenly spread.
+    Rebalance(Name),
     /// Gives a service tasks or volumes that a restored state doesn't know.
     Adopt(Name, Adoption),
     /// Destroys the persistent volume with this ID, and the others of its instance. The instance must

@@ -17,7 +17,7 @@ use scheduler_core::state::{
     Availability, ContainerTask, Deployment, FinishedRun, Instance, Obstacle, Outcome, Phase,
     PortFault, RunResult, Stage, State, Workload,
 };
-use scheduler_core::{DeploymentId, Timestamp};
+use scheduler_core::{DeploymentId, Timestamp, shell_word};
 use serde::{Deserialize, Serialize};
 use task_names::shown_in;
 
@@ -42,6 +42,12 @@ pub struct Status {
     pub summary: String,
     /// Whether it needs attention.
     pub is_troubled: bool,
+    /// Whether its launches have waited for room for a minute.
+    pub is_starved: bool,
+    /// The way in which a service is unevenly spread.
+    pub imbalance: Option<String>,
+    /// Whether instances are being moved to spread them evenly.
+    pub is_rebalancing: bool,
     /// The numbers of a service's instances.
     pub availability: Option<Availability>,
     /// The number of its instances that have ended early in a row, while that is a crash loop.
@@ -211,11 +217,27 @@ impl Status {
         summary.extend(fault.map(port_faults::summary));
         let advice = obstacle.and_then(|it| advice(workload, it));
         let never_fits = waiting.and_then(|it| it.never_fits.clone());
+        let (is_starved, imbalance) = (
+            summaries::is_starved(workload, now),
+            summaries::imbalance(workload),
+        );
+        let rebalance = imbalance
+            .filter(|_| workload.rebalance.is_none())
+            .map(|it| {
+                format!(
+                    "It is unevenly spread: {it}. `mesos rebalance {}` moves the surplus.",
+                    shell_word(workload.name.as_str())
+                )
+            });
         Self {
+            is_starved,
+            imbalance: imbalance.cloned(),
+            is_rebalancing: workload.rebalance.is_some(),
             name: workload.name.to_string(),
             is_job: spec.job().is_some(),
             summary: summary.join(", "),
             is_troubled: is_failing
+                || is_starved
                 || never_fits.is_some()
                 || fault.is_some()
                 || advice.is_some() && !awaits_promotion(workload),
@@ -229,7 +251,9 @@ impl Status {
             demand: reasons::demand(workload, now),
             waits_for: reasons::awaited(workload),
             never_fits,
-            advice: advice.or_else(|| fault.map(port_faults::advice)),
+            advice: advice
+                .or_else(|| fault.map(port_faults::advice))
+                .or(rebalance),
             deployment: workload.deployment.clone(),
             has_volumes: spec.task.has_persistent_volumes()
                 || workload.volume_holders().next().is_some(),

@@ -49,6 +49,7 @@ impl Leader {
             }
             Effect::Revive => self.revive()?,
             Effect::Suppress => _ = self.driver.suppress(Vec::new())?,
+            Effect::Claim(claims) => self.driver.set_claims(claims),
             Effect::Kill(task) => {
                 let (task, agent) = ids(task);
                 self.driver.kill(task, agent, None)?;

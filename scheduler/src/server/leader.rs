@@ -10,6 +10,7 @@ use client::http_client::Authorization;
 use daemon::{Batch, BatchActor};
 use messages::v1::scheduler::call::UpdateFramework;
 use messages::v1::{AgentId, FrameworkId, InverseOffer, Offer, TaskId, TaskStatus};
+use model::claims::ClaimReport;
 use runtime::metrics::{Counter, Gauge};
 use runtime::{Actor, Context, Declaration, Instant, Pid, Timer, local_message};
 use scheduler_api::{Abdicate, EventStreams, Follow, Stored, Submit};
@@ -400,6 +401,10 @@ impl SchedulerActor for Leader {
 
     fn update(&mut self, status: TaskStatus, context: &mut Context<'_, Self>) {
         self.feed(Input::Update(Box::new(status)), context);
+    }
+
+    fn claims_reported(&mut self, report: ClaimReport, context: &mut Context<'_, Self>) {
+        self.feed(Input::ClaimsReported(report), context);
     }
 
     fn refused(&mut self, refusal: &Refusal, context: &mut Context<'_, Self>) {

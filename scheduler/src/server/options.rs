@@ -325,6 +325,7 @@ impl Options {
         let labels = [
             (LABEL, Some(PROGRAM.name)),
             (model::abilities::LABEL, Some("true")),
+            (model::claims::KEEP_PLACES_LABEL, Some("true")),
             (webui::SUMMARY_LABEL, Some("/summary")),
             (webui::PUBLIC_URL_LABEL, self.public_url.as_deref()),
         ];

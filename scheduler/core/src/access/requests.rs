@@ -71,6 +71,7 @@ impl Rights {
                 })
             }
             Request::Abandon(name)
+            | Request::Rebalance(name)
             | Request::Promote(name)
             | Request::ResetDelay(name)
             | Request::MarkSuccess(name)

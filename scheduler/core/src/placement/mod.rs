@@ -15,7 +15,7 @@ mod volumes;
 pub use arguments::{join_arguments, shell_word};
 pub(crate) use constraints::{Constraints, whole_match};
 pub(crate) use pod::task_group;
-pub(crate) use room::{Allotment, Room, amounts, shortage};
+pub(crate) use room::{Allotment, Room, amounts, has_fixed_ports, scalars, shortage};
 pub(crate) use spread::{Candidates, Placing, Rank, Reputation};
 pub(crate) use task_info::{TaskParts, Variables, inner_port, task_info, variable_name};
 pub use volumes::reserved_for;

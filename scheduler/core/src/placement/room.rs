@@ -235,7 +235,7 @@ fn is_accepted(task: &Task, resource: &Resource) -> bool {
     task.accepted_roles.is_empty() || task.accepted_roles.iter().any(|it| it == role)
 }
 
-pub(super) fn scalars(resources: spec::Resources) -> [(&'static str, f64, Shortage); 4] {
+pub(crate) fn scalars(resources: spec::Resources) -> [(&'static str, f64, Shortage); 4] {
     [
         ("cpus", resources.cpus, Shortage::Cpus),
         ("mem", resources.mem, Shortage::Mem),
@@ -366,10 +366,12 @@ pub(crate) fn shortage(task: &Task, resources: &Resources) -> Option<Shortage> {
     if !has_disks(&usable, task) {
         return Some(Shortage::Disk);
     }
-    let lacks = |port: &Port| match port.host {
-        HostPort::Any => port_ranges(&usable).next().is_none(),
-        HostPort::Fixed(number) => find_port(&usable, number).is_none(),
-        HostPort::None => false,
-    };
-    task.ports.iter().any(lacks).then_some(Shortage::Ports)
+    let lacks_any = task.ports.iter().any(|it| it.host == HostPort::Any)
+        && port_ranges(&usable).next().is_none();
+    (lacks_any || !has_fixed_ports(task, &usable)).then_some(Shortage::Ports)
+}
+
+pub(crate) fn has_fixed_ports(task: &Task, resources: &Resources) -> bool {
+    let lacks = |port: &Port| matches!(port.host, HostPort::Fixed(it) if find_port(resources, it).is_none());
+    !task.ports.iter().any(lacks)
 }

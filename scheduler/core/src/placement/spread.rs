@@ -1,7 +1,7 @@
 //! The choice of an agent for each launch of a workload.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::sync::Arc;
 
 use messages::v1::Offer;
@@ -22,6 +22,8 @@ pub(crate) struct Candidates {
 pub(crate) struct Placing<'a> {
     pub(crate) constraints: Constraints<'a>,
     is_per_agent: bool,
+    /// The only agents to use, if the launch only moves an instance for a better spread.
+    targets: Option<Arc<BTreeSet<AgentId>>>,
     /// The workload's instances on each agent.
     loads: BTreeMap<AgentId, Load>,
     reputation: &'a dyn Fn(&AgentId) -> Reputation,
@@ -113,6 +115,7 @@ impl<'a> Placing<'a> {
                     instance.config == revision.config
                         && instance.goal == Goal::Run
                         && instance.phase != Phase::Unreachable
+                        && !workload.is_moving(instance)
                         && (is_per_agent || !is_draining(&instance.agent.id))
                 }
                 false => {
@@ -129,7 +132,12 @@ impl<'a> Placing<'a> {
                 load.leaving += 1;
             }
         }
+        let is_short = || loads.values().map(|it| it.staying).sum::<u32>() + 1 < workload.count();
         Self {
+            targets: workload
+                .current_move()
+                .filter(|_| !is_short())
+                .map(|it| Arc::clone(&it.targets)),
             constraints,
             is_per_agent,
             loads,
@@ -214,12 +222,7 @@ impl<'a> Placing<'a> {
         agent: &Agent,
         launch: &mut impl FnMut(usize) -> Result<(), Shortage>,
     ) -> bool {
-        let is_served = self.is_per_agent && self.load(agent).staying > 0;
-        let launched = match self.constraints.refusal(agent) {
-            Some(shortage) => Err(shortage),
-            None if is_served => Err(Shortage::Constraint),
-            None => launch(index),
-        };
+        let launched = self.refusal(agent).map_or_else(|| launch(index), Err);
         if let Err(shortage) = launched {
             self.shortages.insert(index, shortage);
             return false;
@@ -229,6 +232,18 @@ impl<'a> Placing<'a> {
         self.loads.entry(agent.id.clone()).or_default().staying += 1;
         self.used += 1;
         true
+    }
+
+    /// Returns why an agent may not get the next instance, whatever it has free.
+    pub(crate) fn refusal(&self, agent: &Agent) -> Option<Shortage> {
+        let is_served = self.is_per_agent && self.load(agent).staying > 0;
+        let is_no_target = self
+            .targets
+            .as_ref()
+            .is_some_and(|it| !it.contains(&agent.id));
+        self.constraints
+            .refusal(agent)
+            .or((is_served || is_no_target).then_some(Shortage::Constraint))
     }
 
     pub(crate) fn rank(&self, agent: &Agent) -> Rank {

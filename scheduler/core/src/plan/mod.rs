@@ -159,6 +159,9 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     Plan {
         watches_cluster: own.watches_cluster
             || !launch.is_empty()
+            || workload.rebalance.is_some()
+            // An instance that stops on its volumes claims what its successor needs.
+            || workload.tasks().any(|it| it.keeps_volumes() && it.config != workload.serving().config)
             || routes.contested.is_some()
             || (workload.canary().is_some() && !routes.is_empty())
             || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion),

@@ -112,7 +112,10 @@ impl<'a> Planner<'a, '_> {
                     Count::PerAgent => {
                         instance.config == self.target.config && !served.insert(&instance.agent.id)
                     }
-                    Count::Fixed(_) => self.situation.draining.contains(&instance.id),
+                    Count::Fixed(_) => {
+                        self.situation.draining.contains(&instance.id)
+                            || self.workload.is_moving(instance)
+                    }
                 };
                 let member = self.member(instance, must_move);
                 self.members.push(member);
@@ -352,6 +355,7 @@ impl<'a> Planner<'a, '_> {
             let reason = match self.service.count {
                 _ if instance.config != self.target.config => StopReason::Outdated,
                 Count::PerAgent => StopReason::Surplus,
+                Count::Fixed(_) if self.workload.is_moving(instance) => StopReason::Rebalance,
                 Count::Fixed(_) => StopReason::Drain,
             };
             if !is_needed && self.has_successor(instance) && self.retire(instance, reason) {
@@ -411,8 +415,20 @@ impl<'a> Planner<'a, '_> {
         match rollout.progress_timeout.filter(|_| !self.awaits_proxy) {
             Some(timeout) if self.plan.has_timed_out(advanced, timeout, self.situation) => {
                 let seconds = timeout.as_secs();
+                let waiting = self
+                    .workload
+                    .waiting
+                    .as_ref()
+                    .filter(|_| self.workload.delay.is_none());
+                let claim = waiting.and_then(|it| it.claim.as_ref());
+                let detail = claim
+                    .map(|it| format!(": {}", it.message))
+                    .unwrap_or_default();
+                let cause = waiting
+                    .map(|_| format!(", for lack of room{detail}"))
+                    .unwrap_or_default();
                 Progress::Failed(format!(
-                    "no new instance became available for {seconds} seconds"
+                    "no new instance became available for {seconds} seconds{cause}"
                 ))
             }
             _ => Progress::Ongoing,

@@ -15,6 +15,8 @@ pub(crate) enum StopReason {
     Outdated,
     #[error("its agent is being emptied")]
     Drain,
+    #[error("another agent spreads its service better")]
+    Rebalance,
     #[error("the health check has failed: {0}")]
     Unhealthy(String),
     #[error("the task did not start within {} seconds", .0.as_secs())]
@@ -36,14 +38,17 @@ impl StopReason {
         match self {
             Self::Unhealthy(_) | Self::LaunchTimeout(_) => Goal::Fail(self.to_string()),
             Self::Wiped | Self::Removed { wipes: true } => Goal::Wipe,
-            Self::Surplus | Self::Outdated | Self::Drain => Goal::Stop,
+            Self::Surplus | Self::Outdated | Self::Drain | Self::Rebalance => Goal::Stop,
             Self::Killed | Self::RunKilled | Self::Removed { wipes: false } => Goal::Stop,
         }
     }
 
     /// Returns the time that load balancers get to drop an instance before it is killed.
     pub(crate) fn handover(&self, workload: &Workload, instance: &Instance) -> Duration {
-        let can_wait = matches!(self, Self::Surplus | Self::Outdated | Self::Drain);
+        let can_wait = matches!(
+            self,
+            Self::Surplus | Self::Outdated | Self::Drain | Self::Rebalance
+        );
         let may_serve = instance.phase == Phase::Running
             && instance.is_healthy() != Some(false)
             && !instance.ports.is_empty()

@@ -82,7 +82,11 @@ pub(crate) fn shift_workload(workload: &mut Workload, step: ClockStep) {
     }
     let waiting = workload.waiting.iter_mut().map(|it| &mut it.since);
     let failure = workload.last_failure.iter_mut().map(|it| &mut it.time);
-    waiting.chain(failure).for_each(|time| step.move_past(time));
+    let rebalance = workload.rebalance.iter_mut().map(|it| &mut it.since);
+    waiting
+        .chain(failure)
+        .chain(rebalance)
+        .for_each(|time| step.move_past(time));
     let handover = service.map_or(Duration::ZERO, |it| it.rollout.handover);
     for (id, old) in workload.instances.clone() {
         let mut instance = Instance::clone(&old);

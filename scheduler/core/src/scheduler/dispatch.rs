@@ -1,8 +1,9 @@
 //! Passes each input to its handlers, with the parts of the state that they need. Nothing is decided here.
 
 use super::handle::{
-    Deployer, Launcher, VolumeHandler, adoption, drains, migrations, offers, probes,
-    reconciliation, reports, restore, rollouts, runs, secrets, stops, subscription, updates,
+    Deployer, Launcher, VolumeHandler, adoption, claims, drains, migrations, offers, probes,
+    rebalancing, reconciliation, reports, restore, rollouts, runs, secrets, stops, subscription,
+    updates,
 };
 use super::parts::DrainCause;
 use super::update::Update;
@@ -58,6 +59,7 @@ impl Scheduler {
                     self.dispatch_agent_list(turn);
                 }
             }
+            Input::ClaimsReported(report) => claims::reported(store, &self.claims, report),
             Input::Quotas(quotas) => agents.set_quotas(quotas, self.settings.roles()),
             Input::Probed(check, result) => probes::answered(store, session, check, result, turn),
             Input::NotReached(check, reason) => {
@@ -106,6 +108,7 @@ impl Scheduler {
             Request::Abandon(name) => {
                 stops::unblock_service(store, agents, &self.launch_queue, &name, turn)?
             }
+            Request::Rebalance(name) => rebalancing::begin(store, agents, &name, turn.now)?,
             Request::DestroyVolume(id) => stops::destroy_volume(store, &id, turn)?,
             Request::Trigger {
                 name,
@@ -130,6 +133,7 @@ impl Scheduler {
         reconciliation::ask_about_missing_agents(store, agents, &self.launch_queue, turn);
         restore::note_absent_agents(store, &mut self.session, agents, turn);
         restore::note_unknown_volumes(store, agents, turn.now);
+        rebalancing::check(store, &self.settings, agents);
     }
 
     fn dispatch_timer(&mut self, timer: Timer, turn: &mut Turn<'_, '_>) {
@@ -140,9 +144,13 @@ impl Scheduler {
             Timer::Revive(_) => self.launch_queue.revive(),
             Timer::ReconcileAll => {
                 self.failures.expire(turn.now);
+                self.plan_queue.add_cluster_watchers();
                 reconciliation::ask_about_all(&self.store, turn);
             }
             Timer::RepeatReports => reports::repeat(&mut self.store, &self.session, turn),
+            Timer::CheckSpread => {
+                rebalancing::request_check(&self.store, &self.session, &mut self.agents, turn)
+            }
             Timer::ListAgents | Timer::ReportsDue => {}
         }
     }

@@ -4,6 +4,7 @@ use messages::v1::master::response::get_agents;
 use messages::v1::offer::Operation;
 use messages::v1::quota::QuotaConfig;
 use messages::v1::{InverseOffer, Offer, OfferId, TaskStatus};
+use model::claims::{ClaimReport, Claims};
 use model::{AgentId, FrameworkId, TaskId};
 
 use super::{CheckId, Groups, ProbeRequest, ProbeResult};
@@ -37,6 +38,8 @@ pub enum Input {
     Agents(Option<Vec<get_agents::Agent>>),
     /// The quotas that the master had at that time. They come before the agents.
     Quotas(Vec<QuotaConfig>),
+    /// The master's answer to [`Effect::Claim`].
+    ClaimsReported(ClaimReport),
     /// The result of [`Effect::Probe`].
     Probed(CheckId, ProbeResult),
     /// The result of [`Effect::Probe`] if neither the task nor its agent could be reached, with the
@@ -67,6 +70,8 @@ pub enum Effect {
     Revive,
     /// Asks for no more offers.
     Suppress,
+    /// Asks this and all later masters to make room. Replaces the former claims.
+    Claim(Claims),
     /// Kills a task.
     Kill(TaskRef),
     /// Asks for the status of tasks, or of all if the list is empty.

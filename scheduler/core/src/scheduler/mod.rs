@@ -29,7 +29,7 @@ use crate::records::Write;
 use crate::state::State;
 use changes::Changed;
 use clock::{Clock, ClockStep};
-use parts::{Agents, Failures, LaunchQueue, PlanQueue, Ports, Session, Volumes};
+use parts::{Agents, Failures, LaunchQueue, OpenClaims, PlanQueue, Ports, Session, Volumes};
 use turn::{Timer, Timers, Turn};
 
 pub use handle::definitions::MAX_REVISIONS;
@@ -51,6 +51,7 @@ pub struct Scheduler {
     ports: Ports,
     plan_queue: PlanQueue,
     launch_queue: LaunchQueue,
+    claims: OpenClaims,
     clock: Clock,
     timers: Timers,
 }
@@ -80,6 +81,7 @@ impl Scheduler {
             ports,
             plan_queue: PlanQueue::default(),
             launch_queue: LaunchQueue::default(),
+            claims: OpenClaims::default(),
             clock: Clock::default(),
             timers,
         }

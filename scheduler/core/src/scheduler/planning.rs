@@ -7,8 +7,10 @@ use std::time::Duration;
 use model::Role;
 use runtime_core::Env;
 
+use super::handle::claims::Claimer;
 use super::handle::{
-    deployments, plans, proxies, reconciliation, restore, rollouts, runs, used_ports, volumes,
+    deployments, plans, proxies, rebalancing, reconciliation, restore, rollouts, runs, used_ports,
+    volumes,
 };
 use super::needs::Needs;
 use super::situation::fit::Fit;
@@ -30,6 +32,8 @@ impl Scheduler {
         self.plan_changed(turn);
         let routing = self.ports.take_routing(&self.store);
         turn.effects.extend(routing.map(Effect::Route));
+        turn.effects
+            .extend(self.claims.take_unsent().map(Effect::Claim));
         if self.session.is_subscribed() {
             if self.needs().agent_list(&self.plan_queue) {
                 self.agents.request_list(turn);
@@ -93,6 +97,7 @@ impl Scheduler {
         runs::advance(store, name, turn);
         volumes::discard_wiped(store, &mut self.volumes, name, turn.now);
         let wait = rollouts::start_unless_waiting(store, name, turn.now);
+        rebalancing::advance(store, &self.settings, &self.agents, name, turn.now);
         used_ports::assign(store, &self.ports, name, turn);
         let Some(workload) = &store.workloads.get(name).cloned() else {
             return;
@@ -113,11 +118,26 @@ impl Scheduler {
 
         plans::carry_out(store, workload, &plan, turn);
         plans::show(store, &fit, &plan, turn.now);
+        let claimer = Claimer {
+            fit: &fit,
+            store,
+            ports: &self.ports,
+            failures: &self.failures,
+        };
+        let claim_due = claimer.update(&mut self.claims, &plan, turn.now);
+        if !self.claims.contains(name) {
+            store.set_claim_status(name, None);
+        }
         if let Progress::Failed(reason) = &plan.progress {
             self.deployer().fail_version(workload, reason.clone(), turn);
         }
         let next_call = reconciliation::repeat_calls(&mut self.store, &self.session, name, turn);
-        let wake = plan.wake.into_iter().chain(next_call).min();
+        let wake = plan
+            .wake
+            .into_iter()
+            .chain(next_call)
+            .chain(claim_due)
+            .min();
         turn.timers.set(Timer::Plan(name.clone()), wake);
         self.launch_queue.set(name, &plan);
         self.ports.set_routes(name, plan.routes);

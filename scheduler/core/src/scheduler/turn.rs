@@ -39,6 +39,7 @@ pub(crate) enum Timer {
     ReportsDue,
     /// Repeats a new session's request for all tasks.
     RepeatReports,
+    CheckSpread,
 }
 
 /// The timers that are set. Setting a timer again moves it.

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod availability;
+mod balance;
 mod deployment;
 mod gates;
 mod instance;
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) use addresses::authority;
 pub use addresses::{FormerPort, PortFault};
 pub use availability::Availability;
+pub use balance::{Move, Rebalance};
 pub use deployment::{Action, ActionKind, Deployment, Outcome};
 pub use gates::Gates;
 pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use messages::v1::TaskState;
 use model::abilities::Ability;
+use model::claims::ClaimStatus;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
@@ -65,6 +66,10 @@ pub struct Workload {
     pub obstacle: Option<Obstacle>,
     /// The reason why requests to it, or its own to the services that it uses, may fail.
     pub port_fault: Option<PortFault>,
+    /// The way in which a service is unevenly spread, as of the latest list of agents.
+    pub imbalance: Option<String>,
+    /// Set from a user's request until the spread is even, or a move fails.
+    pub rebalance: Option<super::Rebalance>,
 }
 
 /// The progress of a workload's current version.
@@ -225,6 +230,8 @@ pub struct Waiting {
     pub role: String,
     /// Whether they hold out for an agent that spreads the instances better.
     pub is_deferred: bool,
+    /// The master's latest answer to their claim for room.
+    pub claim: Option<ClaimStatus>,
 }
 
 /// The reason why a task does not fit an offer.
@@ -293,6 +300,8 @@ impl Workload {
             waiting: None,
             obstacle: None,
             port_fault: None,
+            imbalance: None,
+            rebalance: None,
         }
     }
 

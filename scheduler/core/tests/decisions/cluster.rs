@@ -10,6 +10,7 @@ use messages::v1::{
     AgentId, AgentInfo, Attribute, ExecutorInfo, Offer, OfferId, TaskId, TaskInfo, TaskState,
     TaskStatus, task_status::Reason, value,
 };
+use model::claims::Claims;
 use model::{Resources, Role};
 use runtime_core::{Env, Time};
 use scheduler_core::proxy::{ProxyConfig, Routing};
@@ -61,6 +62,7 @@ pub(crate) struct Cluster {
     pub(crate) offers_one_agent: bool,
     /// The latest lists for the proxies.
     pub(crate) routing: Routing,
+    pub(crate) claims: Claims,
     /// The agents whose offers were declined since the latest revive.
     filtered: BTreeSet<String>,
     /// The monotonic clock.
@@ -157,6 +159,7 @@ impl Cluster {
             is_cut_from_agents: false,
             offers_one_agent: false,
             routing: Routing::default(),
+            claims: Claims::default(),
             filtered: BTreeSet::new(),
             uptime: Duration::ZERO,
             used_ids: BTreeSet::new(),
@@ -441,6 +444,7 @@ impl Cluster {
     fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::Answer(_, answer) => self.answer = Some(answer),
+            Effect::Claim(claims) => self.claims = claims,
             Effect::Route(routing) => self.routing = routing,
             Effect::Accept(..) if self.loses_calls => {}
             Effect::Accept(offer, operations) => operations

@@ -17,6 +17,7 @@ mod records;
 mod restored;
 mod rollouts;
 mod seeds;
+mod sharing;
 mod spreading;
 mod triggers;
 mod volumes;

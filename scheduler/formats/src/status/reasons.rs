@@ -98,6 +98,13 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
     }
     if let Some(waiting) = &workload.waiting {
         reasons.extend(launches(waiting, demand(workload, now).is_some()));
+        let waited = rough(now.since(waiting.since));
+        reasons.extend(
+            waiting
+                .claim
+                .iter()
+                .map(|it| format!("It has claimed room for {waited}: {}.", it.message)),
+        );
     }
     if workload.stage == Stage::Done && workload.deployment.is_some() {
         reasons.push("It is rolled out, but other services of its deployment are not.".to_owned());

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use model::TaskId;
+use model::claims::{ClaimState, ClaimStatus};
 use scheduler_core::spec::Job;
 use scheduler_core::state::{Instance, Obstacle, Phase, Shortage, Waiting, Workload};
 use scheduler_core::{Timestamp, shell_word};
@@ -10,7 +11,7 @@ use task_names::shown_in;
 
 use super::{VolumeStatus, awaits_promotion, result_word, rough};
 
-/// Time for which a missing instance waits for room before its service needs attention.
+/// Time for which a launch waits for room before its service or job needs attention.
 const STUCK_DELAY: Duration = Duration::from_secs(60);
 
 /// Time for which a launch waits for its first offer before a summary says so.
@@ -65,9 +66,31 @@ pub(super) fn service_summary(workload: &Workload, now: Timestamp) -> (Vec<Strin
     parts.push(word.to_owned());
     let next = delay.filter(|it| it.until > now);
     parts.extend(next.map(|it| format!("next try in {}", rough(it.until.since(now)))));
+    if workload.rebalance.is_some() {
+        parts.push("rebalancing".to_owned());
+    } else if imbalance(workload).is_some() {
+        parts.push("unevenly spread".to_owned());
+    }
     let waited = workload.waiting.as_ref().map(|it| now.since(it.since));
     let is_stuck = is_short && waited.is_some_and(|time| time >= STUCK_DELAY);
     (parts, delay.is_some() || counts.unhealthy > 0 || is_stuck)
+}
+
+/// Returns how a service is unevenly spread. A deployment is about to change that.
+pub(super) fn imbalance(workload: &Workload) -> Option<&String> {
+    workload
+        .imbalance
+        .as_ref()
+        .filter(|_| workload.deployment.is_none())
+}
+
+/// Returns whether launches have waited for room for too long. A backoff doesn't count.
+pub(super) fn is_starved(workload: &Workload, now: Timestamp) -> bool {
+    let since = workload
+        .waiting
+        .as_ref()
+        .map(|it| it.since.max(workload.delay.map_or(it.since, |it| it.until)));
+    workload.rebalance.is_none() && since.is_some_and(|it| now.since(it) >= STUCK_DELAY)
 }
 
 /// Returns the parts of a job's summary, and whether its last run has failed.
@@ -182,14 +205,22 @@ pub(super) fn waiting_summary(
     if let Some(reason) = &waiting.never_fits {
         return Some(format!("can't fit: {reason}"));
     }
+    let is_held =
+        |it: &&ClaimStatus| matches!(it.state, ClaimState::Clearing | ClaimState::Waiting);
+    if let Some(claim) = waiting.claim.as_ref().filter(is_held) {
+        return Some(format!(
+            "{} waiting for room: {}",
+            waiting.count, claim.message
+        ));
+    }
     let Some((shortage, _)) = waiting.declined.iter().max_by_key(|(_, count)| **count) else {
         let since = (workload.delay).map_or(waiting.since, |it| it.until.max(waiting.since));
         let count = waiting.count;
-        return (now.since(since) >= OFFER_DELAY).then(|| {
-            format!(
-                "{count} waiting for offers: the cluster is full, or the role's quota is used up"
-            )
-        });
+        let guess =
+            "the cluster is full, other frameworks hold its offers, or the role's quota is used up";
+        let cause = waiting.claim.as_ref().map_or(guess, |it| &it.message);
+        return (now.since(since) >= OFFER_DELAY)
+            .then(|| format!("{count} waiting for offers: {cause}"));
     };
     Some(format!(
         "{} waiting for {}",

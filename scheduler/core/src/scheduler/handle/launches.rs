@@ -49,7 +49,7 @@ impl<'a> Launcher<'a> {
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Shortage> {
-        self.check_proxy(&revision.spec, &room.agent)?;
+        check_proxy(self.store, self.proxies, &revision.spec, &room.agent)?;
         let allotment = room.take(&revision.spec.task, &BTreeMap::new(), turn.env)?;
         let mut instance = Instance::default();
         match launch {
@@ -70,7 +70,7 @@ impl<'a> Launcher<'a> {
         room: &mut Room,
         turn: &mut Turn<'_, '_>,
     ) -> Result<Relaunch, Shortage> {
-        self.check_proxy(&revision.spec, &room.agent)?;
+        check_proxy(self.store, self.proxies, &revision.spec, &room.agent)?;
         if room.grow(&revision.spec.task, &instance.volumes)? {
             return Ok(Relaunch::VolumesGrown);
         }
@@ -165,19 +165,6 @@ impl<'a> Launcher<'a> {
         Some(run.clone())
     }
 
-    /// Checks that the proxy on an agent listens on all ports of the services that a definition uses.
-    fn check_proxy(&self, spec: &Spec, agent: &Agent) -> Result<(), Shortage> {
-        for name in spec.uses() {
-            let ports = &self.store.workload(name).ok_or(Shortage::Proxy)?.used_ports;
-            let is_reachable = self.proxies.host(agent, &spec.task.network).is_some();
-            let is_open = |port: &u16| self.proxies.is_listening(agent, *port);
-            if ports.is_empty() || !is_reachable || !ports.values().all(is_open) {
-                return Err(Shortage::Proxy);
-            }
-        }
-        Ok(())
-    }
-
     /// Returns the variables by which a task on `agent` finds the services that it uses, or the proxy its program.
     fn proxy_variables(&self, name: &Name, spec: &Spec, agent: &Agent) -> Variables {
         let host = self.proxies.host(agent, &spec.task.network);
@@ -203,4 +190,22 @@ impl<'a> Launcher<'a> {
         }
         variables
     }
+}
+
+/// Checks that the proxy on an agent listens on all ports of the services that a definition uses.
+pub(super) fn check_proxy(
+    store: &Store,
+    proxies: &Reports,
+    spec: &Spec,
+    agent: &Agent,
+) -> Result<(), Shortage> {
+    for name in spec.uses() {
+        let ports = &store.workload(name).ok_or(Shortage::Proxy)?.used_ports;
+        let is_reachable = proxies.host(agent, &spec.task.network).is_some();
+        let is_open = |port: &u16| proxies.is_listening(agent, *port);
+        if ports.is_empty() || !is_reachable || !ports.values().all(is_open) {
+            return Err(Shortage::Proxy);
+        }
+    }
+    Ok(())
 }

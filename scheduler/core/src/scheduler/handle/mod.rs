@@ -2,6 +2,7 @@
 //! the parts that it may read or change.
 
 pub(super) mod adoption;
+pub(super) mod claims;
 pub(super) mod definitions;
 pub(super) mod deployments;
 pub(super) mod drains;
@@ -14,6 +15,7 @@ pub(super) mod plans;
 mod pods;
 pub(super) mod probes;
 pub(super) mod proxies;
+pub(super) mod rebalancing;
 pub(super) mod reconciliation;
 pub(super) mod reports;
 pub(super) mod restore;

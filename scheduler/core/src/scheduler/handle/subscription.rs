@@ -4,7 +4,7 @@ use messages::v1::TaskState;
 use model::FrameworkId;
 
 use super::ends::TaskEnd;
-use super::{reports, restore};
+use super::{rebalancing, reports, restore};
 use crate::scheduler::parts::{Session, Store};
 use crate::scheduler::{ClockStep, Timer, Turn};
 use crate::state::Phase;
@@ -29,6 +29,8 @@ pub(crate) fn subscribed(
     store.shift_records(ClockStep::zero(turn.now));
     turn.timers
         .set(Timer::ReportsDue, session.last_reports_due());
+    turn.timers
+        .set(Timer::CheckSpread, turn.now + rebalancing::CHECK_INTERVAL);
     restore::look_for_unknown_tasks(store, turn);
 }
 

@@ -3,6 +3,7 @@
 //! Only [`Store`] is stored. A new leader rebuilds the others from it, and from what the master and the proxies report.
 
 pub(super) mod agents;
+pub(super) mod claims;
 mod failures;
 mod known_agent;
 pub(super) mod launch_queue;
@@ -18,6 +19,7 @@ use std::collections::BTreeSet;
 use crate::Name;
 
 pub(crate) use agents::{Agents, DrainCause, ListState};
+pub(crate) use claims::OpenClaims;
 pub(crate) use failures::Failures;
 pub(crate) use known_agent::{KnownAgent, Presence};
 pub(crate) use launch_queue::{Demand, LaunchQueue};

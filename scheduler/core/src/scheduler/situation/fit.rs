@@ -24,7 +24,7 @@ const MAX_NAMED_ATTRIBUTES: usize = 20;
 pub(crate) struct Fit<'a> {
     pub(crate) workload: &'a Workload,
     pub(crate) role: Role,
-    pub(super) agents: &'a Agents,
+    pub(crate) agents: &'a Agents,
 }
 
 impl<'a> Fit<'a> {
@@ -222,7 +222,7 @@ impl<'a> Fit<'a> {
 }
 
 /// Returns what a task needs beyond the resources and volumes of an instance.
-fn growth(workload: &Workload, instance: &Instance, task: &Task) -> Resources {
+pub(crate) fn growth(workload: &Workload, instance: &Instance, task: &Task) -> Resources {
     let used = workload.spec_of(instance).task.total_resources();
     let own = instance.reserved.map_or(used, |it| it.max(used));
     let mut growth = task.total_resources().beyond(own);

@@ -13,6 +13,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use model::claims::ClaimStatus;
 use model::{FrameworkId, TaskId};
 
 use crate::plan::Plan;
@@ -129,6 +130,15 @@ impl Store {
     /// Returns the statistics of a workload's waiting launches.
     pub(crate) fn waiting_mut(&mut self, name: &Name) -> Option<&mut Waiting> {
         self.edit_without_replanning(name)?.waiting.as_mut()
+    }
+
+    pub(crate) fn set_claim_status(&mut self, name: &Name, status: Option<ClaimStatus>) {
+        let old = self.workloads.get(name).and_then(|it| it.waiting.as_ref());
+        if old.is_some_and(|it| it.claim != status)
+            && let Some(waiting) = self.waiting_mut(name)
+        {
+            waiting.claim = status;
+        }
     }
 
     /// Begins a change of definitions, and applies it to the groups. `None` removes a group and those below it.

@@ -1,0 +1,251 @@
+//! Claims room for the launches that offers have not served, and records the master's answers for the status.
+//!
+//! A claim names only agents on which the launch would succeed, since the master may kill tasks for it.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use model::claims::{AgentSet, Claim, ClaimReport};
+use model::{AgentId, Quantities, Scalar};
+
+use super::launches::check_proxy;
+use crate::Timestamp;
+use crate::placement::{Placing, has_fixed_ports, scalars, shortage};
+use crate::plan::{Launch, Plan, on_volumes};
+use crate::scheduler::parts::claims::{ON_VOLUMES, WorkloadClaims};
+use crate::scheduler::parts::{Failures, KnownAgent, ListState, OpenClaims, Ports, Store};
+use crate::scheduler::situation::fit::{Fit, growth};
+use crate::spec::{HostPort, Operator, Resources, Task};
+use crate::state::{Agent, Obstacle, Revision};
+
+/// Time for which a launch waits for ordinary offers. The master keeps the place of an ended task for longer.
+const CLAIM_DELAY: Duration = Duration::from_secs(1);
+
+/// Number of agents that a workload leaves because it fails there. After that, the fault is probably its own, and it
+/// must not go on to preempt tasks on every agent.
+const MAX_SHUNNED_AGENTS: usize = 2;
+
+pub(crate) struct Claimer<'a> {
+    pub(crate) fit: &'a Fit<'a>,
+    pub(crate) store: &'a Store,
+    pub(crate) ports: &'a Ports,
+    pub(crate) failures: &'a Failures,
+}
+
+impl Claimer<'_> {
+    /// Replaces a workload's claims by those of its plan. Returns the time at which they are due, if they are not yet.
+    pub(crate) fn update(
+        &self,
+        open: &mut OpenClaims,
+        plan: &Plan,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
+        let (workload, name) = (self.fit.workload, &self.fit.workload.name);
+        let per_agent = plan.revision.as_ref().filter(|_| workload.is_per_agent());
+        open.set_per_agent(name, per_agent.map(|it| needs_of(&it.spec.task)));
+
+        let has_list = self.fit.agents.list_state() == ListState::Available;
+        let waiting = self
+            .store
+            .workloads
+            .get(name)
+            .and_then(|it| it.waiting.as_ref());
+        let due = waiting
+            .map(|it| it.since + CLAIM_DELAY)
+            .filter(|it| has_list && now < *it);
+        let is_claiming =
+            has_list && plan.watches_cluster && (due.is_none() || open.contains(name));
+        let revision = plan
+            .revision
+            .as_ref()
+            .filter(|it| is_claiming && open.admit(name) && accepts_unreserved(&it.spec.task));
+        let claims = revision.map(|it| WorkloadClaims {
+            anywhere: self.anywhere(it, plan),
+            on_volumes: self.on_volumes(it, plan),
+        });
+        open.set(name, claims.unwrap_or_default());
+        due
+    }
+
+    fn anywhere(&self, revision: &Revision, plan: &Plan) -> Option<Claim> {
+        let (workload, agents, task) = (self.fit.workload, self.fit.agents, &revision.spec.task);
+        let launches = plan
+            .launch
+            .iter()
+            .filter(|it| !matches!(it, Launch::Again(_)))
+            .count();
+        let count = if launches > 0 {
+            launches
+        } else {
+            self.count_held_up(plan)
+        };
+        if count == 0 {
+            return None;
+        }
+        let reputation = |agent: &AgentId| {
+            self.failures
+                .reputation(&workload.name, revision.config, agent)
+        };
+        let mut placing =
+            Placing::new(workload, revision, |it| agents.is_draining(it), &reputation);
+        let able: Vec<_> = agents
+            .all_usable()
+            .filter(|it| self.can_run(revision, it))
+            .map(|it| &*it.agent)
+            .collect();
+
+        // Without room anywhere, only the groups count that a constraint insists on.
+        placing.limit_groups(agents.all_usable().map(|it| (&*it.agent, false)), false);
+        let mut allowed: Vec<_> = able
+            .iter()
+            .copied()
+            .filter(|it| placing.refusal(it).is_none())
+            .collect();
+        let failing = allowed
+            .iter()
+            .filter(|it| reputation(&it.id).failures > 0)
+            .count();
+        if failing <= MAX_SHUNNED_AGENTS && failing < allowed.len() {
+            allowed.retain(|it| reputation(&it.id).failures == 0);
+        }
+        placing.limit_groups(able.iter().map(|it| (*it, true)), true);
+        let rank = |it: &Agent| (placing.refusal(it).is_some(), placing.rank(it));
+        let best = allowed.iter().map(|it| rank(it)).min()?;
+
+        let mut claim = self.claim(needs_of(task), count, launches == 0 || plan.is_delayed);
+        let ids: BTreeSet<_> = allowed.iter().map(|it| &it.id).collect();
+        claim.agents = AgentSet::of(
+            agents
+                .all()
+                .map(|it| (&it.agent.id, ids.contains(&it.agent.id))),
+        );
+        claim.preferred = AgentSet::of(allowed.iter().map(|it| (&it.id, rank(it) == best)));
+        claim.distinct = workload.is_per_agent()
+            || task
+                .ports
+                .iter()
+                .any(|it| matches!(it.host, HostPort::Fixed(_)));
+        for constraint in &task.constraints {
+            let values = || {
+                allowed
+                    .iter()
+                    .map(|it| it.field(&constraint.field))
+                    .collect::<BTreeSet<_>>()
+            };
+            match constraint.operator {
+                Operator::Is(_)
+                | Operator::Like(_)
+                | Operator::Unlike(_)
+                | Operator::Cluster(Some(_)) => {}
+                Operator::Unique if values().len() == allowed.len() => claim.distinct = true,
+                // Instances that have ended keep the places that they had.
+                _ if claim.deferred => {}
+                // Each launch changes which agents suit the next.
+                _ => claim.count = 1,
+            }
+        }
+        Some(claim)
+    }
+
+    /// Returns the number of instances that need room although the plan has no launch for them yet.
+    fn count_held_up(&self, plan: &Plan) -> usize {
+        let workload = self.fit.workload;
+        if plan.obstacle == Some(Obstacle::Unconfirmed) {
+            return (plan.wanted as usize).saturating_sub(workload.instances.len());
+        }
+        // A singleton leaves a draining agent only when another one has room. It keeps that room while it stops.
+        let singletons = workload.tasks().filter(|it| {
+            it.run.is_none() && it.volumes.is_empty() && workload.needs_proof_of_end(it)
+        });
+        singletons
+            .filter(|it| self.fit.agents.is_draining(&it.agent.id))
+            .count()
+            .min(plan.wanted as usize)
+    }
+
+    /// Claims what instances need beside their reservations: their ports, and what a new version adds.
+    fn on_volumes(&self, revision: &Revision, plan: &Plan) -> Option<Claim> {
+        let (workload, task) = (self.fit.workload, &revision.spec.task);
+        let mut instances: Vec<_> = on_volumes(workload, &plan.launch).collect();
+        let is_deferred = instances.is_empty() || plan.is_delayed;
+        if instances.is_empty() {
+            // An outdated instance stops only when its agent has room for its growth.
+            instances.extend(
+                workload
+                    .tasks()
+                    .filter(|it| it.keeps_volumes() && it.config != revision.config),
+            );
+        }
+        let growth = instances
+            .iter()
+            .map(|it| growth(workload, it, task))
+            .reduce(Resources::max)?;
+        let agents: BTreeSet<_> = instances.iter().map(|it| it.agent.id.clone()).collect();
+        let mut claim = self.claim(quantities(growth, task), agents.len(), is_deferred);
+        (claim.agents, claim.distinct) = (AgentSet::Only(agents), true);
+        Some(claim).filter(|it| !it.needs.is_empty())
+    }
+
+    fn claim(&self, needs: Quantities, count: usize, is_deferred: bool) -> Claim {
+        let mut claim = Claim::new(self.fit.role.clone(), needs);
+        claim.count = u32::try_from(count).unwrap_or(u32::MAX);
+        (claim.urgent, claim.deferred) = (true, is_deferred);
+        claim
+    }
+
+    /// Returns whether an agent could run a task, apart from constraints, if it had the amounts free.
+    fn can_run(&self, revision: &Revision, known: &KnownAgent) -> bool {
+        let task = &revision.spec.task;
+        known
+            .resources
+            .as_ref()
+            .is_none_or(|it| shortage(task, &it.total).is_none() && has_fixed_ports(task, &it.free))
+            && check_proxy(
+                self.store,
+                self.ports.reports(),
+                &revision.spec,
+                &known.agent,
+            )
+            .is_ok()
+    }
+}
+
+/// Records the status of each claim with its workload.
+pub(crate) fn reported(store: &mut Store, open: &OpenClaims, report: ClaimReport) {
+    for (key, status) in report.claims {
+        let name = key.strip_suffix(ON_VOLUMES).unwrap_or(&key).parse().ok();
+        if let Some(name) = name.filter(|it| open.contains(it)) {
+            store.set_claim_status(&name, Some(status));
+        }
+    }
+}
+
+/// A claim can't insist on reserved resources.
+fn accepts_unreserved(task: &Task) -> bool {
+    task.accepted_roles.is_empty() || task.accepted_roles.iter().any(|it| it == "*")
+}
+
+fn needs_of(task: &Task) -> Quantities {
+    let mut amounts = task.total_resources();
+    amounts.disk += task
+        .persistent_volumes()
+        .map(|(_, size)| size as f64)
+        .sum::<f64>();
+    quantities(amounts, task)
+}
+
+/// Adds a task's number of ports to amounts. Leaves out the disk space if that is on further disks.
+fn quantities(amounts: Resources, task: &Task) -> Quantities {
+    let ports = task
+        .ports
+        .iter()
+        .filter(|it| it.host != HostPort::None)
+        .count();
+    let all = scalars(amounts)
+        .into_iter()
+        .map(|(name, amount, _)| (name, amount));
+    let all = all.filter(|(name, _)| *name != "disk" || task.disks.is_empty());
+    all.chain([("ports", ports as f64)])
+        .map(|(name, amount)| (name, Scalar::round(amount)))
+        .collect()
+}

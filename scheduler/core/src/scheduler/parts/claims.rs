@@ -1,0 +1,71 @@
+//! The claims of the workloads that wait for room. The master makes room for them among other frameworks' tasks.
+
+use std::collections::BTreeMap;
+use std::mem;
+
+use model::Quantities;
+use model::claims::{Claim, Claims, MAX_CLAIMS};
+
+use crate::Name;
+
+/// The ending of the name of a claim for instances on their volumes.
+pub(crate) const ON_VOLUMES: &str = "@volumes";
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct OpenClaims {
+    claims: Claims,
+    /// The needs of each per-agent service.
+    per_agent: BTreeMap<Name, Quantities>,
+    is_unsent: bool,
+}
+
+/// The claims of one workload.
+#[derive(Default)]
+pub(crate) struct WorkloadClaims {
+    pub(crate) anywhere: Option<Claim>,
+    pub(crate) on_volumes: Option<Claim>,
+}
+
+impl OpenClaims {
+    /// Returns whether a workload may make claims. Beyond the master's limit, it waits for another's to be met.
+    pub(crate) fn admit(&self, name: &Name) -> bool {
+        self.claims.claims.len() < MAX_CLAIMS || self.contains(name)
+    }
+
+    pub(crate) fn contains(&self, name: &Name) -> bool {
+        keys(name)
+            .iter()
+            .any(|it| self.claims.claims.contains_key(it))
+    }
+
+    pub(crate) fn set(&mut self, name: &Name, new: WorkloadClaims) {
+        let claims = &mut self.claims.claims;
+        for (key, claim) in keys(name).into_iter().zip([new.anywhere, new.on_volumes]) {
+            let old = claims.remove(&key);
+            let claim = claim.filter(|_| claims.len() < MAX_CLAIMS);
+            self.is_unsent |= old != claim;
+            claims.extend(claim.map(|it| (key, it)));
+        }
+    }
+
+    /// Sets what a workload needs on each agent that joins.
+    pub(crate) fn set_per_agent(&mut self, name: &Name, needs: Option<Quantities>) {
+        self.is_unsent |= self.per_agent.remove(name) != needs;
+        self.per_agent.extend(needs.map(|it| (name.clone(), it)));
+    }
+
+    /// Returns all claims, if they have changed.
+    pub(crate) fn take_unsent(&mut self) -> Option<Claims> {
+        mem::take(&mut self.is_unsent).then(|| {
+            self.claims.per_new_agent = self
+                .per_agent
+                .values()
+                .fold(Quantities::new(), |sum, it| sum + it);
+            self.claims.clone()
+        })
+    }
+}
+
+fn keys(name: &Name) -> [String; 2] {
+    [name.to_string(), format!("{name}{ON_VOLUMES}")]
+}
