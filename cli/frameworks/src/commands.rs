@@ -454,7 +454,11 @@ impl Plan for Commands {
         };
         self.queue.remove(&(job.rank(), index));
         job.note_run(task, details, now);
-        job.charge(end, cause, self.attempts);
+        if details.is_preempted {
+            job.count_preemption();
+        } else {
+            job.charge(end, cause, self.attempts);
+        }
         match job.result.as_ref().map(|result| result.finished) {
             Some(finished) => self.count_result(index, !finished),
             None => self.queue.extend([(job.rank(), index)]),

@@ -49,6 +49,9 @@ pub struct Circumstances {
     /// Whether it was killed at its time limit, which the message does not say.
     #[serde(default)]
     pub(crate) is_out_of_time: bool,
+    /// Whether the master has killed it for a more urgent task.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_preempted: bool,
     /// Framework ID. Empty if no status has reported the end.
     pub(crate) framework: String,
     /// ID of the executor, if the task has shared one.
@@ -73,6 +76,7 @@ impl Circumstances {
         Self {
             cause: end.cause(),
             is_out_of_time: false,
+            is_preempted: false,
             framework: String::new(),
             executor: None,
             time: None,
@@ -86,6 +90,8 @@ impl Circumstances {
         Self {
             cause: foreign_cause(status).unwrap_or(end.cause()),
             is_out_of_time: status.reason() == Reason::MaxCompletionTimeReached,
+            is_preempted: status.state() == TaskState::TaskKilled
+                && status.reason() == Reason::ContainerPreempted,
             framework: framework.to_owned(),
             executor: executor.filter(|id| **id != status.task_id.value).cloned(),
             time: time.and_then(Result::ok),
@@ -113,6 +119,8 @@ fn foreign_cause(status: &TaskStatus) -> Option<Cause> {
             | Reason::ContainerPreempted
             | Reason::ExecutorReregistrationTimeout,
         ) => Some(Cause::Cluster),
+        // The agent's own update is lost, and may have told of a preemption or a drain.
+        (TaskState::TaskKilled, Reason::Reconciliation) => Some(Cause::Cluster),
         // The agent has enforced a user's kill.
         (TaskState::TaskKilled, _) if status.source() == Source::Agent => None,
         (

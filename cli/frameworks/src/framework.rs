@@ -3,6 +3,7 @@
 //! This file has its life and its store. `events` has the master's events, `offers` the launches, and
 //! `steps` the changes of the state, which need no actor.
 
+mod claims;
 mod events;
 mod offers;
 mod steps;
@@ -494,6 +495,9 @@ impl<P: Plan> Actor for Framework<P> {
         }
         self.driver.start(context);
         context.after(START_TIMEOUT, Self::check_start);
+        if P::IS_BATCH {
+            context.after(claims::CLAIM_INTERVAL, Self::claim_share);
+        }
         if !self.teardown {
             self.proceed(context);
         }

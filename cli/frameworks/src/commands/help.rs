@@ -18,7 +18,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Surroundings", "env image workdir shell user"),
     (
         "Failures",
-        "attempts timeout max_failures state retry_failed teardown",
+        "attempts preemptible timeout max_failures state retry_failed teardown",
     ),
     ("Output", "only_output output keep_order log name quiet"),
     ("The cluster", "master principal secret"),

@@ -31,6 +31,12 @@ pub(super) struct Job {
     pub(super) repeats: u32,
     /// Number of those in which its executor ended.
     crashes: u32,
+    /// Number of runs that were preempted. They cost nothing, and have no limit.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) preemptions: u64,
+    /// Milliseconds for which those have run.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) preempted_millis: u64,
     /// Host of the last run.
     pub(super) host: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -99,6 +105,12 @@ impl Job {
         });
     }
 
+    /// Counts the last run as preempted.
+    pub(super) fn count_preemption(&mut self) {
+        self.preemptions += 1;
+        self.preempted_millis += self.run.as_ref().map_or(0, |it| it.millis);
+    }
+
     /// Counts the end of a task as a success, a free repeat or a failed attempt.
     pub(super) fn charge(&mut self, end: &Ended, cause: Cause, attempts: u32) {
         let (finished, mut message) = (*end == Ended::Finished, message(end));
@@ -146,6 +158,10 @@ impl Job {
             run: self.run.as_deref().cloned(),
         })
     }
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// Describes an end that is no success.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use messages::v1::environment::Variable;
 use messages::v1::{DurationInfo, Environment, Label, TaskInfo, TaskState};
+use model::claims::make_preemptible;
 use model::image_container::any_container;
 use model::image_rules::ImageRules;
 use model::sandbox::SHARE_EXECUTOR_LABEL;
@@ -35,6 +36,8 @@ pub(super) struct Launch {
     pub(super) timeout: Option<Duration>,
     /// Whether the tasks ask to share executors.
     pub(super) shares_executors: bool,
+    /// `--no-preemptible`.
+    pub(super) forbids_preemption: bool,
 }
 
 impl Launch {
@@ -96,6 +99,9 @@ impl Launch {
                 key: SHARE_EXECUTOR_LABEL.to_owned(),
                 value: Some("true".to_owned()),
             });
+        }
+        if !self.forbids_preemption {
+            make_preemptible(task);
         }
     }
 }

@@ -117,6 +117,12 @@ pub(super) const FLAGS: &[Flag] = &[
         "Print nothing but the output of the one command, byte for byte.",
     ),
     Flag::bool(
+        "preemptible",
+        "Let the master kill a command when a service or job needs its room. The command\n\
+         then runs again, which costs no attempt.",
+    )
+    .default("true"),
+    Flag::bool(
         "share_executors",
         "Run many commands in one container, which is much faster for short ones. By\n\
          default, for more than 100 commands.",
@@ -131,6 +137,7 @@ impl Commands {
         self.at_most = flags.get("at_most")?;
         self.max_failures = flags.get("max_failures")?;
         self.launch.timeout = duration(flags, "timeout")?;
+        self.launch.forbids_preemption = !flags.get::<bool>("preemptible")?;
         self.launch.shell = flags.get("shell")?;
         self.shows_only_output = flags.get::<Option<bool>>("only_output")?.unwrap_or(false);
         for (name, is_zero) in [

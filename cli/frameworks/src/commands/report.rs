@@ -68,6 +68,18 @@ impl Commands {
         if repeats > 0 && self.phase != Phase::Refused {
             lines.push(format!("Runs that were repeated at no cost: {repeats}."));
         }
+        let preemptions: u64 = self.jobs.iter().map(|job| job.preemptions).sum();
+        if preemptions > 0 {
+            let seconds = self
+                .jobs
+                .iter()
+                .map(|job| job.preempted_millis)
+                .sum::<u64>()
+                / 1000;
+            lines.push(format!(
+                "Runs that were preempted and repeated: {preemptions}, after {seconds} s in all."
+            ));
+        }
         // The master remembers the later ones.
         if let Some(index) = self.jobs.iter().rposition(Job::has_failed) {
             let command = self.hints.command("why", &self.name(index));

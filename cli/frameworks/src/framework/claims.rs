@@ -1,0 +1,31 @@
+//! Claims a batch's fair share. Otherwise its large commands would never find room among another batch's small ones.
+
+use std::time::Duration;
+
+use model::claims::{Claim, Claims};
+use runtime::Context;
+
+use super::Framework;
+use crate::plan::Plan;
+
+/// Interval at which the claim follows the number of waiting commands. A short batch never makes one.
+pub(super) const CLAIM_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Maximum number of commands for which room is collected at one time.
+const MAX_CLAIMED: usize = 100;
+
+impl<P: Plan> Framework<P> {
+    pub(super) fn claim_share(&mut self, context: &mut Context<'_, Self>) {
+        let mut waiting = self
+            .state
+            .plan
+            .each_wanted(&self.state.tasks, context.wall_time());
+        let claims = waiting.next().map(|first| {
+            let mut claim = Claim::new(self.role.clone(), first.needs.resources().quantities());
+            claim.count += waiting.take(MAX_CLAIMED - 1).count() as u32;
+            Claims::default().with("commands", claim)
+        });
+        self.driver.set_claims(claims.unwrap_or_default());
+        context.after(CLAIM_INTERVAL, Self::claim_share);
+    }
+}
