@@ -143,11 +143,27 @@ async fn run(flags: Flags, rest: Vec<String>) -> Result<ExitReason, Problem> {
     Ok(ExitReason::Asked)
 }
 
+/// The master's flags with which services and batches share the cluster, unless the user sets them.
+const SHARING_DEFAULTS: [&str; 2] = ["--preemption=true", "--idle_offer_timeout=10secs"];
+
 /// Returns the arguments of a daemon: those from the user that it supports, and those set by this
 /// program.
 fn arguments(program: &Program, rest: &[String], set: Vec<String>) -> Vec<String> {
     let given = rest.iter().filter(|flag| program.takes(flag)).cloned();
-    given.chain(set).collect()
+    let name = |flag: &str| {
+        flag.trim_start_matches("--no-")
+            .trim_start_matches('-')
+            .split('=')
+            .next()
+            .map(|it| it.replace('-', "_"))
+    };
+    let defaults = SHARING_DEFAULTS
+        .into_iter()
+        .filter(|it| program.takes(it) && rest.iter().all(|given| name(given) != name(it)));
+    given
+        .chain(defaults.map(str::to_owned))
+        .chain(set)
+        .collect()
 }
 
 /// Loads the flags of a daemon.

@@ -141,6 +141,12 @@ pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
     if machine.is_server() && machine.has(defaults::SCHEDULER_PORT) {
         files.push(flag("scheduler", "port", &SCHEDULER_PORT.to_string()));
     }
+    if machine.is_server() && machine.has(defaults::PREEMPTION) {
+        files.push(flag("master", "preemption", "true"));
+    }
+    if machine.is_server() && machine.has(defaults::IDLE_OFFERS) {
+        files.push(flag("master", "idle_offer_timeout", "10secs"));
+    }
     files.extend(zookeeper::configuration(machine));
     files
 }

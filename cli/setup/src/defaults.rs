@@ -26,9 +26,23 @@ pub(crate) const TASK_HOMES: NewDefault = NewDefault {
     name: "task-homes",
     effect: "New tasks get a HOME and their own /tmp, and only root reads /var/log/mesos.",
 };
+pub(crate) const PREEMPTION: NewDefault = NewDefault {
+    name: "preemption",
+    effect: "Commands of `mesos run` make way for services and jobs, and then run again.",
+};
+pub(crate) const IDLE_OFFERS: NewDefault = NewDefault {
+    name: "idle-offers",
+    effect: "A framework loses an offer after 10 seconds, if another one wants offers.",
+};
 
 /// All defaults of this release.
-pub const ALL: [NewDefault; 3] = [PROXY_USER, SCHEDULER_PORT, TASK_HOMES];
+pub const ALL: [NewDefault; 5] = [
+    PROXY_USER,
+    SCHEDULER_PORT,
+    TASK_HOMES,
+    PREEMPTION,
+    IDLE_OFFERS,
+];
 
 /// Returns the defaults of a new cluster.
 pub(crate) fn all() -> Adopted {

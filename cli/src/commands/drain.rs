@@ -297,7 +297,9 @@ pub(crate) async fn reactivate(cluster: &Cluster, agent: &Host) -> Result<(), Bo
         ..call(Type::ReactivateAgent)
     };
     send(cluster, call).await?;
-    print_text(&format!("{name} takes tasks again.\n"))
+    print_text(&format!(
+        "{name} takes tasks again.\n`mesos rebalance` moves instances back to it.\n"
+    ))
 }
 
 #[cfg(test)]

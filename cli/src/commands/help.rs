@@ -47,7 +47,7 @@ const GROUPS: [(&str, &str); 10] = [
     ("Run commands until they end", "run execute"),
     (
         "Operate machines",
-        "agents masters drain deactivate reactivate maintenance",
+        "agents masters drain deactivate reactivate rebalance maintenance",
     ),
     (
         "Share the cluster",
@@ -90,6 +90,7 @@ promote shop/web
 ps shop
 quota set eng --limit=cpus:8
 reactivate node1
+rebalance shop/web
 registry export /var/lib/mesos --output=registry.json
 remove shop/web
 reserve node1 db disk:1024

@@ -138,7 +138,9 @@ fn schedulers(facts: &Facts) -> Vec<Finding> {
 fn services(facts: &Facts) -> Vec<Finding> {
     let (mut down, mut short, mut crowded, mut count) = (Vec::new(), Vec::new(), Vec::new(), 0);
     let (mut closed, mut crashing) = (Vec::new(), Vec::new());
+    let (mut starved, mut uneven) = (Vec::new(), Vec::new());
     for status in &facts.survey.workloads {
+        starved.extend(status.is_starved.then(|| (status, status.summary.clone())));
         let Some(it) = status.availability else {
             continue;
         };
@@ -146,7 +148,9 @@ fn services(facts: &Facts) -> Vec<Finding> {
         let named = (status, format!("{}/{}", it.available, it.wanted));
         // Several agents may share a host. Earlier schedulers don't say what runs on each agent.
         let can_spread = !status.is_per_agent && status.name != proxy::NAME;
-        if can_spread && it.wanted > 1 && it.available > 1 && it.hosts == 1 {
+        if let Some(imbalance) = &status.imbalance {
+            uneven.push((status, imbalance.clone()));
+        } else if can_spread && it.wanted > 1 && it.available > 1 && it.hosts == 1 {
             crowded.push(named.clone());
         }
         closed.extend(status.port_fault.clone().map(|fault| (status, fault)));
@@ -177,6 +181,13 @@ fn services(facts: &Facts) -> Vec<Finding> {
     report(Level::Fail, "A published port may not work", &closed, why);
     report(Level::Warn, "Instances keep ending", &crashing, why);
     report(Level::Warn, "Short of instances", &short, why);
+    report(Level::Warn, "Waiting for room", &starved, why);
+    report(
+        Level::Warn,
+        "Unevenly spread",
+        &uneven,
+        "`mesos rebalance` moves the surplus.",
+    );
     let advice =
         "They fail together. Once another agent has room, `mesos restart NAME` spreads them.";
     report(Level::Warn, "All instances on one host", &crowded, advice);

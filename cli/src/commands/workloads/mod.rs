@@ -5,6 +5,7 @@ mod change;
 mod deploy;
 mod env_file;
 mod local_files;
+mod rebalance;
 mod rollout;
 mod secret;
 mod sources;
@@ -37,6 +38,8 @@ pub(super) enum Command {
     Scale(change::Scale),
     /// Replaces the instances of a service or a group by new ones.
     Restart(change::Restart),
+    /// Moves instances until services are evenly spread again.
+    Rebalance(rebalance::Rebalance),
     /// Rolls out the canaries' version of a service or group.
     Promote(change::Promote),
     /// Returns a service, job or group to an earlier version.
@@ -68,6 +71,7 @@ impl Command {
             Self::Remove(command) => (&command.name, true),
             Self::Abandon(command) => (&command.name, true),
             Self::Trigger(command) => (&command.name, true),
+            Self::Rebalance(rebalance::Rebalance { name: Some(name) }) => (name, true),
             Self::State(state::Command::Adopt { name, .. }) => (name, true),
             _ => return None,
         })
@@ -91,6 +95,7 @@ impl Command {
             Self::Remove(command) => command.run(scheduler).await,
             Self::Abandon(command) => command.run(scheduler).await,
             Self::Trigger(command) => command.run(scheduler).await,
+            Self::Rebalance(command) => command.run(scheduler).await,
             Self::Secret(command) => command.run(scheduler).await,
             Self::State(command) => command.run(scheduler).await,
         }
