@@ -140,6 +140,8 @@ pub async fn run_master(
     options.core.agent_reregister_timeout = plan.reregister_timeout;
     options.core.agent_restart_timeout = plan.restart_timeout;
     options.core.offer_timeout = plan.offer_timeout;
+    options.core.idle_offer_timeout = plan.idle_offer_timeout;
+    options.core.preemption = plan.preemption;
     let surroundings = master::Surroundings {
         world: scene.watched_world("master", &host),
         shown: flags.shown(),

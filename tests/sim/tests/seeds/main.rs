@@ -123,20 +123,22 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> 
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Runs `usual` seeds, or those that the environment names. From that number on, the `expected`
+/// Runs `usual` seeds, or the number in the environment over `divisor`. From the usual number on, the `expected`
 /// hardships must occur, and each rule must judge a case and keep to its ceiling.
 /// Prints how to repeat a seed that fails with the test `one`.
 fn run(
     simulate: fn(u64) -> Outcome,
     one: &str,
-    usual: u64,
+    (usual, divisor): (u64, u64),
     expected: &[&[&str]],
     ceilings: &[Ceiling],
 ) {
     start_logging();
     let began = Instant::now();
     let first = variable("SIM_FIRST").unwrap_or(0);
-    let seeds = Vec::from_iter(first..first + variable("SIM_SEEDS").unwrap_or(usual));
+    let seeds = Vec::from_iter(
+        first..first + variable("SIM_SEEDS").map_or(usual, |it| it.div_ceil(divisor)),
+    );
     let max_failures = variable("SIM_MAX_FAILURES").unwrap_or(MAX_FAILURES);
     let failures = Mutex::new(Vec::new());
     let hardships = Mutex::new(Hardships::new());
@@ -187,7 +189,7 @@ fn run(
 #[test]
 fn seeds() {
     let simulate = |seed| cluster::run(&Plan::new(seed), Seams::default(), false);
-    run(simulate, "one", SEEDS, &[&HARDSHIPS, &TEAMWORK], &[]);
+    run(simulate, "one", (SEEDS, 1), &[&HARDSHIPS, &TEAMWORK], &[]);
 }
 
 #[test]

@@ -55,6 +55,8 @@ pub struct MasterPlan {
     pub reregister_timeout: Duration,
     pub restart_timeout: Option<Duration>,
     pub offer_timeout: Option<Duration>,
+    pub idle_offer_timeout: Option<Duration>,
+    pub preemption: bool,
     pub storage: StoragePlan,
 }
 
@@ -271,6 +273,8 @@ impl Plan {
             reregister_timeout: millis(rng, 10_000, 60_000),
             restart_timeout: (seed % 5 == 4).then_some(Duration::from_secs(8)),
             offer_timeout: rng.random_bool(0.3).then(|| millis(rng, 2_000, 10_000)),
+            idle_offer_timeout: None,
+            preemption: false,
             storage: StoragePlan {
                 slow: choose(rng, &[0, 0, 100, 1_500]).pipe(Duration::from_millis),
                 fails: choose(rng, &[0.0, 0.0, 0.0, 0.05]),

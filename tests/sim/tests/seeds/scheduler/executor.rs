@@ -21,9 +21,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::task::{AbortHandle, spawn_local};
 
 use super::facts::{self, Fact};
-use super::proxy;
 use super::site::Site;
 use super::workloads::{Checks, Flaw, Program, Workload};
+use super::{proxy, rivals};
 use crate::events::Event;
 use crate::executor::SHUTDOWN_TIME;
 use crate::observer::Observer;
@@ -195,6 +195,10 @@ impl Executor {
             self.tasks.push(task.task_id.clone());
         }
         let task = &tasks[0];
+        if let Some(time) = rivals::task_time(task) {
+            self.say(TaskState::TaskRunning, context);
+            return Self::say_after(time, TaskState::TaskFinished, context);
+        }
         if self.site.is_broken(self.agent, self.observer.now()) {
             let failed = Fact::FailedLaunch((&task.task_id).into());
             self.observer.note(Event::Fact(failed));

@@ -84,6 +84,12 @@ pub enum Fact {
     Exported,
     /// The operator has stopped the schedulers, and has put that copy in the place of their state.
     Restored,
+    /// The master has passed on the launch of a rival's task, which is preemptible or not.
+    RivalSent(TaskId, AgentId, bool),
+    /// The master has sent a kill for such a task.
+    RivalKilled(TaskId),
+    /// A batch has ended. These commands have failed.
+    BatchEnded(Vec<String>),
     /// A new leader has read the state.
     TookOver,
     /// A daemon may not know what happens.
@@ -151,6 +157,8 @@ impl Fact {
             Self::Sickened(_) => "Sickened",
             Self::FailedLaunch(_) => "FailedLaunch",
             Self::FailedWrite => "FailedWrite",
+            Self::RivalKilled(_) => "RivalKilled",
+            Self::BatchEnded(_) => "BatchEnded",
             _ => return None,
         })
     }

@@ -11,7 +11,9 @@ mod host;
 mod operator;
 mod plan;
 mod proxy;
+mod rivals;
 mod rules;
+mod shared;
 mod site;
 mod store;
 mod truth;
@@ -94,7 +96,7 @@ fn seeds() {
     crate::run(
         simulate,
         "scheduler::one",
-        SEEDS,
+        (SEEDS, 1),
         &[&FAULTS, &WORK],
         &rules::CEILINGS,
     );
@@ -102,12 +104,17 @@ fn seeds() {
 
 #[test]
 fn one() {
+    trace(Plan::new);
+}
+
+/// Runs the seed in `SIM_SEED`, and prints all events.
+fn trace(draw: fn(u64) -> Plan) {
     let Some(seed) = variable("SIM_SEED") else {
         println!("SIM_SEED says which");
         return;
     };
     start_logging();
-    let plan = Plan::new(seed);
+    let plan = draw(seed);
     println!("{plan}");
     let outcome = cluster::run(&plan, Seams::default(), true);
     assert!(outcome.violations.is_empty(), "{:#?}", outcome.violations);

@@ -202,6 +202,10 @@ impl Operator {
                     .await
                     .ok()?;
             }
+            Action::Rebalance(workload) => {
+                self.call("POST", path("rebalance", workload, "")).await?;
+                self.note_success("Rebalance");
+            }
             Action::AwaitCanary(workload) => {
                 for _ in 0..CANARY_ATTEMPTS {
                     let status = self.call("GET", path("workloads", workload, "")).await;

@@ -1,6 +1,7 @@
 //! Draws a simulation from its seed: the cluster, the workloads, the operator's work and the faults.
 
 mod late_work;
+mod sharing;
 
 use std::fmt;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use zookeeper::model::Settings;
 
+use super::rivals::Rival;
 use super::workloads::{Checks, Flaw, Form, Job, Layout, Publish, Service, Trigger, Workload};
 use crate::faults::{self, Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
 use crate::plan::{AgentPlan, Chore, Members, choose, millis};
@@ -42,6 +44,8 @@ pub struct Plan {
     pub lasting: Option<Lasting>,
     /// The workload whose group has a role of its own, with a quota.
     pub team: Option<usize>,
+    /// The other frameworks.
+    pub rivals: Vec<Rival>,
 }
 
 /// Something that the operator does. Workloads and agents are identified by their numbers.
@@ -55,6 +59,7 @@ pub enum Action {
     Grow(usize),
     Scale(usize, u32),
     Rollback(usize),
+    Rebalance(usize),
     /// Waits a while for a service's canaries to become available.
     AwaitCanary(usize),
     /// Promotes a service's canaries, whether or not they are available.
@@ -110,6 +115,7 @@ impl Plan {
             late_faults: Vec::new(),
             lasting: None,
             team: None,
+            rivals: Vec::new(),
             cluster,
         };
         plan.add_actions(rng);
@@ -621,6 +627,7 @@ impl fmt::Display for Plan {
         for action in &self.actions {
             writeln!(f, "{action:?}")?;
         }
+        writeln!(f, "rivals: {:?}", self.rivals)?;
         writeln!(f, "late: {:?}", self.late_actions)?;
         writeln!(f, "late faults: {:?}", self.late_faults)?;
         cluster

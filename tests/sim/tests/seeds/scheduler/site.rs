@@ -19,7 +19,7 @@ use super::facts::Fact;
 use super::plan::Plan;
 use super::store::Disk;
 use super::workloads::Program;
-use super::{executor, host, operator};
+use super::{executor, host, operator, rivals};
 use crate::events::Event;
 use crate::faults::{self, Kind};
 use crate::hosts::Scene;
@@ -103,6 +103,12 @@ impl Site {
             sim.host(name.clone(), move || {
                 let scheduler = host::run(number, disk.clone(), site.clone(), scene.clone());
                 scene.timing.clone().run(name.clone(), scheduler)
+            });
+        }
+        for (number, rival) in self.plan.rivals.iter().copied().enumerate() {
+            let scene = scene.clone();
+            sim.host(rivals::host(number), move || {
+                rivals::run(number, rival, scene.clone())
             });
         }
         let (site, scene) = (self.clone(), scene.clone());

@@ -364,8 +364,12 @@ impl Truth {
             && !self.tasks_of(workload).any(Task::runs)
     }
 
-    /// Returns whether the filler has ever been asked for.
+    /// Returns whether the cluster may have been full.
     pub fn was_filled(&self) -> bool {
+        !self.plan.rivals.is_empty() || self.has_had_filler()
+    }
+
+    pub fn has_had_filler(&self) -> bool {
         let mut workloads = self.plan.workloads.iter().zip(&self.wishes);
         workloads.any(|(it, wishes)| it.layout() == Some(Layout::Filler) && !wishes.is_empty())
     }
@@ -616,6 +620,9 @@ impl Truth {
             | Fact::Probed(_)
             | Fact::Exported
             | Fact::TookOver
+            | Fact::RivalSent(..)
+            | Fact::RivalKilled(_)
+            | Fact::BatchEnded(_)
             | Fact::FailedCheck(_) => {}
         }
     }

@@ -10,8 +10,10 @@ mod doubt;
 mod gates;
 mod once;
 mod places;
+mod preemption;
 mod requests;
 mod restores;
+mod room;
 mod spread;
 mod versions;
 mod waits;
@@ -27,12 +29,14 @@ use messages::internal::{
     StatusUpdateMessage,
 };
 use messages::v1::{TaskInfo, TaskState};
+use model::claims::{PREEMPTIBLE_LABEL, has_label};
 use model::ids::{AgentId, OfferId, TaskId};
 use model::task_state::TaskStateExt as _;
 use serde_json::Value;
 
 use super::facts::{self, Fact, Launch};
 use super::plan::{Lasting, Plan};
+use super::rivals::is_rival;
 use super::truth::Truth;
 use crate::auditor::Sight;
 use crate::cases::Ceiling;
@@ -57,6 +61,9 @@ pub const CEILINGS: [Ceiling; 13] = [
     ("versions", 5.0),
     ("waits", 12.0),
 ];
+
+/// The same for the rules that only rivals put to the test.
+pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 100.0), ("room", 100.0)];
 
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
@@ -111,7 +118,7 @@ pub struct Rules {
     pub are_late_faults_due: bool,
     /// The operator's latest look at the status.
     pub report: Option<Report>,
-    all: [Box<dyn Rule>; CEILINGS.len()],
+    all: [Box<dyn Rule>; CEILINGS.len() + CEILINGS_WITH_RIVALS.len()],
     next_look: Duration,
 }
 
@@ -139,6 +146,8 @@ impl Rules {
                 Box::new(waits::Waits),
                 Box::new(clocks::Clocks::default()),
                 Box::new(requests::Requests::default()),
+                Box::new(room::Room::default()),
+                Box::new(preemption::Preemption::default()),
             ],
             next_look: Duration::ZERO,
         }
@@ -220,6 +229,7 @@ impl Rules {
         } else if let Some(KillTaskMessage { task_id, .. }) = message.downcast_ref() {
             let task = instance(task_id).filter(|it| it.killed.is_none());
             facts.extend(task.map(|it| Fact::KillSent(it.launch.task.clone())));
+            facts.extend(is_rival(&task_id.value).then(|| Fact::RivalKilled(task_id.into())));
         } else if let Some(StatusUpdateMessage { update, .. }) = message.downcast_ref()
             && let Some(task) = instance(&update.status.task_id)
                 .filter(|it| it.started.is_none() && it.ended.is_none())
@@ -248,5 +258,20 @@ fn launches(tasks: &[TaskInfo]) -> Vec<Event> {
         .map(|it| ((&it.task_id).into(), (&it.agent_id).into()));
     let accepted = Event::Accepted(0, OfferId::from(""), ids.collect(), 0.0);
     let sent = Launch::of(tasks).map(|it| Event::Fact(Fact::Sent(it)));
-    [accepted].into_iter().chain(sent).collect()
+    let of_rivals = tasks
+        .iter()
+        .filter(|it| is_rival(&it.task_id.value))
+        .map(|it| {
+            let is_preemptible = has_label(it.labels.as_ref(), PREEMPTIBLE_LABEL);
+            Event::Fact(Fact::RivalSent(
+                (&it.task_id).into(),
+                (&it.agent_id).into(),
+                is_preemptible,
+            ))
+        });
+    [accepted]
+        .into_iter()
+        .chain(sent)
+        .chain(of_rivals)
+        .collect()
 }

@@ -1,0 +1,134 @@
+//! Only preemptible tasks are killed, and only for a launch. Every batch ends, and no command fails for its preemption
+//! or finishes twice.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use messages::v1::TaskState;
+use model::{AgentId, TaskId};
+
+use super::{Expectation, Report, Rule};
+use crate::events::Event;
+use crate::scheduler::facts::Fact;
+use crate::scheduler::rivals::{Manner, is_rival};
+use crate::scheduler::truth::{LAG, Truth};
+
+/// Time from a preemption until the launch for which it has made room.
+const USED_WITHIN: Duration = Duration::from_secs(20);
+
+const DISTURBED: &str = "the daemons were disturbed";
+
+#[derive(Default)]
+pub struct Preemption {
+    /// The agent of each rival's task, and whether it is preemptible.
+    tasks: BTreeMap<TaskId, (AgentId, bool)>,
+    /// The commands whose latest task was preempted.
+    preempted: BTreeSet<String>,
+    finished: BTreeSet<String>,
+    /// The preemptions that no launch has followed yet, with their times.
+    unused: BTreeMap<TaskId, Duration>,
+    ended_batches: usize,
+}
+
+fn command_of(task: &TaskId) -> String {
+    task.as_str()
+        .split('.')
+        .next()
+        .unwrap_or_default()
+        .to_owned()
+}
+
+impl Preemption {
+    fn check_kill(&mut self, task: &TaskId, truth: &Truth) -> Option<String> {
+        let (agent, is_preemptible) = self.tasks.remove(task)?;
+        let excuses = [(
+            truth.unreachable.contains(&agent),
+            "a batch may kill a task that it has given up",
+        )];
+        truth.judges("preemption", &excuses).then_some(())?;
+        self.preempted.insert(command_of(task));
+        self.unused.insert(task.clone(), truth.now);
+        (!is_preemptible || !truth.plan.cluster.master.preemption)
+            .then(|| format!("{task} was killed, and may not be"))
+    }
+}
+
+impl Rule for Preemption {
+    fn name(&self) -> &'static str {
+        "preemption"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Fact(Fact::RivalSent(task, agent, is_preemptible)) => {
+                self.tasks
+                    .insert(task.clone(), (agent.clone(), *is_preemptible));
+                self.preempted.remove(&command_of(task));
+            }
+            Event::Fact(Fact::RivalKilled(task)) => return self.check_kill(task, truth),
+            Event::Accepted(_, _, tasks, _) if tasks.iter().any(|it| !is_rival(it.0.as_str())) => {
+                self.unused.clear()
+            }
+            Event::Said {
+                task,
+                state: TaskState::TaskFinished,
+                ..
+            } if is_rival(task.as_str()) && !self.finished.insert(command_of(task)) => {
+                let excuses = [(
+                    !truth.is_calm_since(Duration::ZERO),
+                    "a result may be lost with its agent",
+                )];
+                return truth
+                    .judges("preemption", &excuses)
+                    .then(|| format!("{task} is the second to finish its command"));
+            }
+            Event::Fact(Fact::BatchEnded(failed)) => {
+                self.ended_batches += 1;
+                let is_own_fault = failed.iter().all(|it| !self.preempted.contains(it));
+                let excuses = [(
+                    !failed.is_empty() && is_own_fault && !truth.is_calm_since(Duration::ZERO),
+                    DISTURBED,
+                )];
+                return (truth.judges("preemption", &excuses) && !failed.is_empty())
+                    .then(|| format!("{failed:?} have failed"));
+            }
+            _ => {}
+        }
+        None
+    }
+
+    fn look(&mut self, truth: &Truth) -> Option<String> {
+        let (task, at) = self
+            .unused
+            .iter()
+            .find(|it| *it.1 + USED_WITHIN < truth.now)
+            .map(|it| (it.0.clone(), *it.1))?;
+        self.unused.remove(&task);
+        let since = at.saturating_sub(LAG);
+        let requests = truth.wishes.iter().flatten().map(|it| it.asked);
+        let drains = truth.agents.iter().filter_map(|it| it.drained);
+        let excuses = [
+            (!truth.is_calm_since(since), DISTURBED),
+            (
+                requests
+                    .chain(truth.replaced.values().copied())
+                    .chain(drains)
+                    .any(|it| it + truth.plan.cluster.latency * 10 >= at),
+                "a later change may have cancelled the launch",
+            ),
+        ];
+        truth
+            .judges("preemption", &excuses)
+            .then(|| format!("{task} was killed at {at:?}, and nothing was launched"))
+    }
+
+    fn unmet(&self, expectation: &Expectation, _: &Report, truth: &Truth) -> Option<String> {
+        let batches = truth
+            .plan
+            .rivals
+            .iter()
+            .filter(|it| matches!(it.manner, Manner::Batch { .. }));
+        (expectation.despite.is_none() && self.ended_batches < batches.count())
+            .then(|| "a batch has not ended".to_owned())
+    }
+}

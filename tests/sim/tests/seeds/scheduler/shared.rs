@@ -1,0 +1,97 @@
+//! The scheduler's seeds with rivals: batches and other frameworks fill the cluster. All rules apply.
+
+use master_core::allocator::Input;
+use messages::internal::{KillTaskMessage, RunTaskMessage};
+
+use super::plan::Plan;
+use super::{cluster, rivals, rules};
+use crate::seams::Fate::{self, Passes, Vanishes};
+use crate::seams::{Bug, Memory, Seam, Seams};
+
+const SEEDS: u64 = 100;
+
+/// These seeds take longer, so a run has only one for this many of the others.
+const DIVISOR: u64 = 10;
+
+const EXPECTED: [&str; 5] = [
+    "BatchEnded",
+    "Crash of framework",
+    "Crash of master",
+    "Rebalance",
+    "RivalKilled",
+];
+
+#[test]
+fn seeds() {
+    let simulate = |seed| cluster::run(&Plan::with_rivals(seed), Seams::default(), false);
+    crate::run(
+        simulate,
+        "scheduler::shared::one",
+        (SEEDS, DIVISOR),
+        &[&EXPECTED],
+        &rules::CEILINGS_WITH_RIVALS,
+    );
+}
+
+#[test]
+fn one() {
+    super::trace(Plan::with_rivals);
+}
+
+fn holds_no_room(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    match seam {
+        Seam::Message(_, message)
+            if matches!(
+                message.downcast_ref(),
+                Some(Input::UpdateEarmarks(_) | Input::UpdateUrgentNeeds(_))
+            ) =>
+        {
+            Vanishes
+        }
+        _ => Passes,
+    }
+}
+
+fn preempts_nothing(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    match seam {
+        Seam::Message(_, message)
+            if message
+                .downcast_ref::<KillTaskMessage>()
+                .is_some_and(|it| rivals::is_rival(&it.task_id.value)) =>
+        {
+            Vanishes
+        }
+        _ => Passes,
+    }
+}
+
+/// The rules see tasks without the label, which the master takes for preemptible.
+fn preempts_anything(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Message(_, message) = seam
+        && let Some(RunTaskMessage { task, .. }) = message.downcast_mut()
+    {
+        task.labels
+            .take_if(|_| rivals::is_rival(&task.task_id.value));
+    }
+    Passes
+}
+
+#[test]
+fn planted_bugs_are_found() {
+    let bugs: [(Bug, &str); 3] = [
+        (holds_no_room, "room"),
+        (preempts_nothing, "room"),
+        (preempts_anything, "preemption"),
+    ];
+    let found = crate::in_parallel(&bugs, |(bug, rule)| {
+        let mut calm = (0..1000)
+            .filter(|it| Plan::with_rivals(*it).cluster.faults.len() < 3)
+            .take(SEEDS as usize);
+        calm.find(|seed| {
+            let outcome = cluster::run(&Plan::with_rivals(*seed), Seams::with(*bug, *seed), false);
+            outcome.violations.iter().any(|it| it.starts_with(rule))
+        })
+    });
+    println!("found by the seeds {found:?}");
+    assert!(!found.contains(&None));
+}
