@@ -170,7 +170,7 @@ impl Master {
     }
 }
 
-fn metric(master: Peer, name: &str, timeout: Duration) -> Result<Option<f64>> {
+pub fn metric(master: Peer, name: &str, timeout: Duration) -> Result<Option<f64>> {
     let mut body = Vec::new();
     Connection::open(master, timeout)?.get("/metrics/snapshot", &mut body)?;
     let all: serde_json::Value = serde_json::from_slice(&body)?;
@@ -231,7 +231,7 @@ pub fn wait_for_listener(address: SocketAddr) -> Result<()> {
 
 /// Returns the command for a daemon of this project, which must be in the same folder as this
 /// program.
-fn program(name: &str, port: u16) -> Result<Command> {
+pub fn program(name: &str, port: u16) -> Result<Command> {
     let path = std::env::current_exe()?.with_file_name(name);
     if !path.exists() {
         return Err(format!("{} is missing: build it first", path.display()).into());

@@ -259,7 +259,7 @@ pub fn open(
     Ok((events, calls))
 }
 
-fn subscription(name: &str) -> call::Subscribe {
+pub fn subscription(name: &str) -> call::Subscribe {
     call::Subscribe {
         framework_info: v1::FrameworkInfo {
             user: "root".to_owned(),

@@ -25,9 +25,17 @@ const WARM_UP_TIME: Duration = Duration::from_secs(5);
 const MEASURED_TIME: Duration = Duration::from_secs(20);
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
+    measure(&prepare(side)?)
+}
+
+pub(super) fn prepare(side: Side<'_>) -> Result<Master> {
     let master = Master::start(side)?;
     agents::join(&master, AGENTS, 0)?;
     set_quotas(&master)?;
+    Ok(master)
+}
+
+pub(super) fn measure(master: &Master) -> Result<Figures> {
     let start = Instant::now() + WARM_UP_TIME;
     let address = master.address;
     let frameworks: Vec<_> = (0..FRAMEWORKS)

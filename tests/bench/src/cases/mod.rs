@@ -3,6 +3,7 @@
 mod agent_launch;
 mod agent_recover;
 mod allocate;
+mod claims;
 mod closed;
 mod cluster_busy;
 mod failover;
@@ -14,6 +15,7 @@ pub mod messages;
 mod proxy_forward;
 mod run_batch;
 mod scheduler_deploy;
+mod share;
 mod state_read;
 mod task_latency;
 mod task_rate;
@@ -89,6 +91,18 @@ pub const CASES: &[Case] = &[
         about: "run.batch on an agent with cgroups/cpu and cgroups/mem, which needs root",
         has_reference: false,
         run: run_batch::run_isolated,
+    },
+    Case {
+        name: "share",
+        about: "services and jobs beside a batch that fills the cluster, and on two fixed halves",
+        has_reference: false,
+        run: share::run,
+    },
+    Case {
+        name: "claims",
+        about: "task.rate and allocate with 1,000 open claims, and without",
+        has_reference: false,
+        run: claims::run,
     },
     Case {
         name: "closed",

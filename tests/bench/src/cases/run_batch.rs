@@ -118,7 +118,7 @@ fn hyperqueue(folder: &Path, commands: usize) -> Result<Figures> {
 }
 
 /// Runs a program to its end, and returns its output if it succeeds.
-fn output(command: &mut Command) -> Result<String> {
+pub(super) fn output(command: &mut Command) -> Result<String> {
     let output = command.stdin(Stdio::null()).output()?;
     if !output.status.success() {
         let (program, error) = (command.get_program(), &output.stderr);

@@ -11,7 +11,7 @@ use crate::report::{Figures, processor_time};
 use crate::scheduler::Scheduler;
 
 const AGENTS: usize = 200;
-const TASKS: usize = 40_000;
+pub(super) const TASKS: usize = 40_000;
 const TASKS_PER_OFFER: usize = 20;
 
 pub fn run(side: Side<'_>) -> Result<Figures> {
