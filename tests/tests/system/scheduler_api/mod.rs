@@ -17,6 +17,7 @@ mod pages;
 mod pods;
 mod published_ports;
 mod routes;
+mod sharing;
 mod teams;
 mod volumes;
 

@@ -17,6 +17,7 @@ fn each_gets_what_was_granted_and_nothing_else() {
     publish_a_web_site(&office);
     look_at_a_task_of_another_user(&office);
     use_a_home(&office);
+    deploy_beside_a_batch(&office);
     revoke_a_pipeline(&office);
     delete_a_team(&office);
     change_the_schedulers_user(&office);
@@ -210,6 +211,17 @@ fn use_a_home(office: &Office) {
         "mesos trigger shop/probe; echo '{probe}' | mesos exec shop/web sh"
     ));
     server.run("[ ! -e /tmp/of-task ]");
+}
+
+fn deploy_beside_a_batch(office: &Office) {
+    let (server, laptop) = (office.server(), office.laptop());
+    server.run(
+        "systemd-run --unit=batch mesos run --name=batch --array=1-4 --cpus=3 'exec sleep 100{}'",
+    );
+    server.wait_until("[ $(pgrep -cxf 'sleep 100[1-4]') = 2 ]");
+    laptop.run(&deploy_site("shop/large", "cpus: 3"));
+    laptop.run("mesos remove shop/large");
+    server.run("journalctl -u mesos-master | grep 'preempting a task'; systemctl stop batch");
 }
 
 fn revoke_a_pipeline(office: &Office) {
