@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::services::Service;
+
 /// The names of the defaults that a cluster has. A later release may have added unknown ones.
 pub type Adopted = BTreeSet<String>;
 
@@ -47,4 +49,13 @@ pub const ALL: [NewDefault; 5] = [
 /// Returns the defaults of a new cluster.
 pub(crate) fn all() -> Adopted {
     ALL.iter().map(|it| it.name.to_owned()).collect()
+}
+
+/// Returns the daemons that must restart when a default is adopted.
+pub(crate) fn readers(name: &str) -> &'static [Service] {
+    if [PREEMPTION.name, IDLE_OFFERS.name].contains(&name) {
+        &[Service::Master]
+    } else {
+        &[Service::Scheduler, Service::Agent]
+    }
 }

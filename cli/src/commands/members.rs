@@ -185,7 +185,7 @@ async fn set_name(name: String, is_certified: bool) -> Result<(), Box<dyn Error>
 #[derive(Debug, Args)]
 #[command(after_help = "Example: mesos defaults --adopt=task-homes")]
 pub(crate) struct Defaults {
-    /// Gives this setting to all machines, for good. Their schedulers and agents restart, and tasks go on.
+    /// Gives this setting to all machines, for good. The daemons that read it restart, and tasks go on.
     #[arg(long, value_name = "NAME")]
     adopt: Option<String>,
 }

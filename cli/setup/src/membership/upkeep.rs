@@ -17,7 +17,7 @@ use crate::files::File;
 use crate::machine::{Cluster, Machine};
 use crate::protocol::{Call, Grant};
 use crate::services::{Service, has_systemd, systemctl};
-use crate::{Result, config, list, now, teams, upgrade};
+use crate::{Result, config, defaults, list, now, teams, upgrade};
 
 /// Time between looks at the clock and, on a server, at the roster.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -69,15 +69,14 @@ fn write(machine: &mut Machine, grant: &Grant, cluster: Option<&Cluster>) -> Res
 
 /// Changes the machine's settings for the defaults in a grant, and restarts the daemons that read them.
 fn adopt_defaults(mut machine: Machine, grant: &Grant) -> Result<Machine> {
+    let new = grant.defaults.difference(&machine.defaults);
+    let readers: Vec<_> = new.flat_map(|it| defaults::readers(it)).copied().collect();
     machine.defaults.extend(grant.defaults.iter().cloned());
     for change in upgrade::apply(&machine)? {
         warn!("{change}");
     }
     if has_systemd() {
-        systemctl(
-            "try-restart --no-block",
-            &[Service::Scheduler, Service::Agent],
-        )?;
+        systemctl("try-restart --no-block", &readers)?;
     }
     machine.save()?;
     Ok(machine)
