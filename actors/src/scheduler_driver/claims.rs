@@ -5,22 +5,26 @@ use model::claims::{ADDRESS, ClaimReport, Claims};
 use model::{AgentId, ExecutorId};
 use tracing::warn;
 
-use super::call_result::Caller;
+use super::call_result::{CallId, Caller};
 use super::driver::SchedulerDriver;
 
 #[derive(Debug, Default)]
 pub(super) struct Claimer {
     claims: Claims,
     is_unsent: bool,
-    /// Whether a message is unanswered. A master that doesn't know claims never answers.
-    awaits_report: bool,
+    /// The call whose report has not arrived. A master that doesn't know claims never sends one.
+    unanswered: Option<CallId>,
     report: ClaimReport,
 }
 
 impl Claimer {
     pub(super) fn begin_session(&mut self) {
-        (self.is_unsent, self.awaits_report) = (self.claims != Claims::default(), false);
+        (self.is_unsent, self.unanswered) = (self.claims != Claims::default(), None);
         self.report = ClaimReport::default();
+    }
+
+    pub(super) fn record_refusal(&mut self, call: CallId) {
+        self.is_unsent |= self.unanswered.take_if(|it| *it == call).is_some();
     }
 
     /// Records the master's answer. Returns it if it differs from the one before.
@@ -29,7 +33,7 @@ impl Claimer {
             warn!(%error, "can't read the master's answer to claims");
             ClaimReport::default()
         });
-        self.awaits_report = false;
+        self.unanswered = None;
         self.is_unsent |= !self.claims.claims.is_empty() || !report.claims.is_empty();
         if let Some(error) = &report.error
             && report.error != self.report.error
@@ -59,7 +63,7 @@ impl SchedulerDriver {
     /// Sends the claims if that is due. If the call fails, the master's next event brings another attempt.
     pub(super) fn send_claims(&mut self) {
         if !self.claimer.is_unsent
-            || self.claimer.awaits_report
+            || self.claimer.unanswered.is_some()
             || self.is_leaving
             || !self.is_subscribed()
         {
@@ -77,8 +81,8 @@ impl SchedulerDriver {
             message,
             ..Call::default()
         };
-        if self.send_call(Caller::Driver, call).is_ok() {
-            (self.claimer.is_unsent, self.claimer.awaits_report) = (false, true);
+        if let Ok(id) = self.send_call(Caller::Driver, call) {
+            (self.claimer.is_unsent, self.claimer.unanswered) = (false, Some(id));
         }
     }
 }

@@ -228,7 +228,10 @@ fn answered<A: SchedulerActor>(
     }
     match caller {
         Caller::Framework => actor.answered(call, *status, text, context),
-        Caller::Driver if *status != 202 => warn!(status, text, "the master refuses a call"),
+        Caller::Driver if *status != 202 => {
+            warn!(status, text, "the master refuses a call");
+            driver.claimer.record_refusal(call);
+        }
         Caller::Driver => {}
     }
     if let Some(reason) = Core::session_end_of(*status, text) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use imbl::OrdMap;
 use messages::protocol::AgentToMaster;
@@ -75,6 +76,8 @@ pub struct Master {
 pub(crate) struct Sweeps {
     pub(crate) of_offers: bool,
     pub(crate) of_places: bool,
+    /// The frameworks that have lately lost an idle offer, each with the latest such time.
+    pub(crate) idle_frameworks: BTreeMap<FrameworkId, Duration>,
 }
 
 /// The numbers of the next IDs.

@@ -77,7 +77,7 @@ impl Commands {
                 .sum::<u64>()
                 / 1000;
             lines.push(format!(
-                "Runs that were preempted and repeated: {preemptions}, after {seconds} s in all."
+                "Runs that were preempted and repeated: {preemptions}, with {seconds} s of work lost."
             ));
         }
         // The master remembers the later ones.

@@ -85,6 +85,10 @@ impl Agent {
         &self.total
     }
 
+    pub(super) fn headroom(&self) -> &Quantities {
+        &self.headroom
+    }
+
     pub(super) fn has_gpus(&self) -> bool {
         self.has_gpus
     }

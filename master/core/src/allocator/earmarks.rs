@@ -17,16 +17,10 @@ use super::slots::Slot;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Earmarks {
     by_agent: BTreeMap<AgentId, Vec<Earmark>>,
-    /// Sum of all earmarks.
-    total: Quantities,
     urgent: BTreeMap<FrameworkId, BTreeMap<Role, Quantities>>,
 }
 
 impl Earmarks {
-    pub(super) fn total(&self) -> &Quantities {
-        &self.total
-    }
-
     pub(super) fn set_urgent(&mut self, message: UpdateUrgentNeeds) {
         if message.needs.is_empty() {
             self.urgent.remove(&message.framework_id);
@@ -35,9 +29,9 @@ impl Earmarks {
         }
     }
 
-    /// Returns the free resources of an agent that are earmarked before those of a framework, or with `None` all that
-    /// are. The amounts in `spared` stay free in any case. Returns `None` if the agent has no earmarks.
-    pub(super) fn before(
+    /// Returns the free resources that earlier earmarks keep from a claimant, or that all keep from other frameworks.
+    /// The amounts in `spared` stay free in any case. Returns `None` if the agent has no earmarks.
+    pub(super) fn withheld_from(
         &self,
         framework: Option<&FrameworkId>,
         agent: &Agent,
@@ -85,16 +79,25 @@ impl Allocator {
         if let Some(slot) = self.agents.slot(&agent_id) {
             self.marks.agent(slot);
         }
-        let all = &mut self.earmarks;
-        for old in all.by_agent.remove(&agent_id).unwrap_or_default() {
-            all.total -= &old.amounts;
+        if earmarks.is_empty() {
+            self.earmarks.by_agent.remove(&agent_id);
+        } else {
+            self.earmarks.by_agent.insert(agent_id, earmarks);
         }
-        for new in &earmarks {
-            all.total += &new.amounts;
+    }
+
+    /// Returns the sum of the earmarked amounts that are free.
+    pub(super) fn free_earmarked(&self) -> Quantities {
+        let mut sum = Quantities::new();
+        for (id, earmarks) in &self.earmarks.by_agent {
+            if let Some(agent) = self.agents.slot(id).and_then(|it| self.agents.get(it)) {
+                let wanted = earmarks
+                    .iter()
+                    .fold(Quantities::new(), |sum, it| sum + &it.amounts);
+                sum += &super::smaller(wanted, agent.headroom());
+            }
         }
-        if !earmarks.is_empty() {
-            all.by_agent.insert(agent_id, earmarks);
-        }
+        sum
     }
 
     /// Returns the clients that get a turn on an agent before all others, in their order.

@@ -135,7 +135,7 @@ impl Allocator {
         }
         let earmarked = self
             .earmarks
-            .before(Some(&framework.id), agent, &Quantities::new());
+            .withheld_from(Some(&framework.id), agent, &Quantities::new());
         if let Some(earmarked) = earmarked.filter(|it| !it.is_empty()) {
             offered = format!(
                 "{offered}; another framework has claimed {}",

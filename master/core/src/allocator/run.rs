@@ -37,6 +37,9 @@ struct Run {
     limits_borrowing: bool,
     /// See [`quota::chop`].
     rotation: usize,
+    /// Free amounts that are no headroom once the claimants have had their turns. Otherwise others would take the real
+    /// headroom, and guarantees would keep the earmarks from their claimants.
+    earmarked: Quantities,
     offers: Vec<Offered>,
 }
 
@@ -82,6 +85,9 @@ impl Allocator {
         looks.shuffle(rng);
         for (agent, _) in &looks {
             self.meet_claims(&mut run, *agent, rng);
+        }
+        if self.accounts.has_unmet_guarantees() {
+            run.earmarked = self.free_earmarked();
         }
         for (agent, look) in &looks {
             self.share(&mut run, *agent, look, rng);
@@ -219,13 +225,7 @@ impl Allocator {
         };
         let mut left = Left::new(agent, run.shared.get(&slot));
         left.set_aside(self.earmarked(agent, audience));
-        let mut free = self.free.clone();
-        // If earmarks counted as headroom, others would take the real headroom, and the claimant could have nothing.
-        if self.accounts.has_unmet_guarantees()
-            && matches!(audience, Audience::Anyone | Audience::Relieved(_))
-        {
-            free -= self.earmarks.total();
-        }
+        let mut free = self.free.clone() - &run.earmarked;
         while !left.is_empty()
             && let Some(role) = turns.next_role(&mut self.roles, rng)
         {
@@ -265,7 +265,7 @@ impl Allocator {
             Audience::Anyone | Audience::Relieved(_) => (None, &Quantities::new()),
         };
         self.earmarks
-            .before(claimant.map(|it| &it.id), agent, spared)
+            .withheld_from(claimant.map(|it| &it.id), agent, spared)
     }
 
     /// Returns what a role may have of an agent's resources, and the amounts that quota holds back.

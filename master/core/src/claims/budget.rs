@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use model::claims::{Claim, ClaimState, ClaimStatus};
 use model::{Quantities, Role};
+use runtime_core::Time;
 
 use crate::master::Master;
 use crate::quotas::Quotas;
@@ -19,10 +20,11 @@ pub(super) struct Budget<'a> {
     ending: BTreeMap<Role, Quantities>,
     /// The unreserved resources of the cluster that no task uses. Only known if there are guarantees.
     unused: Quantities,
+    is_paused: bool,
 }
 
 impl<'a> Budget<'a> {
-    pub(super) fn new(master: &'a Master) -> Self {
+    pub(super) fn new(master: &'a Master, now: Time) -> Self {
         let (quotas, mut consumed) = (&master.quotas, BTreeMap::new());
         if !quotas.is_empty() {
             consumed = master.snapshot().consumed_scalars();
@@ -33,6 +35,7 @@ impl<'a> Budget<'a> {
             consumed,
             ending: BTreeMap::new(),
             unused: Quantities::new(),
+            is_paused: !quotas.is_empty() && awaits_agents(master, now),
         };
         if quotas.values().any(|it| !it.guarantees.is_empty()) {
             for agent in master
@@ -59,6 +62,11 @@ impl<'a> Budget<'a> {
     /// unused resources. The rest must come from tasks that end, since guarantees keep some resources unused.
     pub(super) fn admit(&self, claim: &Claim) -> Result<Quantities, ClaimStatus> {
         let refuse = |message| Err(ClaimStatus::new(ClaimState::OverQuota, message));
+        if self.is_paused {
+            return refuse(
+                "to enforce quota, the new master waits for more agents to return".to_owned(),
+            );
+        }
         let (unmet, mut allowed) = (self.unmet_beside(&claim.role), claim.needs.clone());
         for (name, amount) in claim.needs.iter() {
             for role in lineage(&claim.role) {
@@ -70,6 +78,13 @@ impl<'a> Budget<'a> {
                         "the quota of role '{role}' limits {name} to {limit}"
                     ));
                 }
+            }
+            let guarantee = self
+                .quotas
+                .get(&claim.role)
+                .map(|it| it.guarantees.get(name));
+            if Some(self.consumed(&claim.role).get(name) + amount) <= guarantee {
+                continue;
             }
             let (unmet, unused) = (unmet.get(name), self.unused.get(name));
             if unmet > unused {
@@ -140,4 +155,15 @@ impl<'a> Budget<'a> {
 
 fn lineage(role: &Role) -> impl Iterator<Item = Role> {
     [role.clone()].into_iter().chain(role.ancestors())
+}
+
+/// Returns whether too few agents have returned since the election for the allocator to enforce quota.
+fn awaits_agents(master: &Master, now: Time) -> bool {
+    let (agents, config) = (master.agents.view(), &master.config);
+    let needed = (master.recovered_agents as f64 * config.agent_recovery_factor) as usize;
+    !agents.recovered().is_empty()
+        && agents.registered().len() < needed
+        && master
+            .elected
+            .is_some_and(|it| now.since(it) < config.allocator_recovery_timeout)
 }

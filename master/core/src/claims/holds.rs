@@ -19,7 +19,7 @@ pub(crate) struct Hold {
 
 #[derive(Debug, Clone)]
 pub(crate) enum Purpose {
-    /// The first refusal of the place of a task that has ended, or without a task, of an agent that has joined.
+    /// Resources that are kept after a task has ended, or on a new agent if `task` is `None`.
     Place {
         task: Option<TaskId>,
         until: Duration,
@@ -56,6 +56,10 @@ impl Hold {
             Purpose::Place { .. } => (Precedence::Place, self.since),
             Purpose::Claim { is_urgent, .. } => (Precedence::of_claim(is_urgent), self.since),
         }
+    }
+
+    pub(super) fn is_place_of(&self, framework: &FrameworkId) -> bool {
+        self.earmark.framework_id == *framework && matches!(self.purpose, Purpose::Place { .. })
     }
 
     fn is_claim_of(&self, framework: &FrameworkId) -> bool {

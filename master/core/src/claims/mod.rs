@@ -40,4 +40,5 @@ pub(crate) struct ClaimHistory {
     /// The agents on which the framework has left the room unused, and the time until which that counts.
     unused: BTreeSet<AgentId>,
     unused_until: Duration,
+    has_preempted: bool,
 }

@@ -21,7 +21,6 @@ use crate::allocator::{Earmark, smaller};
 use crate::frameworks::Framework;
 use crate::master::Master;
 use crate::offers::Offer;
-use crate::task::Task;
 
 /// Age at which a claim may preempt. Short tasks end by themselves meanwhile.
 const PREEMPTION_DELAY: Duration = Duration::from_secs(2);
@@ -32,7 +31,7 @@ const ANSWER_TIME: Duration = Duration::from_secs(2);
 /// Time after which a claim loses room that its framework doesn't use.
 const UNUSED_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// Time for which such a claim then avoids that agent, and preempts nothing.
+/// Time for which such a claim then avoids that agent. If it has preempted, it also preempts no more.
 const UNUSED_PENALTY: Duration = Duration::from_secs(300);
 
 /// Number of agents that the claims of one message examine together, beside those on which they hold room.
@@ -57,8 +56,10 @@ pub(crate) struct Planner<'a> {
     time: Time,
     budget: Budget<'a>,
     agents: BTreeMap<&'a AgentId, AgentPlan<'a>>,
-    /// The framework's resources, with the holds so far.
-    share: Quantities,
+    /// The places that are kept for the framework. Its claims should take them over.
+    places: Vec<(&'a AgentId, &'a Hold)>,
+    /// Sum of the holds so far.
+    held: Quantities,
     holds_left: usize,
     decisions: Decisions,
 }
@@ -71,7 +72,7 @@ struct AgentPlan<'a> {
     taken: Quantities,
     /// Sum of the other holds. They don't stand in the way of a smaller task that can start sooner.
     awaited: Quantities,
-    victims: Vec<&'a Task>,
+    victims: BTreeSet<(&'a FrameworkId, &'a TaskId)>,
 }
 
 /// A claim while it is planned.
@@ -90,9 +91,15 @@ impl<'a> Planner<'a> {
             framework,
             now: env.now,
             time: env.time,
-            budget: Budget::new(master),
+            budget: Budget::new(master, env.time),
             agents: BTreeMap::new(),
-            share: framework.used().scalar_quantities(),
+            places: master
+                .holds
+                .iter()
+                .filter(|it| it.1.is_place_of(framework.id()))
+                .take(MAX_CLAIMS)
+                .collect(),
+            held: Quantities::new(),
             holds_left: MAX_CLAIMS,
             decisions: Decisions::default(),
         }
@@ -111,11 +118,13 @@ impl<'a> Planner<'a> {
             cursor = request.history.cursor.clone();
             // Each later claim can hold room for one task at least.
             let most = self.holds_left.saturating_sub(claims.len() - index - 1);
+            let victims = self.decisions.victims.len();
             let status = self.place(
                 &request,
                 &candidates,
                 most.min(request.claim.count as usize),
             );
+            request.history.has_preempted |= self.decisions.victims.len() > victims;
             self.decisions
                 .statuses
                 .insert(request.name.to_owned(), status);
@@ -126,7 +135,7 @@ impl<'a> Planner<'a> {
         self.decisions
     }
 
-    /// Joins the claims with their past.
+    /// Pairs each claim with its history and holds, and notes the holds that have stayed unused.
     fn requests(&self, claims: &'a BTreeMap<String, Claim>) -> Vec<Request<'a>> {
         let (id, mut requests) = (self.framework.id(), BTreeMap::new());
         for (name, claim) in claims {
@@ -231,7 +240,8 @@ impl<'a> Planner<'a> {
             plan.taken += &claim.needs;
         }
         for victim in &choice.victims {
-            plan.victims.push(victim.task);
+            plan.victims
+                .insert((victim.task.framework(), victim.task.id()));
             plan.rooms.clear();
             self.budget.count_as_ending(victim.task);
             if since + PREEMPTION_DELAY <= self.now {
@@ -279,7 +289,7 @@ impl<'a> Planner<'a> {
             .entry(agent.id().clone())
             .or_default()
             .push(hold);
-        self.share += &claim.needs;
+        self.held += &claim.needs;
         self.holds_left -= 1;
     }
 

@@ -1,11 +1,11 @@
 //! An agent's resources as one claimant sees them: by how soon they can be had.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use messages::v1::TaskState;
 use messages::v1::executor_info::Type;
 use model::claims::{KEEP_PLACES_LABEL, has_label, is_claimable};
-use model::{FrameworkId, Quantities, Resources, Role};
+use model::{FrameworkId, Quantities, Resources, Role, TaskId};
 use runtime_core::Time;
 
 use super::budget::Budget;
@@ -19,7 +19,7 @@ pub(super) struct Room<'a> {
     pub(super) total: Quantities,
     /// The amounts that no task uses. They may be in offers.
     pub(super) unused: Quantities,
-    /// The amounts of tasks that are being killed.
+    /// The amounts of preemptible tasks that are being killed. Other tasks may have long grace periods.
     pub(super) ending: Quantities,
     /// The amounts of the running tasks of batches, by framework. Preemptible tasks count as such.
     pub(super) of_batches: BTreeMap<&'a FrameworkId, Quantities>,
@@ -48,7 +48,7 @@ impl<'a> Room<'a> {
         master: &'a Master,
         agent: &'a Agent,
         (claimant, role): (&FrameworkId, &Role),
-        victims: &[&Task],
+        victims: &BTreeSet<(&FrameworkId, &TaskId)>,
         now: Time,
     ) -> Self {
         let total = claimable(agent.total(), role);
@@ -69,13 +69,10 @@ impl<'a> Room<'a> {
             let tasks = agent.tasks_of(id).filter_map(|it| framework.task(it));
             for task in tasks.map(AsRef::as_ref).filter(|it| it.is_live()) {
                 let amounts = claimable(task.resources(), role);
-                let is_victim = victims
-                    .iter()
-                    .any(|it| (it.framework(), it.id()) == (id, task.id()));
-                if is_victim
+                let is_killed = victims.contains(&(id, task.id()))
                     || agent.was_killed(id, task.id())
-                    || task.state() == TaskState::TaskKilling
-                {
+                    || task.state() == TaskState::TaskKilling;
+                if is_killed && task.is_preemptible() {
                     room.ending += &amounts;
                 } else if id == claimant || keeps_places {
                     // Their successors would take the room.

@@ -42,7 +42,7 @@ impl Master {
             report.claims.len() as u64 + u64::from(is_early || report.error.is_some());
         let claimant = self.claimants.entry(id.clone()).or_default();
         claimant.per_new_agent = claims.per_new_agent;
-        // The answer that is due lists the claims in force.
+        // Ignore an early message. The pending report makes the framework send its claims again.
         let Some(mut decisions) = decisions else {
             return;
         };
@@ -92,7 +92,10 @@ impl Master {
 
     fn check_claim(&self, framework: &Framework, claim: &Claim) -> Result<(), String> {
         if !framework.roles().contains(&claim.role) {
-            Err("the claim's role is none of the framework's".to_owned())
+            Err(format!(
+                "the framework is not subscribed to role '{:.255}'",
+                claim.role.as_str()
+            ))
         } else if claim.needs.is_empty() || claim.count == 0 {
             Err("a claim must have needs and a count".to_owned())
         } else if claim.urgent {
@@ -158,7 +161,7 @@ impl Master {
         }
     }
 
-    /// Ends a framework's claims, unless it has sent any after `renewed`. It makes them again when it reads of that.
+    /// Ends a framework's claims, unless it has sent any after `renewed`. The empty report makes it send them again.
     pub(crate) fn expire_claims(
         &mut self,
         turn: &mut Turn<'_, '_>,

@@ -16,6 +16,9 @@ use crate::turn::Turn;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Number of silent frameworks that a refusal outlasts, if they hold the same resources in turn.
+const MAX_IDLERS: u32 = 10;
+
 impl Master {
     /// Sets the timer of the next sweep, if one is needed.
     pub(super) fn watch_idle_offers(&mut self, turn: &mut Turn<'_, '_>) {
@@ -33,13 +36,21 @@ impl Master {
         let frameworks = self.frameworks.view().registered().values();
         let takers =
             frameworks.filter(|it| it.is_active() && !it.roles().is_subset(it.suppressed()));
-        // Of two, one is always another framework than that of an offer.
+        // Two are enough: at least one of them is not an offer's owner.
         let takers: Vec<_> = takers.map(|it| it.id()).take(2).collect();
         let offers = self.offers.all().values().map(AsRef::as_ref);
-        let idle = offers.filter(|it| {
-            now.saturating_sub(it.made) >= timeout && takers.iter().any(|id| *id != it.framework())
-        });
-        for id in offer_ids(idle) {
+        let idle: Vec<_> = offers
+            .filter(|it| {
+                now.saturating_sub(it.made) >= timeout
+                    && takers.iter().any(|id| *id != it.framework())
+            })
+            .collect();
+        let idlers = &mut self.sweeps.idle_frameworks;
+        idlers.retain(|_, latest| now.saturating_sub(*latest) < timeout.saturating_mul(MAX_IDLERS));
+        idlers.extend(idle.iter().map(|it| (it.framework().clone(), now)));
+        // With a shorter refusal, several silent frameworks would pass the offers among themselves for ever.
+        let refuse = timeout.saturating_mul((idlers.len() as u32).min(MAX_IDLERS));
+        for id in offer_ids(idle.into_iter()) {
             if let Some(offer) = self.remove_offer(&id) {
                 self.metrics_mut().idle_offers_rescinded += 1;
                 self.tell(
@@ -52,7 +63,7 @@ impl Master {
                     framework_id: offer.framework().clone(),
                     agent_id: offer.agent().clone(),
                     resources: offer.resources().clone(),
-                    refuse: Some(timeout),
+                    refuse: Some(refuse),
                 });
             }
         }

@@ -27,7 +27,7 @@ pub(super) fn find_disk(
 }
 
 /// Returns whether an agent with these resources has the path and mount disks that a task needs.
-pub(super) fn has_disks(total: &Resources, task: &Task) -> bool {
+pub(crate) fn has_disks(total: &Resources, task: &Task) -> bool {
     task.persistent_volumes().all(|(volume, megabytes)| {
         let (choice, size) = (task.disk_of(volume), Scalar::round(megabytes as f64));
         let chosen = || total.filter(|it| is_chosen(it, choice));

@@ -14,6 +14,7 @@ mod volumes;
 
 pub use arguments::{join_arguments, shell_word};
 pub(crate) use constraints::{Constraints, whole_match};
+pub(crate) use disks::has_disks;
 pub(crate) use pod::task_group;
 pub(crate) use room::{Allotment, Room, amounts, has_fixed_ports, scalars, shortage};
 pub(crate) use spread::{Candidates, Placing, Rank, Reputation};

@@ -22,7 +22,7 @@ pub struct Rebalance {
 pub struct Move {
     /// The instance that stops once its replacement is available.
     pub instance: InstanceId,
-    /// The best agents for the replacement.
+    /// The agents that are better than the instance's own.
     pub targets: Arc<BTreeSet<AgentId>>,
     /// The imbalance, such as `rack a has 4 instances, and rack b has 0`.
     pub reason: String,

@@ -60,7 +60,7 @@ fn a_failing_service_leaves_two_agents_at_most() {
             "web",
             service("crash", 1, |it| it.rollout.max_failures = None),
         ));
-        cluster.pass(400);
+        cluster.pass(1500);
         cluster.withheld = cluster.free.keys().cloned().collect();
         cluster.pass(3);
         assert_eq!(claimed_agents(&cluster).len(), claimed);

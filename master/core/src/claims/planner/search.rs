@@ -57,7 +57,7 @@ impl Prospect {
 }
 
 impl<'a> Planner<'a> {
-    /// Returns the suitable ones of the agents on which a claim holds room, and of the next `count` agents.
+    /// Returns the suitable ones of the next `count` agents, and of those on which a claim has room or a kept place.
     pub(super) fn candidates(&self, request: &mut Request<'a>, count: usize) -> Vec<&'a Agent> {
         let (all, cursor) = (
             self.master.agents.view().registered(),
@@ -81,8 +81,18 @@ impl<'a> Planner<'a> {
                 .collect(),
         };
         request.history.cursor = ids.last().copied().cloned().unwrap_or_default();
-        ids.retain(|it| !request.held.contains_key(it));
-        ids.extend(request.held.keys());
+        let places = self
+            .places
+            .iter()
+            .filter(|it| it.1.earmark.amounts.contains(&request.claim.needs));
+        ids.extend(
+            places
+                .map(|it| it.0)
+                .take(count)
+                .chain(request.held.keys().copied()),
+        );
+        ids.sort_unstable();
+        ids.dedup();
         ids.retain(|it| request.claim.agents.contains(it) && !request.history.unused.contains(*it));
         let agents = ids
             .into_iter()
@@ -126,21 +136,14 @@ impl<'a> Planner<'a> {
         let plan = self.agents.get(agent.id())?;
         let room = plan.rooms.get(&claim.role)?;
 
-        let precedence = (Precedence::of_claim(claim.urgent), request.history.since);
-        let holds = self.master.holds.on(agent.id()).iter();
-        let ahead = holds.filter(|it| it.earmark.framework_id != *own && it.rank() <= precedence);
-        let taken = ahead.fold(plan.taken.clone(), |sum, it| sum + &it.earmark.amounts);
-        // Only the resources that this task needs matter.
-        let add = |sum: &Quantities, more: &Quantities| -> Quantities {
-            sum.iter()
-                .map(|(name, it)| (name, it + more.get(name)))
-                .collect()
-        };
-        let wanted = add(&claim.needs, &taken);
+        // Earlier holds get the unused resources first.
+        let taken = self.held_for_others(request, agent) + &plan.taken;
+        let wanted = add_to_needed(&claim.needs, &taken);
         let unused = smaller(taken + allowed, &room.unused);
         let missing = wanted.clone() - &unused - &room.ending;
 
-        let may_preempt = claim.urgent && request.history.unused.is_empty() && !missing.is_empty();
+        let has_wasted_kills = request.history.has_preempted && !request.history.unused.is_empty();
+        let may_preempt = claim.urgent && !has_wasted_kills && !missing.is_empty();
         let victims = may_preempt
             .then(|| room.victims(&missing, &self.budget))
             .flatten();
@@ -154,16 +157,11 @@ impl<'a> Planner<'a> {
         } else if victims.is_some() {
             Prospect::Preempting
         } else {
-            let rest = add(&wanted, &plan.awaited) - &unused - &room.ending;
-            let richer = room
-                .of_batches
-                .iter()
-                .filter(|(id, _)| claim.urgent || self.is_poorer(claim, id, &room.total));
-            match richer.fold(rest, |rest, (_, it)| rest - it) {
-                rest if rest.is_empty() => Prospect::AfterBatches,
-                rest if claim.urgent && room.of_others.contains(&rest) => Prospect::AfterOthers,
-                _ => return None,
-            }
+            self.prospect_of_waiting(
+                claim,
+                room,
+                add_to_needed(&wanted, &plan.awaited) - &unused - &room.ending,
+            )?
         };
         let work = victims
             .as_ref()
@@ -185,6 +183,37 @@ impl<'a> Planner<'a> {
         })
     }
 
+    /// Returns the sum of the other frameworks' holds on an agent that come before a claim.
+    fn held_for_others(&self, request: &Request<'_>, agent: &Agent) -> Quantities {
+        let own = (
+            Precedence::of_claim(request.claim.urgent),
+            request.history.since,
+        );
+        let holds = self.master.holds.on(agent.id()).iter();
+        let ahead =
+            holds.filter(|it| it.earmark.framework_id != *self.framework.id() && it.rank() <= own);
+        ahead.fold(Quantities::new(), |sum, it| sum + &it.earmark.amounts)
+    }
+
+    /// Returns whose running tasks have the missing amounts, if the claim may wait for them.
+    fn prospect_of_waiting(
+        &self,
+        claim: &Claim,
+        room: &Room<'_>,
+        missing: Quantities,
+    ) -> Option<Prospect> {
+        let batches = room
+            .of_batches
+            .iter()
+            .filter(|(id, _)| claim.urgent || self.is_poorer(claim, id, &room.total));
+        match batches.fold(missing, |rest, (_, it)| rest - it) {
+            rest if rest.is_empty() => Some(Prospect::AfterBatches),
+            rest => {
+                (claim.urgent && room.of_others.contains(&rest)).then_some(Prospect::AfterOthers)
+            }
+        }
+    }
+
     /// Returns whether the framework has nothing, or even with a further task no greater share than another one.
     /// Shares are weighted, and their dominant resource is that on an agent with the amounts `total`.
     fn is_poorer(&self, claim: &Claim, other: &FrameworkId, total: &Quantities) -> bool {
@@ -192,10 +221,23 @@ impl<'a> Planner<'a> {
             let weight = role.and_then(|it| self.master.weights.get(it));
             amounts.largest_fraction_of(total) / weight.unwrap_or(&1.0)
         };
-        let own = share(self.share.clone() + &claim.needs, Some(&claim.role));
+        // The holds so far may all come from that framework.
+        let own = self.framework.used().scalar_quantities() + &self.held;
         let other = self.master.frameworks.get(other);
-        self.share.is_empty()
-            || other
-                .is_some_and(|it| own <= share(it.used().scalar_quantities(), it.roles().first()))
+        let rest = other.map(|it| {
+            share(
+                it.used().scalar_quantities() - &self.held,
+                it.roles().first(),
+            )
+        });
+        own.is_empty() || Some(share(own + &claim.needs, Some(&claim.role))) <= rest
     }
+}
+
+/// Adds amounts to needs, but only those of the resources that are needed.
+fn add_to_needed(needs: &Quantities, more: &Quantities) -> Quantities {
+    needs
+        .iter()
+        .map(|(name, it)| (name, it + more.get(name)))
+        .collect()
 }

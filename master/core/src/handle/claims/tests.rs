@@ -299,7 +299,7 @@ fn bad_claims_hold_nothing_and_get_a_reason() {
         ),
         (
             json!({"claims": {"web": {"needs": {"cpus": 1}}}}),
-            "none of the framework's",
+            "not subscribed to role '*'",
         ),
         (urgent(0.0), "must have needs"),
         (urgent(-1.0), "invalid"),

@@ -10,7 +10,7 @@ use model::{AgentId, Quantities, Scalar};
 
 use super::launches::check_proxy;
 use crate::Timestamp;
-use crate::placement::{Placing, has_fixed_ports, scalars, shortage};
+use crate::placement::{Placing, has_disks, has_fixed_ports, scalars, shortage};
 use crate::plan::{Launch, Plan, on_volumes};
 use crate::scheduler::parts::claims::{ON_VOLUMES, WorkloadClaims};
 use crate::scheduler::parts::{Failures, KnownAgent, ListState, OpenClaims, Ports, Store};
@@ -94,7 +94,7 @@ impl Claimer<'_> {
             .map(|it| &*it.agent)
             .collect();
 
-        // Without room anywhere, only the groups count that a constraint insists on.
+        // Treat all agents as full, so that only mandatory constraints exclude one.
         placing.limit_groups(agents.all_usable().map(|it| (&*it.agent, false)), false);
         let mut allowed: Vec<_> = able
             .iter()
@@ -196,17 +196,17 @@ impl Claimer<'_> {
     /// Returns whether an agent could run a task, apart from constraints, if it had the amounts free.
     fn can_run(&self, revision: &Revision, known: &KnownAgent) -> bool {
         let task = &revision.spec.task;
-        known
-            .resources
-            .as_ref()
-            .is_none_or(|it| shortage(task, &it.total).is_none() && has_fixed_ports(task, &it.free))
-            && check_proxy(
-                self.store,
-                self.ports.reports(),
-                &revision.spec,
-                &known.agent,
-            )
-            .is_ok()
+        known.resources.as_ref().is_none_or(|it| {
+            shortage(task, &it.total).is_none()
+                && has_fixed_ports(task, &it.free)
+                && (task.disks.is_empty() || has_disks(&it.free, task))
+        }) && check_proxy(
+            self.store,
+            self.ports.reports(),
+            &revision.spec,
+            &known.agent,
+        )
+        .is_ok()
     }
 }
 

@@ -199,14 +199,14 @@ fn next_move(workload: &Workload, role: &Role, agents: &Agents) -> Option<Move> 
             .tasks()
             .filter(|it| it.id != source.id)
             .for_each(|it| constraints.add(&it.agent));
-        let allowed = able.iter().filter(|it| constraints.allow(it));
-        let best = allowed.clone().min_by_key(|it| others.at(it))?;
-        let targets = allowed
-            .filter(|it| others.at(it) == others.at(best))
-            .map(|it| it.id.clone());
-        (others.at(best) < others.at(&source.agent)).then(|| Move {
+        let here = others.at(&source.agent);
+        let better = able
+            .iter()
+            .filter(|it| constraints.allow(it) && others.at(it) < here);
+        let best = better.clone().min_by_key(|it| others.at(it))?;
+        Some(Move {
             instance: source.id.clone(),
-            targets: Arc::new(targets.collect()),
+            targets: Arc::new(better.map(|it| it.id.clone()).collect()),
             reason: all.compare(&source.agent, best),
         })
     })

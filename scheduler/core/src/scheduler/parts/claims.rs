@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::mem;
 
 use model::Quantities;
-use model::claims::{Claim, Claims, MAX_CLAIMS};
+use model::claims::{AgentSet, Claim, Claims, MAX_CLAIMS};
 
 use crate::Name;
 
 /// The ending of the name of a claim for instances on their volumes.
 pub(crate) const ON_VOLUMES: &str = "@volumes";
+
+/// Number of agent IDs that fit into a message to the master. Further claims wait until others are met.
+const MAX_NAMED_AGENTS: usize = 100_000;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OpenClaims {
@@ -61,7 +64,15 @@ impl OpenClaims {
                 .per_agent
                 .values()
                 .fold(Quantities::new(), |sum, it| sum + it);
-            self.claims.clone()
+            let (mut sent, mut named) = (self.claims.clone(), 0);
+            sent.claims.retain(|_, claim| {
+                for AgentSet::Only(ids) | AgentSet::Except(ids) in [&claim.agents, &claim.preferred]
+                {
+                    named += ids.len();
+                }
+                named <= MAX_NAMED_AGENTS
+            });
+            sent
         })
     }
 }

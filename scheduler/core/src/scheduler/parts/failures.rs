@@ -76,10 +76,9 @@ impl Failures {
     pub(crate) fn expire(&mut self, now: Timestamp) {
         let is_recent = |time: Timestamp| now.since(time) < FAILURE_MEMORY;
         self.of_launches.retain(|_, time| is_recent(*time));
-        self.of_workloads.retain(|_, streaks| {
-            streaks.retain(|_, it| is_recent(it.latest));
-            !streaks.is_empty()
-        });
+        // A crash loop must not forget the agents that it has left, or it would preempt tasks on them again.
+        self.of_workloads
+            .retain(|_, streaks| streaks.values().any(|it| is_recent(it.latest)));
     }
 
     pub(crate) fn shift(&mut self, step: ClockStep) {
