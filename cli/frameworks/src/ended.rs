@@ -120,7 +120,9 @@ fn foreign_cause(status: &TaskStatus) -> Option<Cause> {
             | Reason::ExecutorReregistrationTimeout,
         ) => Some(Cause::Cluster),
         // The agent's own update is lost, and may have told of a preemption or a drain.
-        (TaskState::TaskKilled, Reason::Reconciliation) => Some(Cause::Cluster),
+        (TaskState::TaskKilled, Reason::Reconciliation | Reason::AgentReregistered) => {
+            Some(Cause::Cluster)
+        }
         // The agent has enforced a user's kill.
         (TaskState::TaskKilled, _) if status.source() == Source::Agent => None,
         (

@@ -145,6 +145,8 @@ impl<P: Plan> Framework<P> {
 /// Returns whether a status is the master's summary of an end that an agent has reported.
 fn is_end_without_details(status: &TaskStatus) -> bool {
     use TaskState::{TaskFailed, TaskFinished, TaskKilled};
-    status.reason() == Reason::Reconciliation
-        && matches!(status.state(), TaskFinished | TaskFailed | TaskKilled)
+    matches!(
+        status.reason(),
+        Reason::Reconciliation | Reason::AgentReregistered
+    ) && matches!(status.state(), TaskFinished | TaskFailed | TaskKilled)
 }
