@@ -155,11 +155,10 @@ impl Site {
                 output(Command::new("sh").args(["-c", &format!("kill -9 {pid}")]))
             })?);
         }
+        self.deploy("job", "report", 3, "cpus: 2")?;
         for name in &SERVICES[..2] {
             starts.push(self.time(2, || self.deploy("service", name, 3601, keys))?);
-            starts.push(self.time(1, || {
-                self.deploy("job", &format!("job-{name}"), 3, "cpus: 2")
-            })?);
+            starts.push(self.time(1, || self.mesos(&["trigger", "--no-wait", "report"]))?);
         }
         starts.push(self.time(8, || self.mesos(&["scale", "--no-wait", "d", "10"]))?);
         self.time(0, || self.mesos(&["scale", "d", "2"]))?;

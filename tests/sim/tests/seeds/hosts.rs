@@ -142,6 +142,10 @@ pub async fn run_master(
     options.core.offer_timeout = plan.offer_timeout;
     options.core.idle_offer_timeout = plan.idle_offer_timeout;
     options.core.preemption = plan.preemption;
+    options
+        .core
+        .weights
+        .extend(plan.weight.map(|it| (model::Role::any(), it)));
     let surroundings = master::Surroundings {
         world: scene.watched_world("master", &host),
         shown: flags.shown(),

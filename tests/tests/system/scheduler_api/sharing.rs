@@ -8,7 +8,7 @@ use tests::process::Process;
 
 use super::{QUICK, Site, assert_has, eventually, mesos_at, start_scheduler, subscribed};
 
-const RESOURCES: &str = "--resources=cpus:4;mem:4096;disk:100;ports:[]";
+const RESOURCES: &str = "--resources=cpus:4;mem:4096;disk:100";
 
 fn site(master_flags: &[&str]) -> Site {
     let mut cluster = Cluster::master(master_flags);

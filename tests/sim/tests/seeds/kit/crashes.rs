@@ -135,6 +135,17 @@ fn all_commands_complete_despite_crashes() {
     });
 }
 
+// Seed 48 with rivals.
+#[test]
+fn a_machine_that_reboots_after_it_was_unreachable_fails_no_command() {
+    simulate(0..2, |cluster| {
+        let done = start_batch(cluster);
+        cluster.advance(Duration::from_secs(5));
+        cluster.inject(Fault::RebootAgent(0), Duration::from_secs(110));
+        assert_all_finish(cluster, &done);
+    });
+}
+
 #[test]
 fn an_agent_whose_containers_die_is_avoided_and_fails_no_command() {
     simulate(0..2, |cluster| {

@@ -3,14 +3,20 @@
 use std::fs;
 use std::path::Path;
 
+mod claimant;
 mod keeper;
 #[expect(dead_code, reason = "its `main` needs a real master")]
 mod retry;
 #[allow(clippy::print_stdout)]
 mod writer;
 
-const PAGES: [&str; 2] = ["docs/frameworks/rust.md", "docs/frameworks/actors.md"];
-const QUOTED: [&str; 8] = [
+const PAGES: [&str; 3] = [
+    "docs/frameworks/rust.md",
+    "docs/frameworks/claims.md",
+    "docs/frameworks/actors.md",
+];
+const QUOTED: [&str; 9] = [
+    "tests/sim/tests/seeds/kit/manual/claimant.rs",
     "examples/bank/src/lib.rs",
     "examples/bank/src/bin/bank.rs",
     "examples/bank/src/bin/customer.rs",

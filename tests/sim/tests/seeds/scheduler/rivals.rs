@@ -67,15 +67,20 @@ pub async fn run(number: usize, rival: Rival, scene: Scene) -> turmoil::Result {
             scene.timing.pause(&host(number), at + lasts);
         }
     };
-    let process = scene
-        .timing
-        .clone()
-        .run(host(number), compete(host(number), rival, &scene));
-    tokio::join!(nap, process).1
+    let process = async {
+        sleep(rival.starts).await;
+        loop {
+            match compete(host(number), rival, &scene).await {
+                // A batch gives up if it finds no master at first. Its user starts it again.
+                Err(error) if error.to_string().starts_with("no master accepted") => {}
+                result => return result,
+            }
+        }
+    };
+    tokio::join!(nap, scene.timing.clone().run(host(number), process)).1
 }
 
 async fn compete(name: String, rival: Rival, scene: &Scene) -> turmoil::Result {
-    sleep(rival.starts).await;
     let info = FrameworkInfo {
         user: "sim".to_owned(),
         name: name.clone(),

@@ -16,6 +16,8 @@ impl Plan {
         let master = &mut plan.cluster.master;
         master.preemption = rng.random_bool(0.7);
         master.idle_offer_timeout = rng.random_bool(0.5).then_some(Duration::from_secs(10));
+        // The services are so small that fair shares alone would give them the first turn.
+        master.weight = rng.random_bool(0.6).then_some(1e6);
         for _ in 0..rng.random_range(1..=3) {
             plan.rivals.push(plan.some_rival(rng));
         }

@@ -63,7 +63,7 @@ pub const CEILINGS: [Ceiling; 13] = [
 ];
 
 /// The same for the rules that only rivals put to the test.
-pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 100.0), ("room", 100.0)];
+pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 62.0)];
 
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {

@@ -16,8 +16,6 @@ use crate::scheduler::truth::{LAG, Truth};
 /// Time from a preemption until the launch for which it has made room.
 const USED_WITHIN: Duration = Duration::from_secs(20);
 
-const DISTURBED: &str = "the daemons were disturbed";
-
 #[derive(Default)]
 pub struct Preemption {
     /// The agent of each rival's task, and whether it is preemptible.
@@ -87,7 +85,7 @@ impl Rule for Preemption {
                 let is_own_fault = failed.iter().all(|it| !self.preempted.contains(it));
                 let excuses = [(
                     !failed.is_empty() && is_own_fault && !truth.is_calm_since(Duration::ZERO),
-                    DISTURBED,
+                    "a fault has ended a command that was not preempted",
                 )];
                 return (truth.judges("preemption", &excuses) && !failed.is_empty())
                     .then(|| format!("{failed:?} have failed"));
@@ -108,7 +106,7 @@ impl Rule for Preemption {
         let requests = truth.wishes.iter().flatten().map(|it| it.asked);
         let drains = truth.agents.iter().filter_map(|it| it.drained);
         let excuses = [
-            (!truth.is_calm_since(since), DISTURBED),
+            (!truth.is_calm_since(since), "the daemons were disturbed"),
             (
                 requests
                     .chain(truth.replaced.values().copied())
