@@ -281,7 +281,9 @@ fn a_command_runs_unshared_after_its_executor_has_ended() {
     batch.update(&tasks[..1], CRASHED);
     batch.update(&tasks[1..], DRAINED);
     let again = batch.offer("other", 2);
-    let shares = Vec::from_iter(tasks.iter().chain(&again).map(|it| it.labels.is_some()));
+    let shares = Vec::from_iter(tasks.iter().chain(&again).map(|it| {
+        model::claims::has_label(it.labels.as_ref(), model::sandbox::SHARE_EXECUTOR_LABEL)
+    }));
     assert_eq!(shares, [true, true, false, true]);
 }
 

@@ -12,13 +12,14 @@ mod room;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use model::claims::ClaimReport;
+use messages::v1::FrameworkInfo;
+use model::claims::{ClaimReport, KEEP_PLACES_LABEL, has_label};
 use model::{AgentId, Quantities};
 
 pub(crate) use holds::{Hold, Holds, Purpose};
 pub(crate) use planner::{Decisions, Planner};
 
-/// A framework that has sent claims.
+/// A framework that has sent claims, or that an earlier master has kept places for.
 #[derive(Debug, Default)]
 pub(crate) struct Claimant {
     pub(crate) histories: BTreeMap<String, ClaimHistory>,
@@ -41,4 +42,9 @@ pub(crate) struct ClaimHistory {
     unused: BTreeSet<AgentId>,
     unused_until: Duration,
     has_preempted: bool,
+}
+
+/// Returns whether a framework asks for the first refusal of what its tasks free.
+pub(crate) fn keeps_places(info: &FrameworkInfo) -> bool {
+    has_label(info.labels.as_ref(), KEEP_PLACES_LABEL)
 }

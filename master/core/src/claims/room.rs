@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use messages::v1::TaskState;
 use messages::v1::executor_info::Type;
-use model::claims::{KEEP_PLACES_LABEL, has_label, is_claimable};
+use model::claims::is_claimable;
 use model::{FrameworkId, Quantities, Resources, Role, TaskId};
 use runtime_core::Time;
 
@@ -65,7 +65,7 @@ impl<'a> Room<'a> {
         {
             let id = framework.id();
             let is_batch = master.claimants.get(id).is_some_and(|it| !it.is_urgent);
-            let keeps_places = has_label(framework.info().labels.as_ref(), KEEP_PLACES_LABEL);
+            let keeps_places = super::keeps_places(framework.info());
             let tasks = agent.tasks_of(id).filter_map(|it| framework.task(it));
             for task in tasks.map(AsRef::as_ref).filter(|it| it.is_live()) {
                 let amounts = claimable(task.resources(), role);

@@ -4,11 +4,11 @@
 use std::mem;
 use std::time::Duration;
 
-use model::claims::{KEEP_PLACES_LABEL, has_label, is_claimable};
+use model::claims::is_claimable;
 use model::{AgentId, FrameworkId, Resources, Role, TaskId};
 
 use crate::allocator::Earmark;
-use crate::claims::{Hold, Purpose};
+use crate::claims::{Hold, Purpose, keeps_places};
 use crate::input::Timer;
 use crate::master::Master;
 use crate::turn::Turn;
@@ -18,6 +18,9 @@ const PLACE_TIME: Duration = Duration::from_secs(4);
 
 /// Maximum time to wait for that acknowledgement. It covers a failover of the framework.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Maximum time for which room waits for a framework that has not subscribed with a new master yet.
+const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time for which room is kept on an agent that has joined.
 const NEW_AGENT_TIME: Duration = Duration::from_secs(15);
@@ -34,7 +37,7 @@ impl Master {
         resources: &Resources,
     ) {
         if let Some(framework) = self.frameworks.get(id)
-            && has_label(framework.info().labels.as_ref(), KEEP_PLACES_LABEL)
+            && keeps_places(framework.info())
             && let Some(role) = resources.iter().find_map(|it| it.allocation())
             && self.may_claim(framework, role).is_ok()
             && self.agents.get(agent).is_some()
@@ -75,6 +78,33 @@ impl Master {
         }
     }
 
+    /// Keeps the free room of an agent that returns after a failover. The earlier master may have held it for a task.
+    pub(super) fn keep_room_after_failover(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
+        let mut claimants = self
+            .claimants
+            .keys()
+            .filter_map(|it| self.frameworks.get(it));
+        let keeper = claimants.find(|it| {
+            keeps_places(it.info())
+                && it
+                    .roles()
+                    .iter()
+                    .any(|role| self.may_claim(it, role).is_ok())
+        });
+        if let Some((framework, agent)) = keeper.zip(self.agents.get(id)) {
+            let (role, free) = (
+                Role::any(),
+                agent.total() - &agent.total_used().unallocated(),
+            );
+            let earmark = Earmark {
+                framework_id: framework.id().clone(),
+                amounts: free.filter(|it| is_claimable(it, &role)).quantities(),
+                role,
+            };
+            self.keep(turn, id, earmark, None, PLACE_TIME);
+        }
+    }
+
     fn keep(
         &mut self,
         turn: &mut Turn<'_, '_>,
@@ -110,7 +140,9 @@ impl Master {
             let is_unacknowledged = framework
                 .zip(task.as_ref())
                 .is_some_and(|(it, task)| it.task(task).is_some());
-            if is_unacknowledged && now < hold.since + ACKNOWLEDGEMENT_TIMEOUT {
+            let is_expected = framework.is_some_and(|it| it.is_recovered())
+                && now < hold.since + SUBSCRIPTION_TIMEOUT;
+            if is_expected || (is_unacknowledged && now < hold.since + ACKNOWLEDGEMENT_TIMEOUT) {
                 *until = now + SWEEP_INTERVAL + PLACE_TIME;
             }
             has_more |= now < *until;

@@ -11,6 +11,7 @@ use runtime_core::units::DurationText;
 
 use crate::allocator::FrameworkFacts;
 use crate::allocator::messages::{AddFramework, AwaitAgents, UpdateWeights};
+use crate::claims::keeps_places;
 use crate::effect::Effect;
 use crate::frameworks::Framework;
 use crate::input::Timer;
@@ -119,6 +120,9 @@ impl Master {
                 return;
             }
         };
+        if keeps_places(info) {
+            self.claimants.entry(id.clone()).or_default();
+        }
         let info = Arc::new(info.clone());
         let framework = Framework::new(id.clone(), info, &self.config, turn.env.time);
         self.frameworks.insert(framework);

@@ -198,6 +198,9 @@ impl Master {
         for archive in completed {
             self.recover_history(archive);
         }
+        if was_recovered {
+            self.keep_room_after_failover(turn, id);
+        }
         self.begin_with_agent(turn, id);
         if was_recovered {
             self.resume_offers(turn);

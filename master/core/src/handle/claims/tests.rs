@@ -367,3 +367,24 @@ fn an_idle_offer_counts_as_declined_only_if_another_framework_wants_offers() {
         (1, Some(timeout))
     );
 }
+
+#[test]
+fn a_new_master_keeps_free_room_for_some_seconds_if_a_framework_keeps_places() {
+    for (label, held) in [(KEEP_PLACES_LABEL, 3.0), ("other", 0.0)] {
+        let mut shared = Shared::new(&[]);
+        shared.world.fail_over();
+        let info = v1::FrameworkInfo {
+            labels: labels(label),
+            ..with_id(framework_info(), &shared.batch)
+        };
+        let report = report_with_task(1, &shared.agent, "cpus:4;mem:1024", info);
+        shared
+            .world
+            .agent_says(1, AgentToMaster::Reregister(report));
+        for expected in [held, 0.0] {
+            shared.world.now += Duration::from_secs(8);
+            shared.world.timer(Timer::KeptPlaces);
+            assert_eq!(shared.held_cpus(), expected);
+        }
+    }
+}
