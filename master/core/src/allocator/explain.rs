@@ -139,7 +139,7 @@ impl Allocator {
         if let Some(earmarked) = earmarked.filter(|it| !it.is_empty()) {
             offered = format!(
                 "{offered}; another framework has claimed {}",
-                earmarked.quantities()
+                earmarked.quantities().to_string().replace(';', ",")
             );
         }
         let offered = shorten(offered);

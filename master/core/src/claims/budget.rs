@@ -20,6 +20,8 @@ pub(super) struct Budget<'a> {
     ending: BTreeMap<Role, Quantities>,
     /// The unreserved resources of the cluster that no task uses. Only known if there are guarantees.
     unused: Quantities,
+    /// All unreserved resources, under the same condition.
+    total: Quantities,
     is_paused: bool,
 }
 
@@ -35,6 +37,7 @@ impl<'a> Budget<'a> {
             consumed,
             ending: BTreeMap::new(),
             unused: Quantities::new(),
+            total: Quantities::new(),
             is_paused: !quotas.is_empty() && awaits_agents(master, now),
         };
         if quotas.values().any(|it| !it.guarantees.is_empty()) {
@@ -47,6 +50,11 @@ impl<'a> Budget<'a> {
             {
                 let free = agent.total() - &agent.total_used().unallocated();
                 budget.unused += &free.unreserved().non_revocable().scalar_quantities();
+                budget.total += &agent
+                    .total()
+                    .unreserved()
+                    .non_revocable()
+                    .scalar_quantities();
                 let killed = agent
                     .killed()
                     .filter_map(|(framework, task)| master.frameworks.get(framework)?.task(task));
@@ -87,7 +95,12 @@ impl<'a> Budget<'a> {
                 continue;
             }
             let (unmet, unused) = (unmet.get(name), self.unused.get(name));
-            if unmet > unused {
+            if !unmet.is_zero() && unmet + amount > self.total.get(name) {
+                let rest = self.total.get(name).saturating_sub(unmet);
+                return refuse(format!(
+                    "the guarantees of other roles leave at most {name}:{rest}"
+                ));
+            } else if unmet > unused {
                 return refuse(format!("the guarantees of other roles get the next {name}"));
             } else if !unmet.is_zero() {
                 allowed.sub_amount(name, amount.saturating_sub(unused.saturating_sub(unmet)));

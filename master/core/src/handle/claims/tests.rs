@@ -388,3 +388,16 @@ fn a_new_master_keeps_free_room_for_some_seconds_if_a_framework_keeps_places() {
         }
     }
 }
+
+#[test]
+fn a_claim_for_more_than_guarantees_ever_leave_holds_nothing() {
+    let mut shared = Shared::new(&[("a", 1)]);
+    shared.set_quota("idle", "cpus:2", 4);
+    let (report, _) = shared.claim(&urgent(3.0), 5);
+    assert!(
+        report.claims["web"]
+            .message
+            .ends_with("leave at most cpus:2")
+    );
+    assert_eq!(shared.held_cpus(), 0.0);
+}
