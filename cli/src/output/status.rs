@@ -55,6 +55,7 @@ pub(crate) fn details(status: &Status) -> String {
         ("published", published(status)),
         ("when", status.trigger.clone()),
         ("next run", status.next_run.clone()),
+        ("waits since", status.waiting_since.clone()),
         ("version", Some(status.version.clone())),
         ("earlier", (!earlier.is_empty()).then(|| earlier.join(", "))),
         (

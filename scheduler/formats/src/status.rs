@@ -42,6 +42,8 @@ pub struct Status {
     pub summary: String,
     /// Whether it needs attention.
     pub is_troubled: bool,
+    /// The time since which its launches wait.
+    pub waiting_since: Option<String>,
     /// Whether its launches have waited for room for a minute.
     pub is_starved: bool,
     /// The way in which a service is unevenly spread.
@@ -216,7 +218,7 @@ impl Status {
         let fault = workload.port_fault.as_ref();
         summary.extend(fault.map(port_faults::summary));
         let advice = obstacle.and_then(|it| advice(workload, it));
-        let never_fits = waiting.and_then(|it| it.never_fits.clone());
+        let never_fits = waiting.and_then(|it| summaries::never_fits(it, now).cloned());
         let (is_starved, imbalance) = (
             summaries::is_starved(workload, now),
             summaries::imbalance(workload),
@@ -230,6 +232,7 @@ impl Status {
                 )
             });
         Self {
+            waiting_since: waiting.map(|it| it.since.to_string()),
             is_starved,
             imbalance: imbalance.cloned(),
             is_rebalancing: workload.rebalance.is_some(),

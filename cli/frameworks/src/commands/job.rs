@@ -152,7 +152,8 @@ impl Job {
             finished: result.finished,
             host: self.host.clone().unwrap_or_default(),
             attempts: self.failures + u32::from(result.finished),
-            repeats: self.repeats,
+            repeats: u32::try_from(self.preemptions)
+                .map_or(u32::MAX, |it| it.saturating_add(self.repeats)),
             command: self.command.clone(),
             message: result.message.clone(),
             run: self.run.as_deref().cloned(),

@@ -159,6 +159,7 @@ fn services(facts: &Facts) -> Vec<Finding> {
                 crashing.extend(status.crashes.map(|it| (status, format!("{it} in a row"))));
             }
             0 if status.deployment.is_none() => down.push(named),
+            _ if status.is_starved => {}
             _ => short.push(named),
         }
     }

@@ -65,7 +65,8 @@ async fn rebalance(scheduler: &Scheduler<'_>, name: &Name) -> Result<(), Box<dyn
         }
         if let Some(imbalance) = status.imbalance {
             return Err(format!(
-                "A move of {name} has failed or timed out, so {imbalance}. {cause}"
+                "A move of {name} has failed, timed out or was interrupted, so {imbalance}. {cause}\n\
+                 `mesos rebalance {name}` tries again."
             )
             .into());
         }

@@ -226,6 +226,8 @@ pub struct Waiting {
     pub last_declined: Option<Timestamp>,
     /// Why no agent of the cluster could run the task even if it were idle.
     pub never_fits: Option<String>,
+    /// Whether that reason is only a full agent with their volumes, on which a claim may make room.
+    pub may_get_room: bool,
     /// The role whose offers they need.
     pub role: String,
     /// Whether they hold out for an agent that spreads the instances better.

@@ -140,3 +140,24 @@ fn rebalancing_ends_without_a_stop_if_the_better_agents_have_no_room() {
     let refusal = cluster.request(Request::Rebalance(name("db"))).unwrap_err();
     assert!(refusal.to_string().contains("stay with their volumes"));
 }
+
+#[test]
+fn a_database_goes_on_and_claims_its_growth_only_if_its_agent_is_large_enough() {
+    for (cpus, may_get_room) in [(2.0, true), (3.0, false)] {
+        let (mut cluster, mut spec) = (Cluster::new(1), database("db", 1));
+        cluster.deploy(put("db", spec.clone()));
+        cluster.deploy(put("web", service("web", 1, |_| {})));
+        spec.task.resources.cpus = cpus;
+        cluster.start(put("db", spec));
+        cluster.pass(30);
+        let waiting = cluster.workload("db").waiting.as_ref().unwrap();
+        assert_eq!(
+            (cluster.count("db"), waiting.may_get_room),
+            (1, may_get_room)
+        );
+        assert_eq!(
+            cluster.claims.claims.contains_key("db@volumes"),
+            may_get_room
+        );
+    }
+}

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use task_names::shown_in;
 
 use super::rough;
-use super::summaries::{obstacle_summary, wanted};
+use super::summaries::{never_fits, obstacle_summary, wanted};
 
 /// Maximum number of instances whose wait is described.
 const MAX_INSTANCES: usize = 5;
@@ -97,7 +97,7 @@ pub(super) fn all(workload: &Workload, later: &[&Name], now: Timestamp) -> Vec<S
         ));
     }
     if let Some(waiting) = &workload.waiting {
-        reasons.extend(launches(waiting, demand(workload, now).is_some()));
+        reasons.extend(launches(waiting, demand(workload, now).is_some(), now));
         let waited = rough(now.since(waiting.since));
         reasons.extend(
             waiting
@@ -177,8 +177,8 @@ fn obstacle(workload: &Workload, obstacle: &Obstacle) -> String {
     }
 }
 
-fn launches(waiting: &Waiting, needs_offer: bool) -> Vec<String> {
-    if let Some(reason) = &waiting.never_fits {
+fn launches(waiting: &Waiting, needs_offer: bool, now: Timestamp) -> Vec<String> {
+    if let Some(reason) = never_fits(waiting, now) {
         return vec![format!("It can't fit: {reason}.")];
     }
     if !needs_offer {

@@ -84,6 +84,19 @@ pub(super) fn imbalance(workload: &Workload) -> Option<&String> {
         .filter(|_| workload.deployment.is_none())
 }
 
+/// Returns why launches can't fit, unless the master is making room for them or has yet to answer their claim.
+pub(super) fn never_fits(waiting: &Waiting, now: Timestamp) -> Option<&String> {
+    use ClaimState::{Clearing, Ready};
+    let has_hope = match &waiting.claim {
+        Some(claim) => matches!(claim.state, Ready | Clearing | ClaimState::Waiting),
+        None => now.since(waiting.since) < OFFER_DELAY,
+    };
+    waiting
+        .never_fits
+        .as_ref()
+        .filter(|_| !(waiting.may_get_room && has_hope))
+}
+
 /// Returns whether launches have waited for room for too long. A backoff doesn't count.
 pub(super) fn is_starved(workload: &Workload, now: Timestamp) -> bool {
     let since = workload
@@ -202,7 +215,7 @@ pub(super) fn waiting_summary(
     waiting: &Waiting,
     now: Timestamp,
 ) -> Option<String> {
-    if let Some(reason) = &waiting.never_fits {
+    if let Some(reason) = never_fits(waiting, now) {
         return Some(format!("can't fit: {reason}"));
     }
     let is_held =
@@ -222,8 +235,15 @@ pub(super) fn waiting_summary(
         return (now.since(since) >= OFFER_DELAY)
             .then(|| format!("{count} waiting for offers: {cause}"));
     };
+    let claim = waiting
+        .claim
+        .as_ref()
+        .filter(|it| it.state != ClaimState::Ready);
+    let cause = claim
+        .map(|it| format!(": {}", it.message))
+        .unwrap_or_default();
     Some(format!(
-        "{} waiting for {}",
+        "{} waiting for {}{cause}",
         waiting.count,
         wanted(*shortage)
     ))

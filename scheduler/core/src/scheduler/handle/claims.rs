@@ -170,11 +170,7 @@ impl Claimer<'_> {
         let is_deferred = instances.is_empty() || plan.is_delayed;
         if instances.is_empty() {
             // An outdated instance stops only when its agent has room for its growth.
-            instances.extend(
-                workload
-                    .tasks()
-                    .filter(|it| it.keeps_volumes() && it.config != revision.config),
-            );
+            instances.extend(self.fit.replaceable_in_place(revision));
         }
         let growth = instances
             .iter()

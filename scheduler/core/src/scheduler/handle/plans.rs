@@ -53,6 +53,9 @@ pub(crate) fn show(store: &mut Store, fit: &Fit<'_>, plan: &Plan, now: Timestamp
         since: before.map_or(now, |it| it.since),
         never_fits: (plan.misfit.clone())
             .or_else(|| fit.why_never_fits(&revision.spec.task, plan.wanted)),
+        may_get_room: fit
+            .replaceable_in_place(revision)
+            .any(|it| fit.why_too_full(it, &revision.spec.task).is_some()),
         role: fit.role.to_string(),
         ..before.cloned().unwrap_or_default()
     });

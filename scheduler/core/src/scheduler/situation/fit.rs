@@ -12,7 +12,7 @@ use crate::placement::{Constraints, amounts, shortage};
 use crate::plan::Successor;
 use crate::scheduler::parts::{Agents, ListState, Presence};
 use crate::spec::{Operator, Resources, Task};
-use crate::state::{Instance, Phase, Shortage, Stage, Workload};
+use crate::state::{Instance, Phase, Revision, Shortage, Stage, Workload};
 
 /// Time before a rollout from which a list of agents is recent enough to stop instances by it.
 const LIST_AGE: Duration = Duration::from_secs(10);
@@ -59,15 +59,24 @@ impl<'a> Fit<'a> {
             } else {
                 // After a failover, the master does not know an agent's resources until it returns.
                 let agent = self.agents.get(&old.agent.id);
-                let misfit = self.why_beyond_quota(task, 1);
-                let misfit = misfit.or_else(|| self.why_not_at_volumes(old, task));
-                (misfit, agent.is_some_and(|it| it.resources.is_some()))
+                let misfit = self
+                    .why_not_at_volumes(old, task)
+                    .or_else(|| self.why_too_full(old, task));
+                // An earlier list may show room that is taken by now.
+                let grows = first_shortage(growth(workload, old, task)).is_some();
+                let is_recent = !grows || !self.is_list_old(Duration::ZERO);
+                (
+                    misfit,
+                    is_recent && agent.is_some_and(|it| it.resources.is_some()),
+                )
             };
             let misfit = misfit.or_else(|| self.why_outgrows_quota(old, task));
             match (misfit, self.agents.list_state()) {
                 (Some(reason), _) => Successor::Misfit(reason),
                 (None, ListState::Refused) => Successor::Fits,
-                (None, ListState::Available) if is_known && !self.is_list_old() => Successor::Fits,
+                (None, ListState::Available) if is_known && !self.is_list_old(LIST_AGE) => {
+                    Successor::Fits
+                }
                 _ => Successor::Uncertain,
             }
         };
@@ -80,8 +89,9 @@ impl<'a> Fit<'a> {
             .collect()
     }
 
-    fn is_list_old(&self) -> bool {
-        matches!(self.workload.stage, Stage::Started(since) if self.agents.listed() + LIST_AGE < since)
+    /// Returns whether the list of agents was more than `age` old when the rollout started.
+    fn is_list_old(&self, age: Duration) -> bool {
+        matches!(self.workload.stage, Stage::Started(since) if self.agents.listed() + age < since)
     }
 
     /// Returns why the present agents could not run `wanted` such tasks even if they were idle.
@@ -192,32 +202,57 @@ impl<'a> Fit<'a> {
         })
     }
 
-    /// Returns why a task could not take the place of an instance on its volumes.
+    /// Iterates over the outdated instances with volumes whose successors lack nothing but free room, if anything.
+    pub(crate) fn replaceable_in_place(
+        &self,
+        next: &Revision,
+    ) -> impl Iterator<Item = &'a Instance> {
+        let (task, all) = (&next.spec.task, self.workload.tasks());
+        all.filter(|it| it.keeps_volumes() && it.config != next.config)
+            .filter(|it| self.why_not_at_volumes(it, task).is_none())
+            .filter(|it| self.why_outgrows_quota(it, task).is_none())
+    }
+
+    /// Returns why a task could not take the place of an instance on its volumes, even if the agent were idle.
     fn why_not_at_volumes(&self, instance: &Instance, task: &Task) -> Option<String> {
+        if let Some(reason) = self.why_beyond_quota(task, 1) {
+            return Some(reason);
+        }
         let known = self.agents.get(&instance.agent.id)?;
-        let cause = match known.resources.as_ref()? {
-            _ if known.presence == Presence::Deactivated => "is deactivated".to_owned(),
-            _ if self.agents.lacks_volumes_of(instance) => {
-                format!("does not offer them to the role '{}'", self.role)
-            }
-            resources => match (known.agent.missing_ability(task).map(Shortage::Ability))
-                .or_else(|| shortage(task, &resources.total))
-            {
-                Some(shortage) => format!("lacks {}", lacking(task, shortage)),
-                None => {
-                    let growth = growth(self.workload, instance, task);
-                    let free = Resources {
-                        // Volumes may be on other disks than the root disk.
-                        disk: resources.free.disk().to_f64(),
-                        ..amounts(&resources.free)
-                    };
-                    let missing = first_shortage(growth.beyond(free))?;
-                    format!("is too full to give it {}", lacking(task, missing))
-                }
-            },
+        let total = &known.resources.as_ref()?.total;
+        let cause = if known.presence == Presence::Deactivated {
+            "is deactivated".to_owned()
+        } else if self.agents.lacks_volumes_of(instance) {
+            format!("does not offer them to the role '{}'", self.role)
+        } else {
+            let ability = known.agent.missing_ability(task).map(Shortage::Ability);
+            format!(
+                "lacks {}",
+                lacking(task, ability.or_else(|| shortage(task, total))?)
+            )
         };
         let host = &instance.agent.host;
         Some(format!("its volumes are on {host}, which {cause}"))
+    }
+
+    /// Returns what other tasks leave too little of, for a task in the place of an instance on its volumes.
+    pub(crate) fn why_too_full(&self, instance: &Instance, task: &Task) -> Option<String> {
+        let free = &self
+            .agents
+            .get(&instance.agent.id)?
+            .resources
+            .as_ref()?
+            .free;
+        let free = Resources {
+            // Volumes may be on other disks than the root disk.
+            disk: free.disk().to_f64(),
+            ..amounts(free)
+        };
+        let missing = first_shortage(growth(self.workload, instance, task).beyond(free))?;
+        let (host, missing) = (&instance.agent.host, lacking(task, missing));
+        Some(format!(
+            "its volumes are on {host}, which is too full to give it {missing}"
+        ))
     }
 }
 
