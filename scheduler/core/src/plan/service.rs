@@ -43,13 +43,17 @@ pub(super) fn plan(
         Count::Fixed(count) => Some(count),
         Count::PerAgent => situation.agents,
     };
-    let plan = Plan {
+    let mut plan = Plan {
         wanted: wanted.unwrap_or(0),
         revision: Some(Arc::clone(target)),
         watches_cluster: service.count == Count::PerAgent,
         ..Plan::default()
     };
     let Some(wanted) = wanted else {
+        // The routes still change when an instance becomes available.
+        for proven in workload.tasks().filter_map(|it| workload.proven_at(it)) {
+            plan.has_come(proven, situation.now);
+        }
         return plan;
     };
     let mut planner = Planner {

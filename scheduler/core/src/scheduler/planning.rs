@@ -98,7 +98,7 @@ impl Scheduler {
         volumes::discard_wiped(store, &mut self.volumes, name, turn.now);
         let wait = rollouts::start_unless_waiting(store, name, turn.now);
         rebalancing::advance(store, &self.settings, &self.agents, name, turn.now);
-        used_ports::assign(store, &self.ports, name, turn);
+        used_ports::assign(store, &self.ports, name);
         let Some(workload) = &store.workloads.get(name).cloned() else {
             return;
         };

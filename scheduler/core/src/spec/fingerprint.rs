@@ -14,8 +14,7 @@ const PRIME: u64 = 0x100_0000_01b3;
 impl Task {
     /// Returns a hash of the settings that shape its process. It leaves out those that the scheduler chooses.
     pub fn fingerprint(&self) -> String {
-        let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(PRIME);
-        let hash = self.parts().to_string().bytes().fold(OFFSET_BASIS, step);
+        let hash = stable_hash(&self.parts().to_string());
         format!("{PREFIX}{hash:016x}")
     }
 
@@ -32,6 +31,12 @@ impl Task {
             [ports, self.uses, containers],
         ])
     }
+}
+
+/// Returns a hash that is the same in all releases.
+pub(crate) fn stable_hash(text: &str) -> u64 {
+    let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(PRIME);
+    text.bytes().fold(OFFSET_BASIS, step)
 }
 
 /// Returns whether a text is a fingerprint that this release can compare.

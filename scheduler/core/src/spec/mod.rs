@@ -25,7 +25,7 @@ use crate::Name;
 pub use checks::{Checker, HealthCheck, PortRef, Probe, ReadinessCheck};
 pub use disk::{DiskChoice, DiskKind};
 pub use file::{File, FileContent, MAX_FILES, MAX_FILES_BYTES};
-pub(crate) use fingerprint::is_fingerprint;
+pub(crate) use fingerprint::{is_fingerprint, stable_hash};
 pub use job::{Job, Trigger};
 pub use model::image_rules::ImageRules;
 pub use pod::{Mount, Pod, PodContainer};

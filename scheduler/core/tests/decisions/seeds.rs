@@ -4,12 +4,15 @@
 use std::time::Duration;
 
 use messages::v1::TaskState;
+use messages::v1::task_status::Reason;
 use scheduler_core::records;
 use scheduler_core::request::{Change, Request};
-use scheduler_core::spec::{Constraint, Count, Job, Operator, Spec};
+use scheduler_core::spec::{Checker, Constraint, Count, Job, Kind, Operator, Port, Spec};
+use scheduler_core::state::Obstacle;
 
 use crate::cluster::{Cluster, job, name, put, service};
 use crate::restored::singleton;
+use crate::rollouts::checked;
 use crate::volumes::database;
 
 /// Returns a cluster of two agents whose restored state knows no task of the service `web`.
@@ -192,4 +195,130 @@ fn an_older_state_is_noticed_by_the_task_of_an_agent_that_returns_late() {
     cluster.away.clear();
     cluster.pass(10);
     assert!(cluster.scheduler.state().restored.is_some());
+}
+
+// Seed 52635.
+#[test]
+fn an_export_from_a_clock_that_was_ahead_reuses_no_id() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("db", database("db", 1)));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Restart(name("db")));
+    cluster.deploy(Change::Scale(name("db"), 0));
+    cluster.now = cluster.now - Duration::from_secs(3600);
+    restore(&mut cluster, export);
+    assert!(cluster.launched[2].task_id.value.ends_with(".102"));
+}
+
+// Seed 55806.
+#[test]
+fn abandoning_a_lost_task_does_not_abandon_its_volume_under_a_new_agent_id() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(put("db", database("db", 0)));
+    let export = cluster.records.clone();
+    cluster.deploy(Change::Scale(name("db"), 1));
+    restore(&mut cluster, export);
+    let resources = cluster.take_out("a0");
+    cluster.free.insert("b0".to_owned(), resources);
+    cluster.start(Change::Scale(name("db"), 1));
+    cluster.pass(30);
+    cluster.request(Request::Abandon(name("db"))).unwrap();
+    cluster.pass(30);
+    let obstacle = &cluster.workload("db").obstacle;
+    assert!(
+        matches!(obstacle, Some(Obstacle::UnknownVolume(_))),
+        "{obstacle:?}"
+    );
+    assert_eq!(cluster.volumes().len(), 1);
+}
+
+// Seed 56474.
+#[test]
+fn a_launch_that_a_failover_has_lost_does_not_count_against_its_agent() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("web", service("web", 1, |_| {})));
+    cluster.loses_calls = true;
+    cluster.start(Change::Scale(name("web"), 2));
+    cluster.pass(2);
+    cluster.loses_calls = false;
+    cluster.restart_after(Duration::from_secs(1));
+    cluster.pass(30);
+    assert_eq!(cluster.agents(), ["a0", "a1"]);
+}
+
+// Seed 56437.
+#[test]
+fn failed_checks_that_trickle_in_after_a_failover_count_once() {
+    let mut cluster = Cluster::new(1);
+    let mut spec = checked("web", 1);
+    if let Kind::Service(service) = &mut spec.kind {
+        service.health_checks[0].checker = Checker::Any;
+    }
+    cluster.start(put("web", spec));
+    cluster.pass(2);
+    cluster.restart_after(Duration::from_secs(20));
+    for number in 0..4 {
+        cluster.send(&cluster.tasks_on("a0")[0], TaskState::TaskRunning, |it| {
+            (it.healthy, it.uuid) = (Some(number == 3), Some(vec![number].into()));
+            it.set_reason(Reason::TaskHealthCheckStatusUpdated);
+        });
+        cluster.pass(1);
+    }
+    assert_eq!(
+        (
+            cluster.launched.len(),
+            cluster.workload("web").counts().healthy
+        ),
+        (1, 1)
+    );
+}
+
+// Seed 54950.
+#[test]
+fn a_per_agent_service_is_planned_when_an_instance_is_proven_before_the_agents_are_listed() {
+    let mut cluster = Cluster::new(1);
+    let uptime = Duration::from_secs(4);
+    cluster.start(put(
+        "web",
+        service("web", 0, |it| {
+            (it.count, it.rollout.min_uptime) = (Count::PerAgent, uptime)
+        }),
+    ));
+    cluster.pass(3);
+    let started = cluster
+        .workload("web")
+        .tasks()
+        .next()
+        .unwrap()
+        .started
+        .unwrap();
+    cluster.restart_after(Duration::ZERO);
+    cluster.step();
+    assert_eq!(cluster.scheduler.next_tick(), Some(started + uptime));
+}
+
+// Seed 57667.
+#[test]
+fn a_used_service_gets_the_same_number_when_it_is_deployed_anew() {
+    let (mut api, mut web) = (service("api", 1, |_| {}), service("web", 1, |_| {}));
+    api.task.ports = vec![Port::default()];
+    web.task.uses.extend([name("api")]);
+    let (mut cluster, mut numbers) = (Cluster::new(1), Vec::new());
+    for _ in 0..2 {
+        cluster
+            .change(vec![put("api", api.clone()), put("web", web.clone())])
+            .unwrap();
+        cluster.pass(30);
+        numbers.extend(cluster.workload("api").used_ports.values().copied());
+        let changes = ["api", "web"].map(|it| Change::Remove(name(it))).into();
+        cluster
+            .request(Request::Deploy {
+                changes,
+                force: true,
+                dry_run: false,
+            })
+            .unwrap();
+        cluster.pass(30);
+    }
+    assert_eq!(numbers[0], numbers[1]);
 }

@@ -64,7 +64,10 @@ pub(super) fn record(
         // Results that have waited during an outage arrive together, and a success may be among them. So a burst of
         // failures counts as one.
         let is_recent = |last| now.since(last) < check.interval / 2;
-        let is_burst = health.failures > 0 && health.last_failure.is_some_and(is_recent);
+        let is_catching_up =
+            runs_on_agent(spec, index) && session.first_reports_due().is_none_or(|it| now < it);
+        let is_burst =
+            health.failures > 0 && (is_catching_up || health.last_failure.is_some_and(is_recent));
         health.alive = Some(false);
         health.failures = (health.failures).saturating_add(u32::from(result.is_new && !is_burst));
     }

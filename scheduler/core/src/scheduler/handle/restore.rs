@@ -26,9 +26,8 @@ const SKIPPED_LAUNCHES: u32 = 100;
 /// Returns the number in the ID of an instance's next task. A lost state may have used the next numbers for tasks that
 /// have ended, and that nobody reports.
 pub(super) fn next_launch_number(store: &Store, instance: &Instance) -> u32 {
-    let until = store.restored.as_ref().and_then(|it| it.until);
-    let is_from_export = instance.launches > 0 && Some(instance.staged + SEARCH_TIME) < until;
-    instance.launches + 1 + if is_from_export { SKIPPED_LAUNCHES } else { 0 }
+    let may_be_used = instance.launches > 0 && store.restored.is_some();
+    instance.launches + 1 + if may_be_used { SKIPPED_LAUNCHES } else { 0 }
 }
 
 /// Asks for all tasks before offers are requested for a singleton. Agents may have returned since the subscription, with a
@@ -206,5 +205,28 @@ pub(super) fn holds_up(store: &Store, service: &Workload) -> bool {
                 && service.instances.values().all(|it| it.agent.host != *host)
         }
         _ => false,
+    }
+}
+
+/// Lets a service go on without what holds it up. If that is the tasks of lost agents, and their volumes may have
+/// appeared on a present one, only the tasks are given up. The user then decides about the volumes.
+pub(super) fn abandon(restored: &mut Restored, agents: &Agents, service: &Workload) {
+    let paths = service.spec().task.volume_paths();
+    let mut volumes = restored
+        .volumes
+        .values()
+        .filter(|it| paths.contains(&it.path));
+    let tasks = restored.tasks_of(&service.name);
+    let lost: Vec<_> = tasks
+        .filter(|it| agents.active(it.1).is_none())
+        .map(|it| it.0.clone())
+        .collect();
+    if lost.is_empty() || !volumes.any(|it| agents.active(&it.agent).is_some()) {
+        restored.abandoned.insert(service.name.clone());
+        return;
+    }
+    for task in lost {
+        restored.tasks.remove(&task);
+        restored.given_up.insert(task);
     }
 }

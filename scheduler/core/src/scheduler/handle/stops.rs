@@ -135,7 +135,7 @@ pub(crate) fn unblock_service(
     if restore::holds_up(store, &workload)
         && let Some(restored) = store.restored_mut()
     {
-        restored.abandoned.insert(name.clone());
+        restore::abandon(restored, agents, &workload);
         return Ok(());
     }
     let launches = queue.get(name).map_or(&[][..], |it| &it.launches);

@@ -7,7 +7,7 @@ use super::{health, pods, probes, restore};
 use crate::Timestamp;
 use crate::event::Event;
 use crate::scheduler::parts::{Agents, Failures, Session, Store, Volumes};
-use crate::scheduler::update::Update;
+use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{Effect, TaskRef, Turn};
 use crate::spec::Service;
 use crate::state::{Goal, Instance, Phase};
@@ -34,6 +34,9 @@ pub(crate) fn received(
     if may_have_run && !session.has_all_reports(turn.now) {
         return;
     }
+    // A launch that got lost around an outage may never have left the scheduler. It says nothing about its agent.
+    let may_be_unsent =
+        update.stage == LaunchStage::NotDelivered && store.is_unconfirmed(&update.task_id);
     // An agent's update may have waited through the outage. Only the master's own are certain to be the latest.
     if update.uuid.is_none() || update.has_ended() {
         store.set_unconfirmed(&update.task_id, false);
@@ -61,7 +64,9 @@ pub(crate) fn received(
     if phase == Phase::Idle {
         let terminal = pods::explain_end(&mut new, update.terminal());
         let mut end = TaskEnd::new(&workload, &new, terminal);
-        end.judge_agent(failures, turn.now);
+        if !may_be_unsent {
+            end.judge_agent(failures, turn.now);
+        }
         return end.record(store, turn);
     }
 

@@ -1,18 +1,16 @@
 //! The port numbers at which workloads reach the services that they use, through the proxy on their own agent.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use crate::Name;
 use crate::request::AdoptedTask;
-use crate::scheduler::Turn;
 use crate::scheduler::parts::{Ports, Store};
-use crate::spec::SERVICE_PORTS;
+use crate::spec::{SERVICE_PORTS, stable_hash};
 use crate::state::{FormerPort, Workload};
 
 /// Gives each TCP port of a used service a number: the one that it publishes, or else one that it keeps for as long as
 /// the service is used.
-pub(crate) fn assign(store: &mut Store, ports: &Ports, name: &Name, turn: &mut Turn<'_, '_>) {
+pub(crate) fn assign(store: &mut Store, ports: &Ports, name: &Name) {
     let Some(service) = store.workloads.get(name) else {
         return;
     };
@@ -28,9 +26,7 @@ pub(crate) fn assign(store: &mut Store, ports: &Ports, name: &Name, turn: &mut T
                 |it: &u16| ports.is_free(*it, store) && !numbers.values().any(|held| held == it);
             let number = (port.publish)
                 .or_else(|| kept.filter(|it| !was_published(it)))
-                .or_else(|| {
-                    ports_from_random_start(turn).find(|it| is_free(it) && !was_published(it))
-                });
+                .or_else(|| candidates(store, name).find(|it| is_free(it) && !was_published(it)));
             numbers.extend(number.map(|it| (key, it)));
         }
         former = former_ports(store, service, &numbers);
@@ -63,10 +59,11 @@ fn former_ports(
     former
 }
 
-/// Iterates over the assignable numbers. The start is random, so that two schedulers on the same agents rarely collide.
-fn ports_from_random_start(turn: &mut Turn<'_, '_>) -> impl Iterator<Item = u16> + use<> {
-    let count = Duration::from_nanos(SERVICE_PORTS.len() as u64);
-    let skipped = turn.env.up_to(count).as_nanos() as usize;
+/// Iterates over the assignable numbers. The start depends on the framework, so that two schedulers on the same agents
+/// rarely collide. A service that is removed and deployed again gets the number that its running users still have.
+fn candidates(store: &Store, service: &Name) -> impl Iterator<Item = u16> + use<> {
+    let framework = store.framework_id.as_ref().map_or("", |it| it.as_str());
+    let skipped = stable_hash(&format!("{service} {framework}")) as usize % SERVICE_PORTS.len();
     SERVICE_PORTS.skip(skipped).chain(SERVICE_PORTS)
 }
 
