@@ -61,6 +61,9 @@ pub struct Truth {
     pub cases: RefCell<Cases>,
 }
 
+/// Time in which an executor's update reaches its agent.
+const UPDATE_TIME: Duration = Duration::from_millis(200);
+
 /// A request for one workload.
 #[derive(Debug)]
 pub struct Wish {
@@ -88,6 +91,8 @@ pub struct Task {
     pub serves_from: Option<Duration>,
     pub is_sick: bool,
     pub has_succeeded: bool,
+    /// Whether its container was killed while its last update was on the way. Its agent then reports a failure.
+    is_cut_short: bool,
     /// Time of the scheduler's first kill.
     pub killed: Option<Duration>,
     /// Time from which the scheduler had a reason to do without it, other than its own kill. It is
@@ -384,7 +389,7 @@ impl Truth {
         let mut attempts = service.job.into_iter().flat_map(|it| self.tasks_of(it));
         self.wishes[workload].iter().any(is_flawed)
             || self.tasks_of(workload).any(|it| it.lost.is_some())
-            || attempts.any(|it| it.ended.is_some() && !it.has_succeeded)
+            || attempts.any(|it| it.is_cut_short || (it.ended.is_some() && !it.has_succeeded))
             || service.after.is_some_and(|it| {
                 self.has_had_own_trouble(it) || self.wishes[it].iter().any(takes_back)
             })
@@ -491,10 +496,14 @@ impl Truth {
                     },
                 );
             }
-            Event::Exited { container, .. } => {
+            Event::Exited { container, how } => {
                 self.change(
                     |_, it| it.container.as_ref() == Some(container),
-                    |it| it.end(now),
+                    |it| {
+                        it.is_cut_short =
+                            *how == "killed" && it.ended.is_some_and(|at| now <= at + UPDATE_TIME);
+                        it.end(now);
+                    },
                 );
             }
             Event::VolumeDeleted(_, id) => {
@@ -687,6 +696,7 @@ impl Truth {
             serves_from: None,
             is_sick: false,
             has_succeeded: false,
+            is_cut_short: false,
             killed: None,
             lost: None,
             ending: None,

@@ -162,6 +162,20 @@ impl Operator {
                 (_, None, text) if text.contains("`mesos kill`") => {
                     ids.into_iter().for_each(|it| self.site.kill(it.clone()));
                 }
+                // The version that these tasks run has been given up, since its job kept failing.
+                (_, Some(workload), text) if text.contains("First deploy the one") => {
+                    let is_superseded = |id: &&TaskId| {
+                        self.scene.observer.with_rules(|it| {
+                            let versions = it.truth.tasks.get(*id).zip(it.truth.defined[workload]);
+                            versions.is_some_and(|(task, latest)| {
+                                task.launch.program.generation < latest.generation
+                            })
+                        })
+                    };
+                    ids.into_iter()
+                        .filter(is_superseded)
+                        .for_each(|it| self.site.kill(it.clone()));
+                }
                 _ => {}
             }
         }

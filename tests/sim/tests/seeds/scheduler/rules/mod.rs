@@ -138,7 +138,7 @@ impl Rules {
                 Box::new(doubt::Doubt),
                 Box::new(data::Data),
                 Box::new(once::Once),
-                Box::new(places::Places),
+                Box::new(places::Places::default()),
                 Box::new(spread::Spread::default()),
                 Box::new(changes::Changes),
                 Box::new(versions::Versions::default()),

@@ -12,7 +12,11 @@ use crate::scheduler::plan::Lasting;
 use crate::scheduler::truth::Truth;
 use crate::scheduler::workloads::Layout;
 
-pub struct Places;
+#[derive(Default)]
+pub struct Places {
+    /// Time of the export. A restore brings its counts back.
+    exported: Duration,
+}
 
 /// Returns the number of a service's volumes whose data it should use.
 fn kept_volumes(workload: usize, truth: &Truth) -> usize {
@@ -30,6 +34,9 @@ impl Rule for Places {
     }
 
     fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        if let Event::Fact(Fact::Exported) = event {
+            self.exported = truth.now;
+        }
         let Event::Fact(Fact::Sent(launch)) = event else {
             return None;
         };
@@ -44,6 +51,14 @@ impl Rule for Places {
         }
         let volume = &truth.volumes[id];
         let wishes = truth.wishes_since(workload, truth.horizon());
+        let is_lost = wishes
+            .first()
+            .is_some_and(|it| Some(it.asked) < truth.restored);
+        let wishes = if is_lost {
+            truth.wishes_since(workload, self.exported.min(truth.horizon()))
+        } else {
+            wishes
+        };
         let count = wishes.iter().filter_map(|it| it.count).max()? as usize;
         let is_new = volume.first_sent == truth.now && !volume.has_data;
         let kept = kept_volumes(workload, truth);
