@@ -322,12 +322,16 @@ fn an_adopted_task_keeps_the_number_of_the_service_that_it_uses() {
     let web = || put("web", server("web", None, &["cache"]));
     cluster.start(web());
     serve(cluster, 30, None);
-    let given = *cluster
-        .workload("cache")
-        .used_ports
-        .values()
-        .next()
-        .unwrap();
+    let usual = cluster.workload("cache").used_ports["main"];
+
+    // Only the lost state has a service that takes the usual number.
+    cluster.start(Change::Remove(name("web")));
+    serve(cluster, 30, None);
+    cluster.start(put("other", server("other", Some(usual), &[])));
+    cluster.start(web());
+    serve(cluster, 30, None);
+    let given = cluster.workload("cache").used_ports["main"];
+    assert_ne!(given, usual);
     restore(cluster, export);
     cluster.start(web());
     serve(cluster, 10, None);
