@@ -4,7 +4,7 @@ use model::AgentId;
 use runtime::http::Response;
 use scheduler_core::request::{Change, Expect, Request};
 use scheduler_core::spec::Service;
-use scheduler_core::state::{State, Workload};
+use scheduler_core::state::{Obstacle, State, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
     DeploymentStatus, Evacuation, InstanceAddresses, Receipt, RunInputs, Status, VersionStatus,
@@ -64,7 +64,12 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             Ok(Reply::empty_after(Request::KillRuns(job(state, path)?)))
         }
         ("POST", ["abandon", path @ ..]) => {
-            Ok(Reply::empty_after(Request::Abandon(service(state, path)?)))
+            let name = match find(state, path)?.obstacle {
+                // Jobs also wait for those.
+                Some(Obstacle::UnknownTask(_)) => name(path)?,
+                _ => service(state, path)?,
+            };
+            Ok(Reply::empty_after(Request::Abandon(name)))
         }
         ("POST", ["rebalance", path @ ..]) => Ok(Reply::empty_after(Request::Rebalance(service(
             state, path,

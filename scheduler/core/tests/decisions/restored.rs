@@ -36,7 +36,7 @@ fn lead_twice(cluster: &mut Cluster) {
     }
 }
 
-fn adopt_tasks(cluster: &mut Cluster, service: &str) -> Answer {
+pub(crate) fn adopt_tasks(cluster: &mut Cluster, service: &str) -> Answer {
     let running = cluster.running.iter();
     let tasks = running
         .map(|(id, it)| AdoptedTask::new(id.as_str().into(), it.discovery.as_ref(), &it.resources));

@@ -7,11 +7,13 @@ use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
 use scheduler_core::records;
 use scheduler_core::request::{Change, Request};
-use scheduler_core::spec::{Checker, Constraint, Count, Job, Kind, Operator, Port, Spec};
+use scheduler_core::spec::{
+    Checker, Constraint, Count, Job, Kind, Operator, Port, Spec, Unreachable,
+};
 use scheduler_core::state::Obstacle;
 
 use crate::cluster::{Cluster, job, name, put, service};
-use crate::restored::singleton;
+use crate::restored::{adopt_tasks, singleton};
 use crate::rollouts::checked;
 use crate::volumes::database;
 
@@ -321,4 +323,86 @@ fn a_used_service_gets_the_same_number_when_it_is_deployed_anew() {
         cluster.pass(30);
     }
     assert_eq!(numbers[0], numbers[1]);
+}
+
+// Seed 101140.
+#[test]
+fn the_end_of_an_old_task_does_not_clear_later_failures_on_its_agent() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("web", service("web", 2, |_| {})));
+    cluster.pass(90);
+    cluster.broken.insert("a0".to_owned());
+    cluster.deploy(Change::Scale(name("web"), 4));
+    let launches = cluster.launched.len();
+    cluster.end(&cluster.tasks_on("a0")[0], TaskState::TaskFailed);
+    cluster.pass(30);
+    assert_eq!(cluster.launched.len(), launches + 1);
+}
+
+// Seed 104470.
+#[test]
+fn the_replacement_of_an_unreachable_instance_is_adopted_without_scaling() {
+    let mut cluster = Cluster::new(2);
+    let unreachable = Unreachable {
+        replace_after: Duration::from_secs(1),
+        forget_after: Duration::from_secs(3600),
+    };
+    cluster.deploy(put(
+        "web",
+        service("web", 2, |it| it.unreachable = Some(unreachable)),
+    ));
+    let export = cluster.records.clone();
+    cluster.cut_off("a0");
+    cluster.pass(30);
+    restore(&mut cluster, export);
+    let running = cluster.running.clone();
+    adopt_tasks(&mut cluster, "web").unwrap();
+    cluster.pass(30);
+    assert_eq!(cluster.running, running);
+}
+
+// Seed 100289.
+#[test]
+fn a_job_goes_on_when_its_unknown_run_on_a_lost_agent_is_abandoned() {
+    let mut cluster = Cluster::new(2);
+    cluster
+        .change(vec![put("report", job("report", Job::default()))])
+        .unwrap();
+    let export = cluster.records.clone();
+    let trigger = || Request::Trigger {
+        name: name("report"),
+        arguments: None,
+        env: [].into(),
+    };
+    cluster.request(trigger()).unwrap();
+    cluster.pass(5);
+    restore(&mut cluster, export);
+    let agent = cluster.agents()[0].to_owned();
+    cluster.cut_off(&agent);
+    cluster.request(trigger()).unwrap();
+    cluster.pass(30);
+    assert_eq!(cluster.launched.len(), 1);
+    cluster.request(Request::Abandon(name("report"))).unwrap();
+    cluster.pass(5);
+    assert_eq!(cluster.launched.len(), 2);
+}
+
+// Seed 106477.
+#[test]
+fn the_successor_of_an_abandoned_singleton_is_adopted_without_scaling() {
+    let mut cluster = Cluster::new(2);
+    cluster.deploy(put("one", singleton()));
+    let export = cluster.records.clone();
+    cluster.cut_off("a0");
+    cluster.pass(5);
+    cluster.request(Request::Abandon(name("one"))).unwrap();
+    cluster.pass(5);
+    restore(&mut cluster, export);
+    let successor = cluster.tasks_on("a1");
+    adopt_tasks(&mut cluster, "one").unwrap();
+    cluster.pass(30);
+    assert_eq!(
+        (cluster.tasks_on("a1"), cluster.launched.len()),
+        (successor, 2)
+    );
 }

@@ -129,8 +129,12 @@ impl Adopter<'_> {
     fn check_room(&self, adopted: &[Instance]) -> Result<(), String> {
         let workload = self.workload;
         let name = shell_word(workload.name.as_str());
+        // An adopted task may well be the replacement of an unreachable one.
+        let has_place = |it: &Instance| it.phase != Phase::Unreachable || it.keeps_volumes();
         let count = |revision: &Revision| {
-            let all = workload.tasks().filter(|it| it.goal == Goal::Run);
+            let all = workload
+                .tasks()
+                .filter(|it| it.goal == Goal::Run && has_place(it));
             let own = all.chain(adopted);
             own.filter(|it| it.config == revision.config).count()
         };

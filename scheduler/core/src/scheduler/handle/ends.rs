@@ -95,7 +95,7 @@ impl<'a> TaskEnd<'a> {
     pub(crate) fn judge_agent(&mut self, failures: &mut Failures, now: Timestamp) {
         let (name, own) = (&self.workload.name, self.instance);
         if self.is_successful_run() || uptime(own, now) >= STABLE_UPTIME {
-            failures.clear(name, &own.agent.id);
+            failures.clear(name, own);
         } else if !matches!(self.cause, EndCause::Stopped | EndCause::Lost)
             && self.update.stage != LaunchStage::NotForwarded
         {

@@ -37,7 +37,12 @@ impl Failures {
     pub(crate) fn add(&mut self, name: &Name, instance: &Instance, now: Timestamp) -> bool {
         let (agent, config) = (&instance.agent.id, instance.config);
         let streaks = self.of_workloads.entry(name.clone()).or_default();
-        let before = streaks.get(agent).filter(|it| it.config == config);
+        let before = streaks.get(agent);
+        // The end of an outdated task must not replace the failures of its successors.
+        if before.is_some_and(|it| it.config > config && it.latest > instance.staged) {
+            return false;
+        }
+        let before = before.filter(|it| it.config == config);
         let (is_repeated, blamed) = (before.is_some(), before.map_or(0, |it| it.blamed));
         let streak = Streak {
             config,
@@ -56,9 +61,14 @@ impl Failures {
         self.of_launches.remove(agent);
     }
 
-    /// Records that a workload's task has worked on an agent.
-    pub(crate) fn clear(&mut self, name: &Name, agent: &AgentId) {
-        if let Some(streaks) = self.of_workloads.get_mut(name) {
+    /// Records that a workload's task has worked on its agent. That says nothing about failures since its launch.
+    pub(crate) fn clear(&mut self, name: &Name, instance: &Instance) {
+        let agent = &instance.agent.id;
+        if let Some(streaks) = self.of_workloads.get_mut(name)
+            && streaks
+                .get(agent)
+                .is_some_and(|it| it.latest <= instance.staged)
+        {
             streaks.remove(agent);
         }
     }

@@ -38,8 +38,8 @@ pub enum Fact {
     Evacuated(usize),
     /// The scheduler has stored a version with another program.
     Defined(Program),
-    /// The scheduler writes that it launches a run on an agent. The launch may never reach the master.
-    RunAssigned(TaskId, AgentId),
+    /// The scheduler writes that it launches a task on an agent. The launch may never reach the master.
+    Assigned(TaskId, AgentId),
     /// The scheduler writes a launch that the coming restore will lose.
     Forgotten(TaskId),
     /// The master has passed a launch on.

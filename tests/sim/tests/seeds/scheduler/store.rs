@@ -129,23 +129,23 @@ impl Disk {
         })
     }
 
-    /// Tells the observer if a write has the launch of a run, or a launch that the export lacks.
+    /// Tells the observer if a write has a launch, and if the export lacks it.
     fn note_launch(&self, write: &Write) -> Option<()> {
         let parse = |bytes: &Vec<u8>| serde_json::from_slice::<Instance>(bytes).ok();
-        let (_, id) = write.key.split_once("@instance/")?;
-        let bytes = write.value.as_ref()?;
-        if id.starts_with("ct:") {
-            let instance = parse(bytes)?;
-            let fact = Fact::RunAssigned(instance.task_id, instance.agent.id.clone());
-            self.observer.note(Event::Fact(fact));
-        }
+        write.key.find("@instance/")?;
+        let Instance {
+            task_id: task,
+            agent,
+            ..
+        } = parse(write.value.as_ref()?)?;
+        self.observer
+            .note(Event::Fact(Fact::Assigned(task.clone(), agent.id.clone())));
         let exported = self
             .contents()
             .export
             .as_ref()?
             .get(&write.key)
             .and_then(parse);
-        let task = parse(bytes)?.task_id;
         if exported.is_none_or(|it| it.task_id != task) {
             self.observer.note(Event::Fact(Fact::Forgotten(task)));
         }

@@ -43,8 +43,8 @@ pub struct Truth {
     pub restored: Option<Duration>,
     /// The tasks that were launched between the export and the restore.
     forgotten: BTreeSet<TaskId>,
-    /// The agent that the scheduler has chosen for each task of a run.
-    pub assigned: BTreeMap<TaskId, AgentId>,
+    /// The agent that the scheduler has chosen for each task, and when.
+    pub assigned: BTreeMap<TaskId, (AgentId, Duration)>,
     /// The agents that the master has ever given up waiting for.
     pub unreachable: BTreeSet<AgentId>,
     /// The volumes on which a task was launched, by their IDs.
@@ -591,7 +591,11 @@ impl Truth {
                 let proxy = self.proxies.get_mut(task).into_iter();
                 proxy.for_each(|it| it.lists.clone_from(lists));
             }
-            Fact::RunAssigned(task, agent) => _ = self.assigned.insert(task.clone(), agent.clone()),
+            Fact::Assigned(task, agent) => {
+                self.assigned
+                    .entry(task.clone())
+                    .or_insert((agent.clone(), now));
+            }
             Fact::Forgotten(task) => _ = self.forgotten.insert(task.clone()),
             Fact::Restored => {
                 self.restored = Some(now);

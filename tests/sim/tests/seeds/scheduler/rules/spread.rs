@@ -70,8 +70,10 @@ fn check_launch(launch: &Launch, truth: &Truth) -> Option<String> {
     let ends = here
         .filter(|it| it.serves_from.is_none())
         .filter_map(|it| it.lost);
+    // The launch may have waited behind other calls to the master.
+    let decided = truth.assigned.get(&launch.task).map_or(now, |it| it.1);
     let failures = ends
-        .filter(|it| *it + REPORTED_WITHIN < now && now < *it + AVOIDED_FOR)
+        .filter(|it| *it + REPORTED_WITHIN < decided && now < *it + AVOIDED_FOR)
         .count();
     let other = (0..truth.agents.len()).find(|it| is_good(*it, truth.horizon(), truth))?;
     let excuses = [

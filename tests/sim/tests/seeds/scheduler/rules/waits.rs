@@ -90,7 +90,7 @@ fn count_unproven(workload: usize, run: u64, truth: &Truth) -> usize {
     };
     let launches = truth.assigned.iter();
     launches
-        .filter(|(task, agent)| task.as_str().ends_with(&suffix) && is_lost(agent))
+        .filter(|(task, (agent, _))| task.as_str().ends_with(&suffix) && is_lost(agent))
         .count()
 }
 
