@@ -75,7 +75,8 @@ impl Operator {
         };
         let all = Vec::from_iter([workload].into_iter().chain(job).filter_map(latest));
         // The tasks of a version whose job has failed this time would be replaced after their adoption.
-        for _ in 0..DEPLOY_ATTEMPTS {
+        let attempts = if all.is_empty() { 0 } else { DEPLOY_ATTEMPTS };
+        for _ in 0..attempts {
             self.define("DeployAgain", &all).await;
             sleep(REPORT_TIME).await;
             let defined = observer.with_rules(|it| it.truth.defined[workload]);

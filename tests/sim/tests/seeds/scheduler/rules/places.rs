@@ -9,8 +9,8 @@ use super::{Expectation, Report, Rule};
 use crate::events::Event;
 use crate::scheduler::facts::Fact;
 use crate::scheduler::plan::Lasting;
-use crate::scheduler::truth::Truth;
-use crate::scheduler::workloads::Layout;
+use crate::scheduler::truth::{Task, Truth};
+use crate::scheduler::workloads::{Flaw, Layout};
 
 #[derive(Default)]
 pub struct Places {
@@ -88,8 +88,11 @@ impl Rule for Places {
             truth.was_removed_since(workload, Duration::ZERO),
             "a removal has ended the reservations",
         )];
-        let serving = truth.tasks_of(workload).filter(|it| it.serves()).count();
-        (truth.judges("places", &excuses) && serving < count.min(kept_volumes(workload, truth)))
+        // A program that hangs never serves, and the job before its repair may find no room.
+        let is_back =
+            |it: &&Task| it.serves() || (it.runs() && it.launch.program.flaw == Flaw::Hangs);
+        let back = truth.tasks_of(workload).filter(is_back).count();
+        (truth.judges("places", &excuses) && back < count.min(kept_volumes(workload, truth)))
             .then(|| truth.describe(workload))
     }
 }
