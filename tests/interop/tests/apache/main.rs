@@ -13,5 +13,6 @@ mod migration;
 mod mixed;
 mod parity;
 mod same_answers;
+mod scheduler;
 mod volumes;
 mod zookeeper;
