@@ -592,9 +592,9 @@ impl Truth {
                 proxy.for_each(|it| it.lists.clone_from(lists));
             }
             Fact::Assigned(task, agent) => {
-                self.assigned
-                    .entry(task.clone())
-                    .or_insert((agent.clone(), now));
+                if self.assigned.get(task).is_none_or(|it| it.0 != *agent) {
+                    self.assigned.insert(task.clone(), (agent.clone(), now));
+                }
             }
             Fact::Forgotten(task) => _ = self.forgotten.insert(task.clone()),
             Fact::Restored => {
