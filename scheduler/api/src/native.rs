@@ -65,7 +65,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         }
         ("POST", ["abandon", path @ ..]) => {
             let name = match find(state, path)?.obstacle {
-                // Jobs also wait for those.
+                // After a restore, an unknown task can also hold up a job.
                 Some(Obstacle::UnknownTask(_)) => name(path)?,
                 _ => service(state, path)?,
             };
