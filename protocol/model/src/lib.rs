@@ -7,6 +7,7 @@ pub mod abilities;
 pub mod acls;
 pub mod agent_name;
 pub mod attributes;
+pub mod batch;
 pub mod capabilities;
 pub mod claims;
 pub mod docker_variables;
