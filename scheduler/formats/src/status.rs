@@ -11,7 +11,7 @@ mod volumes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::TaskId;
+use model::{AgentId, FrameworkId, TaskId};
 use scheduler_core::spec::{Command, Count, Job, PodContainer, Task, Trigger};
 use scheduler_core::state::{
     Availability, ContainerTask, Deployment, FinishedRun, Instance, Obstacle, Outcome, Phase,
@@ -30,6 +30,9 @@ pub use volumes::VolumeStatus;
 use crate::chronos::schedule_of;
 use summaries::{advice, job_summary, obstacle_summary, service_summary, waiting_summary};
 
+/// The label of a job that runs a detached batch.
+pub const BATCH_LABEL: &str = "mesos.batch";
+
 /// The state of a service or job.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -38,6 +41,10 @@ pub struct Status {
     pub name: String,
     /// Whether it is a job.
     pub is_job: bool,
+    /// The value of a job's [`BATCH_LABEL`].
+    pub batch: Option<String>,
+    /// The numbers of a job's runs that are due or in progress.
+    pub active_runs: Vec<u64>,
     /// Its state, such as `2/3, failing, next try in 8 s`.
     pub summary: String,
     /// Whether it needs attention.
@@ -92,6 +99,8 @@ pub struct Status {
     pub versions: Vec<String>,
     /// A job's runs that have ended, the latest first.
     pub runs: Vec<RunStatus>,
+    /// The scheduler's framework, under which agents keep the sandboxes. Only in the status of a single workload.
+    pub framework_id: Option<FrameworkId>,
 }
 
 /// A task that has failed.
@@ -140,6 +149,12 @@ pub struct RunStatus {
     pub attempts: u32,
     /// The task of its last attempt.
     pub task_id: Option<TaskId>,
+    /// The agent that has that task's sandbox. Earlier releases send neither this nor the next two.
+    pub agent_id: Option<AgentId>,
+    /// The host name of that agent.
+    pub host: Option<String>,
+    /// Time of its end.
+    pub ended: Option<String>,
     /// Whether it has succeeded.
     pub has_succeeded: bool,
     /// The outcome.
@@ -238,6 +253,8 @@ impl Status {
             is_rebalancing: workload.rebalance.is_some(),
             name: workload.name.to_string(),
             is_job: spec.job().is_some(),
+            batch: spec.job().and(spec.task.labels.get(BATCH_LABEL)).cloned(),
+            active_runs: workload.runs.active.iter().map(|it| it.number).collect(),
             summary: summary.join(", "),
             is_troubled: is_failing
                 || is_starved
@@ -283,6 +300,7 @@ impl Status {
             instances: workload
                 .instances
                 .values()
+                .filter(|it| !brief.is_job || it.phase != Phase::Idle)
                 .flat_map(|it| tasks(workload, it, now))
                 .collect(),
             reasons: reasons::all(workload, &later, now),
@@ -294,6 +312,7 @@ impl Status {
                 .map(ToString::to_string)
                 .collect(),
             runs: workload.runs.history.iter().rev().map(run).collect(),
+            framework_id: state.framework_id.clone(),
             ..brief
         }
     }
@@ -431,6 +450,9 @@ fn run(run: &FinishedRun) -> RunStatus {
         took: rough(run.ended.since(run.started.unwrap_or(run.ended))),
         attempts: run.attempts,
         task_id: run.task_id.clone(),
+        agent_id: run.agent_id.clone(),
+        host: run.host.clone(),
+        ended: Some(run.ended.to_string()),
         has_succeeded: run.result == RunResult::Succeeded,
         result: match &run.result {
             RunResult::Failed(reason) => format!("failed: {reason}"),

@@ -116,6 +116,7 @@ impl Runs {
             attempts: run.failures + u32::from(attempt.is_some()),
             task_id: attempt.map(|it| it.task_id.clone()),
             host: attempt.map(|it| it.agent.host.clone()),
+            agent_id: attempt.map(|it| it.agent.id.clone()),
             result,
         };
         if self.history.len() >= MAX_HISTORY {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use model::TaskId;
+use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use crate::{Name, Timestamp};
@@ -75,6 +75,9 @@ pub struct FinishedRun {
     pub task_id: Option<TaskId>,
     /// The host of its last attempt.
     pub host: Option<String>,
+    /// The agent that has the sandbox of its last attempt. Earlier releases did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_id: Option<AgentId>,
     /// The outcome.
     pub result: RunResult,
 }
