@@ -7,6 +7,10 @@ use crate::ids::ContainerId;
 /// The label with which a command task, by the value `true`, asks to share an executor and its sandbox with others.
 pub const SHARE_EXECUTOR_LABEL: &str = "share_executor";
 
+/// The folder in a shared executor's sandbox with the uploads for its tasks. The executor removes it if a task has
+/// changed them, and then gets no further task.
+pub const SHARED_UPLOADS: &str = ".uploads";
+
 /// Returns the path of a task's sandbox on its agent.
 pub fn path(task: &Task) -> String {
     let id = task.task_id.value.as_str();
