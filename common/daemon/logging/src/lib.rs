@@ -5,6 +5,7 @@
 
 mod file;
 mod flood;
+mod plain;
 
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -151,6 +152,7 @@ pub fn start(program: &str, flags: &Flags) -> Result<(), LoggingError> {
     let queue = writer.error_counter();
     set_global_default(Logger {
         level,
+        format: glog_line,
         writer,
         warnings: Warnings::default(),
     })?;
@@ -187,20 +189,26 @@ pub fn stop() {
 /// Logs events of the given level and above to standard error, from the calling thread. For small
 /// programs.
 pub fn to_stderr(level: Level) -> Result<(), SetGlobalDefaultError> {
-    to_writer(level, io::stderr)
+    to_writer(level, glog_line, io::stderr)
+}
+
+/// Prints warnings and errors to standard error as sentences, without time and place. For commands.
+pub fn to_terminal() -> Result<(), SetGlobalDefaultError> {
+    to_writer(Level::WARN, plain::line, io::stderr)
 }
 
 /// Like [`to_stderr`], but logs to an open file.
 pub fn to_file(level: Level, file: std::fs::File) -> Result<(), SetGlobalDefaultError> {
-    to_writer(level, file)
+    to_writer(level, glog_line, file)
 }
 
-fn to_writer<W>(level: Level, writer: W) -> Result<(), SetGlobalDefaultError>
+fn to_writer<W>(level: Level, format: Format, writer: W) -> Result<(), SetGlobalDefaultError>
 where
     W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
 {
     set_global_default(Logger {
         level: level.into(),
+        format,
         writer,
         warnings: Warnings::default(),
     })
@@ -294,10 +302,14 @@ fn on_one_line(text: String) -> String {
     text.chars().map(escape).collect()
 }
 
+/// A function that makes a line of an event and a text to append.
+type Format = fn(&Event<'_>, &str) -> Result<String, fmt::Error>;
+
 /// Writes a line for each event. Unlike the subscribers of `tracing_subscriber`, it keeps no table of spans,
 /// which every executor would allocate without a use for it.
 struct Logger<W> {
     level: LevelFilter,
+    format: Format,
     writer: W,
     warnings: Warnings,
 }
@@ -336,7 +348,7 @@ impl<W: for<'a> MakeWriter<'a> + 'static> Subscriber for Logger<W> {
                 return;
             }
         };
-        if let Ok(line) = glog_line(event, notice) {
+        if let Ok(line) = (self.format)(event, notice) {
             // There is nowhere to report that the log can't be written.
             let _ = self.writer.make_writer().write_all(line.as_bytes());
         }
