@@ -9,6 +9,7 @@ use client::http_client::Authorization;
 use futures_util::{StreamExt as _, stream};
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{Task, agent, master};
+pub(crate) use scheduler_client::master_flags;
 use tokio::time::sleep;
 
 /// Maximum number of open connections. Shells usually allow 1,024 open files.
@@ -37,17 +38,6 @@ pub(crate) fn address_of(agent: &Agent) -> &str {
         .pid()
         .split_once('@')
         .map_or("", |(_, address)| address)
-}
-
-/// Returns the leading master's flags. There are none if the user may not see them.
-pub(crate) async fn master_flags(cluster: &Cluster) -> BTreeMap<String, String> {
-    let call = master::Call {
-        r#type: Some(master::call::Type::GetFlags.into()),
-        ..master::Call::default()
-    };
-    let flags = cluster.call(call).await.ok().and_then(|it| it.get_flags);
-    let flags = flags.unwrap_or_default().flags.into_iter();
-    flags.filter_map(|it| Some((it.name, it.value?))).collect()
 }
 
 /// Returns the user's credentials if agents may see them. They may not if anybody can register one.

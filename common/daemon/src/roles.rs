@@ -81,6 +81,7 @@ impl Senders {
     fn of(actor: &str) -> Self {
         let mut senders = Self::default();
         let Self { agents, frameworks } = &mut senders;
+        agents.0.extend(model::uploads::AGENT_MESSAGES);
         if actor == "master" {
             AgentToMaster::visit(agents);
             ClientToAuthenticator::visit(agents);

@@ -27,6 +27,7 @@ pub mod secrets;
 pub mod task_reason;
 pub mod task_state;
 pub mod text;
+pub mod uploads;
 pub mod usage;
 pub mod uuid;
 pub mod validation;
