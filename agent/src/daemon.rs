@@ -186,7 +186,7 @@ pub async fn start(
     let core = core(options, ports.checkpoints.read()?, &node)?;
     let published: SharedSnapshot = Arc::new(ArcSwap::from_pointee(core.snapshot()));
     crate::metrics::publish(&published, &ports.containerizer, &node);
-    let files = FileRoots::new(authorization);
+    let files = FileRoots::new(authorization).with_sandboxes(ports.disk.stored_sandboxes());
     if let Some(log) = logging::file() {
         files.attach_log(log, "/slave/log");
     }

@@ -11,6 +11,7 @@ use std::{fmt, io, thread};
 use agent_core::VolumeFolder;
 use agent_core::input::FoundSandbox;
 use daemon::store::keep_private;
+use files::sandboxes::{SandboxOwner, Sandboxes};
 use model::AgentId;
 use rustix::fs::{AtFlags, CWD, FlockOperation, Timespec, Timestamps, UTIME_NOW, flock, utimensat};
 use rustix::io::Errno;
@@ -50,6 +51,16 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Returns the sandboxes in the directory of an agent.
     fn sandboxes(&self, path: PathBuf) -> Answer<Vec<FoundSandbox>>;
 
+    /// Returns the access to sandboxes by their virtual paths, unless the disk is simulated.
+    fn stored_sandboxes(&self) -> Option<Sandboxes> {
+        None
+    }
+
+    /// Stores the owner of a sandbox for as long as the sandbox exists. A simulated disk returns `None`.
+    fn store_owner(&self, _sandbox: PathBuf, _owner: SandboxOwner) -> Option<Answer<()>> {
+        None
+    }
+
     /// Sets the modification time of those directories that exist to now. A disk without times does
     /// nothing.
     fn touch(&self, _paths: Vec<PathBuf>) -> Answer<()> {
@@ -73,6 +84,7 @@ pub trait Disk: Send + Sync + fmt::Debug {
 pub struct RealDisk {
     /// Lock file of the work directory, locked while the agent runs.
     _lock: File,
+    stored: Sandboxes,
     /// Whether the agent can mount volumes. Otherwise tasks must be able to follow a link to them.
     pub(crate) mounts_volumes: bool,
 }
@@ -118,6 +130,7 @@ impl RealDisk {
                 Ok(()) => {
                     return Ok(Self {
                         _lock: file,
+                        stored: Sandboxes::new(work_dir),
                         mounts_volumes: false,
                     });
                 }
@@ -155,7 +168,17 @@ impl Disk for RealDisk {
     }
 
     fn sandboxes(&self, path: PathBuf) -> Answer<Vec<FoundSandbox>> {
-        aside(move || Ok(sandboxes(&path)))
+        aside(move || Ok(sandboxes(&path).into_iter().map(|it| it.0).collect()))
+    }
+
+    fn stored_sandboxes(&self) -> Option<Sandboxes> {
+        Some(self.stored.clone())
+    }
+
+    fn store_owner(&self, sandbox: PathBuf, owner: SandboxOwner) -> Option<Answer<()>> {
+        Some(aside(move || {
+            owner.write(&sandbox).map_err(|error| error.to_string())
+        }))
     }
 
     fn touch(&self, paths: Vec<PathBuf>) -> Answer<()> {
@@ -166,7 +189,25 @@ impl Disk for RealDisk {
     }
 
     fn remove(&self, path: PathBuf) -> Answer<()> {
-        aside(move || containerizer::remove_tree(&path).map_err(|error| error.to_string()))
+        let stored = self.stored.clone();
+        aside(move || {
+            // Only the sandboxes of a former agent are not removed one by one.
+            let removed = if stored.is_agent_folder(&path) {
+                sandboxes(&path).into_iter().map(|it| it.1).collect()
+            } else {
+                vec![path.clone()]
+            };
+            let result = containerizer::remove_tree(&path);
+            let now = SystemTime::UNIX_EPOCH
+                .elapsed()
+                .unwrap_or_default()
+                .as_secs();
+            let mut removed = removed.iter().filter(|it| !it.exists());
+            if let Err(error) = removed.try_for_each(|it| stored.note_removal(it, now)) {
+                tracing::warn!("cannot list the removal of '{}': {error}", path.display());
+            }
+            result.map_err(|error| error.to_string())
+        })
     }
 
     fn create_volumes(&self, folders: Vec<VolumeFolder>) -> Answer<()> {
@@ -230,21 +271,22 @@ fn former(path: &Path) -> io::Result<Vec<(AgentId, Duration)>> {
     Ok(found)
 }
 
-/// Returns the sandboxes `frameworks/F/executors/E/runs/C` in the directory of an agent.
-fn sandboxes(agent: &Path) -> Vec<FoundSandbox> {
+/// Returns the sandboxes `frameworks/F/executors/E/runs/C` in the directory of an agent, with their paths.
+fn sandboxes(agent: &Path) -> Vec<(FoundSandbox, PathBuf)> {
     let now = SystemTime::now();
     let mut found = Vec::new();
     for (framework, path) in folders(&agent.join("frameworks")) {
         for (executor, path) in folders(&path.join("executors")) {
             for (container, path) in folders(&path.join("runs")) {
-                found.push(FoundSandbox {
+                let sandbox = FoundSandbox {
                     framework_id: framework.as_str().into(),
                     executor_id: executor.as_str().into(),
                     container_id: container.into(),
                     age: now
                         .duration_since(last_change(&path, 0))
                         .unwrap_or_default(),
-                });
+                };
+                found.push((sandbox, path));
             }
         }
     }

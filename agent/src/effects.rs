@@ -1,6 +1,7 @@
 //! Execution of the core's effects.
 
 use agent_core::{Answer, CallId, Effect, Input, Load};
+use files::sandboxes::SandboxOwner;
 use messages::v1::executor::Event;
 use runtime::Context;
 use runtime::http::{Response, StreamHead};
@@ -68,6 +69,13 @@ impl Agent {
                 user,
                 role,
             } => self.files.attach_in_role(path, &virtual_path, user, role),
+            Effect::StoreOwner {
+                sandbox,
+                user,
+                role,
+            } => {
+                self.store_owner(sandbox, SandboxOwner { user, role }, context);
+            }
             Effect::DetachFile { virtual_path } => self.files.detach(&virtual_path),
             Effect::CheckDisk => {
                 let usage = self.ports.disk.usage(&self.work_dir);
@@ -138,6 +146,21 @@ impl Agent {
                 });
             }
             Effect::Stop { reason, exit_code } => self.stop(Ended { reason, exit_code }, context),
+        }
+    }
+
+    fn store_owner(
+        &self,
+        sandbox: std::path::PathBuf,
+        owner: SandboxOwner,
+        context: &mut Context<'_, Self>,
+    ) {
+        if let Some(storing) = self.ports.disk.store_owner(sandbox, owner) {
+            context.run_as("store owner", storing, |_, result, _| {
+                if let Err(error) = result {
+                    warn!("after a restart, a team may be refused its sandbox: {error}");
+                }
+            });
         }
     }
 

@@ -109,6 +109,15 @@ pub enum Effect {
         /// The role of the executor's resources, if it is known.
         role: Option<String>,
     },
+    /// Store the owner of a new sandbox, which outlasts the agent's memory of its executor.
+    StoreOwner {
+        /// The path on disk.
+        sandbox: PathBuf,
+        /// The user that the executor is meant to run as.
+        user: String,
+        /// The role of the executor's resources, if it is known.
+        role: Option<String>,
+    },
     /// Undo [`Effect::AttachFile`].
     DetachFile {
         /// The path for clients.

@@ -114,6 +114,7 @@ fn explain_login() -> &'static str {
 fn explain(status: u16, text: &str) -> String {
     match (status, text) {
         (404, "" | "404 Not Found.") => "there is no such file: the task has not written it, or its agent has removed the sandbox".to_owned(),
+        (410, _) => text.to_owned(),
         (_, NO_MASTER) => format!("the answer is {status}. {NO_MASTER}"),
         _ => format!("the master answered {status}: {text}"),
     }

@@ -1,5 +1,6 @@
 //! The `/files/*` endpoints: browsing, reading and downloading attached files and directories.
 
+pub mod sandboxes;
 pub mod v1_api;
 
 use std::collections::BTreeMap;
@@ -12,13 +13,15 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use daemon::Authorization;
 use messages::v1;
-use model::acls::{Action, Owner, Unauthorized};
+use model::acls::{Action, Unauthorized};
 use runtime::http::{Body, Help, Published, Request, Response};
 use runtime::{Actor, Context, Declaration};
 use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, Stat, fstat, openat, statat};
 use rustix::io::Errno;
 use serde_json::{Value, json};
 use thiserror::Error;
+
+use self::sandboxes::{STATE_HEADER, SandboxOwner, SandboxState, Sandboxes};
 
 /// Maximum number of bytes that one read returns: sixteen pages.
 const MAX_READ: u64 = 16 * 4096;
@@ -30,6 +33,8 @@ const MAX_ENTRIES: usize = 100_000;
 pub struct FileRoots {
     attached: Arc<RwLock<BTreeMap<String, Root>>>,
     authorization: Authorization,
+    /// An agent's disk, for the paths that are not attached.
+    sandboxes: Option<Sandboxes>,
 }
 
 /// Something that clients can read.
@@ -40,11 +45,26 @@ enum Root {
     /// The sandbox of an executor.
     Sandbox {
         folder: PathBuf,
-        /// The user that the executor was meant to run as. If it is not known, the owner of the folder.
+        /// The user that the executor was meant to run as. If it is not known, the disk tells the owner.
         user: Option<String>,
         /// The role of the executor's resources, if it is known.
         role: Option<String>,
     },
+}
+
+impl Root {
+    /// Returns the owner of a sandbox. Returns `None` for the log, and if the disk knows none.
+    fn owner(&self) -> Option<SandboxOwner> {
+        match self.clone() {
+            Self::Log(_) => None,
+            Self::Sandbox {
+                user: Some(user),
+                role,
+                ..
+            } => Some(SandboxOwner { user, role }),
+            Self::Sandbox { folder, .. } => SandboxOwner::read(&folder),
+        }
+    }
 }
 
 impl FileRoots {
@@ -54,6 +74,12 @@ impl FileRoots {
             authorization,
             ..Self::default()
         }
+    }
+
+    /// Also serves the sandboxes that are only on the disk.
+    #[must_use]
+    pub fn with_sandboxes(self, sandboxes: Option<Sandboxes>) -> Self {
+        Self { sandboxes, ..self }
     }
 
     /// Makes the sandbox `real` and everything below it readable as `shown`, for clients that may read those of
@@ -103,8 +129,29 @@ impl FileRoots {
         if !is_plain {
             return None;
         }
+        self.find_attached(&shown).or_else(|| {
+            let (folder, rest) = self.sandboxes.as_ref()?.find(&shown)?;
+            let (user, role) = (None, None);
+            Some((Root::Sandbox { folder, user, role }, rest.into()))
+        })
+    }
+
+    /// Returns the state of the sandbox with a virtual path. Returns `None` for the log, and on a master.
+    fn sandbox_state(&self, shown: &str) -> Option<SandboxState> {
+        let sandboxes = self.sandboxes.as_ref()?;
+        match self.find(shown) {
+            Some((root, _)) => root.owner().map(SandboxState::Present),
+            None => Some(
+                sandboxes
+                    .removal(shown)
+                    .map_or(SandboxState::Missing, SandboxState::Removed),
+            ),
+        }
+    }
+
+    fn find_attached(&self, shown: &str) -> Option<(Root, PathBuf)> {
         let attached = self.attached.read().unwrap_or_else(PoisonError::into_inner);
-        let mut prefix = shown.as_str();
+        let mut prefix = shown;
         loop {
             if let Some(root) = attached.get(prefix) {
                 let rest = shown.get(prefix.len()..)?.trim_start_matches('/');
@@ -119,20 +166,9 @@ impl FileRoots {
         let acls = self.authorization.acls();
         match root {
             Root::Log(_) => acls.authorize(principal, Action::AccessMesosLogs, None)?,
-            Root::Sandbox {
-                user: Some(user),
-                role,
-                ..
-            } => {
-                let role = role.as_deref();
-                acls.authorize_owned(principal, Action::AccessSandboxes, Owner { user, role })?;
-            }
-            Root::Sandbox {
-                folder, user: None, ..
-            } => {
-                let owner = fs::metadata(folder).map(|metadata| names::user(metadata.uid()));
-                let owner = owner.map_err(|_| FilesError::NotFound)?;
-                acls.authorize(principal, Action::AccessSandboxes, Some(&owner))?;
+            Root::Sandbox { .. } => {
+                let owner = root.owner().ok_or(FilesError::NotFound)?;
+                acls.authorize_owned(principal, Action::AccessSandboxes, owner.as_owner())?;
             }
         }
         Ok(())
@@ -392,7 +428,12 @@ impl Actor for Files {
             context.publish(
                 path,
                 Published::blocking(Help::new(summary, description), move |request| {
-                    serve(&roots, request)
+                    let response = serve(&roots, request);
+                    let shown = request.query("path").filter(|_| response.status != 403);
+                    match shown.and_then(|it| roots.sandbox_state(it)) {
+                        Some(state) => response.with(STATE_HEADER, state.to_header()),
+                        None => response,
+                    }
                 }),
             );
         }

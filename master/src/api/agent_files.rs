@@ -1,5 +1,7 @@
 //! Files of agents, read through the master, so that browsers and tools need to reach only the master.
 
+mod access;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,18 +9,18 @@ use bytes::Bytes;
 use client::http_client::fetch::{self, FetchError};
 use client::http_client::{Authorization, Endpoint as Address};
 use daemon::refusal;
+use http::HeaderValue;
 use http::header::{AUTHORIZATION, CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
-use http::{HeaderValue, StatusCode};
 use http_body_util::BodyExt as _;
 use master_core::Snapshot;
-use model::acls::{Action, Owner};
-use model::ids::{AgentId, FrameworkId};
+use model::acls::Action;
 use model::sandbox;
 use runtime::http::{Help, Published as Endpoint, Request, Responder, Response};
 use runtime::{Context, Node};
 use runtime_core::percent;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use self::access::Access;
 use super::seen::Seen;
 use super::usage::requested_task;
 use super::{About, agent_name};
@@ -58,8 +60,8 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
         let endpoint = Endpoint::later(
             Help::new(summary, description),
             move |request, responder| {
-                let address = match address(&published, path, &request) {
-                    Ok(address) => address,
+                let (address, access) = match address(&published, path, &request) {
+                    Ok(found) => found,
                     Err(response) => return responder.answer(*response),
                 };
                 let Ok(permit) = Arc::clone(&requests).try_acquire_owned() else {
@@ -70,9 +72,9 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
                 let node = node.clone();
                 tokio::task::spawn_local(async move {
                     if path == "files/download" {
-                        download(&node, &address, request, responder, permit).await;
+                        download(&node, &address, request, access, responder, permit).await;
                     } else {
-                        responder.answer(read(&node, &address, request).await);
+                        responder.answer(read(&node, &address, request, access).await);
                     }
                 });
             },
@@ -105,12 +107,12 @@ pub(super) fn forwarded(
     request
 }
 
-/// Returns the address of the requested file, or the error response.
+/// Returns the address of the requested file and the client's access to it, or the error response.
 fn address(
     published: &SharedSnapshot,
     path: &str,
     request: &Request,
-) -> Result<Address, Box<Response>> {
+) -> Result<(Address, Access), Box<Response>> {
     let missing = |name: &str| Response::text(400, format!("Expecting '{name}=value' in query.\n"));
     let file = request.query("path").ok_or_else(|| missing("path"));
     let (agent, file) = match (request.query("agent_id"), request.query("task_id")) {
@@ -125,67 +127,29 @@ fn address(
     };
     let (agent, file) = (agent.as_str(), file.as_str());
     let snapshot = published.load();
-    let principal = request.principal();
-    let (acls, action) = (&snapshot.acls, Action::AccessSandboxes);
-    let authorized = match owner(&snapshot, file) {
-        Some(owner) => acls.authorize_owned(principal, action, owner),
-        None => acls.authorize_unknown(principal, action),
-    };
-    // After a failover, the owner is known only when the agent is back. A 403 would end `mesos logs --follow` before that.
-    let id = agent_name::resolve(&snapshot, agent);
-    let is_awaited = |id: &AgentId| {
-        snapshot.agents.get(id).is_none() && snapshot.agents.recovered().contains_key(id)
-    };
-    if !id.as_ref().is_ok_and(is_awaited) {
-        authorized.map_err(|error| refusal(&error))?;
-    }
-    let id = id?;
-    let agent = snapshot.agents.get(&id).ok_or_else(|| {
-        let reason = format!("Agent '{agent}' is not registered, so its files can't be read.\n");
-        Response::text(404, reason)
-    })?;
+    let access =
+        Access::to(&snapshot, request.principal(), file).map_err(|error| refusal(&error))?;
+    let address = access::locate(&snapshot, &agent_name::resolve(&snapshot, agent)?)?;
     let mut target = format!("/{path}?path={}", percent::encode(file));
     for name in ["offset", "length"] {
         if let Some(value) = request.query(name) {
             target.push_str(&format!("&{name}={}", percent::encode(value)));
         }
     }
-    let address = agent.pid().address;
-    Ok(Address::new(
-        address.ip().to_string(),
-        address.port(),
-        target,
-    ))
+    let address = Address::new(address.ip().to_string(), address.port(), target);
+    Ok((address, access))
 }
 
-/// Returns the owner of the executor whose sandbox contains a path, if the master knows it.
-fn owner<'a>(snapshot: &'a Snapshot, path: &str) -> Option<Owner<'a>> {
-    let after = |name: &str| path.split('/').skip_while(|part| *part != name).nth(1);
-    let framework = FrameworkId::from(after("frameworks")?);
-    let mut frameworks = snapshot.all_frameworks();
-    let framework = frameworks.find(|it| *it.id() == framework)?;
-    let executor = after("executors")?;
-    // A task without an executor of its own has one with the task's ID. That of a group has the user of its tasks.
-    let mut tasks = framework.all_tasks();
-    let task =
-        tasks.find(|task| task.executor().map_or(task.id().as_str(), |it| it.as_str()) == executor);
-    let custom = framework.executors().values();
-    let mut custom = custom.filter(|it| it.id().as_str() == executor);
-    let command = custom.next().and_then(|it| it.info().command.as_ref());
-    let of_task = task.map(|it| it.owner(framework.info()));
-    let user = command.and_then(|command| command.user.as_deref());
-    Some(Owner {
-        user: user
-            .or(of_task.map(|it| it.user))
-            .unwrap_or(&framework.info().user),
-        role: of_task.and_then(|it| it.role),
-    })
-}
-
-async fn read(node: &Node, address: &Address, request: http::Request<Bytes>) -> Response {
-    match fetch::fetch(node, address, request, AGENT_TIMEOUT, MAX_RESPONSE_BYTES).await {
-        Ok(response) if response.status() == StatusCode::UNAUTHORIZED => unauthorized(),
-        Ok(response) => {
+async fn read(
+    node: &Node,
+    address: &Address,
+    request: http::Request<Bytes>,
+    access: Access,
+) -> Response {
+    let response = fetch::fetch(node, address, request, AGENT_TIMEOUT, MAX_RESPONSE_BYTES).await;
+    match response.map(|it| access.check(it)) {
+        Ok(Err(refusal)) => *refusal,
+        Ok(Ok(response)) => {
             // Not all that the agent says: HTML would run with the rights of the master's pages.
             let is_json = header(&response, CONTENT_TYPE).is_some_and(|it| it.starts_with(JSON));
             let media = if is_json { JSON } else { "text/plain" };
@@ -201,14 +165,14 @@ async fn download(
     node: &Node,
     address: &Address,
     request: http::Request<Bytes>,
+    access: Access,
     responder: Responder,
     permit: OwnedSemaphorePermit,
 ) {
-    let response = match fetch::open(node, address, request, AGENT_TIMEOUT).await {
-        Ok(response) if response.status() == StatusCode::UNAUTHORIZED => {
-            return responder.answer(unauthorized());
-        }
-        Ok(response) => response,
+    let response = fetch::open(node, address, request, AGENT_TIMEOUT).await;
+    let response = match response.map(|it| access.check(it)) {
+        Ok(Err(refusal)) => return responder.answer(*refusal),
+        Ok(Ok(response)) => response,
         Err(error) => return responder.answer(unreachable(&error)),
     };
     let status = response.status().as_u16();

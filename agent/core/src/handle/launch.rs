@@ -269,6 +269,12 @@ impl Agent {
             applied_update: 0,
         };
         if let Some(framework) = self.framework_mut(framework_id) {
+            let owner = executor.owner(&framework.info.user);
+            turn.push(Effect::StoreOwner {
+                sandbox: directory,
+                user: owner.user.to_owned(),
+                role: owner.role.map(str::to_owned),
+            });
             framework
                 .executors
                 .insert(executor_id.clone(), Arc::new(executor));

@@ -52,6 +52,12 @@ impl ClusterError {
     pub fn is_missing_file(&self) -> bool {
         // Only downloads get the text.
         matches!(self, Self::Refused { status: 404, text } if ["", "404 Not Found."].contains(&text.as_str()))
+            || self.is_removed()
+    }
+
+    /// Returns whether a whole sandbox is gone for good. The error's text says when it was removed.
+    pub const fn is_removed(&self) -> bool {
+        matches!(self, Self::Refused { status: 410, .. })
     }
 }
 
