@@ -221,8 +221,7 @@ fn core(options: Options, records: Records, node: &Node) -> Result<Core, Incompa
     let mut env = Env::new(Duration::ZERO, time, &mut random);
     let mut core = Core::recover(options.core, records, &mut env)?;
     // Tasks can set the module's limits by their variables, which a shared executor doesn't have.
-    let containers = &options.containers;
-    if containers.isolators.isolation.separates_containers() || containers.logrotate.is_some() {
+    if options.containers.logrotate.is_some() {
         core.forbid_shared_executors();
     }
     Ok(core)

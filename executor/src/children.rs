@@ -59,9 +59,15 @@ impl Children {
     /// SIGTERM for it, and kill the children if it ended before them.
     async fn exit_after(self, mut request: unix::Signal) {
         request.recv().await;
-        self.wait_until(|| !Self::exist()).await;
-        tokio::time::sleep(LAST_UPDATE_TIME).await;
-        std::process::exit(1);
+        loop {
+            self.wait_until(|| !Self::exist()).await;
+            let reaped = self.reaped.subscribe();
+            tokio::time::sleep(LAST_UPDATE_TIME).await;
+            // The signal may be from a task of a shared executor, and must not end the following ones.
+            if !Self::exist() && !reaped.has_changed().unwrap_or(false) {
+                std::process::exit(1);
+            }
+        }
     }
 
     fn waiting(&self) -> MutexGuard<'_, BTreeMap<u32, oneshot::Sender<Exit>>> {

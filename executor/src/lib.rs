@@ -24,5 +24,6 @@ pub mod program;
 mod program_search;
 mod shell;
 mod signals;
+mod uploads;
 
 pub use program::{default_main, main};

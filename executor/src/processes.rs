@@ -2,7 +2,7 @@
 
 use std::io;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use messages::v1::TaskInfo;
@@ -15,7 +15,7 @@ use crate::check::{Finding, Probe, ProbeResult, Target};
 use crate::children::Children;
 use crate::command::{Command, Setting, Variables};
 use crate::exit::Exit;
-use crate::folder::Folder;
+use crate::folder::SharedSandbox;
 use crate::machine::{KillSignal, Machine, Pending, Running, Started};
 use crate::output::Output;
 use crate::process_tree::{self, Process};
@@ -45,8 +45,8 @@ struct TaskProcesses {
     leader: OnceLock<u32>,
     /// The task's command. Its checks get the same variables.
     command: OnceLock<Command>,
-    /// Set if the executor is shared.
-    folder: OnceLock<Folder>,
+    /// The pipes to the logs in its folder. Set if the executor is shared.
+    output: OnceLock<Output>,
     /// The shell that the command was started without.
     bypassed: OnceLock<Shell>,
     /// Set once the processes got SIGTERM.
@@ -65,27 +65,13 @@ enum Purpose {
     Check,
 }
 
-/// A sandbox with folders for several tasks, which run in one container, one after another. The default executor uses
-/// nested containers instead.
-#[derive(Debug, Default)]
-pub struct SharedSandbox {
-    /// The sandbox.
-    pub path: PathBuf,
-    /// Without effect: tasks that fetch files don't share an executor.
-    #[doc(hidden)]
-    pub launcher_dir: PathBuf,
-    /// Without effect: tasks that name a user don't share an executor.
-    #[doc(hidden)]
-    pub minds_user: bool,
-}
-
 impl Processes {
     /// Makes this process the reaper of its descendants. Clones can run further tasks.
     ///
     /// # Errors
     ///
     /// Fails if the system refuses.
-    pub fn new(setting: Setting, shared: Option<SharedSandbox>) -> io::Result<Self> {
+    pub(crate) fn new(setting: Setting, shared: Option<SharedSandbox>) -> io::Result<Self> {
         Ok(Self {
             setting: Arc::new(setting),
             children: Children::new()?,
@@ -122,8 +108,15 @@ impl Processes {
 
     /// Returns the pipes to the task's logs.
     fn output(&self) -> &Output {
-        let folder = self.task.folder.get();
-        folder.map_or(&self.own_output, |folder| &folder.output)
+        self.task.output.get().unwrap_or(&self.own_output)
+    }
+
+    /// Completes the task's logs and its folder. A framework may read them as soon as it learns of the end.
+    fn finish_files(&self) {
+        self.output().flush();
+        if let Some(shared) = &self.shared {
+            shared.leave_folder();
+        }
     }
 
     /// Starts a task's command. A shared executor saves the shell if the command needs none. If that fails, the shell
@@ -132,8 +125,14 @@ impl Processes {
         &self,
         command: &Command,
     ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
-        if let Some(folder) = self.task.folder.get()
-            && let Some(direct) = shell::bypass(command, &folder.path)
+        if self.shared.is_some()
+            && let Some(direct) = shell::executed(command)
+            && let Ok(started) = self.spawn(&direct, &command.variables, Purpose::Task)
+        {
+            return Ok(started);
+        }
+        if self.shared.is_some()
+            && let Some(direct) = shell::bypass(command, Path::new("."))
             && let Some(shell) = *self
                 .shell
                 .get_or_init(|| Shell::detect(&self.children))
@@ -158,9 +157,8 @@ impl Processes {
         variables: &Variables,
         purpose: Purpose,
     ) -> Result<(u32, oneshot::Receiver<Exit>), String> {
-        let folder = self.task.folder.get();
-        let path = folder.map(|folder| folder.path.as_path());
-        let started = program_search::start(command, path, |program, arguments| {
+        let folder = self.shared.as_ref().map(|_| Path::new("."));
+        let started = program_search::start(command, folder, |program, arguments| {
             // Use only options that the standard library can pass to the fast `posix_spawn`.
             let mut starting = std::process::Command::new(program);
             if let [name, arguments @ ..] = arguments {
@@ -176,12 +174,6 @@ impl Processes {
                 Purpose::Check => stderr,
             };
             starting.stdout(stdout.writer()?).stderr(stderr.writer()?);
-            if let Some(folder) = folder {
-                for name in ["MESOS_SANDBOX", "MESOS_DIRECTORY", "PWD"] {
-                    starting.env(name, &folder.path);
-                }
-                return folder.enter(|| self.children.spawn(&mut starting));
-            }
             self.children.spawn(&mut starting)
         });
         started.map_err(|error| format!("Failed to launch '{}': {error}", command.program))
@@ -216,8 +208,7 @@ impl Processes {
                 () = self.task.killed.notified() => {}
             }
         }
-        // A framework may read the logs as soon as it learns of the end.
-        self.output().flush();
+        self.finish_files();
         // A kill would have ended the shell, too.
         let shell = self.task.bypassed.get();
         let shell = shell.filter(|_| self.task.terminated.get().is_none());
@@ -255,19 +246,16 @@ impl Machine for Processes {
 
     fn prepare(&mut self, task: &TaskInfo) -> Result<(), String> {
         if let Some(shared) = &self.shared {
-            let folder = Folder::create(&shared.path, &task.task_id)?;
-            self.task.folder.get_or_init(|| folder);
+            let output = shared.enter_folder(&task.task_id)?;
+            self.task.output.get_or_init(|| output);
         }
         Ok(())
     }
 
     fn start(&mut self, task: &TaskInfo) -> Pending<Result<Running, String>> {
         let command = self.setting.command_of(task).map(|mut command| {
-            // Scripts use this to tell command tasks apart, since their own executors have their IDs.
-            if self.shared.is_some() {
-                let id = task.task_id.value.clone();
-                let variables = &mut command.variables;
-                variables.insert("MESOS_EXECUTOR_ID".into(), id.into());
+            if let Some(shared) = &self.shared {
+                shared.adapt(&mut command.variables, &task.task_id);
             }
             command
         });
@@ -332,7 +320,7 @@ impl Machine for Processes {
         if Children::exist() {
             self.signal(KillSignal::Kill);
         }
-        self.output().flush();
+        self.finish_files();
         Box::pin(async {})
     }
 }

@@ -14,6 +14,7 @@ use daemon::flags::{Flag, FlagError, Flags, Loaded, Program};
 use daemon::logging;
 use messages::json::{self, JsonError};
 use messages::table::Described;
+use model::sandbox::SHARED_UPLOADS;
 use runtime::{Node, Placement, SpawnError, World, tls};
 use rustix::process::{DumpableBehavior, getpid, set_dumpable_behavior};
 use serde_json::Value;
@@ -22,11 +23,12 @@ use tracing::{Level, error};
 
 use crate::actor::{Setup, TaskExecutor};
 use crate::command::{Setting, Variables};
+use crate::folder::SharedSandbox;
 use crate::machine::Machine;
 use crate::nested::NestedContainer;
 use crate::output::Output;
-use crate::processes::{Processes, SharedSandbox};
-use crate::signals;
+use crate::processes::Processes;
+use crate::{signals, uploads};
 
 /// Default time between SIGTERM and SIGKILL.
 const KILL_GRACE: Duration = Duration::from_secs(3);
@@ -115,6 +117,9 @@ pub enum Failure {
     /// The system refuses a signal handler or a pipe.
     #[error("Failed to watch the task's processes: {0}")]
     Machine(io::Error),
+    /// A shared executor can't read its sandbox, or the uploads in it.
+    #[error("Failed to read the sandbox: {0}")]
+    Sandbox(io::Error),
     /// The actor can't start.
     #[error(transparent)]
     Spawn(#[from] SpawnError),
@@ -143,11 +148,8 @@ pub type Read<M> = fn(&Flags, &ExecutorEnvironment, Variables, &Node) -> Result<
 /// Runs `mesos-executor` and returns its exit status.
 pub fn main() -> u8 {
     start(&PROGRAM, |flags, environment, variables, _| {
-        let sandbox = variables.get(OsStr::new("MESOS_SANDBOX"));
-        let shared = is_shared(flags).then(|| SharedSandbox {
-            path: sandbox.map(PathBuf::from).unwrap_or_default(),
-            ..SharedSandbox::default()
-        });
+        let shared = is_shared(flags).then(SharedSandbox::open);
+        let shared = shared.transpose().map_err(Failure::Sandbox)?;
         let setting = Setting {
             variables,
             task_command: message(flags, "task_command")?,
@@ -282,6 +284,9 @@ fn run<M: Machine>(
         }
         node.spawn(node.next_id("task-executor"), executor, Placement::Here)?;
         let status = exit.await.map_err(|_| Failure::Lost)?;
+        if is_shared(flags) {
+            uploads::remove(SHARED_UPLOADS.as_ref());
+        }
         // Exit without closing connections, because the kernel does that faster.
         process::exit(status.into())
     })

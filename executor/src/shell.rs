@@ -2,6 +2,7 @@
 //!
 //! The status must be the one that the shell would give. Shells differ in that, so a shared executor tries its own once.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
@@ -57,7 +58,7 @@ impl Shell {
 /// Scripts keep the shell, since many signal their parent or their process group. So does a program with an argument
 /// that could name a script, as in `/bin/bash job`. `folder` is the working directory. The result has no variables.
 pub(crate) fn bypass(command: &Command, folder: &Path) -> Option<Command> {
-    let arguments = plain_words(command)?;
+    let arguments = plain_words(text(command)?, &command.variables)?;
     let (program, rest) = arguments.split_first()?;
     let program = program.clone();
     (rest.iter().all(|it| is_option_or_number(it)) && is_compiled(&folder.join(&program))).then(
@@ -69,19 +70,52 @@ pub(crate) fn bypass(command: &Command, folder: &Path) -> Option<Command> {
     )
 }
 
-/// Returns the words of a shell command that has no syntax and starts with a path. A name without a slash could be a
-/// built-in command.
-fn plain_words(command: &Command) -> Option<Vec<String>> {
-    let [_, option, text] = &command.arguments[..] else {
-        return None;
-    };
-    let is_plain = |it: char| it.is_ascii_alphanumeric() || " /._-+=,:@%".contains(it);
-    if command.program != SHELL || option != "-c" || !text.chars().all(is_plain) {
-        return None;
+/// Returns the program or script that a shell command such as `exec ./run "${INPUT}"` becomes. All shells do the same
+/// with it. The result has no variables.
+pub(crate) fn executed(command: &Command) -> Option<Command> {
+    let arguments = plain_words(text(command)?.strip_prefix("exec ")?, &command.variables)?;
+    Some(Command {
+        program: arguments.first().filter(|it| !it.starts_with('-'))?.clone(),
+        arguments,
+        variables: Variables::new(),
+    })
+}
+
+/// Returns the text of a shell command.
+fn text(command: &Command) -> Option<&str> {
+    match &command.arguments[..] {
+        [_, option, text] if command.program == SHELL && option == "-c" => Some(text),
+        _ => None,
     }
-    let words: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
-    let first = words.first()?;
-    (first.contains('/') && !first.contains('=')).then_some(words)
+}
+
+/// Returns the words of a text that starts with a path, and has no syntax but `"${MESOS_…}"`. A name without a slash could
+/// be a built-in command, and a shell sets some other variables itself.
+fn plain_words(text: &str, variables: &Variables) -> Option<Vec<String>> {
+    let words = text.split(' ').filter(|word| !word.is_empty());
+    let words: Option<Vec<_>> = words.map(|word| expand(word, variables)).collect();
+    words.filter(|all| {
+        all.first()
+            .is_some_and(|it| it.contains('/') && !it.contains('='))
+    })
+}
+
+fn expand(word: &str, variables: &Variables) -> Option<String> {
+    let mut parts = word.split("\"${MESOS_");
+    let mut expanded = plain(parts.next()?)?.to_owned();
+    for part in parts {
+        let (name, rest) = part.split_once("}\"")?;
+        expanded += variables
+            .get(OsStr::new(&format!("MESOS_{name}")))?
+            .to_str()?;
+        expanded += plain(rest)?;
+    }
+    Some(expanded)
+}
+
+fn plain(text: &str) -> Option<&str> {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || "/._-+=,:@%".contains(it);
+    text.chars().all(is_plain).then_some(text)
 }
 
 fn is_option_or_number(word: &str) -> bool {
@@ -110,6 +144,28 @@ mod tests {
             ..CommandInfo::default()
         };
         Command::new(&info, Variables::new()).unwrap()
+    }
+
+    #[test]
+    fn exec_with_plain_words_and_quoted_variables_needs_no_shell() {
+        let words = |text| {
+            let mut command = command(text);
+            command.variables.insert("MESOS_A".into(), "x *".into());
+            executed(&command).map(|it| it.arguments.join("|"))
+        };
+        let plain = words(r#"exec ./run in/"${MESOS_A}".txt b"#);
+        assert_eq!(plain.unwrap(), "./run|in/x *.txt|b");
+        for text in [
+            "./run",
+            "exec run",
+            "exec ./run > a",
+            "exec ./run ${MESOS_A}",
+            r#"exec ./run "${MESOS_A}"*"#,
+            r#"exec ./run "${MESOS_A:-b}""#,
+            r#"exec ./run "${MESOS_A} ${MESOS_A}""#,
+        ] {
+            assert_eq!(words(text), None, "{text}");
+        }
     }
 
     #[test]

@@ -1,8 +1,9 @@
 //! A container, from the start of its launch to its end.
 
+use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -43,6 +44,14 @@ enum Phase {
     Ended(Termination),
 }
 
+/// The facts from a launch that are needed to give a shared executor another task.
+#[derive(Debug)]
+pub(crate) struct LaunchedExecutor {
+    /// The executor's process, which is in all namespaces of the container.
+    pub(crate) pid: i32,
+    pub(crate) has_fetched: bool,
+}
+
 /// A container, shared by the tasks that launch, watch, update and destroy it.
 #[derive(Debug)]
 pub(crate) struct Container {
@@ -59,6 +68,8 @@ pub(crate) struct Container {
     pub(crate) record: RecordFile,
     /// The first process, once it is started.
     pub(crate) process: OnceLock<Arc<Process>>,
+    /// Set at the end of a plain container's launch, so not if an earlier agent has launched it.
+    pub(crate) executor: OnceLock<LaunchedExecutor>,
     /// The limit that it has exceeded. Set at its end, before the isolators forget it.
     pub(crate) limitation: OnceLock<Limitation>,
     /// The resources that the isolators have applied, locked while they work. `None` before the container is
@@ -91,6 +102,7 @@ impl Container {
             directory,
             record,
             process: OnceLock::new(),
+            executor: OnceLock::new(),
             limitation: OnceLock::new(),
             applied: tokio::sync::Mutex::default(),
             stage_times: Mutex::default(),
@@ -102,6 +114,16 @@ impl Container {
     /// Opens the sandbox without following the task's links.
     pub(crate) fn open_sandbox(&self) -> io::Result<OwnedFd> {
         sandbox::open_folder(&self.root_sandbox, &self.directory)
+    }
+
+    /// Returns the folder of a shared executor's present task, relative to the sandbox. Blocks.
+    pub(crate) fn task_folder(&self) -> Option<PathBuf> {
+        let executor = self.inner_process().filter(|_| self.kind == Kind::Plain)?;
+        // The executor stays in that folder while the task runs.
+        let current = fs::read_link(format!("/proc/{}/cwd", executor.pid)).ok()?;
+        let sandbox = fs::canonicalize(&self.directory).ok()?;
+        let folder = current.strip_prefix(sandbox).ok()?;
+        (folder.parent()? == Path::new("tasks")).then(|| folder.to_owned())
     }
 
     /// Returns the container whose limits hold for this one: itself, or the nearest one above it that has limits.
@@ -223,7 +245,7 @@ impl Container {
 #[cfg(test)]
 impl Container {
     /// Creates a plain container whose sandbox and record are in `folder`.
-    pub(crate) fn in_folder(id: &str, folder: &std::path::Path) -> Arc<Self> {
+    pub(crate) fn in_folder(id: &str, folder: &Path) -> Arc<Self> {
         let records = crate::records::Records::open(folder.join("run")).unwrap();
         let record = records.create(&id.into(), Kind::Plain, folder.join(id));
         Arc::new(Self::new(id.into(), Kind::Plain, record, None))

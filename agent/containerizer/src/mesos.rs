@@ -20,6 +20,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use messages::v1;
 use model::ids::ContainerId;
+use model::sandbox::SHARED_UPLOADS;
 use rustix::process::{Rlimit, Signal, geteuid};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
@@ -361,9 +362,14 @@ impl Containerizer for MesosContainerizer {
         let Some(container) = self.running(id) else {
             return false;
         };
+        // An earlier agent may have had other isolators.
+        let Some(executor) = container.executor.get() else {
+            return false;
+        };
+        let uploads = container.directory.join(SHARED_UPLOADS);
         // An executor adopts the orphans of its task, so any process that is left descends from one of its children.
-        let child = first_process(&container).map(|it| first_child(it.pid));
-        matches!(child, Some(Err(error)) if error.kind() == ErrorKind::NotFound)
+        first_child(executor.pid).is_err_and(|error| error.kind() == ErrorKind::NotFound)
+            && (!executor.has_fetched || uploads.symlink_metadata().is_ok())
             && self.shared.table().nested_in(id).is_empty()
             && self
                 .shared
@@ -470,7 +476,9 @@ impl Shared {
     /// Opens `stdout` and `stderr` of a running container. Blocks.
     fn open_logs(&self, id: &ContainerId) -> Option<[Option<File>; 2]> {
         let container = self.table().running(id)?;
-        let folder = container.open_sandbox().ok()?;
+        let mut path = container.directory.clone();
+        path.extend(container.task_folder());
+        let folder = sandbox::open_folder(&container.root_sandbox, &path).ok()?;
         Some(["stdout", "stderr"].map(|name| sandbox::open_file(&folder, name)))
     }
 

@@ -2,12 +2,16 @@
 
 use std::future::ready;
 use std::io;
+use std::mem::MaybeUninit;
+use std::os::fd::OwnedFd;
 use std::path::Path;
 
 use launch::Volume;
+use rustix::fs::{Mode, OFlags, RawDir, open, openat};
+use rustix::io::Errno;
 
 use super::volume_links::create_folders;
-use crate::container::Kind;
+use crate::container::{Container, Kind};
 use crate::isolator::{Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer};
 
 const TMP: &str = "/tmp";
@@ -34,6 +38,30 @@ impl Isolator for Home {
             reason,
         })))
     }
+
+    /// The next command must find an empty home, and nothing else in `/tmp`.
+    fn is_vacant(&self, container: &Container) -> bool {
+        let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        match open(
+            container.directory.join(TMP_IN_SANDBOX),
+            flags,
+            Mode::empty(),
+        ) {
+            Ok(tmp) => {
+                let home = openat(&tmp, HOME_IN_TMP, flags, Mode::empty());
+                has_at_most(&tmp, 1) && home.is_ok_and(|home| has_at_most(&home, 0))
+            }
+            // It has the `/tmp` of the host.
+            Err(error) => error == Errno::NOENT,
+        }
+    }
+}
+
+/// Returns whether a folder has at most this number of entries, besides `.` and `..`.
+fn has_at_most(folder: &OwnedFd, count: usize) -> bool {
+    let mut buffer = [MaybeUninit::uninit(); 1024];
+    let mut entries = RawDir::new(folder, &mut buffer);
+    (0..=count + 2).any(|_| entries.next().is_none())
 }
 
 fn create_home(new: NewContainer<'_>) -> io::Result<Additions> {

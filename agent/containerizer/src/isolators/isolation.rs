@@ -112,12 +112,6 @@ impl Isolation {
         self.contains("cgroups/mem")
     }
 
-    /// Returns whether an isolator gives each container namespaces of its own, which no later task may find.
-    pub fn separates_containers(&self) -> bool {
-        self.names.iter().any(|it| it.starts_with("namespaces/"))
-            || self.contains("filesystem/home")
-    }
-
     /// Returns whether an isolator assigns GPUs to containers.
     pub fn assigns_gpus(&self) -> bool {
         self.contains(super::gpu::NAME)

@@ -1,13 +1,19 @@
 //! `namespaces/pid` and `namespaces/ipc`.
 
+mod ipc_objects;
+
+use std::collections::BTreeMap;
 use std::future::ready;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use launch::Namespaces;
 use messages::v1::ContainerInfo;
 use messages::v1::linux_info::IpcMode;
+use model::ids::ContainerId;
 
+use self::ipc_objects::IpcObjects;
 use super::IsolatorOptions;
-use crate::container::Kind;
+use crate::container::{Container, Kind};
 use crate::isolator::{
     Additions, Isolator, IsolatorError, IsolatorFuture, NewContainer, linux_info,
 };
@@ -62,6 +68,8 @@ impl Isolator for Pid {
 pub(super) struct Ipc {
     allows_sharing: bool,
     default_shm_bytes: Option<u64>,
+    /// The objects of each shared executor's container, from the end of its first task on.
+    objects: Mutex<BTreeMap<ContainerId, Option<IpcObjects>>>,
 }
 
 impl Ipc {
@@ -69,7 +77,12 @@ impl Ipc {
         Self {
             allows_sharing: !options.disallow_sharing_agent_ipc_namespace,
             default_shm_bytes: options.default_shm_bytes,
+            objects: Mutex::new(BTreeMap::new()),
         }
+    }
+
+    fn objects(&self) -> MutexGuard<'_, BTreeMap<ContainerId, Option<IpcObjects>>> {
+        self.objects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -113,5 +126,21 @@ impl Isolator for Ipc {
                 invalid("linux_info.ipc_mode must be PRIVATE or SHARE_PARENT")
             }
         }
+    }
+
+    fn is_vacant(&self, container: &Container) -> bool {
+        let mut all = self.objects();
+        // Checked with the lock held, so that no entry appears after the cleanup.
+        let Some(executor) = container.executor.get().filter(|_| container.is_running()) else {
+            return false;
+        };
+        let open = || IpcObjects::open(executor.pid).ok();
+        let objects = all.entry(container.id.clone()).or_insert_with(open);
+        objects.as_ref().is_some_and(IpcObjects::is_empty)
+    }
+
+    fn cleanup<'a>(&'a self, container: &'a Container) -> IsolatorFuture<'a> {
+        self.objects().remove(&container.id);
+        Box::pin(ready(Ok(())))
     }
 }

@@ -17,7 +17,7 @@ use messages::v1::{self, DeviceAccess, RLimitInfo};
 use model::ids::ContainerId;
 
 use super::Shared;
-use crate::container::{Container, Kind};
+use crate::container::{Container, Kind, LaunchedExecutor};
 use crate::containerizer::{ContainerConfig, LaunchError, Launched, Termination};
 use crate::isolator::{Additions, NewContainer};
 use crate::isolators::VolumeLink;
@@ -180,6 +180,14 @@ impl Pipeline {
             if let Ok(mut times) = container.stage_times.lock() {
                 times.push((stage.name(), started.elapsed()));
             }
+        }
+        if container.kind == Kind::Plain
+            && let Some(inner) = container.inner_process()
+        {
+            container.executor.get_or_init(|| LaunchedExecutor {
+                pid: inner.pid,
+                has_fetched: !self.config.command.uris.is_empty(),
+            });
         }
         Ok(Arc::clone(&earlier(self.helper.as_ref())?.process))
     }

@@ -81,6 +81,7 @@ impl Pipeline {
             self.config.environment.extend(own);
             self.set_command()?;
         }
+        self.info.folder = self.parent()?.task_folder().unwrap_or_default();
         self.find_sandbox()
     }
 
