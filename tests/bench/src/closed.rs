@@ -15,9 +15,8 @@ use rustls::{
 
 use crate::Result;
 
-/// The login of frameworks, and its flags for `mesos run`.
+/// The login of frameworks.
 pub const PRINCIPAL: &str = "admin";
-pub const LOGIN_FLAGS: [&str; 2] = ["--principal=admin", "--secret=secret"];
 /// The same login as a header.
 pub const AUTHORIZATION: &str = "Authorization: Basic YWRtaW46c2VjcmV0\r\n";
 
@@ -49,7 +48,6 @@ impl Closed {
             ("certificate.pem", &certificate.pem()),
             ("key.pem", &key.serialize_pem()),
             ("credentials", "admin secret"),
-            ("executor_key", &"key".repeat(16)),
             ("acls.json", RULES),
         ] {
             fs::write(folder.join(name), content)?;
@@ -71,32 +69,19 @@ impl Closed {
 
     /// Gives a master its settings.
     pub fn close_master(&self, command: &mut Command) {
-        self.close_daemon(command)
-            .arg(format!("--credentials={}", self.path("credentials")))
-            .args(["--authenticate_agents", "--authenticate_frameworks"])
-            .arg("--authenticate_http_frameworks");
-    }
-
-    /// Gives an agent its settings.
-    pub fn close_agent(&self, command: &mut Command) {
-        self.close_daemon(command)
-            .arg(format!("--http_credentials={}", self.path("credentials")))
-            .arg(format!("--jwt_secret_key={}", self.path("executor_key")))
-            .arg("--authenticate_http_executors")
-            .arg("--http_executor_domain_sockets");
-    }
-
-    fn close_daemon<'a>(&self, command: &'a mut Command) -> &'a mut Command {
         self.encrypt(command)
             .env("LIBPROCESS_SSL_REQUIRE_SENDER_CERT", "true")
             .arg(format!("--acls=file://{}", self.path("acls.json")))
             .arg("--authenticate_http_readonly")
             .arg("--authenticate_http_readwrite")
             .args(["--certificate_roles", "--hostname_lookup=false"])
+            .arg(format!("--credentials={}", self.path("credentials")))
+            .args(["--authenticate_agents", "--authenticate_frameworks"])
+            .arg("--authenticate_http_frameworks");
     }
 
     /// Lets a program show the certificate, and accept only the authority.
-    pub fn encrypt<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+    fn encrypt<'a>(&self, command: &'a mut Command) -> &'a mut Command {
         command
             .env("LIBPROCESS_SSL_ENABLED", "true")
             .env("LIBPROCESS_SSL_HOSTNAME_VALIDATION_SCHEME", "openssl")

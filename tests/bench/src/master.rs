@@ -146,10 +146,7 @@ impl Master {
 
     /// Starts an agent for this master, and waits until it is active.
     pub fn start_agent(&self, folder: &Path, flags: &[&str]) -> Result<Daemon> {
-        let agent = agent(folder, &self.address.to_string(), |command| {
-            command.args(flags);
-            self.closed.iter().for_each(|it| it.close_agent(command));
-        })?;
+        let agent = agent(folder, &self.address.to_string(), flags)?;
         self.wait_for("master/slaves_active", 1)?;
         Ok(agent)
     }
@@ -187,15 +184,15 @@ pub fn start_candidate(folder: &Path, zookeeper: &str) -> Result<(SocketAddr, Da
 
 /// Starts an agent that finds its master in ZooKeeper, without waiting for anything.
 pub fn start_agent(folder: &Path, zookeeper: &str) -> Result<Daemon> {
-    agent(folder, zookeeper, |_| ())
+    agent(folder, zookeeper, &[])
 }
 
 /// Starts an agent of this project with 64 CPUs.
-fn agent(folder: &Path, master: &str, configure: impl FnOnce(&mut Command)) -> Result<Daemon> {
+fn agent(folder: &Path, master: &str, flags: &[&str]) -> Result<Daemon> {
     let port = free_address()?.port();
     let mut command = program("mesos-agent", port)?;
-    configure(&mut command);
     command
+        .args(flags)
         .arg(format!("--master={master}"))
         .arg("--resources=cpus:64;mem:65536;disk:65536");
     let mut agent = Daemon::start("the agent", command, folder, port)?;

@@ -106,9 +106,15 @@ pub const CASES: &[Case] = &[
     },
     Case {
         name: "closed",
-        about: "task.rate and run.batch with the TLS, logins and rules of `mesos init`, and without",
+        about: "a member's batch with an upload after `mesos init`, beside mesos-local and HyperQueue. Needs root",
         has_reference: false,
         run: closed::run,
+    },
+    Case {
+        name: "task.rate.closed",
+        about: "task.rate with the TLS, logins and rules of `mesos init`, and without",
+        has_reference: false,
+        run: closed::run_task_rate,
     },
     Case {
         name: "agent.launch",

@@ -5,13 +5,13 @@ use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use crate::Result;
-use crate::closed::LOGIN_FLAGS;
 use crate::master::{Master, Side};
 use crate::process::Process;
 use crate::report::{Figures, add_peer, processor_time};
 
-const COMMANDS: usize = 2_000;
-const AT_ONCE: usize = 32;
+pub(super) const COMMANDS: usize = 2_000;
+pub(super) const AT_ONCE: usize = 32;
+const PROGRAM: &str = "/bin/true";
 const ISOLATION: &str = "--isolation=cgroups/cpu,cgroups/mem";
 const HYPERQUEUE_SCRIPT: &str = include_str!("../../hyperqueue_batch.py");
 
@@ -28,19 +28,14 @@ pub fn run_isolated(side: Side<'_>) -> Result<Figures> {
     add_peer(
         &mut figures,
         "HyperQueue",
-        hyperqueue(side.folder, COMMANDS)?,
+        hyperqueue(side.folder, PROGRAM.as_ref(), COMMANDS)?,
     );
     Ok(figures)
 }
 
-/// Measures the batch without a peer.
-pub(super) fn run_alone(side: Side<'_>) -> Result<Figures> {
-    own(side, COMMANDS, &[], &[])
-}
-
 fn compare(side: Side<'_>, commands: usize) -> Result<Figures> {
     let mut plain = own(side, commands, &[], &[])?;
-    let peer = hyperqueue(side.folder, commands)?;
+    let peer = hyperqueue(side.folder, PROGRAM.as_ref(), commands)?;
     let mut stored = own(side, commands, &[], &["--state=state"])?;
     add_peer(&mut plain, "HyperQueue", peer.clone());
     add_peer(&mut stored, "HyperQueue", peer);
@@ -55,7 +50,7 @@ fn own(side: Side<'_>, commands: usize, agent_flags: &[&str], flags: &[&str]) ->
     let agent = master.start_agent(side.folder, agent_flags)?;
     let folder = tempfile::tempdir_in(side.folder)?.keep();
     let file = folder.join("commands");
-    std::fs::write(file, "/bin/true\n".repeat(commands))?;
+    std::fs::write(file, format!("{PROGRAM}\n").repeat(commands))?;
     let mut command = Command::new(std::env::current_exe()?.with_file_name("mesos"));
     command
         .current_dir(folder)
@@ -63,9 +58,6 @@ fn own(side: Side<'_>, commands: usize, agent_flags: &[&str], flags: &[&str]) ->
         .arg(format!("--master={}", master.address))
         .arg(format!("--at_most={AT_ONCE}"))
         .args(flags);
-    if let Some(closed) = side.closed {
-        closed.encrypt(&mut command).args(LOGIN_FLAGS);
-    }
     let (leader, agent) = (master.process()?, agent.process());
     let bench = Process::with_id(std::process::id());
     let used = || -> Result<[f64; 4]> {
@@ -89,7 +81,7 @@ fn own(side: Side<'_>, commands: usize, agent_flags: &[&str], flags: &[&str]) ->
     Ok(figures)
 }
 
-fn describe(commands: usize, seconds: f64, used: f64) -> Figures {
+pub(super) fn describe(commands: usize, seconds: f64, used: f64) -> Figures {
     Figures::from([
         ("commands/s".to_owned(), commands as f64 / seconds),
         processor_time(used, commands, "command"),
@@ -97,7 +89,7 @@ fn describe(commands: usize, seconds: f64, used: f64) -> Figures {
 }
 
 /// Measures HyperQueue. Returns no figures if `python3` lacks that package.
-fn hyperqueue(folder: &Path, commands: usize) -> Result<Figures> {
+pub(super) fn hyperqueue(folder: &Path, program: &Path, commands: usize) -> Result<Figures> {
     if output(Command::new("python3").args(["-c", "import hyperqueue"])).is_err() {
         eprintln!("bench: no comparison with HyperQueue: run `pip install hyperqueue`");
         return Ok(Figures::new());
@@ -109,6 +101,7 @@ fn hyperqueue(folder: &Path, commands: usize) -> Result<Figures> {
         .args(["--net", "--map-root-user", "sh", "-c"])
         .args([r#"ip link set lo up && exec python3 -c "$@""#, "sh"])
         .arg(HYPERQUEUE_SCRIPT)
+        .arg(program)
         .args([commands.to_string(), AT_ONCE.to_string()]);
     // The server prints its addresses first.
     let printed = output(&mut command)?;
