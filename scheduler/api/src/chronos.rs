@@ -163,7 +163,7 @@ fn status(job: &Workload) -> &'static str {
 }
 
 fn activity(job: &Workload) -> String {
-    match job.instances.len() {
+    match job.tasks().count() {
         0 if job.runs.active.is_empty() => "idle".to_owned(),
         0 => "queued".to_owned(),
         count => format!("{count} running"),

@@ -2,9 +2,9 @@
 
 use model::AgentId;
 use runtime::http::Response;
-use scheduler_core::request::{Change, Expect, Request};
+use scheduler_core::request::{Adoption, Change, Expect, Request};
 use scheduler_core::spec::Service;
-use scheduler_core::state::{Obstacle, State, Workload};
+use scheduler_core::state::{State, Workload};
 use scheduler_core::{Name, Timestamp, Version, join_arguments};
 use scheduler_formats::status::{
     DeploymentStatus, Evacuation, InstanceAddresses, Receipt, RunInputs, Status, VersionStatus,
@@ -64,12 +64,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             Ok(Reply::empty_after(Request::KillRuns(job(state, path)?)))
         }
         ("POST", ["abandon", path @ ..]) => {
-            let name = match find(state, path)?.obstacle {
-                // After a restore, an unknown task can also hold up a job.
-                Some(Obstacle::UnknownTask(_)) => name(path)?,
-                _ => service(state, path)?,
-            };
-            Ok(Reply::empty_after(Request::Abandon(name)))
+            Ok(Reply::empty_after(Request::Abandon(existing(state, path)?)))
         }
         ("POST", ["rebalance", path @ ..]) => Ok(Reply::empty_after(Request::Rebalance(service(
             state, path,
@@ -84,13 +79,13 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
         ("POST", ["adopt", path @ ..]) => {
             let invalid = |error| Error::new(400, format!("Invalid body, {error}"));
             let adoption = serde_json::from_value(call.body()?).map_err(invalid)?;
-            if find(state, path)?.spec().job().is_some() {
+            if find(state, path)?.spec().job().is_some() && matches!(adoption, Adoption::Tasks(_)) {
                 let message =
                     "A job's run can't be adopted. Let it finish, or end it with `mesos kill`";
                 return Err(Error::new(422, message));
             }
             Ok(Reply::empty_after(Request::Adopt(
-                service(state, path)?,
+                existing(state, path)?,
                 adoption,
             )))
         }
@@ -347,7 +342,12 @@ fn deploy(call: &Call<'_>) -> Handled {
         .map(|it| (it.path.clone(), it.message.clone()))
         .collect();
     let changes = found.workloads.iter().map(|it| describe(it, call.state));
-    let request = call.deploy(found.changes(Expect::Anything))?;
+    let expect = if call.flag("create", false)? {
+        Expect::Absent
+    } else {
+        Expect::Anything
+    };
+    let request = call.deploy(found.changes(expect))?;
     Ok(receipt_with_warnings(request, changes.collect(), warnings).about(found))
 }
 

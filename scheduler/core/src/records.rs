@@ -193,11 +193,13 @@ pub fn restore(exported: &State) -> Vec<Write> {
     )];
     for (name, workload) in &exported.workloads {
         // A task that was only launched at the time of the export has probably run since.
-        for instance in workload.instances.values().filter(|it| !it.has_data) {
-            let instance = Instance {
-                has_data: true,
-                ..Instance::clone(instance)
-            };
+        for instance in workload
+            .instances
+            .values()
+            .filter(|it| !it.has_data || it.awaits_start)
+        {
+            let mut instance = Instance::clone(instance);
+            instance.mark_started();
             let key = format!("workload/{name}@instance/{}", instance.id);
             writes.push(Write::json(key, Some(&instance)));
         }

@@ -89,6 +89,7 @@ pub(crate) fn add_job(job: &Field<'_>, found: &mut Definitions) {
         time_limit: limit("maxCompletionTime"),
         max_lateness: limit("epsilon"),
         concurrent: job.get("concurrent").is_on(),
+        resume: false,
         disabled: job.get("disabled").is_on(),
         soft_error: job.get("softError").is_on(),
         high_priority: job.get("highPriority").is_on(),

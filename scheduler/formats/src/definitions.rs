@@ -227,7 +227,11 @@ impl Definitions {
         let workloads = self.workloads.iter().map(|it| Change::Put {
             name: it.name.clone(),
             spec: Box::new(it.spec.clone()),
-            expect: (self.kept_counts.get(&it.name)).map_or(expect, |it| Expect::Count(*it)),
+            expect: self
+                .kept_counts
+                .get(&it.name)
+                .filter(|_| expect != Expect::Absent)
+                .map_or(expect, |it| Expect::Count(*it)),
         });
         groups.chain(workloads).collect()
     }

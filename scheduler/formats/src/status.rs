@@ -111,6 +111,8 @@ pub struct FailureStatus {
     /// Its name, such as `shop/web@1a2b3c4d`. Earlier releases don't send it.
     #[serde(default)]
     pub name: Option<String>,
+    /// Its agent. Earlier releases don't send it.
+    pub agent_id: Option<AgentId>,
     /// The version that it ran.
     pub version: String,
     /// Time of its end.
@@ -149,12 +151,14 @@ pub struct RunStatus {
     pub attempts: u32,
     /// The task of its last attempt.
     pub task_id: Option<TaskId>,
-    /// The agent that has that task's sandbox. Earlier releases send neither this nor the next two.
+    /// The agent that has that task's sandbox. Earlier releases send neither this nor the next three.
     pub agent_id: Option<AgentId>,
     /// The host name of that agent.
     pub host: Option<String>,
     /// Time of its end.
-    pub ended: Option<String>,
+    pub ended: Option<Timestamp>,
+    /// The task and the agent of the attempt before the last one.
+    pub previous: Option<(TaskId, AgentId)>,
     /// Whether it has succeeded.
     pub has_succeeded: bool,
     /// The outcome.
@@ -350,6 +354,7 @@ fn failure(workload: &Workload) -> Option<FailureStatus> {
     Some(FailureStatus {
         name: Some(shown_in(workload.name.as_str(), failure.task_id.as_str())),
         task_id: failure.task_id.clone(),
+        agent_id: Some(failure.agent_id.clone()),
         version: failure.version.to_string(),
         time: failure.time.to_string(),
         message: format!(
@@ -452,7 +457,8 @@ fn run(run: &FinishedRun) -> RunStatus {
         task_id: run.task_id.clone(),
         agent_id: run.agent_id.clone(),
         host: run.host.clone(),
-        ended: Some(run.ended.to_string()),
+        ended: Some(run.ended),
+        previous: run.previous.clone(),
         has_succeeded: run.result == RunResult::Succeeded,
         result: match &run.result {
             RunResult::Failed(reason) => format!("failed: {reason}"),

@@ -74,7 +74,7 @@ pub(crate) struct Remove {
 
 #[derive(Debug, Args)]
 pub(crate) struct Abandon {
-    /// The service. If its old task still runs somewhere, it then runs twice.
+    /// The service or job. If its old task still runs somewhere, it then runs twice.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
 }
@@ -168,14 +168,19 @@ impl Remove {
         };
         if let Some(status) = all
             .iter()
-            .find(|it| it.has_volumes && !self.destroy_volumes)
+            .find(|it| it.has_volumes && it.batch.is_none() && !self.destroy_volumes)
         {
             let name = &status.name;
-            return Err(format!(
-                "Removing '{name}' destroys the data in its persistent volumes: add --destroy-volumes. \
-                 `mesos scale {} 0` stops it and keeps the data.", quote(name)
-            )
-            .into());
+            let mut message = format!(
+                "Removing '{name}' destroys the data in its persistent volumes: add --destroy-volumes."
+            );
+            if !status.is_job {
+                message += &format!(
+                    " `mesos scale {} 0` stops it and keeps the data.",
+                    quote(name)
+                );
+            }
+            return Err(message.into());
         }
         let path = format!("{route}/{}?force=true", self.name);
         let receipt: Receipt = scheduler.call(Method::DELETE, &path, Bytes::new()).await?;

@@ -13,7 +13,7 @@ use runtime_core::Env;
 use super::disks::{find_disk, has_disks};
 use super::volumes::{disk_of, volume_of};
 use crate::VolumeId;
-use crate::spec::{self, HostPort, Port, Task};
+use crate::spec::{self, HostPort, Port, Spec, Task};
 use crate::state::{Agent, Disk, Shortage};
 
 /// Size of the launches on one offer from which it takes no more. The master refuses a call of more
@@ -97,16 +97,17 @@ impl Room {
     }
 
     /// Takes what a task needs, or nothing. `volumes` are those that its instance has already; others
-    /// are created. With volumes, its CPUs and memory are reserved, too.
+    /// are created. With volumes, a service's CPUs and memory are reserved, too.
     pub(crate) fn take(
         &mut self,
-        task: &Task,
+        spec: &Spec,
         volumes: &BTreeMap<String, VolumeId>,
         env: &mut Env<'_>,
     ) -> Result<Allotment, Shortage> {
         if self.is_full() {
             return Err(Shortage::CallSize);
         }
+        let task = &spec.task;
         let mut allotment = Allotment {
             volumes: volumes.clone(),
             ..Allotment::default()
@@ -118,7 +119,10 @@ impl Room {
         let mut draft = Draft {
             usable: self.free.filter(|resource| is_accepted(task, resource)),
             own: self.reserved_with(volumes),
-            volume: allotment.volumes.values().next().cloned(),
+            volume: spec
+                .service()
+                .and(allotment.volumes.values().next())
+                .cloned(),
             taken: Resources::new(),
             operations: Vec::new(),
         };

@@ -260,6 +260,7 @@ impl TaskParts<'_> {
     fn job_variables(&self, run: &Run, set: &mut impl FnMut(&str, String)) {
         let (resources, notes) = (self.task().resources, &self.revision.spec.notes);
         set("mesos_task_id", self.instance.task_id.to_string());
+        set("MESOS_JOB_RUN", run.number.to_string());
         set("CHRONOS_JOB_NAME", self.name.to_string());
         set(
             "CHRONOS_JOB_OWNER",

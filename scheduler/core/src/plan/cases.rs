@@ -81,11 +81,20 @@ runs start one after the other       | job runs=2           |                   
 so an attempt holds up the next      | job runs=2           | new run=1                 | done
 unless the job is concurrent         | concurrent runs=2    | new run=1                 | run 2, done
 an unreachable attempt is given up   | job runs=1           | new run=1 away=1000       | give up a, done
+a drain waits for an attempt         | job runs=1           | new run=1 draining        | done
+unless its run can resume            | resume runs=1        | new run=1 draining        | stop a: Interrupted, done
+a first run creates the volumes      | job volumes runs=1   |                           | run 1, done
+which stay between runs              | job volumes          | new idle                  | done
+and serve the next one               | job volumes runs=2   | new idle                  | relaunch a, done
+but never two at once                | job volumes runs=2   | new run=1                 | done
+nor during a drain                   | job volumes runs=1   | new idle draining         | AgentDraining, done
+an attempt on them is waited for     | job volumes runs=1   | new run=1 away=1000       | AgentAway, done
+unless it was killed                 | job volumes runs=1   | new run=1 killing away=1  | give up a, done
 ";
 
 /// The words for a workload and its situation.
 const WORDS: &str = "agents back backoff canary concurrent count failures half job per-agent published removed \
-                     runs stalled unknown-task volumes waits";
+                     resume runs stalled unknown-task volumes waits";
 
 const NOW: Timestamp = Timestamp(100_000_000);
 const OLD: Timestamp = Timestamp(1);
@@ -144,6 +153,7 @@ impl Case {
                 "per-agent" => service.count = Count::PerAgent,
                 "half" => (rollout.min_healthy, rollout.max_over) = (0.5, 0.0),
                 "canary" => rollout.canary = 1,
+                "resume" => job.insert(Job::default()).resume = true,
                 "job" => job = Some(Job::default()),
                 "concurrent" => job.insert(Job::default()).concurrent = true,
                 "published" => task.ports.push(Port {

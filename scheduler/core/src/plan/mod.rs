@@ -114,7 +114,7 @@ pub(crate) struct Plan {
 pub(crate) enum Launch {
     /// A new instance of a service.
     New,
-    /// The next task of the instance with this ID, on its persistent volumes.
+    /// The next task of the instance with this ID, on its persistent volumes. For a job, it attempts the oldest run.
     Again(InstanceId),
     /// An attempt of the job's run with this number.
     Run(u64),
@@ -161,7 +161,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
             || !launch.is_empty()
             || workload.rebalance.is_some()
             // An instance that stops on its volumes claims what its successor needs.
-            || workload.tasks().any(|it| it.keeps_volumes() && it.config != workload.serving().config)
+            || workload.tasks().any(|it| it.keeps_volumes() && it.run.is_none() && it.config != workload.serving().config)
             || routes.contested.is_some()
             || (workload.canary().is_some() && !routes.is_empty())
             || (in_cluster.as_ref()).is_some_and(|it| *it != Obstacle::Promotion),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Launch, Plan, Progress, Situation, Wait};
+use super::{Launch, Plan, Progress, STABLE_UPTIME, Situation, StopReason, Wait};
 use crate::Timestamp;
 use crate::spec::Job;
 use crate::state::{FinishedRun, Goal, Instance, Obstacle, Run, RunResult, Runs, Workload};
@@ -14,8 +14,14 @@ pub const MAX_ACTIVE_RUNS: usize = 100;
 /// Number of ended runs that are kept for each job.
 const MAX_HISTORY: usize = 50;
 
-/// Time after which an attempt on an unreachable agent has failed.
+/// Time after which an attempt on an unreachable agent is given up, unless it has volumes.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Number of consecutive early interruptions that count as a failed attempt.
+const MAX_INTERRUPTIONS: u32 = 10;
+
+/// The longest delay after an interruption. The first is a second, and each doubles it.
+pub(crate) const MAX_RESUME_DELAY: Duration = Duration::from_secs(60);
 
 pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) -> Plan {
     let (runs, now) = (&workload.runs, situation.now);
@@ -28,13 +34,9 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
     let mut attempted = BTreeSet::new();
     for instance in workload.tasks() {
         attempted.extend(instance.run);
-        if let Some(since) = instance.unreachable_since
-            && (instance.goal != Goal::Run
-                || plan.has_timed_out(since, UNREACHABLE_TIMEOUT, situation))
-        {
-            plan.give_up.push(instance.id.clone());
-        }
+        plan.review_attempt(workload, instance, situation);
     }
+    let holder = plan.choose_volumes(workload);
     let allowed = if job.concurrent {
         MAX_ACTIVE_RUNS
     } else {
@@ -42,9 +44,15 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
     };
     for run in runs.active.iter().take(allowed) {
         if !attempted.contains(&run.number) && plan.has_come(run.not_before, now) {
-            match &situation.wait {
-                Some(Wait::For(used)) => plan.obstacle = Some(Obstacle::Dependency(used.clone())),
-                _ => plan.launch.push(Launch::Run(run.number)),
+            match (&situation.wait, holder) {
+                (Some(Wait::For(used)), _) => {
+                    plan.obstacle = Some(Obstacle::Dependency(used.clone()))
+                }
+                (_, Some(holder)) if situation.draining.contains(&holder.id) => {
+                    plan.obstacle = Some(Obstacle::AgentDraining(holder.agent.host.clone()));
+                }
+                (_, Some(holder)) => plan.launch.push(Launch::Again(holder.id.clone())),
+                (_, None) => plan.launch.push(Launch::Run(run.number)),
             }
         }
     }
@@ -52,6 +60,38 @@ pub(super) fn plan(workload: &Workload, job: &Job, situation: &Situation<'_>) ->
         plan.has_come(next, now);
     }
     plan
+}
+
+impl Plan {
+    /// Decides about an attempt whose agent is being emptied or is unreachable.
+    fn review_attempt(&mut self, job: &Workload, attempt: &Instance, situation: &Situation<'_>) {
+        let Some(since) = attempt.unreachable_since else {
+            if job.spec().resumes() && situation.draining.contains(&attempt.id) {
+                self.end(job, attempt, StopReason::Interrupted);
+            }
+            return;
+        };
+        // A stopped attempt needs no proof of its end, since the master offers no volume that a task still uses.
+        if attempt.goal != Goal::Run {
+            self.give_up.push(attempt.id.clone());
+        } else if attempt.keeps_volumes() {
+            self.obstacle = Some(Obstacle::AgentAway(attempt.agent.host.clone()));
+        } else if self.has_timed_out(since, UNREACHABLE_TIMEOUT, situation) {
+            self.give_up.push(attempt.id.clone());
+        }
+    }
+
+    /// Returns the instance whose volumes a job's attempts get. Abandoned volumes that have returned are spares, and
+    /// are used only if the job has no others.
+    fn choose_volumes<'a>(&mut self, job: &'a Workload) -> Option<&'a Instance> {
+        let holders: Vec<_> = job.volume_holders().filter(|it| !it.is_abandoned).collect();
+        let mut spares = job.spares.clone();
+        spares.retain(|id| holders.iter().any(|it| it.id == *id));
+        spares.truncate(holders.len().saturating_sub(1));
+        let holder = holders.into_iter().find(|it| !spares.contains(&it.id));
+        self.spares = (spares != job.spares).then_some(spares);
+        holder.filter(|_| job.spec().task.has_persistent_volumes())
+    }
 }
 
 impl Runs {
@@ -76,13 +116,46 @@ impl Runs {
         now: Timestamp,
     ) -> Option<FinishedRun> {
         let number = attempt.run?;
-        let run = self.active.iter_mut().find(|run| run.number == number)?;
+        let run = self.attempted_by(attempt)?;
         if run.failures >= job.retries {
             return self.finish(number, Some(attempt), RunResult::Failed(reason), now);
         }
         run.failures += 1;
+        run.interruptions = 0;
         run.not_before = now + job.retry_delay;
         None
+    }
+
+    /// Records an attempt that the cluster has ended. Returns the run if that has happened too often, and no retry is left.
+    pub(crate) fn interrupt(
+        &mut self,
+        job: &Job,
+        attempt: &Instance,
+        reason: &str,
+        now: Timestamp,
+    ) -> Option<FinishedRun> {
+        let run = self.attempted_by(attempt)?;
+        if attempt
+            .started
+            .is_some_and(|it| now.since(it) >= STABLE_UPTIME)
+        {
+            run.interruptions = 0;
+        }
+        let delay = Duration::from_secs(2_u64.saturating_pow(run.interruptions));
+        run.not_before = now + delay.min(MAX_RESUME_DELAY);
+        run.interruptions += 1;
+        if run.interruptions < MAX_INTERRUPTIONS {
+            return None;
+        }
+        let reason = format!("it was interrupted {MAX_INTERRUPTIONS} times in a row: {reason}");
+        self.fail(job, attempt, reason, now)
+    }
+
+    /// Returns the run of an attempt, unless the run has ended.
+    pub(crate) fn attempted_by(&mut self, attempt: &Instance) -> Option<&mut Run> {
+        self.active
+            .iter_mut()
+            .find(|run| Some(run.number) == attempt.run)
     }
 
     /// Ends an active run, and returns it.
@@ -94,7 +167,7 @@ impl Runs {
         now: Timestamp,
     ) -> Option<FinishedRun> {
         let index = self.active.iter().position(|run| run.number == number)?;
-        let run = self.active.remove(index);
+        let mut run = self.active.remove(index);
         match result {
             RunResult::Succeeded => {
                 self.successes += 1;
@@ -108,15 +181,19 @@ impl Runs {
             }
             RunResult::Killed | RunResult::Skipped => {}
         }
+        // A run that is killed between two attempts still has the output of the earlier one.
+        let last = attempt.map(|it| (it.task_id.clone(), it.agent.id.clone()));
+        let (task_id, agent_id) = last.or_else(|| run.previous.take()).unzip();
         let finished = FinishedRun {
             number,
             due: run.due,
             started: attempt.map(|it| it.staged),
             ended: now,
             attempts: run.failures + u32::from(attempt.is_some()),
-            task_id: attempt.map(|it| it.task_id.clone()),
+            task_id,
             host: attempt.map(|it| it.agent.host.clone()),
-            agent_id: attempt.map(|it| it.agent.id.clone()),
+            agent_id,
+            previous: run.previous,
             result,
         };
         if self.history.len() >= MAX_HISTORY {

@@ -15,6 +15,8 @@ pub(crate) enum StopReason {
     Outdated,
     #[error("its agent is being emptied")]
     Drain,
+    #[error("its agent is being emptied, and its run will resume")]
+    Interrupted,
     #[error("another agent spreads its service better")]
     Rebalance,
     #[error("the health check has failed: {0}")]
@@ -38,6 +40,7 @@ impl StopReason {
         match self {
             Self::Unhealthy(_) | Self::LaunchTimeout(_) => Goal::Fail(self.to_string()),
             Self::Wiped | Self::Removed { wipes: true } => Goal::Wipe,
+            Self::Interrupted => Goal::Resume,
             Self::Surplus | Self::Outdated | Self::Drain | Self::Rebalance => Goal::Stop,
             Self::Killed | Self::RunKilled | Self::Removed { wipes: false } => Goal::Stop,
         }

@@ -52,8 +52,8 @@ impl Unknown<'_> {
         let depends_on_others = !workload.is_proxy()
             && (workload.is_per_agent() || !workload.spec().task.constraints.is_empty());
         launches.retain(|launch| match launch {
-            Launch::Again(id) => !others.remove(id),
-            Launch::Run(_) => tasks.is_empty(),
+            Launch::Again(id) if workload.spec().service().is_some() => !others.remove(id),
+            Launch::Again(_) | Launch::Run(_) => tasks.is_empty(),
             Launch::New => tasks.is_empty() || !depends_on_others,
         });
         launches.truncate(launches.len().saturating_sub(others.len()));
@@ -61,10 +61,11 @@ impl Unknown<'_> {
         if !tasks.is_empty() && !launches.contains(&Launch::New) {
             launches.truncate(count.saturating_sub(taken));
         }
-        let has_new = launches.contains(&Launch::New);
+        let is_new = |it: &Launch| !matches!(it, Launch::Again(_));
+        let has_new = launches.iter().any(is_new);
         let against_new = has_new.then(|| self.against_new(restored, workload));
         let against_new = against_new.flatten();
-        launches.retain(|it| *it != Launch::New || against_new.is_none());
+        launches.retain(|it| !is_new(it) || against_new.is_none());
         let task = tasks.first().map(|&id| Obstacle::UnknownTask(id.clone()));
         (launches, task.or(against_new))
     }

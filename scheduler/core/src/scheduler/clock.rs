@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::Timestamp;
+use crate::plan::runs::MAX_RESUME_DELAY;
 use crate::spec::Trigger;
 use crate::state::{Instance, Stage, Workload};
 
@@ -99,8 +100,12 @@ pub(crate) fn shift_workload(workload: &mut Workload, step: ClockStep) {
         return;
     };
     let runs = &mut workload.runs;
-    for run in runs.active.iter_mut().filter(|run| run.failures > 0) {
-        step.move_deadline(&mut run.not_before, job.retry_delay);
+    for run in &mut runs.active {
+        if run.interruptions > 0 {
+            step.move_deadline(&mut run.not_before, MAX_RESUME_DELAY);
+        } else if run.failures > 0 {
+            step.move_deadline(&mut run.not_before, job.retry_delay);
+        }
     }
     // After a step back, a schedule leaves out at most one time, which may have had its run already.
     if let (Trigger::Schedule(schedule), Some(next)) = (&job.trigger, runs.next) {

@@ -106,7 +106,7 @@ impl Scheduler {
                 adoption::adopt(store, agents, &self.ports, &name, adoption, turn)?
             }
             Request::Abandon(name) => {
-                stops::unblock_service(store, agents, &self.launch_queue, &name, turn)?
+                stops::unblock(store, agents, &self.launch_queue, &name, turn)?
             }
             Request::Rebalance(name) => rebalancing::begin(store, agents, &name, turn.now)?,
             Request::DestroyVolume(id) => stops::destroy_volume(store, &id, turn)?,

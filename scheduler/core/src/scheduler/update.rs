@@ -15,6 +15,16 @@ const UNKNOWN_TO_AGENT: &str = "unknown to the agent";
 /// The system's words for a full disk. Agents, also those of Apache Mesos, have no reason code for it.
 const FULL_DISK: &str = "No space left on device";
 
+/// The ends of executors' messages for a command that a shutdown or `kill` has ended. Shells and Docker report SIGKILL
+/// and SIGTERM as these statuses.
+const ENDS_BY_SIGNAL: [&str; 5] = [
+    "with signal Hangup",
+    "with signal Killed",
+    "with signal Terminated",
+    "with status 137",
+    "with status 143",
+];
+
 /// Maximum length of a stored message of a task, in bytes.
 const MAX_MESSAGE_BYTES: usize = 1000;
 
@@ -39,6 +49,8 @@ pub(crate) struct TerminalUpdate {
     pub(crate) state: TaskState,
     pub(crate) message: String,
     pub(crate) stage: LaunchStage,
+    /// Whether the cluster has ended the task, and neither its own exit or limits, nor a user's kill.
+    pub(crate) is_interruption: bool,
 }
 
 /// The furthest point that a launch can have reached, according to its terminal update.
@@ -84,6 +96,34 @@ impl Update {
             state: self.state,
             message: self.short_message(),
             stage: self.stage,
+            is_interruption: self.is_interruption(),
+        }
+    }
+
+    /// Returns whether the master only repeats that the task has failed or was killed, without the agent's reason.
+    pub(crate) fn hides_cause(&self) -> bool {
+        matches!(self.state, TaskState::TaskFailed | TaskState::TaskKilled)
+            && self.reason == Some(Reason::Reconciliation)
+    }
+
+    fn is_interruption(&self) -> bool {
+        match (self.state, self.reason) {
+            (TaskState::TaskFinished | TaskState::TaskError, _) | (TaskState::TaskKilled, None) => {
+                false
+            }
+            (TaskState::TaskFailed, None) => {
+                ENDS_BY_SIGNAL.iter().any(|it| self.message.ends_with(it))
+            }
+            (_, reason) => !matches!(
+                reason,
+                Some(
+                    Reason::ContainerLimitation
+                        | Reason::ContainerLimitationDisk
+                        | Reason::ContainerLimitationMemory
+                        | Reason::MaxCompletionTimeReached
+                        | Reason::TaskKilledDuringLaunch
+                )
+            ),
         }
     }
 

@@ -23,6 +23,9 @@ pub struct Job {
     pub max_lateness: Option<Duration>,
     /// Whether runs may overlap. Otherwise, a due run waits for the previous one.
     pub concurrent: bool,
+    /// Whether an attempt that the cluster ends is repeated without using a retry, and so may be stopped for a drain.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub resume: bool,
     /// Whether it only runs on request.
     pub disabled: bool,
     /// Whether a failed run starts the jobs after it, too.
@@ -54,6 +57,7 @@ impl Default for Job {
             time_limit: None,
             max_lateness: None,
             concurrent: false,
+            resume: false,
             disabled: false,
             soft_error: false,
             high_priority: false,

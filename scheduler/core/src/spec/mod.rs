@@ -87,6 +87,11 @@ impl Spec {
         }
     }
 
+    /// Returns whether it is a job whose interrupted runs go on.
+    pub fn resumes(&self) -> bool {
+        self.job().is_some_and(|job| job.resume)
+    }
+
     /// Returns whether it is a service whose instances are groups of containers.
     pub fn is_pod(&self) -> bool {
         self.task.pod.is_some()

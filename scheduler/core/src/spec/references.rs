@@ -8,7 +8,7 @@ use crate::placement::variable_name;
 
 /// The variables that the scheduler gives to each task, and the beginnings of further ones.
 const OWN_VARIABLES: [&str; 3] = ["HOST", "MESOS_TASK_ID", "mesos_task_id"];
-const OWN_PREFIXES: [&str; 2] = ["CHRONOS_", "MARATHON_APP_"];
+const OWN_PREFIXES: [&str; 3] = ["CHRONOS_", "MARATHON_APP_", "MESOS_JOB_"];
 
 /// A part of a text with references.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

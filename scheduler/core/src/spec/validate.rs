@@ -426,8 +426,13 @@ impl Problems {
     }
 
     fn job(&mut self, job: &Job, task: &Task) {
-        let message = "a job can't have persistent volumes: mount a host path";
-        self.require(!task.has_persistent_volumes(), "volumes", message);
+        let message =
+            "runs can't share a persistent volume: remove 'concurrent', or mount a host path";
+        self.require(
+            !job.concurrent || !task.has_persistent_volumes(),
+            "volumes",
+            message,
+        );
         match &job.trigger {
             Trigger::Manual => {}
             Trigger::Parents(parents) => {

@@ -44,6 +44,9 @@ pub struct Instance {
     pub is_abandoned: bool,
     /// Whether one of its tasks is known to have started, and so may have written to the volumes.
     pub has_data: bool,
+    /// Whether a job's attempt on existing volumes has shown no sign of its start. `has_data` can't tell that.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_start: bool,
     /// Time of its first launch.
     pub created: Timestamp,
     /// The state of its task.
@@ -159,6 +162,8 @@ pub enum Goal {
     Fail(String),
     /// The task should end, and its volumes be destroyed.
     Wipe,
+    /// A job's attempt should end, and its run go on later.
+    Resume,
 }
 
 /// The results of one health check of an instance.
@@ -195,6 +200,16 @@ impl Instance {
     /// Returns whether its tasks should be killed: it was stopped, or it is a pod with a failed container.
     pub(crate) fn is_unwanted(&self) -> bool {
         self.goal != Goal::Run || self.containers.iter().any(ContainerTask::is_broken)
+    }
+
+    /// Records that its latest task has started, or probably has.
+    pub(crate) fn mark_started(&mut self) {
+        (self.has_data, self.awaits_start) = (true, false);
+    }
+
+    /// Returns whether its latest task is known to have started. A service records that only for an instance's first.
+    pub(crate) fn is_known_to_have_started(&self) -> bool {
+        self.has_data && !self.awaits_start && (self.launches <= 1 || self.run.is_some())
     }
 
     /// Returns whether its task ran already when it was recorded.

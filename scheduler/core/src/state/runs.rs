@@ -37,7 +37,7 @@ pub struct Runs {
     pub last_error: Option<Timestamp>,
 }
 
-/// A run that is due or in progress. It is in progress while an instance has its number.
+/// A run that is due or in progress. It is in progress while a task has its number.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Run {
@@ -56,6 +56,11 @@ pub struct Run {
     pub launches: u32,
     /// Earliest time of the next attempt.
     pub not_before: Timestamp,
+    /// Number of consecutive attempts that the cluster has ended early, if the job resumes.
+    pub interruptions: u32,
+    /// The task and the agent of its latest attempt that has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub previous: Option<(TaskId, AgentId)>,
 }
 
 /// A run that has ended.
@@ -78,6 +83,9 @@ pub struct FinishedRun {
     /// The agent that has the sandbox of its last attempt. Earlier releases did not store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent_id: Option<AgentId>,
+    /// The task and the agent of the attempt before the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<(TaskId, AgentId)>,
     /// The outcome.
     pub result: RunResult,
 }

@@ -27,7 +27,7 @@ pub struct Workload {
     pub current: Arc<Revision>,
     /// The latest versions, including the current one and all that have instances.
     pub revisions: OrdMap<Version, Arc<Revision>>,
-    /// Its instances by their IDs. Those of a job are the attempts in progress.
+    /// Its instances by their IDs. Those of a job are the attempts in progress, and idle ones that keep its volumes.
     pub instances: OrdMap<InstanceId, Arc<Instance>>,
     /// The instances that keep their volumes and don't run, because fewer are wanted. The last one
     /// starts first.
@@ -105,7 +105,7 @@ impl Stage {
     }
 }
 
-/// The reason why a service makes no progress.
+/// The reason why a workload makes no progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
     /// This service has to be rolled out first, or this job has to succeed.
@@ -118,6 +118,8 @@ pub enum Obstacle {
     AgentAway(String),
     /// An instance's volumes are on this host, whose agent is deactivated or drained.
     AgentDeactivated(String),
+    /// A job's volumes are on this host, which is being emptied for a drain or a maintenance.
+    AgentDraining(String),
     /// The agent on this host does not have an instance's volumes.
     VolumeMissing(String),
     /// A singleton's task on this host has to end before the next one starts.
@@ -388,6 +390,7 @@ impl Workload {
     pub fn uses_volumes_of(&self, instance: &Instance) -> bool {
         let is_wanted = !self.is_removed
             && self.spec().task.has_persistent_volumes()
+            && (self.spec().job().is_none() || !self.runs.active.is_empty())
             && !instance.is_abandoned
             && !self.spares.contains(&instance.id);
         is_wanted || !matches!(instance.phase, Phase::Idle | Phase::Unreachable)

@@ -29,7 +29,7 @@ fn after(parents: &[&str]) -> Job {
     }
 }
 
-fn results(cluster: &Cluster, job: &str) -> Vec<RunResult> {
+pub(crate) fn results(cluster: &Cluster, job: &str) -> Vec<RunResult> {
     let history = &cluster.workload(job).runs.history;
     history.iter().map(|run| run.result.clone()).collect()
 }

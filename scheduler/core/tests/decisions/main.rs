@@ -15,6 +15,7 @@ mod ports;
 mod publishing;
 mod records;
 mod restored;
+mod resuming;
 mod rollouts;
 mod seeds;
 mod sharing;

@@ -55,3 +55,38 @@ fn a_later_format_is_refused() {
     let refusal = model::release::check_format(8, 7).unwrap_err();
     assert_eq!(records::load(&stored), Err(RecordError::Newer(refusal)));
 }
+
+#[test]
+fn the_runs_of_format_6_open_and_are_migrated() {
+    let mut stored = first_format();
+    stored.insert("scheduler".to_owned(), br#"{"format": 6}"#.to_vec());
+    let job = records::load(&stored)
+        .unwrap()
+        .jobs()
+        .next()
+        .unwrap()
+        .name
+        .clone();
+    let record = stored.get_mut(&format!("workload/{job}")).unwrap();
+    let mut value: Value = serde_json::from_slice(record).unwrap();
+    value["runs"] = serde_json::json!({
+        "active": [{"number": 2, "due": 5, "arguments": null, "failures": 1, "launches": 1, "not_before": 9}],
+        "history": [{
+            "number": 1, "due": 1, "started": 2, "ended": 3, "attempts": 1,
+            "task_id": "ct:1:0:job:1", "host": "a0", "result": "Succeeded",
+        }],
+    });
+    *record = value.to_string().into_bytes();
+    assert!(records::need_migration(&stored));
+
+    let state = records::load(&stored).unwrap();
+    let job = &state.workloads[&job];
+    assert!(!job.spec().resumes());
+    assert_eq!(
+        (job.runs.active[0].failures, &job.runs.history[0].agent_id),
+        (1, &None)
+    );
+    let migrated = records::dump(&state);
+    assert!(!records::need_migration(&migrated));
+    assert_eq!(records::load(&migrated).unwrap(), state);
+}

@@ -9,7 +9,7 @@ use scheduler_core::state::{Obstacle, Outcome};
 use crate::cluster::{Cluster, name, put, service};
 use crate::rollouts::with_and_without_failovers;
 
-fn volume_id(task: &TaskInfo) -> String {
+pub(crate) fn volume_id(task: &TaskInfo) -> String {
     let disk = task.resources.iter().find_map(|it| it.disk.clone());
     disk.unwrap().persistence.unwrap().id
 }

@@ -123,7 +123,12 @@ pub(super) fn write(task: &Task) -> Option<Value> {
     let infos = task.named_networks().filter(|_| !is_simple);
     let infos = infos.map(|(name, labels)| json!({"name": name, "labels": write_pairs(labels)}));
     let volumes = task.volumes.iter();
-    let volumes = volumes.filter(|it| !matches!(it.source, VolumeSource::Secret(_)));
+    let volumes = volumes.filter(|it| {
+        !matches!(
+            it.source,
+            VolumeSource::Secret(_) | VolumeSource::Persistent { .. }
+        )
+    });
     let settings = json!({
         "type": write_app::engine(task),
         "network": mode,

@@ -60,7 +60,7 @@ const ADVICE: &[(&str, &str, &str)] = &[
     ("service", "job", "write either 'service' or 'job'"),
     (
         "service",
-        "schedule cron timezone retries retrydelay timelimit maxlateness concurrent disabled",
+        "schedule cron timezone retries retrydelay timelimit maxlateness concurrent resume disabled",
         "only a job has it. Write `job: NAME` for a task that ends",
     ),
     (

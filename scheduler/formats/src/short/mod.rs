@@ -90,6 +90,7 @@ fn job(job: &Field<'_>, name: Option<&Name>, scope: &Scope<'_>) -> Job {
         time_limit: job.get("time_limit").gives("time_limit").duration(),
         max_lateness: job.get("max_lateness").duration(),
         concurrent: job.get("concurrent").is_on(),
+        resume: job.get("resume").is_on(),
         disabled: job.get("disabled").is_on(),
         ..usual
     }

@@ -233,6 +233,7 @@ fn job(name: &Name, it: &Job) -> Value {
         "time_limit": it.time_limit.map(time),
         "max_lateness": it.max_lateness.map(time),
         "concurrent": it.concurrent,
+        "resume": it.resume,
         "disabled": it.disabled,
     })
 }

@@ -204,7 +204,12 @@ fn runs(workload: &Workload, job: &Job, now: Timestamp) -> Vec<String> {
     let delayed = runs.active.iter().filter(|it| it.not_before > now);
     reasons.extend(delayed.take(MAX_INSTANCES).map(|run| {
         let (number, delay) = (run.number, rough(run.not_before.since(now)));
-        format!("Run {number} has failed, and its next attempt is in {delay}.")
+        let end = if run.interruptions > 0 {
+            "was interrupted"
+        } else {
+            "has failed"
+        };
+        format!("Run {number} {end}, and its next attempt is in {delay}.")
     }));
     if let [first, second, ..] = &runs.active[..]
         && !job.concurrent

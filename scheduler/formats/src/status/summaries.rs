@@ -110,13 +110,22 @@ pub(super) fn is_starved(workload: &Workload, now: Timestamp) -> bool {
 pub(super) fn job_summary(workload: &Workload, job: &Job, now: Timestamp) -> (Vec<String>, bool) {
     let (runs, mut parts) = (&workload.runs, Vec::new());
     if let Some(away) = workload.tasks().find(|it| it.phase == Phase::Unreachable) {
-        parts.push(format!("waiting for the agent on {}", away.agent.host));
-    } else if !workload.instances.is_empty() {
+        // With volumes, the obstacle names the agent.
+        parts.push(if away.keeps_volumes() {
+            "unreachable".to_owned()
+        } else {
+            format!("waiting for the agent on {}", away.agent.host)
+        });
+    } else if workload.tasks().next().is_some() {
         parts.push("running".to_owned());
     } else if let Some(run) = runs.active.first() {
-        parts.push(match run.not_before > now {
-            true => format!("failing, next try in {}", rough(run.not_before.since(now))),
-            false => "due".to_owned(),
+        let delay = rough(run.not_before.since(now));
+        parts.push(if run.not_before <= now {
+            "due".to_owned()
+        } else if run.interruptions > 0 {
+            format!("interrupted, next try in {delay}")
+        } else {
+            format!("failing, next try in {delay}")
         });
     }
     match runs.history.back() {
@@ -147,6 +156,9 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
         Obstacle::Unconfirmed => "waiting for the master to report its tasks".to_owned(),
         Obstacle::AgentAway(host) => format!("waiting for the agent on {host}"),
         Obstacle::AgentDeactivated(host) => format!("its volumes are on {host}, which is drained"),
+        Obstacle::AgentDraining(host) => {
+            format!("its volumes are on {host}, which is being emptied")
+        }
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
@@ -204,6 +216,7 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
     };
     let effect = match (workload.is_removed, has_volumes) {
         (true, _) => "stops waiting for it",
+        (false, true) if spec.job().is_some() => "lets the job go on with an empty volume",
         (false, true) => "starts another instance on an empty volume",
         (false, false) => "starts another instance",
     };

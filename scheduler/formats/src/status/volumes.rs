@@ -5,12 +5,12 @@ use scheduler_core::state::{Instance, Workload};
 use scheduler_core::{InstanceId, VolumeId};
 use serde::{Deserialize, Serialize};
 
-/// A persistent volume of a service, or one that a removed service has left.
+/// A persistent volume of a service or job, or one that a removal has left.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct VolumeStatus {
     /// Its ID.
     pub id: VolumeId,
-    /// The service that it belongs to.
+    /// The service or job that it belongs to.
     pub service: String,
     /// The ID of its instance. The volumes of an instance are destroyed together.
     pub instance: InstanceId,
@@ -25,7 +25,7 @@ pub struct VolumeStatus {
     /// Its folder on the agent. A relative one is in the agent's `--work_dir`. `None` for a
     /// volume of an earlier release until the master has listed it.
     pub folder: Option<String>,
-    /// `in use`; `spare` after scaling down; `left` by a removal; or `abandoned` with its agent.
+    /// `in use`; `idle` between a job's runs; `spare` after scaling down; `left` by a removal; or `abandoned` with its agent.
     pub state: String,
 }
 
@@ -60,6 +60,8 @@ fn state(workload: &Workload, instance: &Instance) -> &'static str {
         "abandoned"
     } else if workload.is_removed || !workload.spec().task.has_persistent_volumes() {
         "left"
+    } else if workload.spec().job().is_some() && !workload.spares.contains(&instance.id) {
+        "idle"
     } else {
         "spare"
     }

@@ -155,7 +155,7 @@ impl Admission<'_> {
         let old = self.store.workloads.get(name);
         if old.is_some_and(|old| changes_volumes(old, task)) {
             let message = "persistent volumes can't be added, removed or changed, except that those on \
-                           root and path disks can grow: deploy the service under another name";
+                           root and path disks can grow: deploy it under another name";
             problems.push(Problem::new("volumes", message));
         }
         problems

@@ -87,7 +87,8 @@ fn make_room(workload: &mut Workload, adopted: &[Instance]) {
         })
         .collect();
     others.sort_by_key(|it| (it.phase == Phase::Idle, it.staged));
-    let room = (workload.count() as usize).saturating_sub(adopted.len());
+    let wanted = workload.spec().job().map_or(workload.count(), |_| 1);
+    let room = (wanted as usize).saturating_sub(adopted.len());
     let spares: Vec<_> = others.iter().skip(room).map(|it| it.id.clone()).collect();
     workload.spares.extend(spares);
 }

@@ -163,10 +163,13 @@ impl Claimer<'_> {
             .min(plan.wanted as usize)
     }
 
-    /// Claims what instances need beside their reservations: their ports, and what a new version adds.
+    /// Claims what instances need beside their reservations: their ports, what a new version adds, or a job's task.
     fn on_volumes(&self, revision: &Revision, plan: &Plan) -> Option<Claim> {
         let (workload, task) = (self.fit.workload, &revision.spec.task);
         let mut instances: Vec<_> = on_volumes(workload, &plan.launch).collect();
+        if revision.spec.job().is_some() {
+            instances.retain(|it| self.fit.agents.volume_obstacle(it).is_none());
+        }
         let is_deferred = instances.is_empty() || plan.is_delayed;
         if instances.is_empty() {
             // An outdated instance stops only when its agent has room for its growth.

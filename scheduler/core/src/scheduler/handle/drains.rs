@@ -25,7 +25,7 @@ pub(crate) fn evacuate(store: &Store, agents: &mut Agents, id: &AgentId, turn: &
     }
 }
 
-/// Agrees to leave agents, unless a task there is bound to its volumes.
+/// Agrees to leave agents, unless a service's task there is bound to its volumes.
 pub(crate) fn inverse_offered(
     store: &Store,
     agents: &mut Agents,
@@ -33,7 +33,7 @@ pub(crate) fn inverse_offered(
     turn: &mut Turn<'_, '_>,
 ) {
     let instances = store.workloads.values().flat_map(|it| it.tasks());
-    let with_volumes = instances.filter(|it| !it.volumes.is_empty());
+    let with_volumes = instances.filter(|it| !it.volumes.is_empty() && it.run.is_none());
     let bound: BTreeSet<_> = with_volumes.map(|it| &it.agent.id).collect();
     for offer in offers {
         let id = AgentId::from(offer.agent_id.unwrap_or_default());

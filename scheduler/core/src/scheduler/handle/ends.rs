@@ -50,16 +50,18 @@ impl<'a> TaskEnd<'a> {
         instance: &'a Instance,
         mut update: TerminalUpdate,
     ) -> Self {
-        // The instance's only task is known to have started, whatever this update says.
-        if instance.has_data && instance.launches <= 1 {
+        if instance.is_known_to_have_started() {
             update.stage = LaunchStage::MayHaveRun;
         }
         let cause = match (&instance.goal, update.state, update.stage) {
             (Goal::Stop | Goal::Wipe, _, _) => EndCause::Stopped,
             (Goal::Fail(reason), _, _) => {
                 update.message.clone_from(reason);
+                // A job has no health checks, so its launch has timed out.
+                update.is_interruption = instance.run.is_some();
                 EndCause::Failed
             }
+            (Goal::Resume, TaskState::TaskKilled, _) => EndCause::Stopped,
             (_, _, LaunchStage::DiskFull) => EndCause::DiskFull,
             (_, TaskState::TaskFinished, _) => EndCause::Finished,
             (_, TaskState::TaskFailed | TaskState::TaskError, _) => EndCause::Failed,
@@ -86,6 +88,7 @@ impl<'a> TaskEnd<'a> {
             state,
             message,
             stage: LaunchStage::MayHaveRun,
+            is_interruption: true,
         };
         Self::new(workload, instance, update)
     }
@@ -132,6 +135,10 @@ impl<'a> TaskEnd<'a> {
         };
         if let Some(run) = self.count_for_job(&mut workload.runs, job, turn.now) {
             runs::announce_end(store, name, run, turn);
+        } else if self.cause != EndCause::NotLaunched
+            && let Some(run) = workload.runs.attempted_by(instance)
+        {
+            run.previous = Some((instance.task_id.clone(), instance.agent.id.clone()));
         }
     }
 
@@ -180,12 +187,15 @@ impl<'a> TaskEnd<'a> {
         };
         match self.cause {
             EndCause::Finished => runs.finish(number, Some(attempt), RunResult::Succeeded, now),
+            EndCause::Stopped if attempt.goal == Goal::Resume => None,
             EndCause::Stopped => runs.finish(number, Some(attempt), RunResult::Killed, now),
             EndCause::NotLaunched => None,
             EndCause::DiskFull => {
-                let run = runs.active.iter_mut().find(|it| it.number == number)?;
-                run.not_before = now + FULL_DISK_DELAY;
+                runs.attempted_by(attempt)?.not_before = now + FULL_DISK_DELAY;
                 None
+            }
+            _ if job.resume && self.update.is_interruption => {
+                runs.interrupt(job, attempt, reason, now)
             }
             EndCause::Lost | EndCause::Failed => runs.fail(job, attempt, reason.to_owned(), now),
         }

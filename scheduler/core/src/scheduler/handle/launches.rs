@@ -50,11 +50,14 @@ impl<'a> Launcher<'a> {
         turn: &mut Turn<'_, '_>,
     ) -> Result<(), Shortage> {
         check_proxy(self.store, self.proxies, &revision.spec, &room.agent)?;
-        let allotment = room.take(&revision.spec.task, &BTreeMap::new(), turn.env)?;
+        let allotment = room.take(&revision.spec, &BTreeMap::new(), turn.env)?;
         let mut instance = Instance::default();
-        match launch {
-            Launch::Run(number) => instance.run = Some(*number),
-            _ => instance.id = self.store.new_instance_id(name, turn),
+        if let Launch::Run(number) = launch {
+            instance.run = Some(*number);
+        }
+        // Any other instance is a single attempt, and takes the ID of its task.
+        if instance.run.is_none() || !allotment.volumes.is_empty() {
+            instance.id = self.store.new_instance_id(name, turn);
         }
         instance.created = turn.now;
         self.launch(name, revision, &instance, allotment, room, turn);
@@ -74,8 +77,16 @@ impl<'a> Launcher<'a> {
         if room.grow(&revision.spec.task, &instance.volumes)? {
             return Ok(Relaunch::VolumesGrown);
         }
-        let allotment = room.take(&revision.spec.task, &instance.volumes, turn.env)?;
-        self.launch(name, revision, instance, allotment, room, turn);
+        let allotment = room.take(&revision.spec, &instance.volumes, turn.env)?;
+        let oldest = self
+            .store
+            .workload(name)
+            .and_then(|it| it.runs.active.first());
+        let instance = Instance {
+            run: oldest.map(|run| run.number),
+            ..instance.clone()
+        };
+        self.launch(name, revision, &instance, allotment, room, turn);
         Ok(Relaunch::Launched)
     }
 
@@ -115,7 +126,11 @@ impl<'a> Launcher<'a> {
         disks.extend(allotment.disks);
         let service = revision.spec.service();
         let instance = Instance {
-            id: (before.run).map_or_else(|| before.id.clone(), |_| task_id.as_str().into()),
+            id: if before.id.as_str().is_empty() {
+                task_id.as_str().into()
+            } else {
+                before.id.clone()
+            },
             task_id,
             launches,
             version: revision.version,
@@ -127,6 +142,7 @@ impl<'a> Launcher<'a> {
             reserved: allotment.reserved,
             // Its volumes exist, so an earlier task may have run even if nobody has heard of it.
             has_data: before.launches > 0,
+            awaits_start: before.launches > 0 && run.is_some(),
             created: before.created,
             staged: turn.now,
             health: vec![Health::default(); service.map_or(0, |it| it.health_checks.len())],
@@ -165,14 +181,16 @@ impl<'a> Launcher<'a> {
         Some(run.clone())
     }
 
-    /// Returns the variables by which a task on `agent` finds the services that it uses, or the proxy its program.
+    /// Returns the variables by which a task on `agent` finds the services that it uses, and Mesos' programs.
     fn proxy_variables(&self, name: &Name, spec: &Spec, agent: &Agent) -> Variables {
         let host = self.proxies.host(agent, &spec.task.network);
         let (mut variables, host) = (Variables::new(), &host.unwrap_or_default());
+        let path = self.settings.config().proxy.search_path.clone();
         if self.store.workload(name).is_some_and(Workload::is_proxy) {
-            let path = self.settings.config().proxy.search_path.clone();
             variables.extend(path.map(|path| ("PATH".to_owned(), path)));
             variables.insert(proxy::IP_VARIABLE.to_owned(), host.to_owned());
+        } else if spec.job().is_some() && spec.task.image().is_none() {
+            variables.extend(path.map(|path| ("MESOS_PROGRAM_PATH".to_owned(), path)));
         }
         for service in spec.uses().filter_map(|it| self.store.workload(it)) {
             let prefix = variable_prefix(&service.name);

@@ -115,6 +115,6 @@ pub(crate) fn reserve_during_backoff(
     let served: BTreeSet<_> = proxy.tasks().map(|it| &it.agent.id).collect();
     for room in rooms.iter_mut().filter(|it| !served.contains(&it.agent.id)) {
         // An offer that is too small has nothing to keep.
-        let _ = room.take(&proxy.spec().task, &BTreeMap::new(), turn.env);
+        let _ = room.take(proxy.spec(), &BTreeMap::new(), turn.env);
     }
 }

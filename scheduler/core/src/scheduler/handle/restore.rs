@@ -75,7 +75,7 @@ pub(super) fn may_have_run_in_lost_state(
         update.state == TaskState::TaskGone && update.stage == LaunchStage::NotDelivered;
     is_unknown
         && instance.run.is_some()
-        && !instance.has_data
+        && !instance.is_known_to_have_started()
         && store.is_unconfirmed(&instance.task_id)
 }
 
@@ -121,7 +121,7 @@ fn begin(store: &mut Store, turn: &mut Turn<'_, '_>) {
     store.set_restored(Some(restored));
     // A task that was only launched at the time of this state has probably run since.
     for (workload, instance) in store.instances_of(store.workloads.keys()) {
-        store.edit_instance(&workload.name, &instance.id, |it| it.has_data = true);
+        store.edit_instance(&workload.name, &instance.id, Instance::mark_started);
     }
     look_for_unknown_tasks(store, turn);
 }

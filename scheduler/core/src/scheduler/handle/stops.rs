@@ -122,8 +122,8 @@ pub(crate) fn kill(
     Ok(accepted)
 }
 
-/// Lets a service go on without what it waits for: unknown tasks and volumes, or else instances whose agents are away.
-pub(crate) fn unblock_service(
+/// Lets a workload go on without what it waits for: unknown tasks and volumes, or else instances whose agents are away.
+pub(crate) fn unblock(
     store: &mut Store,
     agents: &Agents,
     queue: &LaunchQueue,
@@ -168,7 +168,10 @@ pub(crate) fn destroy_volume(
     let (workload, instance) = owner.ok_or_else(|| Refusal::UnknownVolume(id.clone()))?;
     if workload.uses_volumes_of(&instance) {
         let name = &workload.name;
-        let message = format!("'{name}' uses this volume: `mesos scale {name} 0` stops it");
+        let message = match workload.spec().job() {
+            Some(_) => format!("a run of '{name}' needs this volume: wait for its end, or kill it"),
+            None => format!("'{name}' uses this volume: `mesos scale {name} 0` stops it"),
+        };
         return Err(Refusal::Conflict(message));
     }
     stop(store, &workload, &instance, &StopReason::Wiped, turn);

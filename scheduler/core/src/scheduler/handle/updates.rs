@@ -1,5 +1,7 @@
 //! Status updates of tasks.
 
+use std::time::Duration;
+
 use messages::v1::TaskState;
 
 use super::ends::TaskEnd;
@@ -11,6 +13,9 @@ use crate::scheduler::update::{LaunchStage, Update};
 use crate::scheduler::{Effect, TaskRef, Turn};
 use crate::spec::Service;
 use crate::state::{Goal, Instance, Phase};
+
+/// Time after an outage in which an agent repeats the updates that were not acknowledged.
+const RESEND_TIME: Duration = Duration::from_secs(60);
 
 /// Applies an update to its instance. A task that no instance has is listed after a restore, and otherwise killed.
 pub(crate) fn received(
@@ -32,6 +37,14 @@ pub(crate) fn received(
     }
     // The master is asked about this task again, when its reports have shown whether the state is out of date.
     if may_have_run && !session.has_all_reports(turn.now) {
+        return;
+    }
+    // Only the agent's own update tells whether a run resumes. Without that update it does, which loses no work.
+    let may_be_resent = store.is_unconfirmed(&update.task_id)
+        && session
+            .resumed()
+            .is_some_and(|it| turn.now < it + RESEND_TIME);
+    if workload.spec().resumes() && update.hides_cause() && may_be_resent {
         return;
     }
     // A launch that got lost around an outage may never have left the scheduler. It says nothing about its agent.
@@ -98,7 +111,9 @@ fn set_phase(instance: &mut Instance, reported: Phase, update: &Update, now: Tim
     };
     let since = instance.unreachable_since.unwrap_or(now);
     instance.unreachable_since = (reported == Phase::Unreachable).then_some(since);
-    instance.has_data |= matches!(reported, Phase::Starting | Phase::Running);
+    if let Phase::Starting | Phase::Running = reported {
+        instance.mark_started();
+    }
     if !update.addresses.is_empty() {
         instance.addresses.clone_from(&update.addresses);
     }

@@ -202,13 +202,13 @@ impl<'a> Fit<'a> {
         })
     }
 
-    /// Iterates over the outdated instances with volumes whose successors lack nothing but free room, if anything.
+    /// Iterates over the outdated instances of a service with volumes whose successors lack nothing but free room, if anything.
     pub(crate) fn replaceable_in_place(
         &self,
         next: &Revision,
     ) -> impl Iterator<Item = &'a Instance> {
         let (task, all) = (&next.spec.task, self.workload.tasks());
-        all.filter(|it| it.keeps_volumes() && it.config != next.config)
+        all.filter(|it| it.run.is_none() && it.keeps_volumes() && it.config != next.config)
             .filter(|it| self.why_not_at_volumes(it, task).is_none())
             .filter(|it| self.why_outgrows_quota(it, task).is_none())
     }
@@ -259,7 +259,11 @@ impl<'a> Fit<'a> {
 /// Returns what a task needs beyond the resources and volumes of an instance.
 pub(crate) fn growth(workload: &Workload, instance: &Instance, task: &Task) -> Resources {
     let used = workload.spec_of(instance).task.total_resources();
-    let own = instance.reserved.map_or(used, |it| it.max(used));
+    let own = match workload.spec().job() {
+        // A job keeps only its volumes between its attempts.
+        Some(_) => Resources::NONE,
+        None => instance.reserved.map_or(used, |it| it.max(used)),
+    };
     let mut growth = task.total_resources().beyond(own);
     for (volume, megabytes) in task.persistent_volumes() {
         let size = workload.volume_size(instance, &volume.path).unwrap_or(0);

@@ -24,7 +24,7 @@ pub(super) fn gather<'a>(
 ) -> Situation<'a> {
     let (workload, agents, name) = (fit.workload, fit.agents, &fit.workload.name);
     let select = |test: &dyn Fn(&Instance) -> bool| {
-        let chosen = workload.tasks().filter(|it| test(it));
+        let chosen = workload.instances.values().filter(|it| test(it));
         chosen.map(|it| &it.id).collect()
     };
     let idle = workload
