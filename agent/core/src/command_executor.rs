@@ -1,12 +1,14 @@
 //! The agent's own executors: one that it generates for each task with a command but without an executor, one
 //! that such tasks can share, and one for task groups.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use messages::v1;
 use model::Role;
 use model::ids::FrameworkId;
 use model::resources::{Resource, Resources, Scalar};
+use model::sandbox::SHARED_UPLOADS;
 
 use crate::config::Config;
 use crate::docker_executor::is_docker;
@@ -54,25 +56,29 @@ pub(crate) fn executor_info(
     }
 }
 
-/// Returns an executor for many command tasks.
-pub(crate) fn shared(
-    config: &Config,
-    id: String,
-    resources: Vec<v1::Resource>,
-) -> v1::ExecutorInfo {
-    let program = config.command_executor.as_ref().ok();
+/// Returns an executor for many command tasks, without its ID. Tasks can share one if this is equal for them.
+pub(crate) fn shared(config: &Config, task: &v1::TaskInfo) -> v1::ExecutorInfo {
+    let (program, command) = (config.command_executor.as_ref().ok(), task.command.as_ref());
     let mut arguments = arguments(config);
     arguments.push(SHARED_FLAG.to_owned());
+    let mut uris = command.map(|it| it.uris.clone()).unwrap_or_default();
+    for uri in &mut uris {
+        let mut place = PathBuf::from(SHARED_UPLOADS);
+        place.extend(&uri.output_file);
+        uri.output_file = Some(place.display().to_string());
+    }
     v1::ExecutorInfo {
-        executor_id: v1::ExecutorId { value: id },
         name: Some("Shared Command Executor".to_owned()),
         command: Some(v1::CommandInfo {
             shell: Some(false),
             value: program.map(|path| path.display().to_string()),
             arguments,
-            ..v1::CommandInfo::default()
+            uris,
+            user: command.and_then(|it| it.user.clone()),
+            environment: None,
         }),
-        resources,
+        // All resources of an executor must be allocated to one role.
+        resources: overhead(task).to_proto(),
         ..v1::ExecutorInfo::default()
     }
 }

@@ -1,13 +1,17 @@
 //! Tasks that take over the executor and the container of an earlier one.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::Command;
 
 use serde_json::{Value, json};
+use tempfile::TempDir;
 use tests::Part;
-use tests::cluster::{Cluster, wait_for_metric};
+use tests::cluster::{Cluster, start_agent, wait_for_metric};
 use tests::http;
-use tests::process::wait_for_end;
+use tests::process::{Process, program, wait_for_end};
 use tests::scheduler::{Scheduler, command_task, framework_info};
 
 /// A framework on a cluster with one agent.
@@ -17,18 +21,29 @@ struct Site {
     /// The latest status of each task.
     statuses: BTreeMap<String, Value>,
     cluster: Cluster,
+    /// The agent's work directory. Below `/tmp`, tasks would get no `/tmp` of their own.
+    _work_dir: TempDir,
 }
 
 impl Site {
     fn start(isolation: &str) -> Self {
+        Self::with_framework(isolation, &framework_info("sharing"))
+    }
+
+    fn with_framework(isolation: &str, framework: &Value) -> Self {
         let mut cluster = Cluster::master(&["--allocation_interval=10ms"]);
         let isolation = format!("--isolation={isolation}");
-        cluster.add_agent(&["--resources=cpus:8;mem:4096", &isolation]);
+        let work_dir = tempfile::tempdir_in("/var/tmp").unwrap();
+        let flags = ["--resources=cpus:8;mem:4096", &isolation];
+        cluster
+            .agents
+            .push(start_agent(cluster.address, work_dir.path(), &flags));
         Self {
-            scheduler: Scheduler::subscribe(cluster.address, &framework_info("sharing")),
+            scheduler: Scheduler::subscribe(cluster.address, framework),
             offers: Vec::new(),
             statuses: BTreeMap::new(),
             cluster,
+            _work_dir: work_dir,
         }
     }
 
@@ -88,6 +103,13 @@ impl Site {
     }
 }
 
+/// Starts one of our programs for a cluster, in the cluster's folder.
+fn start(cluster: &Cluster, name: &str, arguments: &[&str]) -> Process {
+    let mut command = Command::new(program(name));
+    command.arg(format!("--master={}", cluster.address));
+    Process::start(command.args(arguments).current_dir(&cluster.folder))
+}
+
 #[test]
 fn a_command_ends_in_the_same_way_with_and_without_sharing() {
     let mut site = Site::start("posix/cpu,posix/mem");
@@ -102,7 +124,9 @@ fn a_command_ends_in_the_same_way_with_and_without_sharing() {
         format!("printf '#!/bin/sh\\nkill 0' > {group}; chmod +x {group}"),
         group.clone(),
         format!("/bin/sh {group}"),
+        format!("exec {group}"),
         "./missing".to_owned(),
+        "exec ./missing".to_owned(),
         "kill $PPID; sleep 1000".to_owned(),
     ] {
         let [shared, alone] = [true, false].map(|shares| site.run(&command, shares));
@@ -153,4 +177,99 @@ fn a_command_has_the_cgroups_of_its_executor_to_itself() {
     site.scheduler.call(kill);
     assert_eq!(site.end(&neighbour)["state"], "TASK_KILLED");
     wait_for_metric(agent, "slave/executors_running", |count| count == 0.0);
+}
+
+#[test]
+fn a_command_finds_nothing_of_an_earlier_one_in_its_namespaces() {
+    const IS_CLEAN: &str = r#"set -e; test $PPID = 1; test "$(id -un) $HOME" = "nobody /tmp/home"
+        test "$(find /tmp /dev/shm -mindepth 1)" = /tmp/home
+        test $(cat /proc/sysvipc/* | wc -l) = 3"#;
+    if !Part::Root.is_selected() {
+        return;
+    }
+    let mut site = Site::with_framework(
+        "cgroups/mem,filesystem/linux,filesystem/home,namespaces/pid,namespaces/ipc",
+        &json!({"name": "sharing", "user": "nobody", "checkpoint": true}),
+    );
+    let tidy = "touch ~/a /tmp/a /dev/shm/a; rm ~/a /tmp/a /dev/shm/a";
+    assert_eq!(site.run_after(tidy, IS_CLEAN)["state"], "TASK_FINISHED");
+    for command in [
+        "touch ~/a",
+        "rmdir ~",
+        "touch /tmp/a",
+        "touch /dev/shm/a",
+        "ipcmk --shmem=1",
+        "ipcmk --semaphore=1",
+        "ipcmk --queue",
+        "setsid sleep 1000 &",
+    ] {
+        let [untidy, next] = [command, IS_CLEAN].map(|it| site.run(it, true));
+        assert_eq!(
+            [&untidy["state"], &next["state"]],
+            ["TASK_FINISHED"; 2],
+            "{command}"
+        );
+        assert_ne!(untidy["executor_id"], next["executor_id"], "{command}");
+    }
+    // It outlasts the time after which process 1 follows SIGTERM.
+    assert_eq!(
+        site.run_after("kill 1", "sleep 1.5")["state"],
+        "TASK_FINISHED"
+    );
+
+    let task = site.launch("until test -e end; do echo waiting; sleep 0.1; done", true);
+    site.wait_for(&task, &["TASK_RUNNING"]);
+    let (agent, address) = &mut site.cluster.agents[0];
+    agent.kill();
+    agent.restart(address.port());
+    agent.wait_for_line("egistered with master");
+    start(&site.cluster, "mesos", &["attach", &task]).wait_for_line("waiting");
+    let _session = start(&site.cluster, "mesos", &["exec", &task, "touch", "end"]);
+    assert_eq!(site.end(&task)["state"], "TASK_FINISHED");
+}
+
+#[test]
+fn each_command_has_unchanged_uploads_and_keeps_only_small_or_changed_ones() {
+    const SCRIPT: &str = r#"#!/bin/sh -e
+        test $(stat -c %s large) = 1000000
+        test $(cat small) = new
+        echo used > small
+        test $1 != 3 || echo >> large
+        echo "folder $PWD""#;
+    let cluster = Cluster::start();
+    let _store = start(
+        &cluster,
+        "mesos-scheduler",
+        &["--ip=127.0.0.1", "--port=0", "--work_dir=store"],
+    );
+    cluster.wait_for_metric("master/frameworks_active", |count| count == 1.0);
+    for (name, content) in [
+        ("script", SCRIPT),
+        ("small", "new"),
+        ("large", &"x".repeat(1_000_000)),
+    ] {
+        let path = cluster.folder.path().join(name);
+        fs::write(&path, content).unwrap();
+        fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
+    }
+    let flags = "--file=script --file=small --file=large --array=1-8 --at_most=1 --share_executors --no-quiet";
+    let arguments: Vec<_> = flags.split(' ').chain(["./script {}"]).collect();
+    let mut batch = start(&cluster, "mesos-run", &arguments);
+    assert!(batch.wait().success());
+    let printed = batch.printed();
+    let lines = printed
+        .lines()
+        .filter_map(|line| line.split_once("folder "));
+    let folders: Vec<_> = lines.map(|(_, path)| Path::new(path)).collect();
+    assert!(
+        folders
+            .windows(2)
+            .any(|it| it[0].parent() == it[1].parent())
+    );
+    let count = |name| folders.iter().filter(|it| it.join(name).exists()).count();
+    assert_eq!([count("small"), count("large")], [8, 1]);
+    for metric in ["slave/executors_running", "slave/executors_terminating"] {
+        wait_for_metric(cluster.agents[0].1, metric, |count| count == 0.0);
+    }
+    assert_eq!(count("../../.uploads"), 0);
 }

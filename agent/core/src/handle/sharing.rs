@@ -5,7 +5,8 @@
 //! other, and an agent that can't or won't share gives it an executor of its own.
 //!
 //! While a task runs, it has the container to itself. So its cgroups, limits and figures of use are those of any
-//! container, and no task can harm another through their executor.
+//! container, and no task can harm another through their executor. Only tasks of one framework, with the same role,
+//! user and uploads, use the same namespaces.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use messages::v1;
 use model::ids::{ContainerId, ExecutorId, FrameworkId, TaskId};
 use model::sandbox::SHARE_EXECUTOR_LABEL;
+use model::uploads::is_upload;
 
 use crate::agent::Agent;
 use crate::command_executor::{self, SHARED_FLAG};
@@ -65,17 +67,16 @@ impl Agent {
         if !may_share || !asks_to_share(task) || !is_plain(task) {
             return None;
         }
-        // All resources of an executor must be allocated to one role.
-        let overhead = command_executor::overhead(task).to_proto();
+        let mut new = command_executor::shared(&self.config, task);
+        let fits =
+            |it: &v1::ExecutorInfo| it.resources == new.resources && it.command == new.command;
         let framework = self.framework(framework_id);
         let mut executors = framework.iter().flat_map(|it| it.executors.values());
-        match executors.find(|it| it.has_room_for(task) && it.info.resources == overhead) {
-            Some(executor) => Some((*executor.info).clone()),
-            None => {
-                let id = format!("shared-{}", turn.env.uuid());
-                Some(command_executor::shared(&self.config, id, overhead))
-            }
+        if let Some(executor) = executors.find(|it| it.has_room_for(task) && fits(&it.info)) {
+            return Some((*executor.info).clone());
         }
+        new.executor_id.value = format!("shared-{}", turn.env.uuid());
+        Some(new)
     }
 
     /// Limits the time for which a shared executor may try to kill a task. A repeated kill doesn't move the deadline.
@@ -176,7 +177,7 @@ fn asks_to_share(task: &v1::TaskInfo) -> bool {
 /// Returns whether a task has nothing that only a container of its own can honour.
 fn is_plain(task: &v1::TaskInfo) -> bool {
     let is_plain_command =
-        |it: &v1::CommandInfo| it.uris.is_empty() && it.user.is_none() && !it.value().is_empty();
+        |it: &v1::CommandInfo| it.uris.iter().all(is_upload) && !it.value().is_empty();
     let is_plain_resource =
         |it: &v1::Resource| matches!(&*it.name, "cpus" | "mem") && it.revocable.is_none();
     task.command.as_ref().is_some_and(is_plain_command)
@@ -189,6 +190,7 @@ fn is_plain(task: &v1::TaskInfo) -> bool {
 #[cfg(test)]
 mod tests {
     use messages::protocol::AgentToMaster;
+    use model::uploads::{ArchiveId, Upload};
     use v1::TaskState::{TaskFinished, TaskKilled};
     use v1::executor::event::Type;
 
@@ -284,6 +286,38 @@ mod tests {
         world.run(sharing("limited"));
         for task in ["beside", "after", "limited"] {
             assert_ne!(executor_of(&world, task), executor, "{task}");
+        }
+    }
+
+    #[test]
+    fn only_tasks_with_the_same_uploads_and_user_share_an_executor() {
+        let task = |id, hash, user: &str| {
+            let upload = Upload::new(None, ArchiveId::new(&[hash; 32], 1)).unwrap();
+            let mut task = sharing(id);
+            let command = task.command.as_mut().unwrap();
+            (command.uris, command.user) = (vec![upload.uri()], Some(user.to_owned()));
+            task
+        };
+        let mut world = World::registered();
+        world.run(task("a", 1, "ann"));
+        let command = world.launches()[0].command.clone();
+        assert_eq!(
+            (command.uris[0].output_file(), command.user()),
+            (".uploads", "ann")
+        );
+        let executor = executor_of(&world, "a");
+        world.launched(&executor);
+        world.subscribe(&executor);
+        finish(&mut world, "a");
+        for next in [
+            sharing("plain"),
+            task("files", 2, "ann"),
+            task("user", 1, "bob"),
+            task("same", 1, "ann"),
+        ] {
+            let id = next.task_id.value.clone();
+            world.run(next);
+            assert_eq!(executor_of(&world, &id) == executor, id == "same", "{id}");
         }
     }
 
