@@ -28,6 +28,7 @@ use crate::registrar::{
     LeasedLog, Log, LogError, MemoryLog, RedbLog, Registrar, RegistryCopier, RegistryCopy,
     ZooKeeperLog,
 };
+use crate::task_logins::TaskLogins;
 use crate::whitelist::Whitelist;
 
 /// The reason why a master can't start.
@@ -130,7 +131,7 @@ impl Ports {
 
 /// Starts a master. Without ZooKeeper there are no other masters, so it leads at once.
 pub async fn start(
-    options: Options,
+    mut options: Options,
     ports: Ports,
     surroundings: Surroundings,
 ) -> Result<Running, StartError> {
@@ -142,6 +143,11 @@ pub async fn start(
         admits_anybody: options.is_open(),
         exemption: None,
     };
+    let task_logins = Arc::new(TaskLogins::default());
+    options
+        .common
+        .authentication
+        .also_accept(Arc::<TaskLogins>::clone(&task_logins));
     let shown = surroundings.shown.clone();
     let chassis = daemon::start(profile, &options.common, surroundings).await?;
     let node = chassis.node.clone();
@@ -171,6 +177,7 @@ pub async fn start(
     };
     let core = Core::new(info.clone(), config, started);
     let published: SharedSnapshot = Arc::new(ArcSwap::from_pointee(core.snapshot()));
+    task_logins.0.get_or_init(|| Arc::clone(&published));
     crate::metrics::publish(&published, &node);
 
     let registrar = node.spawn(

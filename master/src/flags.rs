@@ -148,6 +148,9 @@ const FLAGS: &[Flag] = &[
     Flag::bool("preemption", "Kill preemptible tasks, such as the commands of `mesos run`, when a service or\n\
          job needs their room.")
         .default("false"),
+    Flag::bool("team_frameworks", "Let members of teams, and tasks with logins, run frameworks that get no more than\n\
+         a team's services. `mesos init` sets it.")
+        .default("false"),
     Flag::bool("publish_per_framework_metrics", "Publish separate metrics for each framework.")
         .default("true"),
     Flag::text(

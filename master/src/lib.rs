@@ -20,6 +20,7 @@ mod program;
 mod rate_limits;
 pub mod registrar;
 mod streams;
+mod task_logins;
 mod unimplemented;
 mod usage;
 mod whitelist;

@@ -26,7 +26,7 @@ pub(crate) const ZK_FILE: &str = "/etc/mesos/zk";
 /// The content of that file in the packages.
 pub(crate) const PACKAGED_ZK: &str = "zk://localhost:2181/mesos\n";
 /// The user of tasks that name none.
-pub(crate) const TASK_USER: &str = "nobody";
+pub(crate) const TASK_USER: &str = model::teams::DEFAULT_USER;
 /// The user of the proxy, whom the isolator `network/low_ports` knows.
 pub(crate) const PROXY_USER: &str = "mesos-proxy";
 /// The login by which commands on a machine read the metrics of its daemons.
@@ -85,6 +85,7 @@ pub(crate) fn recommended(machine: &Machine) -> Vec<File> {
                 ("authenticate_frameworks", "true"),
                 ("authenticate_http_frameworks", "true"),
                 ("credentials", &credentials),
+                ("team_frameworks", "true"),
                 ("work_dir", WORK_DIR),
             ],
         );

@@ -6,6 +6,8 @@ use std::process::Command;
 
 use daemon::host_secret::hash;
 use model::acls::{Acls, Action, PORT_PREFIX, PUBLISH_PORTS, TEAM_PREFIX};
+use model::teams::TaskLogin;
+pub use model::teams::{role, user};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -100,16 +102,6 @@ impl Right {
     }
 }
 
-/// Returns the Unix user of a team's tasks.
-pub fn user(team: &str) -> String {
-    format!("team-{team}")
-}
-
-/// Returns the role of a team's tasks, which has its quota.
-pub fn role(team: &str) -> String {
-    format!("{TEAM_PREFIX}{team}")
-}
-
 /// Returns the login of a member.
 pub fn principal(team: &str, member: &str) -> String {
     format!("{TEAM_PREFIX}{team}/{member}")
@@ -180,9 +172,15 @@ fn rules(teams: &Teams, acts_as: &BTreeMap<String, Vec<String>>) -> Value {
         }
         // Batches and other frameworks have this user. They compete with the team for resources.
         add(Action::ViewFrameworks, viewers(), listed([TASK_USER]));
+        let tasks = TaskLogin {
+            team: Some(team),
+            name: "%",
+        };
         for action in [Action::ViewRoles, Action::GetQuotas] {
             add(action, viewers(), listed([role(team)]));
+            add(action, listed([tasks.principal()]), listed([role(team)]));
         }
+        // This also refuses the members. Only a master that confines their frameworks admits them (`--team_frameworks`).
         for action in ON_ROLE {
             add(
                 action,

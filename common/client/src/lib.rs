@@ -12,3 +12,4 @@ pub mod http_client;
 pub mod login;
 pub mod probe;
 pub mod settings;
+pub mod teams;

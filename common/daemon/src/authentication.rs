@@ -1,6 +1,8 @@
 //! Authentication of HTTP clients by a principal and its secret (`Authorization: Basic`).
 
+use std::fmt::Debug;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use crate::flags::{Flag, FlagError, Flags};
 use base64::Engine as _;
@@ -64,12 +66,23 @@ pub enum AuthenticationError {
     },
 }
 
+/// Logins that a daemon knows from its own state, besides those in its file.
+pub trait OtherLogins: Debug + Send + Sync {
+    /// Returns whether the secret is that of the principal.
+    ///
+    /// # Errors
+    ///
+    /// Returns the response if the daemon can't tell yet.
+    fn are_valid(&self, principal: &str, secret: &str) -> Result<bool, Response>;
+}
+
 /// Decides which HTTP clients must log in, and lets them.
 #[derive(Debug, Clone)]
 pub struct Authentication {
     /// Begins the realms, such as `mesos-master`.
     daemon: &'static str,
     credentials: Option<CredentialsFile>,
+    others: Option<Arc<dyn OtherLogins>>,
     /// Kinds of access that need credentials.
     protected: Vec<Access>,
 }
@@ -106,8 +119,14 @@ impl Authentication {
         Ok(Self {
             daemon,
             credentials: file,
+            others: None,
             protected,
         })
+    }
+
+    /// Accepts further logins.
+    pub fn also_accept(&mut self, others: Arc<dyn OtherLogins>) {
+        self.others = Some(others);
     }
 
     /// Returns the credentials, if there are any.
@@ -172,6 +191,11 @@ impl Authentication {
             return Err(self.refusal(access, "This needs a principal and its secret.\n"));
         };
         if file.current().are_valid(&principal, &secret) {
+            return Ok(Some(principal));
+        }
+        if let Some(others) = &self.others
+            && others.are_valid(&principal, &secret)?
+        {
             return Ok(Some(principal));
         }
         let client = request.peer().map(|peer| peer.to_string());

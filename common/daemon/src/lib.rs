@@ -32,7 +32,7 @@ pub mod v1_api;
 
 pub use address::{Address, AddressError};
 pub use authentication::{
-    AUTHENTICATION, Authentication, AuthenticationError, MASTER_AUTHENTICATION,
+    AUTHENTICATION, Authentication, AuthenticationError, MASTER_AUTHENTICATION, OtherLogins,
     basic as basic_credentials,
 };
 pub use authorization::{AUTHORIZATION, Authorization, AuthorizationError, refusal};

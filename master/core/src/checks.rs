@@ -8,6 +8,7 @@ use messages::v1::FrameworkInfo;
 use messages::v1::agent_info::capability::Type;
 use model::Resources;
 use model::acls::{Action, Unauthorized};
+use model::host_access;
 use model::ids::ExecutorId;
 use model::resources::ResourceError;
 use model::resources::format::MAX_PARTS;
@@ -18,6 +19,7 @@ use thiserror::Error;
 use tracing::warn;
 
 use crate::agents::Agent;
+use crate::confinement::Confinement;
 use crate::frameworks::Framework;
 use crate::master::Master;
 
@@ -85,8 +87,41 @@ impl From<String> for LaunchError {
 }
 
 impl Master {
+    /// Checks that a framework may launch a single task, or the tasks of a group with their executor.
+    pub(crate) fn authorize_launch(
+        &self,
+        framework: &FrameworkInfo,
+        tasks: &[v1::TaskInfo],
+        of_group: Option<&v1::ExecutorInfo>,
+    ) -> Result<(), LaunchError> {
+        // Without the flag, nobody has checked the user of a framework with such an ID.
+        if let Some(confinement) =
+            Confinement::of(framework).filter(|_| self.config.team_frameworks)
+        {
+            return confinement.check_launch(&self.config.acls, tasks, of_group);
+        }
+        let of_tasks = tasks.iter().flat_map(commands_of);
+        self.check_users(
+            framework,
+            of_tasks.chain(of_group.and_then(|it| it.command.as_ref())),
+        )?;
+        if let Some(executor) = of_group.or_else(|| tasks.first()?.executor.as_ref()) {
+            let setting = executor.container.as_ref().and_then(host_access::of);
+            self.check_host_access(framework, executor.command.as_ref(), setting)?;
+        }
+        let setting_of = if of_group.is_some() {
+            host_access::of_nested
+        } else {
+            host_access::of
+        };
+        tasks.iter().try_for_each(|task| {
+            let setting = task.container.as_ref().and_then(setting_of);
+            self.check_host_access(framework, task.command.as_ref(), setting)
+        })
+    }
+
     /// Checks that a framework may run commands as their users. `root` needs `--root_submissions`, too.
-    pub(crate) fn check_users<'a>(
+    fn check_users<'a>(
         &self,
         framework: &FrameworkInfo,
         commands: impl Iterator<Item = &'a v1::CommandInfo>,
@@ -106,7 +141,7 @@ impl Master {
     }
 
     /// Checks that a framework may give a container one of the settings in [`model::host_access`], if it has one.
-    pub(crate) fn check_host_access(
+    fn check_host_access(
         &self,
         framework: &FrameworkInfo,
         command: Option<&v1::CommandInfo>,

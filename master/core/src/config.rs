@@ -55,6 +55,8 @@ pub struct Config {
     pub max_operator_streams: usize,
     /// `--acls`: which principals may do what.
     pub acls: Arc<Acls>,
+    /// `--team_frameworks`: whether members of teams and tasks with logins may run confined frameworks.
+    pub team_frameworks: bool,
     /// `--roles`: the roles that frameworks may have, if limited.
     pub roles: Option<BTreeSet<Role>>,
     /// `--require_agent_domain`: whether only agents with a domain may register.
@@ -103,6 +105,7 @@ impl Default for Config {
             max_unreachable_tasks_per_framework: 1000,
             max_operator_streams: limits::MAX_OPERATOR_STREAMS,
             acls: Arc::default(),
+            team_frameworks: false,
             roles: None,
             require_agent_domain: false,
             root_submissions: true,

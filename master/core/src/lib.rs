@@ -15,6 +15,7 @@ pub mod bounded;
 mod checks;
 mod claims;
 mod config;
+mod confinement;
 pub mod connection;
 mod counts;
 mod description;
@@ -51,6 +52,7 @@ mod visibility;
 mod writes;
 
 pub use config::Config;
+pub use confinement::LoginVerdict;
 pub use connection::{Connection, Outcome, StreamId, Token};
 pub use counts::TaskCounts;
 pub use description::Description;

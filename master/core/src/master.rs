@@ -15,6 +15,7 @@ use runtime_core::{Env, Time};
 use crate::agents::Agents;
 use crate::claims::{Claimant, Holds};
 use crate::config::Config;
+use crate::confinement::TaskLogins;
 use crate::connection::{Connection, Outcome};
 use crate::effect::Effect;
 use crate::frameworks::Frameworks;
@@ -61,6 +62,7 @@ pub struct Master {
     pub(crate) writes: Writes,
     pub(crate) waiting_changes: VecDeque<WaitingChange>,
     pub(crate) logins: Logins,
+    pub(crate) task_logins: TaskLogins,
     pub(crate) pings: Pings,
     pub(crate) removals: Removals,
     pub(crate) operators: Operators,
@@ -113,6 +115,7 @@ impl Master {
             writes: Writes::default(),
             waiting_changes: VecDeque::new(),
             logins: Logins::default(),
+            task_logins: TaskLogins::default(),
             pings: Pings::default(),
             removals: Removals::default(),
             operators: Operators::default(),
@@ -167,6 +170,8 @@ impl Master {
             allowed_roles: self.allowed_roles.clone(),
             hidden_roles: BTreeSet::new(),
             acls: Arc::clone(&self.config.acls),
+            team_frameworks: self.config.team_frameworks,
+            task_logins: self.task_logins.clone(),
             operator_streams: self.operators.len(),
             waiting_changes: self.waiting_changes.len(),
             open_claims: self.open_claims,
@@ -180,7 +185,7 @@ impl Master {
     fn dispatch(&mut self, turn: &mut Turn<'_, '_>, input: Input) {
         match input {
             Input::Recovered(registry) => self.recovered(turn, *registry),
-            Input::AclsChanged(acls) => self.config.acls = acls,
+            Input::AclsChanged(acls) => self.acls_changed(turn, acls),
             Input::Written { ticket, result } => self.written(turn, ticket, result),
             Input::SchedulerCall {
                 token,
@@ -325,9 +330,17 @@ impl Master {
         Arc::make_mut(&mut self.metrics)
     }
 
-    pub(crate) fn next_framework_id(&mut self) -> FrameworkId {
-        let number = next(&mut self.ids.framework);
-        FrameworkId::from(format!("{}-{number:04}", self.info.id))
+    /// Returns the ID of a new framework. That of a confined one has its seal.
+    pub(crate) fn next_framework_id(&mut self, seal: Option<&str>) -> FrameworkId {
+        let seal = seal.map(|it| format!("-{it}")).unwrap_or_default();
+        loop {
+            let number = next(&mut self.ids.framework);
+            let id = FrameworkId::from(format!("{}{seal}-{number:04}", self.info.id));
+            // A framework can subscribe with an ID that it has made up.
+            if self.frameworks.get(&id).is_none() {
+                return id;
+            }
+        }
     }
 
     /// Returns the ID of a new agent. With certificates it has the agent's address, so that no later master gives it

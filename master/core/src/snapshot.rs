@@ -12,6 +12,7 @@ use model::{Resources, Role};
 use runtime_core::Time;
 
 use crate::agents::{Agent, AgentsView};
+use crate::confinement::TaskLogins;
 use crate::frameworks::{Framework, FrameworksView};
 use crate::inverse_offers::InverseOffers;
 use crate::maintenance::Maintenance;
@@ -54,6 +55,9 @@ pub struct Snapshot {
     pub(crate) hidden_roles: BTreeSet<Role>,
     /// Which principals may do what.
     pub acls: Arc<Acls>,
+    /// `--team_frameworks`.
+    pub(crate) team_frameworks: bool,
+    pub(crate) task_logins: TaskLogins,
     /// Number of operators' event streams.
     pub operator_streams: usize,
     /// Number of operators' changes that wait for an earlier one to be stored.
@@ -189,6 +193,7 @@ impl Snapshot {
             ("outstanding_operations", self.operations.all().count()),
             ("roles_with_quota", self.quotas.len()),
             ("claims", self.open_claims),
+            ("task_logins", self.task_logins.len()),
             ("roles_with_weight", self.weights.len()),
             ("waiting_operator_changes", self.waiting_changes),
         ] {

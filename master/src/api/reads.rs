@@ -48,6 +48,21 @@ pub(crate) fn publish(published: &SharedSnapshot, about: &About, context: &Conte
         )
         .gives(Access::Open),
     );
+    let snapshot = published.clone();
+    context.publish(
+        "own-teams",
+        Endpoint::new(
+            Help::new(
+                "Lists the teams in which the client may run frameworks.",
+                "A JSON array of names. It is empty without --team_frameworks.",
+            ),
+            move |request| {
+                Response::json(&serde_json::json!(
+                    snapshot.load().own_teams(request.principal())
+                ))
+            },
+        ),
+    );
     let views = Views {
         published: published.clone(),
         about: Arc::new(about.views()),

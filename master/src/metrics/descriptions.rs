@@ -61,6 +61,11 @@ pub(super) const PROCESS: &[Description] = &[
         "Estimated memory of frameworks, with their tasks and executors.",
     ),
     Description::gauge(
+        "master/task_logins",
+        "master_task_logins",
+        "Logins that tasks name in their labels.",
+    ),
+    Description::gauge(
         "master/claims",
         "master_claims",
         "Open claims of all frameworks.",

@@ -4,6 +4,11 @@ use messages::v1::linux_info::IpcMode;
 use messages::v1::volume::source::Type;
 use messages::v1::{ContainerInfo, LinuxInfo, Volume};
 
+/// The schemes of downloads from other machines.
+const REMOTE_SCHEMES: [&str; 10] = [
+    "ftp", "ftps", "hdfs", "hftp", "http", "https", "s3", "s3a", "s3n", "webhdfs",
+];
+
 /// Returns the first such setting of a top-level container, in words.
 pub fn of(container: &ContainerInfo) -> Option<&'static str> {
     let linux = container.linux_info.as_ref();
@@ -49,6 +54,17 @@ pub fn is_from_outside(volume: &Volume) -> bool {
     let mut sources = volume.source.iter().map(|it| it.r#type());
     volume.host_path().starts_with('/')
         || sources.any(|it| matches!(it, Type::HostPath | Type::DockerVolume))
+}
+
+/// Returns whether the fetcher takes a URI from another machine, and not from the host's files.
+pub fn is_remote(uri: &str) -> bool {
+    uri.split_once("://")
+        .is_some_and(|(scheme, _)| REMOTE_SCHEMES.contains(&scheme.to_lowercase().as_str()))
+}
+
+/// Returns whether a path is relative, and doesn't lead upwards.
+pub fn is_in_sandbox(path: &str) -> bool {
+    !path.starts_with('/') && path.split('/').all(|it| it != "..")
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ pub mod sandbox;
 pub mod secrets;
 pub mod task_reason;
 pub mod task_state;
+pub mod teams;
 pub mod text;
 pub mod uploads;
 pub mod usage;

@@ -10,7 +10,7 @@ const FOR_ALL_LOGINS: &[&str] = &[
     // The master.
     "/agent", "/api/v1/scheduler", "/create-volumes", "/destroy-volumes", "/election", "/explain", "/framework",
     "/frameworks", "/machine/down", "/machine/up", "/maintenance/schedule", "/maintenance/status", "/missing-agents",
-    "/quota", "/redirect", "/reserve", "/roles", "/shell", "/shell/input", "/slaves", "/state-summary", "/task",
+    "/own-teams", "/quota", "/redirect", "/reserve", "/roles", "/shell", "/shell/input", "/slaves", "/state-summary", "/task",
     "/task-command", "/tasks", "/teardown", "/ui/agents", "/ui/frameworks", "/ui/maintenance", "/ui/masters",
     "/ui/roles", "/ui/services", "/ui/tasks", "/unreserve", "/usage", "/usage/history", "/weights",
     // The agent.

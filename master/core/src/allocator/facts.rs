@@ -99,6 +99,8 @@ pub struct FrameworkCapabilities {
     pub reservation_refinement: bool,
     /// REGION_AWARE: it may be offered agents of other regions.
     pub region_aware: bool,
+    /// Set by the master: the framework shares its role with services, and is not offered their volumes and places.
+    pub is_confined: bool,
 }
 
 impl FrameworkCapabilities {
@@ -117,6 +119,7 @@ impl FrameworkCapabilities {
             shared_resources: has(Type::SharedResources),
             reservation_refinement: has(Type::ReservationRefinement),
             region_aware: has(Type::RegionAware),
+            is_confined: false,
         }
     }
 }

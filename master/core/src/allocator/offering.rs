@@ -197,7 +197,12 @@ impl<'a> Offering<'a> {
         }
         let own_minimum = client.min_allocatable.as_ref();
         let minimum = own_minimum.unwrap_or(&config.min_allocatable);
-        if !self.special {
+        let able = framework.capabilities;
+        let has_kept = able.is_confined && self.resources.iter().any(is_kept);
+        if has_kept && self.resources.iter().all(is_kept) {
+            return Err(Obstacle::Reserved);
+        }
+        if !self.special && !has_kept {
             if !is_worth(&self.quantities, minimum) {
                 return Err(Obstacle::TooSmall);
             }
@@ -207,11 +212,11 @@ impl<'a> Offering<'a> {
                 false => Ok(Portion::All),
             };
         }
-        let able = framework.capabilities;
         let resources = self.resources.filter(|resource| {
             (able.shared_resources || !resource.is_shared())
                 && (able.revocable_resources || !resource.is_revocable())
                 && (able.reservation_refinement || !resource.has_refined_reservations())
+                && !(has_kept && is_kept(resource))
         });
         if resources.is_empty() {
             return Err(Obstacle::Capability);
@@ -230,6 +235,11 @@ impl<'a> Offering<'a> {
             false => Ok(Portion::Part(resources)),
         }
     }
+}
+
+/// Returns whether a resource is kept for a particular task: as a volume, or by a reservation with labels.
+fn is_kept(resource: &Resource) -> bool {
+    resource.is_persistent_volume() || resource.reservations().iter().any(|it| it.labels.is_some())
 }
 
 /// Returns whether the framework has the capabilities that the agent requires.

@@ -84,12 +84,7 @@ impl Master {
         else {
             return Err(LaunchError::Invalid("Agent removed".to_owned()));
         };
-        self.check_users(framework.info(), checks::commands_of(task))?;
-        let of_executor = task.executor.iter().map(|it| (&it.command, &it.container));
-        for (command, container) in of_executor.chain([(&task.command, &task.container)]) {
-            let setting = container.as_ref().and_then(model::host_access::of);
-            self.check_host_access(framework.info(), command.as_ref(), setting)?;
-        }
+        self.authorize_launch(framework.info(), std::slice::from_ref(task), None)?;
         complete_task(task, role, framework_id.as_str());
         let available = pool.available();
         let launch = checks::Launch {

@@ -8,7 +8,6 @@ use messages::v1::offer::operation::Type;
 use messages::v1::task_status::Reason;
 use messages::{binary, v1};
 use model::Resources;
-use model::host_access;
 use model::ids::{ExecutorId, TaskId};
 use model::resources::format::allocate;
 
@@ -88,14 +87,7 @@ impl Master {
         Resources::from_proto(&executor.resources)
             .and_then(|_| checks::resources_of(&group.tasks))
             .map_err(|error| error.to_string())?;
-        let of_tasks = group.tasks.iter().flat_map(checks::commands_of);
-        self.check_users(framework.info(), of_tasks.chain(&executor.command))?;
-        let setting = executor.container.as_ref().and_then(host_access::of);
-        self.check_host_access(framework.info(), executor.command.as_ref(), setting)?;
-        for task in &group.tasks {
-            let setting = task.container.as_ref().and_then(host_access::of_nested);
-            self.check_host_access(framework.info(), task.command.as_ref(), setting)?;
-        }
+        self.authorize_launch(framework.info(), &group.tasks, Some(&executor))?;
         allocate(&mut executor.resources, role);
         copies.take(binary::size_in_memory(&executor).saturating_mul(group.tasks.len()))?;
         for task in &mut group.tasks {

@@ -70,6 +70,7 @@ impl Master {
             framework.use_resources(task.resources());
         }
         framework.add_task(Arc::clone(&task));
+        self.task_logins.add(&task);
         self.frameworks.recount(task.framework());
         if let Some(agent) = self.agents.get_mut(task.agent()) {
             agent.add_task(task.framework(), task.id());
@@ -208,6 +209,7 @@ impl Master {
         let Some(task) = framework.remove_task(task_id) else {
             return;
         };
+        self.task_logins.remove(&task);
         let live = task.is_live();
         if live {
             framework.release(task.resources());

@@ -5,6 +5,7 @@ use model::acls::{Action, Unauthorized};
 use model::ids::FrameworkId;
 
 use super::WaitingChange;
+use crate::confinement::Confinement;
 use crate::connection::{Outcome, StreamId, Token};
 use crate::effect::Effect;
 use crate::input::{OperatorCall, Timer};
@@ -56,19 +57,23 @@ impl Master {
         principal: Option<&str>,
         call: &OperatorCall,
     ) -> Result<(), Unauthorized> {
-        let owner = |id: &FrameworkId| self.frameworks.get(id).map(|it| it.info().principal());
-        let (action, object) = match call {
+        let info = |id: &FrameworkId| self.frameworks.get(id).map(|it| it.info());
+        let (action, framework) = match call {
             OperatorCall::MarkAgentGone(_) => (Action::MarkAgentsGone, None),
-            OperatorCall::Teardown(framework) => (Action::TeardownFrameworks, owner(framework)),
+            OperatorCall::Teardown(framework) => (Action::TeardownFrameworks, info(framework)),
             OperatorCall::KillTask(task) => (
                 Action::TeardownFrameworks,
-                owner(&(&task.framework_id).into()),
+                info(&(&task.framework_id).into()),
             ),
             OperatorCall::Subscribe | OperatorCall::Operate { .. } | OperatorCall::Configure(_) => {
                 return Ok(());
             }
         };
-        self.config.acls.authorize(principal, action, object)?;
+        let acls = &self.config.acls;
+        let confinement = framework.and_then(Confinement::of);
+        if !confinement.is_some_and(|it| it.has_member(acls, principal)) {
+            acls.authorize(principal, action, framework.map(|it| it.principal()))?;
+        }
         tracing::info!(principal, ?call, "audit: an operator changes the cluster");
         Ok(())
     }

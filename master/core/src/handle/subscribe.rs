@@ -134,12 +134,13 @@ impl Master {
         if let Err(error) = self.check_room_for_framework(client_of(turn, &from)) {
             return refuse(turn, &from, &error.to_string());
         }
-        let id = self.next_framework_id();
+        let id = self.next_framework_id(subscription.seal.as_deref());
         let Subscription {
             info,
             suppressed,
             offer_constraints,
             facts,
+            ..
         } = subscription.of(&id);
         let mut framework = Framework::new(
             id.clone(),
@@ -302,6 +303,7 @@ impl Master {
             suppressed,
             offer_constraints,
             facts,
+            ..
         } = subscription;
         turn.allocator(UpdateFramework {
             framework_id: id.clone(),

@@ -6,11 +6,9 @@ use messages::binary::size_in_memory;
 use messages::v1;
 use messages::v1::scheduler::OfferConstraints;
 use model::Role;
-use model::acls::{Action, Unauthorized};
 use model::ids::FrameworkId;
 use model::offer_constraints::{self, OfferConstraintsError};
 use model::validation::framework::{self, Admission};
-use tracing::warn;
 
 use super::room::NoRoom;
 use crate::allocator::{FactsError, FrameworkFacts};
@@ -25,6 +23,8 @@ pub(crate) struct Subscription {
     pub(crate) suppressed: BTreeSet<Role>,
     pub(crate) offer_constraints: Option<OfferConstraints>,
     pub(crate) facts: FrameworkFacts,
+    /// The part of its ID that makes the framework confined, if it is.
+    pub(crate) seal: Option<String>,
 }
 
 impl Subscription {
@@ -44,8 +44,8 @@ pub(crate) enum SubscriptionError {
     OfferConstraints(#[from] OfferConstraintsError),
     #[error(transparent)]
     Facts(#[from] FactsError),
-    #[error(transparent)]
-    Unauthorized(#[from] Unauthorized),
+    #[error("{0}")]
+    Unauthorized(String),
     #[error(
         "Offer constraints may take {MAX_CONSTRAINT_BYTES} bytes. Use fewer or shorter constraints"
     )]
@@ -78,14 +78,12 @@ impl Master {
         {
             self.check_memory(known.client())?;
         }
-        let facts = FrameworkFacts::new(&info, BTreeSet::new())?;
+        let mut facts = FrameworkFacts::new(&info, BTreeSet::new())?;
         let roles: BTreeSet<&str> = facts.roles.iter().map(Role::as_str).collect();
-        let acls = &self.config.acls;
-        for role in &roles {
-            let principal = info.principal.as_deref();
-            let authorized = acls.authorize(principal, Action::RegisterFrameworks, Some(role));
-            authorized.inspect_err(|error| warn!("audit: {error}"))?;
-        }
+        let seal = self
+            .admit_framework(&info, &roles)
+            .map_err(SubscriptionError::Unauthorized)?;
+        facts.capabilities.is_confined = seal.is_some();
         framework::validate_suppressed_roles(&roles, suppressed.iter().map(String::as_str))?;
         let constraints = match &offer_constraints {
             Some(constraints) => offer_constraints::parse(constraints)?,
@@ -105,6 +103,7 @@ impl Master {
             suppressed,
             offer_constraints,
             facts,
+            seal,
         })
     }
 }

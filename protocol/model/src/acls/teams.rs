@@ -96,7 +96,8 @@ impl Acls {
             .map_or(&[], Vec::as_slice)
     }
 
-    pub(super) fn teams_of(&self, principal: Option<&str>) -> Option<Vec<String>> {
+    /// Returns the teams in which a principal may make changes. Returns `None` unless it is a [member](Self::is_member).
+    pub fn teams_of(&self, principal: Option<&str>) -> Option<Vec<String>> {
         let all = self
             .aliases(principal)
             .iter()

@@ -1,12 +1,9 @@
 //! The ways in which a task reaches the machine of its agent.
 
+use model::host_access::{is_in_sandbox, is_remote};
+
 use crate::proxy::SYSTEM_PORTS;
 use crate::spec::{Engine, IpcMode, Task, Volume, VolumeSource};
-
-/// The schemes of downloads from other machines.
-const REMOTE_SCHEMES: [&str; 10] = [
-    "ftp", "ftps", "hdfs", "hftp", "http", "https", "s3", "s3a", "s3n", "webhdfs",
-];
 
 /// Something on the host that rules can allow.
 pub(super) enum HostAccess<'a> {
@@ -132,10 +129,9 @@ fn exceptions<'a>(task: &Task) -> impl Iterator<Item = HostAccess<'a>> + use<'a>
 
 /// Iterates over the files that the fetcher reads from the host.
 fn fetched_paths(task: &Task) -> impl Iterator<Item = HostAccess<'_>> {
-    let is_remote = |scheme: &str| REMOTE_SCHEMES.contains(&scheme.to_lowercase().as_str());
-    task.fetch.iter().filter_map(move |fetch| {
+    task.fetch.iter().filter_map(|fetch| {
         let path = match fetch.uri.split_once("://") {
-            Some((scheme, _)) if is_remote(scheme) => return None,
+            _ if is_remote(&fetch.uri) => return None,
             Some(("file", rest)) => rest.strip_prefix("localhost").unwrap_or(rest),
             // Hadoop has further schemes for local files.
             Some(_) => return Some(HostAccess::Privileged("the scheme of a download")),
@@ -167,10 +163,6 @@ fn mount_point<'a>(task: &Task, path: &str) -> Option<HostAccess<'a>> {
         false => is_in_sandbox(path),
     };
     (!is_inside).then(|| host_path(path))
-}
-
-fn is_in_sandbox(path: &str) -> bool {
-    !path.starts_with('/') && path.split('/').all(|it| it != "..")
 }
 
 /// Returns a path as rules compare it. One that the agent or Docker may read differently can be any.

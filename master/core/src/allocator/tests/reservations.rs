@@ -100,3 +100,23 @@ fn filter_on_a_reservation_does_not_withhold_more() {
         )]
     );
 }
+
+#[test]
+fn a_confined_framework_is_not_offered_the_volumes_and_places_of_its_role() {
+    let kept = resources(
+        r#"[{"name": "cpus", "type": "SCALAR", "scalar": {"value": 1},
+             "reservations": [{"type": "DYNAMIC", "role": "a", "labels": {"labels": [{"key": "volume"}]}}]},
+            {"name": "disk", "type": "SCALAR", "scalar": {"value": 9}, "reservations": [{"type": "STATIC", "role": "a"}],
+             "disk": {"persistence": {"id": "v"}, "volume": {"mode": "RW", "container_path": "v"}}}]"#,
+    );
+    let (mut cluster, mut confined) = (Cluster::new(), facts(&["a"]));
+    confined.capabilities.is_confined = true;
+    cluster.tell(framework("batch", confined));
+    cluster.tell(agent("agent1", resources("cpus:1;mem(a):64") + &kept));
+    assert_eq!(
+        cluster.run(),
+        [offered("batch", "a", "agent1", "cpus:1;mem(a):64")]
+    );
+    cluster.add_framework("scheduler", &["a"]);
+    assert_eq!(cluster.one_offer().resources, kept.allocated(&role("a")));
+}

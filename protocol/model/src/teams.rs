@@ -1,0 +1,86 @@
+//! The role and the user of a team, and the logins of tasks.
+
+use sha2::{Digest as _, Sha256};
+
+use crate::acls::TEAM_PREFIX;
+
+/// The label by which a task has a [`TaskLogin`]. Its value is that of [`login_label`].
+pub const LOGIN_LABEL: &str = "mesos.login";
+
+/// The Unix user of tasks outside of teams.
+pub const DEFAULT_USER: &str = "nobody";
+
+/// The start of the principals of tasks.
+const TASK_PREFIX: &str = "tasks/";
+
+/// Returns the Unix user of a team's tasks.
+pub fn user(team: &str) -> String {
+    format!("team-{team}")
+}
+
+/// Returns the role of a team's tasks, which has its quota.
+pub fn role(team: &str) -> String {
+    format!("{TEAM_PREFIX}{team}")
+}
+
+/// Returns the team that has exactly this role.
+pub fn of_role(role: &str) -> Option<&str> {
+    role.strip_prefix(TEAM_PREFIX)
+        .filter(|it| !it.contains('/'))
+}
+
+/// A login that masters accept while a task with its label runs. It lets that task be a framework.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TaskLogin<'a> {
+    /// The team in whose role the task runs, if any.
+    pub team: Option<&'a str>,
+    /// A name that stays when the task is replaced, such as that of its job.
+    pub name: &'a str,
+}
+
+impl<'a> TaskLogin<'a> {
+    /// Parses `tasks/teams/TEAM/NAME` or `tasks/NAME`. Returns `None` for any other principal.
+    pub fn parse(principal: &'a str) -> Option<Self> {
+        let rest = principal.strip_prefix(TASK_PREFIX)?;
+        let (team, name) = match rest.rsplit_once('/') {
+            Some((role, name)) => (Some(of_role(role)?), name),
+            None => (None, rest),
+        };
+        Some(Self { team, name })
+    }
+
+    /// Returns the principal. A `/` in the name becomes a `+`.
+    pub fn principal(self) -> String {
+        let role = self.team.map(|it| role(it) + "/").unwrap_or_default();
+        format!("{TASK_PREFIX}{role}{}", self.name.replace('/', "+"))
+    }
+
+    /// Returns the Unix user of the task, and of all that it launches.
+    pub fn user(self) -> String {
+        self.team.map_or_else(|| DEFAULT_USER.to_owned(), user)
+    }
+}
+
+/// Returns the value of [`LOGIN_LABEL`]. Labels are visible to others, so the secret must be random.
+pub fn login_label(principal: &str, secret: &str) -> String {
+    let hash = Sha256::digest(format!("{principal}:{secret}"));
+    let digits: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("sha256:{digits}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_name_changes_the_team_of_a_login() {
+        for team in [None, Some("shop")] {
+            let name = "teams/blog/report";
+            let principal = TaskLogin { team, name }.principal();
+            assert_eq!(TaskLogin::parse(&principal).unwrap().team, team);
+        }
+        for other in ["teams/shop/ann", "tasks/a/b", "tasks/teams/shop/a/b"] {
+            assert_eq!(TaskLogin::parse(other), None);
+        }
+    }
+}
