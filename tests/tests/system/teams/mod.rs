@@ -2,6 +2,7 @@
 
 mod access;
 mod drain;
+mod frameworks;
 mod maintenance;
 mod quota;
 mod reservations;

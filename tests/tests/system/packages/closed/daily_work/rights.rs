@@ -154,7 +154,8 @@ fn follow_the_remedies(office: &Office) {
         "mesos teardown mesos-scheduler",
         "mesos drain 10.0.0.1",
         "mesos quota set teams/shop --limit=cpus:99",
-        "mesos run true",
+        "mesos run --role=teams/shop --user=team-blog true",
+        "mesos run --role=scheduler true",
     ];
     for command in wide
         .map(|it| attempt("shop/new", it))
