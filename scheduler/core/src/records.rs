@@ -2,7 +2,7 @@
 //!
 //! | key | value |
 //! | --- | --- |
-//! | `scheduler` | the format, the framework's ID, and the times of the latest version and launch |
+//! | `scheduler` | the format, the framework's ID, the uptime, and the times of the latest version and launch |
 //! | `workload/NAME` | which version is current, the backoff, a job's runs |
 //! | `workload/NAME@version/VERSION` | a definition |
 //! | `workload/NAME@outcome/VERSION` | the end of that version's rollout |
@@ -27,7 +27,7 @@ use thiserror::Error;
 
 use crate::state::{
     Delay, Deployment, DeploymentId, Failure, FormerPort, Gates, Instance, Restored, Revision,
-    Runs, Secret, Stage, State, Workload,
+    Runs, Secret, Stage, State, Uptime, Workload,
 };
 use crate::{InstanceId, Name, Timestamp, Version};
 
@@ -37,7 +37,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, files,
 /// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, former ports, the time
 /// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses, and the authors of deployments.
-/// Format 7 has added uploaded files, jobs that resume or have volumes, and the agents of finished runs.
+/// Format 7 has added uploaded files, jobs that resume or have volumes, the uptime, and the agents of finished runs.
 const FORMAT: u32 = 7;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.
@@ -87,6 +87,8 @@ struct Header {
     version: Version,
     #[serde(default)]
     launched: Timestamp,
+    #[serde(default)]
+    uptime: Uptime,
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -153,6 +155,7 @@ impl Header {
             framework_id: state.framework_id.clone(),
             version: state.version,
             launched: state.launched,
+            uptime: state.uptime.clone(),
         }
     }
 }
@@ -354,6 +357,7 @@ pub fn load(records: &Records) -> Result<State, RecordError> {
         check_format(header.format, FORMAT)?;
         (state.framework_id, state.version) = (header.framework_id, header.version);
         state.launched = header.launched;
+        state.uptime = header.uptime;
     }
     let mut past = Vec::new();
     for (key, value) in records {

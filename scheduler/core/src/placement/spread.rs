@@ -24,6 +24,8 @@ pub(crate) struct Placing<'a> {
     is_per_agent: bool,
     /// The only agents to use, if the launch only moves an instance for a better spread.
     targets: Option<Arc<BTreeSet<AgentId>>>,
+    /// The agents to leave out while a claim makes room on others.
+    pub(crate) broken: BTreeSet<AgentId>,
     /// The workload's instances on each agent.
     loads: BTreeMap<AgentId, Load>,
     reputation: &'a dyn Fn(&AgentId) -> Reputation,
@@ -140,6 +142,7 @@ impl<'a> Placing<'a> {
                 .map(|it| Arc::clone(&it.targets)),
             constraints,
             is_per_agent,
+            broken: BTreeSet::new(),
             loads,
             reputation,
             used: 0,
@@ -244,6 +247,10 @@ impl<'a> Placing<'a> {
         self.constraints
             .refusal(agent)
             .or((is_served || is_no_target).then_some(Shortage::Constraint))
+            .or(self
+                .broken
+                .contains(&agent.id)
+                .then_some(Shortage::BrokenAgent))
     }
 
     pub(crate) fn rank(&self, agent: &Agent) -> Rank {

@@ -51,7 +51,7 @@ at its limit it is stopped           | count=2              | new, new dead     
 doubt about another doesn't save it  | count=2              | new unconfirmed, new dead | stop b: Unhealthy, Unconfirmed
 if most fail, one stops at a time    | count=2              | new dead, new dead        | stop a: Unhealthy, MostFailing
 a launch has a time limit            | count=1              | new stuck                 | stop a: LaunchTimeout
-which begins anew after an outage    | count=1 back         | new stuck                 |
+which leaves out an outage           | count=1 back         | new stuck                 |
 and needs the master's report        | count=1              | new stuck unconfirmed     | Unconfirmed
 an instance has one reason to stop   | count=0              | new stuck                 | stop a: Surplus
 
@@ -300,6 +300,7 @@ impl Case {
                 used: Vec::new(),
             },
             launch_timeout: seconds(300),
+            uptime: None,
             resumed: Some(if self.has("back") { NOW } else { OLD }),
             now: NOW,
         };

@@ -29,9 +29,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::spec::{Count, Kind, Service};
-use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Workload};
+use crate::state::{Goal, Instance, Obstacle, Phase, PortFault, Revision, Stage, Uptime, Workload};
 use crate::{InstanceId, Name, Timestamp, proxy};
 use routes::Routes;
+
+/// The least that is left of a longer timeout after an outage, so that agents can return and tasks be checked.
+const MIN_TIME_AFTER_OUTAGE: Duration = Duration::from_secs(15);
 
 /// The facts outside of a workload that its plan depends on.
 #[derive(Debug, PartialEq)]
@@ -54,6 +57,8 @@ pub(crate) struct Situation<'a> {
     pub(crate) launch_timeout: Duration,
     /// The end of the scheduler's last outage. `None` while there is no master.
     pub(crate) resumed: Option<Timestamp>,
+    /// The periods before that outage that count for timeouts. `None` while there is no master.
+    pub(crate) uptime: Option<&'a Uptime>,
     pub(crate) now: Timestamp,
 }
 
@@ -104,6 +109,8 @@ pub(crate) struct Plan {
     pub(crate) progress: Progress,
     /// The next time at which the plan may change by itself.
     pub(crate) wake: Option<Timestamp>,
+    /// The start of its oldest running timeout, or the end of a later outage. The uptime is stored while there is one.
+    pub(crate) timing_since: Option<Timestamp>,
     /// Whether the plan depends on agents, quota, proxies or unknown tasks, and must be made again when they change.
     /// The scheduler polls the master for agents and quota only while a plan sets this.
     pub(crate) watches_cluster: bool,
@@ -252,15 +259,28 @@ impl Plan {
         time <= now
     }
 
-    /// Returns whether `timeout` has passed since `since`. It begins anew after each outage.
+    /// Returns whether `timeout` has passed since `since`, not counting outages.
     fn has_timed_out(
         &mut self,
         since: Timestamp,
         timeout: Duration,
         situation: &Situation<'_>,
     ) -> bool {
-        let since = situation.resumed.map(|resumed| since.max(resumed));
-        since.is_some_and(|since| self.has_come(since + timeout, situation.now))
+        let Some(resumed) = situation.resumed else {
+            return false;
+        };
+        let used = situation
+            .uptime
+            .map_or(Duration::ZERO, |it| it.between(since, resumed));
+        let left = timeout
+            .saturating_sub(used)
+            .max(timeout.min(MIN_TIME_AFTER_OUTAGE));
+        let start = since.max(resumed);
+        let is_over = self.has_come(start + left, situation.now);
+        if !is_over {
+            self.timing_since = Some(self.timing_since.map_or(start, |it| it.min(start)));
+        }
+        is_over
     }
 
     /// Stops an instance, or gives it up if it is unreachable. Use `Planner::retire` for one that may have requests.

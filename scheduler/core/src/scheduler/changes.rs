@@ -35,7 +35,7 @@ pub(crate) enum Changed {
     Subscribed,
     /// The master is lost or has begun to report the tasks, or the wall clock was set.
     Session,
-    /// The process has stood still, so timeouts begin anew.
+    /// The process has stood still, which timeouts leave out.
     Paused,
     /// The roles or users of the groups.
     Groups,

@@ -132,11 +132,13 @@ impl Scheduler {
             self.deployer().fail_version(workload, reason.clone(), turn);
         }
         let next_call = reconciliation::repeat_calls(&mut self.store, &self.session, name, turn);
+        let next_record = plans::record_uptime(&mut self.store, &self.session, &plan, turn.now);
         let wake = plan
             .wake
             .into_iter()
             .chain(next_call)
             .chain(claim_due)
+            .chain(next_record)
             .min();
         turn.timers.set(Timer::Plan(name.clone()), wake);
         self.launch_queue.set(name, &plan);

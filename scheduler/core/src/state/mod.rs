@@ -8,6 +8,7 @@ mod gates;
 mod instance;
 mod restored;
 mod runs;
+mod uptime;
 mod versions;
 mod workload;
 
@@ -28,6 +29,7 @@ pub use instance::{Agent, ContainerTask, Disk, Goal, Health, Instance, Phase};
 pub use restored::{Restored, UnknownVolume};
 pub(crate) use restored::{instance_of, instance_prefix};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
+pub use uptime::Uptime;
 pub use workload::{
     Counts, Delay, Failure, Obstacle, Revision, Shortage, Stage, Waiting, Workload,
 };
@@ -44,6 +46,8 @@ pub struct State {
     pub version: Version,
     /// The time of the latest launch. 0 if only earlier releases have launched tasks.
     pub launched: Timestamp,
+    /// The time that counts for timeouts.
+    pub uptime: Uptime,
     /// Services and jobs, also removed ones that still have tasks or volumes. See [`Self::workload`].
     pub workloads: OrdMap<Name, Arc<Workload>>,
     /// The groups that were created explicitly. Others exist only as prefixes of names.

@@ -261,6 +261,8 @@ pub enum Shortage {
     Proxy,
     /// The agent is scheduled for maintenance.
     Maintenance,
+    /// A job's attempts can't start on the agent, so it waits for room on another.
+    BrokenAgent,
     /// The launches on the offer are as large as one call to the master may be.
     CallSize,
 }

@@ -11,7 +11,7 @@ use scheduler_core::state::RunResult;
 use crate::cluster::{Cluster, START, command, job, name, put};
 use crate::rollouts::with_and_without_failovers;
 
-fn each_minute() -> Job {
+pub(crate) fn each_minute() -> Job {
     let cron = Cron {
         expression: "* * * * *".to_owned(),
         zone: None,

@@ -10,10 +10,12 @@ use scheduler_core::request::{Change, Request};
 use scheduler_core::spec::{
     Checker, Constraint, Count, Job, Kind, Operator, Port, Spec, Unreachable,
 };
-use scheduler_core::state::Obstacle;
+use scheduler_core::state::{Obstacle, RunResult};
 
-use crate::cluster::{Cluster, job, name, put, service};
+use crate::cluster::{Cluster, START, job, name, put, service};
+use crate::jobs::{each_minute, results};
 use crate::restored::{adopt_tasks, singleton};
+use crate::resuming::start;
 use crate::rollouts::checked;
 use crate::volumes::database;
 
@@ -405,4 +407,54 @@ fn the_successor_of_an_abandoned_singleton_is_adopted_without_scaling() {
         (cluster.tasks_on("a1"), cluster.launched.len()),
         (successor, 2)
     );
+}
+
+// Seed 105246.
+#[test]
+fn a_timeout_leaves_outages_out_and_goes_on_after_them() {
+    let cluster = &mut Cluster::new(1);
+    start(cluster, job("slow", Job::default()));
+    cluster.cut_off("a0");
+    for ended in [0, 0, 1] {
+        cluster.pass(45);
+        assert_eq!(results(cluster, "job").len(), ended);
+        cluster.restart_after(Duration::from_secs(600));
+    }
+}
+
+// Seed 200048, with rivals.
+#[test]
+fn a_restore_repeats_no_task_id_of_a_lost_state_whose_clock_was_ahead() {
+    let cluster = &mut Cluster::new(1);
+    cluster
+        .change(vec![put("job", job("work", each_minute()))])
+        .unwrap();
+    let export = cluster.records.clone();
+    cluster.pass(90);
+    cluster.now = START - Duration::from_secs(60);
+    restore(cluster, export);
+    cluster.pass(120);
+    let [lost, new] = [0, 1].map(|index| &cluster.launched[index].task_id.value);
+    assert!(lost != new && new.ends_with(":job:1"), "{lost}, {new}");
+}
+
+// Seed 200161, with rivals.
+#[test]
+fn new_versions_of_a_job_claim_room_if_only_a_broken_agent_has_any() {
+    for gets_room in [true, false] {
+        let cluster = &mut Cluster::new(2);
+        cluster.broken.insert("a0".to_owned());
+        cluster.withheld.insert("a1".to_owned());
+        for command in ["one", "two", "work"] {
+            start(cluster, job(command, Job::default()));
+        }
+        let agents = &cluster.claims.claims["job"].agents;
+        assert!(agents.contains(&"a1".into()) && !agents.contains(&"a0".into()));
+        cluster.withheld.retain(|_| !gets_room);
+        cluster.pass(60);
+        assert_eq!(
+            results(cluster, "job")[2] == RunResult::Succeeded,
+            gets_room
+        );
+    }
 }

@@ -232,9 +232,11 @@ pub fn queue_item(workload: &Workload, now: Timestamp) -> Option<Value> {
         .unwrap_or_default();
     let reasons = waiting.declined.iter().map(|(shortage, count)| {
         let reason = match shortage {
-            Shortage::Constraint | Shortage::Ability(_) | Shortage::Proxy | Shortage::CallSize => {
-                "UnfulfilledConstraint"
-            }
+            Shortage::Constraint
+            | Shortage::Ability(_)
+            | Shortage::Proxy
+            | Shortage::BrokenAgent
+            | Shortage::CallSize => "UnfulfilledConstraint",
             Shortage::Cpus => "InsufficientCpus",
             Shortage::Mem => "InsufficientMemory",
             Shortage::Disk => "InsufficientDisk",

@@ -275,6 +275,7 @@ pub(super) fn wanted(shortage: Shortage) -> String {
         Shortage::Volume => "the agent with the volumes",
         Shortage::Proxy => "a proxy that serves what it uses",
         Shortage::Maintenance => "an agent without maintenance",
+        Shortage::BrokenAgent => "an agent on which it can start",
         Shortage::CallSize => "the next offer",
     };
     text.to_owned()

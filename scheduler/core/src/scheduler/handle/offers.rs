@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use messages::v1::Offer;
 use model::{AgentId, Role};
@@ -19,6 +20,9 @@ use crate::scheduler::{Effect, Timer, Turn};
 use crate::spec::Task;
 use crate::state::{Shortage, Workload};
 use crate::{Name, Timestamp};
+
+/// Time for which a job waits for room on other agents, before it tries one again on which it can't start.
+const BROKEN_AGENT_DELAY: Duration = Duration::from_secs(60);
 
 /// The offers of one batch to one role.
 struct RoleOffers<'a> {
@@ -146,6 +150,7 @@ impl<'a> RoleOffers<'a> {
             }
             unplaced.push(Launch::Again(instance.id.clone()));
         }
+        self.avoid_broken_agents(&mut placing, failures, workload, turn);
         self.spread(launcher, &mut placing, name, demand, turn);
 
         if let Some(waiting) = launcher.store.waiting_mut(name) {
@@ -157,6 +162,33 @@ impl<'a> RoleOffers<'a> {
             }
         }
         demand.launches.splice(..0, unplaced.into_iter().rev());
+    }
+
+    /// Keeps a job off broken agents for a while. On a full cluster only those have room, so it would never claim any.
+    fn avoid_broken_agents(
+        &self,
+        placing: &mut Placing<'_>,
+        failures: &Failures,
+        workload: &Workload,
+        turn: &mut Turn<'_, '_>,
+    ) {
+        let Some(waiting) = workload.spec().job().and(workload.waiting.as_ref()) else {
+            return;
+        };
+        let until = waiting.since + BROKEN_AGENT_DELAY;
+        let is_broken = |id: &AgentId| failures.is_broken_for(&workload.name, id);
+        let broken: BTreeSet<_> = self
+            .by_agent
+            .keys()
+            .filter(|id| is_broken(id))
+            .cloned()
+            .collect();
+        let is_alternative =
+            |it: &KnownAgent| !is_broken(&it.agent.id) && placing.constraints.allow(&it.agent);
+        if turn.now < until && !broken.is_empty() && self.agents.all_usable().any(is_alternative) {
+            placing.broken = broken;
+            retry_at(until, turn);
+        }
     }
 
     /// Places launches that may go to any agent. For some seconds, they hold out for a better one than the offered.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{rollouts, stops};
 use crate::event::Event;
 use crate::plan::{Plan, Progress, StopReason};
-use crate::scheduler::parts::{PlanQueue, Store};
+use crate::scheduler::parts::{PlanQueue, Session, Store};
 use crate::scheduler::situation::fit::Fit;
 use crate::scheduler::{Timer, Turn};
 use crate::state::{Waiting, Workload};
@@ -41,6 +41,17 @@ pub(crate) fn carry_out(
     {
         rollouts::complete_stage(workload);
     }
+}
+
+/// Stores the uptime while a plan's timeout runs, so that the next leader continues it. Returns the next time to do so.
+pub(crate) fn record_uptime(
+    store: &mut Store,
+    session: &Session,
+    plan: &Plan,
+    now: Timestamp,
+) -> Option<Timestamp> {
+    let resumed = session.resumed().filter(|_| session.is_subscribed())?;
+    Some(store.uptime_mut().record(plan.timing_since?, resumed, now))
 }
 
 /// Updates what users see of a plan: how many launches wait, and why.

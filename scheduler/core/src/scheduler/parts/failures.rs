@@ -14,6 +14,9 @@ use crate::{Name, Timestamp, Version};
 /// Time for which a failure counts against an agent, at least.
 const FAILURE_MEMORY: Duration = Duration::from_secs(600);
 
+/// Number of a job's consecutive attempts that fail to start on an agent before the job avoids it.
+const MAX_FAILED_STARTS: u32 = 2;
+
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Failures {
     /// The failures of each workload's latest failing configuration, by workload and agent.
@@ -30,6 +33,8 @@ struct Streak {
     /// Number of those whose likely cause is the agent. One crash of a task that has started proves
     /// nothing.
     blamed: u32,
+    /// Number of a job's attempts that could not start, of any version. A job before a rollout has one run for each.
+    failed_starts: u32,
 }
 
 impl Failures {
@@ -42,11 +47,17 @@ impl Failures {
         if before.is_some_and(|it| it.config > config && it.latest > instance.staged) {
             return false;
         }
+        let failed_starts = if instance.run.is_some() && instance.started.is_none() {
+            before.map_or(0, |it| it.failed_starts).saturating_add(1)
+        } else {
+            0
+        };
         let before = before.filter(|it| it.config == config);
         let (is_repeated, blamed) = (before.is_some(), before.map_or(0, |it| it.blamed));
         let streak = Streak {
             config,
             latest: now,
+            failed_starts,
             blamed: blamed.saturating_add(u32::from(is_repeated || instance.started.is_none())),
         };
         streaks.insert(agent.clone(), streak);
@@ -73,11 +84,20 @@ impl Failures {
         }
     }
 
+    /// Returns whether a job's attempts keep failing to start on an agent, and no other task has started there since.
+    pub(crate) fn is_broken_for(&self, job: &Name, agent: &AgentId) -> bool {
+        let streak = self.of_workloads.get(job).and_then(|it| it.get(agent));
+        streak.is_some_and(|it| it.failed_starts >= MAX_FAILED_STARTS)
+            && self.of_launches.contains_key(agent)
+    }
+
     pub(crate) fn reputation(&self, name: &Name, config: Version, agent: &AgentId) -> Reputation {
         let streak = self.of_workloads.get(name).and_then(|it| it.get(agent));
         let streak = streak.filter(|it| it.config == config);
         Reputation {
-            failures: streak.map_or(0, |it| it.blamed),
+            failures: streak
+                .map_or(0, |it| it.blamed)
+                .max(self.is_broken_for(name, agent).into()),
             is_suspect: self.of_launches.contains_key(agent),
         }
     }

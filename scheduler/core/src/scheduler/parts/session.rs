@@ -40,7 +40,7 @@ impl Session {
         self.is_subscribed
     }
 
-    /// Returns the end of the scheduler's latest outage, from which timeouts count. `None` while there is no master.
+    /// Returns the end of the scheduler's latest outage. `None` while there is no master.
     pub(crate) fn resumed(&self) -> Option<Timestamp> {
         self.resumed
     }

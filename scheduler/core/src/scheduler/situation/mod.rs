@@ -48,6 +48,7 @@ pub(super) fn gather<'a>(
         },
         launch_timeout: settings.config().launch_timeout,
         resumed: session.resumed(),
+        uptime: session.is_subscribed().then_some(&store.uptime),
         now,
     }
 }

@@ -22,7 +22,7 @@ use crate::request::Refusal;
 use crate::scheduler::clock::shift_workload;
 use crate::scheduler::{Changed, ClockStep};
 use crate::state::{
-    Deployment, DiscardedVolume, Group, Outcome, Restored, Secret, State, Waiting, Workload,
+    Deployment, DiscardedVolume, Group, Outcome, Restored, Secret, State, Uptime, Waiting, Workload,
 };
 use crate::{DeploymentId, Name, Timestamp, Version, VolumeId, records};
 
@@ -214,6 +214,10 @@ impl Store {
         self.state.framework_id = id;
     }
 
+    pub(crate) fn uptime_mut(&mut self) -> &mut Uptime {
+        &mut self.state.uptime
+    }
+
     pub(crate) fn secrets_mut(&mut self) -> &mut OrdMap<Name, Secret> {
         &mut self.state.secrets
     }
@@ -232,6 +236,10 @@ impl Store {
 
     /// Moves the stored times that begin or end an interval.
     pub(crate) fn shift_records(&mut self, step: ClockStep) {
+        self.state
+            .uptime
+            .times_mut()
+            .for_each(|it| step.move_past(it));
         for (name, old) in self.workloads.clone() {
             let mut shifted = Workload::clone(&old);
             shift_workload(&mut shifted, step);

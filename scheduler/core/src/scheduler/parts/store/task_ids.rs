@@ -71,7 +71,8 @@ impl Store {
     /// ID may be taken.
     pub(crate) fn attempt_id(&self, name: &Name, run: &Run, now: Timestamp) -> TaskId {
         let time = match run.due {
-            due if due >= self.launch_times.ids_used_until => due.0,
+            // The clock of a lost state may have been ahead by any amount.
+            due if due >= self.launch_times.ids_used_until && self.restored.is_none() => due.0,
             due if due == now => due.0 + 1,
             _ => now.0,
         };
