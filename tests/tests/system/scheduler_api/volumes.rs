@@ -1,4 +1,4 @@
-//! Services with persistent volumes, through changes that must not lose their data.
+//! Services and jobs with persistent volumes, through changes that must not lose their data.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -87,4 +87,53 @@ fn neither_a_drain_nor_another_role_strands_a_database_while_its_scheduler_is_do
     let mut other = start_scheduler(&site.cluster, "scheduler", &["--role=other"]);
     assert!(!other.wait().success());
     other.wait_for_line("Start with --role=scheduler");
+}
+
+#[test]
+fn a_job_resumes_on_its_volume_after_a_signal_and_a_drain() {
+    let site = Site::start(29_300);
+    let script = "echo $MESOS_JOB_RUN >> state/log; case $(wc -l < state/log) in \
+                  1) kill -9 $$;; 2) exec sleep 600;; esac; PATH=$MESOS_PROGRAM_PATH mesos-run --version";
+    let job = json!({
+        "job": "sum", "schedule": "R1//P", "resume": true, "command": script, "cpus": 0,
+        "volumes": [{"path": "state", "size": 10}], "labels": {"mesos.batch": "1"},
+    });
+    for status in [200, 409] {
+        let answer = site.call("POST", "/v1/workloads?create=true", &job);
+        assert_eq!(answer.status, status, "{}", answer.text());
+    }
+    let status = || site.get("/v1/workloads/sum");
+    eventually("the job has a volume", || {
+        status()["volumes"][0].is_object()
+    });
+    let shown: Value = serde_json::from_str(&site.mesos(0, "status sum --json", "")).unwrap();
+    let log = Path::new(shown["volumes"][0]["folder"].as_str().unwrap()).join("log");
+    let runs = || fs::read_to_string(&log).unwrap_or_default();
+    eventually("the run has resumed", || runs() == "1\n1\n");
+    let drain = || site.mesos(0, "drain 127.0.0.1", "");
+    let await_reason = || {
+        eventually("the job says why it waits", || {
+            status()["summary"].to_string().contains("which is drained")
+        })
+    };
+    drain();
+    await_reason();
+    site.mesos(0, "reactivate 127.0.0.1", "");
+    site.mesos(0, "trigger sum", "");
+    assert_eq!(runs(), "1\n1\n1\n2\n");
+    assert_eq!(status()["runs"][1]["has_succeeded"], true);
+    assert_has(&site.mesos(0, "volumes", ""), ": idle)");
+    assert_has(
+        &site.mesos(1, "abandon sum", ""),
+        "no instance whose agent is away",
+    );
+
+    drain();
+    site.mesos(0, "trigger sum --no-wait", "");
+    await_reason();
+    site.mesos(0, "abandon sum", "");
+    assert_eq!(status()["volumes"][0]["state"], "abandoned");
+    site.mesos(0, "remove sum", "");
+    site.mesos(0, "reactivate 127.0.0.1", "");
+    eventually("the volume is deleted", || !log.exists());
 }

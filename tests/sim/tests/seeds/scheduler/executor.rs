@@ -218,8 +218,12 @@ impl Executor {
             Self::say_after(CRASHES_AFTER, TaskState::TaskFailed, context);
         }
         match &self.site.plan.workloads[program.workload] {
-            Workload::Job(_) => {
-                let takes = millis(&mut self.rng, 1_000, 4_000);
+            Workload::Job(job) => {
+                let takes = millis(
+                    &mut self.rng,
+                    1_000,
+                    if job.resumes { 30_000 } else { 4_000 },
+                );
                 Self::say_after(takes, TaskState::TaskFinished, context);
             }
             Workload::Service(service) => self.serve(task, program, service.checks, context),

@@ -11,6 +11,7 @@ mod host;
 mod operator;
 mod plan;
 mod proxy;
+mod resuming;
 mod rivals;
 mod rules;
 mod shared;

@@ -495,7 +495,7 @@ impl Operator {
         if plan
             .workloads
             .iter()
-            .any(|it| it.layout() == Some(Layout::Volumes))
+            .any(|it| it.layout() == Some(Layout::Volumes) || it.resumes())
         {
             volumes = self
                 .call("GET", "/v1/volumes".to_owned())

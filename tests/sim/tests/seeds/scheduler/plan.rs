@@ -1,6 +1,7 @@
 //! Draws a simulation from its seed: the cluster, the workloads, the operator's work and the faults.
 
 mod late_work;
+mod resuming;
 mod sharing;
 
 use std::fmt;
@@ -310,6 +311,7 @@ impl Plan {
     fn add_job_before(&mut self, service: usize, rng: &mut StdRng) {
         let job = self.workloads.len();
         self.workloads.push(Workload::Job(Job {
+            resumes: false,
             trigger: Trigger::Manual,
             retries: choose(rng, &[0, 0, 2]),
         }));
@@ -543,6 +545,7 @@ fn workloads(rng: &mut StdRng) -> Vec<Workload> {
     for _ in 0..rng.random_range(1..=3) {
         if rng.random_bool(0.25) {
             all.push(Workload::Job(Job {
+                resumes: false,
                 trigger: choose(rng, &[Trigger::Manual, Trigger::Periodic, Trigger::Daily]),
                 retries: choose(rng, &[0, 0, 2]),
             }));

@@ -92,7 +92,7 @@ pub struct Task {
     pub is_sick: bool,
     pub has_succeeded: bool,
     /// Whether its container was killed while its last update was on the way. Its agent then reports a failure.
-    is_cut_short: bool,
+    pub is_cut_short: bool,
     /// Time of the scheduler's first kill.
     pub killed: Option<Duration>,
     /// Time from which the scheduler had a reason to do without it, other than its own kill. It is

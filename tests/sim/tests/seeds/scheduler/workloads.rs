@@ -90,6 +90,8 @@ pub enum Checks {
 pub struct Job {
     pub trigger: Trigger,
     pub retries: u32,
+    /// Whether it has `resume` and a volume, as a detached batch does.
+    pub resumes: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -175,6 +177,10 @@ impl Workload {
             Self::Service(_) => None,
             Self::Job(job) => Some(*job),
         }
+    }
+
+    pub fn resumes(&self) -> bool {
+        self.job().is_some_and(|it| it.resumes)
     }
 
     pub fn layout(&self) -> Option<Layout> {
@@ -345,6 +351,10 @@ impl Job {
             "retry_delay": RETRY_DELAY.as_secs(),
             "disabled": settings.is_paused,
         });
+        if self.resumes {
+            it["resume"] = json!(true);
+            it["volumes"] = json!([{"path": "state", "size": settings.volume_megabytes}]);
+        }
         let repeat = |interval: &str| json!(format!("R/2026-01-01T03:00:00Z/{interval}"));
         match self.trigger {
             Trigger::Manual => {}

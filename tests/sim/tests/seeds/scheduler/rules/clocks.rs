@@ -19,7 +19,10 @@ pub struct Clocks {
 }
 
 fn check_retry(launch: &Launch, truth: &Truth) -> Option<String> {
-    let run = launch.run?;
+    // A job that resumes has no retries.
+    let run = launch
+        .run
+        .filter(|_| !truth.plan.workloads[launch.program.workload].resumes())?;
     let attempts = truth
         .tasks_of(launch.program.workload)
         .filter(|it| it.launch.run == Some(run));

@@ -13,6 +13,7 @@ mod places;
 mod preemption;
 mod requests;
 mod restores;
+mod resume;
 mod room;
 mod spread;
 mod versions;
@@ -64,6 +65,9 @@ pub const CEILINGS: [Ceiling; 13] = [
 
 /// The same for the rules that only rivals put to the test.
 pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 62.0)];
+
+/// The same for the rule of jobs that resume.
+pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 8.0)];
 
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
@@ -118,7 +122,8 @@ pub struct Rules {
     pub are_late_faults_due: bool,
     /// The operator's latest look at the status.
     pub report: Option<Report>,
-    all: [Box<dyn Rule>; CEILINGS.len() + CEILINGS_WITH_RIVALS.len()],
+    all:
+        [Box<dyn Rule>; CEILINGS.len() + CEILINGS_WITH_RIVALS.len() + CEILINGS_WITH_RESUMING.len()],
     next_look: Duration,
 }
 
@@ -138,6 +143,7 @@ impl Rules {
                 Box::new(doubt::Doubt),
                 Box::new(data::Data),
                 Box::new(once::Once),
+                Box::new(resume::Resume),
                 Box::new(places::Places::default()),
                 Box::new(spread::Spread::default()),
                 Box::new(changes::Changes),

@@ -43,6 +43,8 @@ impl Rule for Once {
                 Some(format!("{id} has started while {} runs", other.launch.task))
             }
             Workload::Service(_) => None,
+            // `resume.rs` judges these starts.
+            Workload::Job(job) if job.resumes => None,
             Workload::Job(job) => {
                 let run = task.launch.run?;
                 // After a step of the clock, a time of the schedule can come again.

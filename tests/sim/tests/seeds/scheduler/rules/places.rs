@@ -1,6 +1,6 @@
 //! An instance with a volume keeps its place: its CPUs and memory are reserved, so it returns in a
 //! full cluster. It gets an empty volume only if the service has none with data to spare, whichever
-//! ID their agents have now.
+//! ID their agents have now. The same holds for a job, which reserves only its volume.
 
 use std::time::Duration;
 
@@ -46,7 +46,10 @@ impl Rule for Places {
             launch.volume.as_ref()?,
         );
 
-        if !launch.is_reserved {
+        if launch.run.is_some() && launch.is_reserved {
+            return Some(format!("the job of {task} keeps its CPUs and memory"));
+        }
+        if launch.run.is_none() && !launch.is_reserved {
             return Some(format!("the CPUs or the memory of {task} are not reserved"));
         }
         let volume = &truth.volumes[id];

@@ -1,0 +1,36 @@
+//! The scheduler's seeds with a job that has `resume` and a volume. All rules apply.
+
+use super::plan::Plan;
+use super::{cluster, rules};
+use crate::seams::Seams;
+
+const SEEDS: u64 = 50;
+
+/// A run has one of these seeds for this many of the others.
+const DIVISOR: u64 = 20;
+
+const EXPECTED: [&str; 6] = [
+    "Crash of framework",
+    "Crash of master",
+    "DRAIN_AGENT",
+    "NewId",
+    "PowerLoss of agent",
+    "VolumeDeleted",
+];
+
+#[test]
+fn seeds() {
+    let simulate = |seed| cluster::run(&Plan::with_resuming_job(seed), Seams::default(), false);
+    crate::run(
+        simulate,
+        "scheduler::resuming::one",
+        (SEEDS, DIVISOR),
+        &[&EXPECTED],
+        &rules::CEILINGS_WITH_RESUMING,
+    );
+}
+
+#[test]
+fn one() {
+    super::trace(Plan::with_resuming_job);
+}
