@@ -49,6 +49,11 @@ pub(super) fn plan(
     plan.stop.extend(canaries.stop);
     plan.give_up.extend(canaries.give_up);
     plan.wake = plan.wake.into_iter().chain(canaries.wake).min();
+    plan.timing_since = plan
+        .timing_since
+        .into_iter()
+        .chain(canaries.timing_since)
+        .min();
     plan.watches_cluster |= canaries.watches_cluster;
     let is_restarting = (serving.tasks())
         .any(|it| it.config != old.config && old.spec.has_same_instances(workload.spec_of(it)));
