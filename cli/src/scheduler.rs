@@ -4,6 +4,7 @@ pub(crate) mod by_name;
 pub(crate) mod evacuate;
 pub(crate) mod launches;
 pub(crate) mod owners;
+pub(crate) mod recorded;
 pub(crate) mod survey;
 pub(crate) mod volumes;
 

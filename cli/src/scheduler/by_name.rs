@@ -1,7 +1,8 @@
 //! Lets commands for tasks take the name of a service, a job, an instance, a run or a group.
 //!
 //! The names come from the master's tasks, so they work with any number of schedulers, and while
-//! none answers. Schedulers are asked only about a name that has no active task.
+//! none answers. Schedulers are asked only about a name that has no active task. They add the runs that the
+//! master has forgotten.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -14,7 +15,7 @@ use task_names::{TaskName, shown};
 
 use super::launches::{self, Launch};
 use super::owners::Owners;
-use super::{Scheduler, id};
+use super::{Scheduler, id, recorded};
 use crate::ask_agents::ended_tasks;
 use crate::find::{TaskArguments, all_tasks, is_active};
 use crate::output::hints::quote;
@@ -40,6 +41,8 @@ pub(crate) struct Selected {
     ignored: BTreeSet<String>,
     /// The summary of the service or job, if its scheduler was asked.
     summary: Option<String>,
+    /// The ended tasks that the job's scheduler has recorded, if it was asked.
+    recorded: Vec<Task>,
     /// The launches, the oldest first.
     pub(crate) launches: Vec<Launch>,
 }
@@ -64,6 +67,7 @@ pub(crate) async fn resolve(
         },
         ignored: BTreeSet::new(),
         summary: None,
+        recorded: Vec::new(),
         launches: Vec::new(),
     };
     selected.update(&tasks);
@@ -78,6 +82,8 @@ pub(crate) async fn resolve(
     if let Some((_, status)) = owners.workloads().next() {
         selected.is_job = status.is_job;
         selected.summary = Some(status.summary.clone());
+        selected.recorded = recorded::tasks(status);
+        selected.update(&tasks);
         if selected.launches.is_empty() {
             selected.add_forgotten(cluster, tasks).await?;
         }
@@ -109,9 +115,9 @@ async fn chosen_framework(cluster: &Cluster) -> Option<String> {
 }
 
 impl Selected {
-    /// Selects anew among the master's tasks.
+    /// Selects anew among the master's tasks and the recorded ones.
     pub(crate) fn update(&mut self, tasks: &GetTasks) {
-        self.launches = Launch::all(all_tasks(tasks), |name, task| {
+        self.launches = Launch::all(all_tasks(tasks).chain(&self.recorded), |name, task| {
             let is_named = match self.is_group {
                 true => name.is_in_group(&self.text),
                 false => name.is_selected_by(&self.text),
@@ -123,12 +129,19 @@ impl Selected {
         });
     }
 
-    /// Selects anew among these tasks and those that have ended under an earlier master.
+    /// Selects anew among these tasks and those that only agents or schedulers remember.
     pub(crate) async fn add_forgotten(
         &mut self,
         cluster: &Cluster,
         mut tasks: GetTasks,
     ) -> Result<(), ClusterError> {
+        if self.summary.is_none() {
+            let owners = Owners::of(cluster, &self.text).await;
+            self.recorded = owners
+                .workloads()
+                .flat_map(|(_, it)| recorded::tasks(it))
+                .collect();
+        }
         (tasks.completed_tasks).extend(ended_tasks(cluster).await?.tasks);
         self.update(&tasks);
         Ok(())

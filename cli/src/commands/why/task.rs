@@ -70,6 +70,7 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
         match last_errors(cluster, task, "stderr").await {
             Ok(lines) if lines.is_empty() => text.push_str("It wrote nothing to standard error.\n"),
             Ok(lines) => write!(text, "\nThe end of its standard error:\n{lines}")?,
+            Err(error) if error.is_removed() => writeln!(text, "{error}")?,
             Err(error) if error.is_missing_file() => text.push_str(
                 "It has no standard error: it never started, or its sandbox was removed.\n",
             ),
@@ -87,11 +88,18 @@ pub(super) async fn explain_task(cluster: &Cluster, task: &Task) -> Result<Strin
     Ok(text)
 }
 
-/// Explains a failure, with the end of the task's standard error if that can still be read.
-pub(crate) async fn explain_failure(cluster: &Cluster, failure: &FailureStatus) -> String {
+/// Explains a failure, with the end of the task's standard error if that can still be read. `recorded` has the
+/// tasks that the master may have forgotten.
+pub(crate) async fn explain_failure(
+    cluster: &Cluster,
+    failure: &FailureStatus,
+    recorded: &[Task],
+) -> String {
     let tasks = cluster.tasks().await.unwrap_or_default();
     let id = failure.task_id.as_str();
-    let task = find::all_tasks(&tasks).find(|it| it.task_id.value == id);
+    let task = find::all_tasks(&tasks)
+        .chain(recorded)
+        .find(|it| it.task_id.value == id);
     if let Some(task) = task.filter(|it| it.state() == TaskState::TaskFailed)
         && let Ok(text) = explain_task(cluster, task).await
     {

@@ -11,8 +11,8 @@ use super::offers::explain_offers;
 use super::task::{advice, explain_failure, explain_task};
 use crate::output::hints::polish;
 use crate::output::status::{details, overview};
-use crate::scheduler::Scheduler;
 use crate::scheduler::owners::Owners;
+use crate::scheduler::{Scheduler, recorded};
 
 /// Maximum number of further workloads that are explained: those waited for, or a group's members.
 const MAX_FURTHER: usize = 10;
@@ -96,7 +96,8 @@ async fn causes(scheduler: &Scheduler<'_>, status: &Status) -> String {
         let _ = write!(text, "\n{starting}");
     }
     if let Some(failure) = &status.last_failure {
-        let _ = write!(text, "\n{}", explain_failure(cluster, failure).await);
+        let explanation = explain_failure(cluster, failure, &recorded::tasks(status)).await;
+        let _ = write!(text, "\n{explanation}");
     }
     text
 }

@@ -145,7 +145,7 @@ async fn wait(
     loop {
         let deployment: DeploymentStatus = scheduler.get(&format!("deployments/{id}")).await?;
         if let Some(failure) = deployment.failure.filter(|_| !is_explained) {
-            print_text(&explain_failure(scheduler.cluster, &failure).await)?;
+            print_text(&explain_failure(scheduler.cluster, &failure, &[]).await)?;
             is_explained = true;
         }
         if deployment.outcome.is_some() || !deployment.canaries.is_empty() {

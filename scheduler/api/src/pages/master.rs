@@ -75,15 +75,16 @@ pub(super) fn output_route(backend: Arc<dyn Backend>, node: Node) -> Route {
 async fn output(backend: &dyn Backend, node: &Node, request: &Request) -> Result<Bytes, Error> {
     let id = request.query("task").unwrap_or_default();
     let has_task = |it: &Arc<Workload>| workload::known_tasks(it).any(|it| it.as_str() == id);
-    if !requested_workload(backend, request, "output/").is_some_and(|it| has_task(&it)) {
+    let Some(workload) = requested_workload(backend, request, "output/").filter(has_task) else {
         return Err(Error::new(404, "The scheduler doesn't know this task."));
-    }
+    };
     let Some(file @ ("stdout" | "stderr")) = request.query("file") else {
         return Err(Error::new(400, "'file' is stdout or stderr."));
     };
     let offset = percent::encode(request.query("offset").unwrap_or("0"));
-    let id = percent::encode(id);
-    let target = format!("files/read?task_id={id}&path={file}&offset={offset}");
+    let sandbox = sandbox_of_run(backend, &workload, id);
+    let sandbox = sandbox.unwrap_or_else(|| format!("task_id={}&path=", percent::encode(id)));
+    let target = format!("files/read?{sandbox}{file}&offset={offset}");
     let result = ask(backend, node, request, &target, OUTPUT_TIMEOUT).await;
     result.map_err(|error| match error.status {
         404 => Error::new(
@@ -92,6 +93,25 @@ async fn output(backend: &dyn Backend, node: &Node, request: &Request) -> Result
         ),
         _ => error,
     })
+}
+
+/// Returns the query for the sandbox of a job's ended task, which the master may have forgotten. A file's name completes it.
+fn sandbox_of_run(backend: &dyn Backend, workload: &Workload, id: &str) -> Option<String> {
+    let runs = workload.runs.history.iter();
+    let runs = runs.filter_map(|it| it.task_id.as_ref().zip(it.agent_id.as_ref()));
+    let failure = workload
+        .last_failure
+        .iter()
+        .filter(|_| workload.runs.total > 0);
+    let mut ended = runs.chain(failure.map(|it| (&it.task_id, &it.agent_id)));
+    let (task, agent) = ended.find(|it| it.0.as_str() == id)?;
+    let path = model::sandbox::path(&messages::v1::Task {
+        task_id: task.to_proto(),
+        framework_id: backend.snapshot().framework_id.as_ref()?.to_proto(),
+        ..Default::default()
+    });
+    let (agent, path) = (percent::encode(agent.as_str()), percent::encode(&path));
+    Some(format!("agent_id={agent}&path={path}/"))
 }
 
 /// Returns the workload that the path names after `prefix`, if the client may see it.
@@ -141,6 +161,10 @@ async fn ask(
         401 => Err(Error::new(
             403,
             "The master needs a login. Use the same one for both daemons, or open the instance's own page.",
+        )),
+        410 => Err(Error::new(
+            410,
+            String::from_utf8_lossy(response.body()).trim(),
         )),
         status => {
             let text = String::from_utf8_lossy(response.body());
