@@ -211,7 +211,7 @@ impl Agent {
         self.complete_recovery(turn);
         self.advance_operations(turn);
         self.advance_erasures(turn);
-        self.complete_drain();
+        self.complete_drain(turn);
         self.streams.arm(turn);
         self.operation_streams.arm(turn);
         self.gc.arm(turn);

@@ -49,8 +49,10 @@ pub(crate) fn capability_types(config: &Config) -> impl Iterator<Item = capabili
 /// Returns the capabilities for messages.
 fn capabilities(config: &Config) -> Vec<Capability> {
     capability_types(config)
-        .map(|one| Capability {
-            r#type: Some(one as i32),
+        .map(i32::from)
+        .chain([model::batch::DRAIN_CAPABILITY])
+        .map(|number| Capability {
+            r#type: Some(number),
         })
         .chain(config.missing_abilities.iter().map(|it| it.missing()))
         .collect()

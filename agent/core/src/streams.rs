@@ -195,6 +195,18 @@ impl<U: Update> StatusStreams<U> {
         Ok(Acknowledged { terminal, next })
     }
 
+    /// Drops the updates before a stream's terminal one. Returns that update if it must be sent now.
+    pub(crate) fn skip_to_end(&mut self, key: &U::Key, now: Duration) -> Option<Box<U>> {
+        let pending = &self.streams.get(key)?.pending;
+        let end = pending.iter().position(|(_, it)| it.is_terminal())?;
+        let skipped: Vec<_> = pending.iter().take(end).map(|(uuid, _)| *uuid).collect();
+        let mut next = None;
+        for uuid in skipped {
+            next = self.acknowledge(key, uuid, now).ok()?.next;
+        }
+        next
+    }
+
     /// Stops sending updates, because there is no master.
     pub(crate) fn pause(&mut self) {
         self.paused = true;

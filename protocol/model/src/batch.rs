@@ -8,6 +8,10 @@ use serde::{Deserialize, Serialize};
 /// The label of a batch's framework, whose value is its [`Progress`] as JSON. It also marks the job of a detached batch.
 pub const LABEL: &str = "mesos.batch";
 
+/// The number of the capability by which an agent says that its drains wait for no acknowledgement of a batch. Apache
+/// Mesos doesn't use the number, and ignores it.
+pub const DRAIN_CAPABILITY: i32 = 26;
+
 /// The numbers of a batch's commands. Each command counts once.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {

@@ -1,6 +1,7 @@
 //! Draining: the agent kills its tasks, and refuses new ones until all have ended.
 
 use messages::{internal, v1};
+use model::batch::Progress;
 use model::capabilities::framework_has;
 use model::ids::{ExecutorId, FrameworkId, TaskId};
 use runtime_core::Pid;
@@ -86,17 +87,35 @@ impl Agent {
 
     /// Ends the drain when the last updates of all tasks and operations are acknowledged. The master
     /// then counts the agent as drained, even if executors without tasks remain.
-    pub(crate) fn complete_drain(&mut self) {
+    ///
+    /// A batch's client may be away for days, so its tasks only have to end. Their last updates wait for the client,
+    /// and the master gets them too, since the machine may be switched off now.
+    pub(crate) fn complete_drain(&mut self, turn: &mut Turn<'_, '_>) {
         let state = &mut self.state;
-        let mut frameworks = state.frameworks.values();
-        if state.drain.is_some()
-            && state.operations.is_empty()
-            && frameworks.all(|it| it.tasks.is_empty() && it.pending.is_empty())
+        if state.drain.is_none()
+            || !state.operations.is_empty()
+            || state.frameworks.values().any(|it| holds_up_drain(it))
         {
-            tracing::info!("The agent is drained");
-            state.drain = None;
+            return;
+        }
+        tracing::info!("The agent is drained");
+        state.drain = None;
+        for (id, framework) in state.frameworks.clone() {
+            for task in framework.tasks.keys() {
+                let key = (id.clone(), task.clone());
+                if let Some(end) = self.streams.skip_to_end(&key, turn.env.now) {
+                    self.forward(turn, *end);
+                }
+            }
         }
     }
+}
+
+fn holds_up_drain(framework: &Framework) -> bool {
+    let mut executors = framework.executors.values();
+    !framework.pending.is_empty()
+        || executors.any(|it| !it.queued.is_empty() || !it.launched.is_empty())
+        || (!framework.tasks.is_empty() && Progress::of(&framework.info).is_none())
 }
 
 /// Returns the policy that replaces a task's own, unless that has a shorter grace period.
@@ -214,6 +233,32 @@ mod tests {
         world.update("t", "t", TaskState::TaskKilled, uuid(2));
         let state = world.only_update().status.state();
         assert_eq!(state, TaskState::TaskGoneByOperator);
+    }
+
+    #[test]
+    fn a_batch_need_not_acknowledge_and_its_ends_are_kept() {
+        let mut world = World::registered();
+        let mut framework = framework_info();
+        framework.labels = Some(v1::Labels {
+            labels: vec![Progress::default().label()],
+        });
+        world.message(MasterToAgent::RunTask(internal::RunTaskMessage {
+            framework,
+            task: command_task("t", "true"),
+            ..Default::default()
+        }));
+        world.launched("t");
+        world.subscribe("t");
+        world.update("t", "t", TaskState::TaskRunning, uuid(1));
+        drain(&mut world, None, false);
+        assert!(world.agent.state.drain.is_some());
+        world.update("t", "t", TaskState::TaskFinished, uuid(2));
+        assert_eq!(world.agent.state.drain, None);
+        assert_eq!(world.only_update().status.state(), TaskState::TaskFinished);
+        world.acknowledge("t", uuid(1));
+        assert_eq!(world.executor("t").terminated.len(), 1);
+        world.acknowledge("t", uuid(2));
+        assert!(world.executor("t").terminated.is_empty());
     }
 
     #[test]

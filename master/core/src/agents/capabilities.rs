@@ -21,6 +21,11 @@ impl AgentCapabilities {
         self.0 & bit(capability.into()) != 0
     }
 
+    /// Returns whether the agent ends a drain without the acknowledgements of batches.
+    pub fn drains_without_batches(self) -> bool {
+        self.0 & bit(model::batch::DRAIN_CAPABILITY) != 0
+    }
+
     /// Returns the capabilities in the order of their numbers.
     pub fn iter(self) -> impl Iterator<Item = Type> {
         (1..32).filter_map(move |number| {

@@ -1,17 +1,19 @@
 //! DRAIN_AGENT, DEACTIVATE_AGENT and REACTIVATE_AGENT.
 //!
 //! A deactivated agent is not offered. A draining one also kills its tasks, and is drained when their
-//! ends and those of its operations are acknowledged.
+//! ends and those of its operations are acknowledged. The ends of a batch's tasks need no acknowledgement.
 
 use messages::internal::DrainSlaveMessage;
 use messages::protocol::MasterToAgent;
 use messages::v1::agent_info::capability::Type as Capability;
 use messages::v1::master::call::DrainAgent;
 use messages::v1::{DrainConfig, DrainInfo, DrainState, DurationInfo};
+use model::batch::Progress;
 use model::ids::AgentId;
+use model::task_state::TaskStateExt as _;
 use tracing::info;
 
-use crate::agents::Deactivation;
+use crate::agents::{Agent, Deactivation};
 use crate::connection::{Outcome, Token};
 use crate::master::Master;
 use crate::registry::Operation;
@@ -119,7 +121,7 @@ impl Master {
     /// changed.
     pub(crate) fn continue_maintenance(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
         // A drained agent returns with an ended task if the acknowledgement has not reached it.
-        if let Some(agent) = self.agents.get(id).filter(|it| !it.tasks().is_empty())
+        if let Some(agent) = self.agents.get(id).filter(|it| !self.are_tasks_drained(it))
             && let Some(mut deactivation) = agent.deactivation()
             && deactivation.resume_draining()
         {
@@ -152,7 +154,7 @@ impl Master {
         // A disconnected agent may return with tasks that the master has given up.
         let is_empty = self.agents.get(id).is_some_and(|agent| {
             agent.is_connected()
-                && agent.tasks().is_empty()
+                && self.are_tasks_drained(agent)
                 && (agent.has_listed_operations || !agent.applies_operations())
         });
         if !is_empty || self.operations.on(id).next().is_some() {
@@ -170,10 +172,25 @@ impl Master {
         }
     }
 
+    /// Returns whether an agent has no tasks, apart from those of batches whose ends the master has heard.
+    fn are_tasks_drained(&self, agent: &Agent) -> bool {
+        agent.tasks().iter().all(|(framework, task)| {
+            agent.capabilities().drains_without_batches()
+                && self.frameworks.get(framework).is_some_and(|it| {
+                    it.task(task)
+                        .is_some_and(|task| task.reported_state().is_terminal())
+                        && Progress::of(it.info()).is_some()
+                })
+        })
+    }
+
     /// Shows an agent as drained after the registry has stored that.
     pub(crate) fn marked_drained(&mut self, turn: &mut Turn<'_, '_>, id: &AgentId) {
         if let Some(mut deactivation) = self.agents.view().deactivated().get(id).copied()
-            && self.agents.get(id).is_none_or(|it| it.tasks().is_empty())
+            && self
+                .agents
+                .get(id)
+                .is_none_or(|it| self.are_tasks_drained(it))
             && deactivation.finish_draining()
         {
             info!(agent = %id, "an agent is drained");

@@ -7,8 +7,10 @@ use std::ops::Bound;
 use messages::v1::scheduler::call::reconcile;
 use messages::v1::task_status::Reason;
 use messages::v1::{TaskState, TaskStatus};
+use model::batch::Progress;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use model::task_state::TaskStateExt as _;
+use runtime_core::Time;
 
 use crate::effect::Effect;
 use crate::frameworks::Framework;
@@ -92,7 +94,7 @@ impl Master {
         let after = last.take().map_or(Bound::Unbounded, Bound::Excluded);
         let mut tasks = framework.tasks().range((after, Bound::Unbounded));
         for (_, task) in tasks.by_ref().take(MAX_RECONCILED_AT_ONCE) {
-            let status = Verdict::latest(task).of_running(task, turn.env.time);
+            let status = self.latest_status(framework, task, turn.env.time);
             self.tell_status(turn, framework.id(), status);
             *last = Some(task.id().clone());
         }
@@ -113,10 +115,10 @@ impl Master {
         let now = turn.env.time;
         let task_id = TaskId::from(&asked.task_id);
         if let Some(task) = framework.task(&task_id) {
-            return Some(Verdict::latest(task).of_running(task, now));
+            return Some(self.latest_status(framework, task, now));
         }
         if let Some(task) = ended.get(&task_id) {
-            return Some(Verdict::latest(task).of_running(task, now));
+            return Some(self.latest_status(framework, task, now));
         }
         let agents = self.agents.view();
         let Some(agent) = asked.agent_id.as_ref().map(AgentId::from) else {
@@ -150,6 +152,24 @@ impl Master {
             Some(since) => unreachable_since(status, *since),
             None => status,
         })
+    }
+
+    /// Returns the status of a known task. A drain doesn't wait for a batch, and the agent may be switched off since. So
+    /// a batch gets the agent's own report of an end, with the exit status and the sandbox.
+    fn latest_status(&self, framework: &Framework, task: &Task, now: Time) -> TaskStatus {
+        if task.has_reported_end()
+            && !self
+                .agents
+                .get(task.agent())
+                .is_some_and(|it| it.is_active())
+            && Progress::of(framework.info()).is_some()
+            && let Some(last) = task
+                .last_status()
+                .filter(|it| it.state() == task.reported_state())
+        {
+            return TaskStatus { uuid: None, ..last };
+        }
+        Verdict::latest(task).of_running(task, now)
     }
 
     /// Returns the verdict on a task without a record, in a state that the framework's capabilities

@@ -6,6 +6,7 @@ use messages::internal::StatusUpdateMessage;
 use messages::v1::TaskState;
 use messages::v1::task_status::Reason;
 use model::ids::{AgentId, FrameworkId, TaskId};
+use model::task_state::TaskStateExt as _;
 use runtime_core::Pid;
 use tracing::debug;
 use uuid::Uuid;
@@ -100,6 +101,9 @@ impl Master {
         }
         let detail = DriverDetail::Update(Some(acknowledgee));
         let told_framework = self.tell(turn, &framework_id, events::update(status), detail);
+        if is_known && told.is_terminal() {
+            self.check_drain(turn, agent_id);
+        }
         is_known && told_framework
     }
 }

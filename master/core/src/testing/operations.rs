@@ -104,7 +104,10 @@ fn all_capabilities() -> Vec<v1::agent_info::Capability> {
     let capability = |number| v1::agent_info::Capability {
         r#type: Some(number),
     };
-    (1..=8).map(capability).collect()
+    (1..=8)
+        .chain([model::batch::DRAIN_CAPABILITY])
+        .map(capability)
+        .collect()
 }
 
 /// Builds the reregistration of [`World::current_agent`] with these total resources.

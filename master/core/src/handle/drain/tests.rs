@@ -1,5 +1,7 @@
 use messages::protocol::{AgentToMaster, MasterToAgent};
-use messages::v1::{DrainState, FrameworkInfo, OperationState, TaskState};
+use messages::v1::task_status::Reason;
+use messages::v1::{DrainState, FrameworkInfo, Labels, OperationState, TaskState};
+use model::batch::Progress;
 use model::ids::AgentId;
 use serde_json::json;
 
@@ -127,4 +129,30 @@ fn a_drained_agent_that_returns_with_an_ended_task_drains_again() {
     });
     world.agent_says(1, AgentToMaster::Reregister(report));
     assert_eq!(state(&world, &agent), DrainState::Draining);
+}
+
+#[test]
+fn only_a_batch_need_not_acknowledge_and_it_learns_the_end_without_the_agent() {
+    for is_batch in [false, true] {
+        let mut world = World::new();
+        let agent = world.current_agent();
+        let labels = vec![Progress::default().label()];
+        let (framework, _) = world.framework_with(FrameworkInfo {
+            labels: is_batch.then_some(Labels { labels }),
+            ..framework_info()
+        });
+        let task = world.task(&framework, &agent, "t");
+        world.change(drain(&agent, false));
+        assert_eq!(state(&world, &agent), DrainState::Draining);
+        world.update(1, &agent, &framework, &task, TaskState::TaskFinished, 1);
+        assert_eq!(state(&world, &agent) == DrainState::Drained, is_batch);
+
+        world.lose(1, &agent);
+        let tasks = json!([{"task_id": task.to_proto(), "agent_id": agent.to_proto()}]);
+        let call = json!({"type": "RECONCILE", "reconcile": {"tasks": tasks}});
+        let effects = world.call(&framework, proto(call));
+        let end = &statuses(&effects)[0];
+        assert_eq!((end.state(), &end.uuid), (TaskState::TaskFinished, &None));
+        assert_eq!(end.reason() != Reason::Reconciliation, is_batch);
+    }
 }

@@ -1,9 +1,10 @@
 //! Checks that agents that are out of service get no offers, and that a drain ends with an empty
-//! agent.
+//! agent. Only the ended tasks of batches may still wait for their acknowledgements.
 
 use std::time::Duration;
 
 use master_core::Snapshot;
+use model::batch::Progress;
 
 use super::{Findings, Invariant, Sight};
 
@@ -40,7 +41,16 @@ impl Invariant for Drains {
                 found.say(format!("{id} is deactivated, and offers {offered}"));
             }
             let is_drained = deactivation.drain.is_some() && !deactivation.is_draining();
-            if is_drained && !agent.tasks().is_empty() {
+            let mut left = agent.tasks().iter().filter(|(framework, task)| {
+                let batch = snapshot
+                    .frameworks
+                    .get(framework)
+                    .filter(|it| Progress::of(it.info()).is_some());
+                batch
+                    .and_then(|it| it.tasks().get(task))
+                    .is_none_or(|it| it.is_live())
+            });
+            if is_drained && left.next().is_some() {
                 found.say(format!("{id} is drained, and has tasks"));
             }
         }
