@@ -9,8 +9,10 @@ use model::{AgentId, FrameworkId, Quantities, Resource, Resources, Role, Scalar}
 
 use super::Allocator;
 use super::agents::Agent;
+use super::kept_quota::KeptQuota;
 use super::marks::Clients;
 use super::messages::{Earmark, UpdateEarmarks, UpdateUrgentNeeds};
+use super::offering::Offering;
 use super::roles::ClientKey;
 use super::slots::Slot;
 
@@ -18,6 +20,7 @@ use super::slots::Slot;
 pub(super) struct Earmarks {
     by_agent: BTreeMap<AgentId, Vec<Earmark>>,
     urgent: BTreeMap<FrameworkId, BTreeMap<Role, Quantities>>,
+    quota: KeptQuota,
 }
 
 impl Earmarks {
@@ -79,11 +82,48 @@ impl Allocator {
         if let Some(slot) = self.agents.slot(&agent_id) {
             self.marks.agent(slot);
         }
-        if earmarks.is_empty() {
-            self.earmarks.by_agent.remove(&agent_id);
-        } else {
+        for old in self.earmarks.by_agent.remove(&agent_id).unwrap_or_default() {
+            self.earmarks.quota.remove(&old);
+        }
+        for new in &earmarks {
+            self.earmarks.quota.add(new);
+        }
+        if !earmarks.is_empty() {
             self.earmarks.by_agent.insert(agent_id, earmarks);
         }
+        self.held_back.earmarks_changed();
+    }
+
+    /// Returns the part of an offering that leaves claimants their quota, and the amounts that this removes. Returns
+    /// `None` if the client may have all of it.
+    pub(super) fn leave_kept_quota<'a>(
+        &self,
+        offering: &Offering<'a>,
+        key: ClientKey,
+        rotation: usize,
+    ) -> Option<(Offering<'a>, Quantities)> {
+        if self.earmarks.quota.is_empty() || !self.accounts.has_quota() {
+            return None;
+        }
+        let framework = &self.frameworks.get(key.framework)?.id;
+        let role = &self.roles.entries.get(key.role)?.role;
+        let kept = |owner: &str| self.earmarks.quota.kept_from(framework, owner);
+        offering.restricted(
+            |whole| self.accounts.fit_beside(role, whole, kept),
+            rotation,
+        )
+    }
+
+    /// Returns what guarantees lack beyond the earmarks of their own roles.
+    pub(super) fn unmet_beside_earmarks(&self) -> Quantities {
+        let mut unmet = self.accounts.unmet().clone();
+        for (role, earmarked) in self.earmarks.quota.by_role() {
+            unmet -= &super::smaller(
+                earmarked,
+                &self.accounts.allowance(role, &self.free).guaranteed,
+            );
+        }
+        unmet
     }
 
     /// Returns the sum of the earmarked amounts that are free.

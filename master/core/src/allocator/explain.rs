@@ -142,6 +142,14 @@ impl Allocator {
                 earmarked.quantities().to_string().replace(';', ",")
             );
         }
+        if let Some(entry) = self.roles.entries.get(key.role)
+            && let Some(mut offering) = Left::new(agent, None).offering(&entry.role)
+        {
+            offering.restrict(self.accounts.allowance(&entry.role, &self.free).maximum, 0);
+            if self.leave_kept_quota(&offering, key, 0).is_some() {
+                offered += "; another framework has claimed a part of the quota";
+            }
+        }
         let offered = shorten(offered);
         AgentExplanation {
             agent_id: agent.id.to_string(),

@@ -24,6 +24,8 @@ struct Shortage {
     withheld: Quantities,
     /// The role's allowance at the end of the last run. No offer that fits into it was left to make.
     settled: Quantities,
+    /// Whether the present earmarks have kept quota from one of the role's frameworks.
+    is_earmarked: bool,
 }
 
 impl HeldBack {
@@ -32,6 +34,19 @@ impl HeldBack {
         self.agents.insert(agent);
         let known = &mut self.roles.entry(role).or_default().withheld;
         *known += &(withheld - known);
+    }
+
+    /// Notes that quota which is kept for claimants has reduced an offer.
+    pub(super) fn insert_earmarked(&mut self, agent: Slot, role: Slot, withheld: Quantities) {
+        self.insert(agent, role, withheld);
+        self.roles.entry(role).or_default().is_earmarked = true;
+    }
+
+    /// Relieves the roles in which earmarks have kept quota.
+    pub(super) fn earmarks_changed(&mut self) {
+        for shortage in self.roles.values_mut().filter(|it| it.is_earmarked) {
+            (shortage.settled, shortage.is_earmarked) = (Quantities::new(), false);
+        }
     }
 
     /// Forgets an agent that is removed, or about to be considered for all roles.

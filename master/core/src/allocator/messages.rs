@@ -224,7 +224,8 @@ pub struct UpdateEarmarks {
     pub earmarks: Vec<Earmark>,
 }
 
-/// Amounts of an agent that are offered only to one framework. They need not be free yet.
+/// Amounts of an agent that are offered only to one framework. They need not be free yet. They also keep their
+/// part of the role's quota.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Earmark {
     /// The framework.
@@ -233,6 +234,8 @@ pub struct Earmark {
     pub role: Role,
     /// The amounts.
     pub amounts: Quantities,
+    /// Whether it is a kept place or an urgent claim. These get quota before the claims of fair shares.
+    pub is_urgent: bool,
 }
 
 /// The urgent claims of a framework, which give it the first turn on all agents. Replaces the previous ones.

@@ -6,7 +6,7 @@
 //! before the next [`Allocator::run_batch`].
 //!
 //! Fair sharing (`sorter`) decides whose turn it is, and `quota` how much a role may have. Claims come
-//! before fair shares (`earmarks`).
+//! before fair shares (`earmarks`, `kept_quota`).
 //!
 //! Agents, frameworks and roles are identified by small numbers internally (`slots`). `holdings` is
 //! the only module that allocates and frees resources, which keeps agents, shares and totals
@@ -22,6 +22,7 @@ mod filters;
 mod frameworks;
 mod held_back;
 mod holdings;
+mod kept_quota;
 mod marks;
 pub mod messages;
 mod offering;
@@ -46,8 +47,8 @@ pub use facts::{AgentCapabilities, AgentFacts, FactsError, FrameworkCapabilities
 pub use figures::{Amounts, Figures, QuotaFigures};
 pub use holdings::NotHeld;
 pub use messages::*;
-pub(crate) use quota::smaller;
 pub use quota::{Limits, Quota};
+pub(crate) use quota::{consumption, smaller};
 pub use sorter::SorterKind;
 
 use agents::Agent;

@@ -152,6 +152,20 @@ impl<'a> Offering<'a> {
         whole - &quota::consumption(&self.resources)
     }
 
+    /// Returns a copy that consumes only the amounts that `fit` leaves, and the amounts that this removes. Returns
+    /// `None` if there are none.
+    pub(super) fn restricted(
+        &self,
+        fit: impl FnOnce(Quantities) -> Quantities,
+        rotation: usize,
+    ) -> Option<(Self, Quantities)> {
+        let whole = quota::consumption(&self.resources);
+        let maximum = Some(fit(whole.clone())).filter(|it| *it != whole)?;
+        let mut part = Self::new(self.resources.clone());
+        let removed = part.restrict(maximum, rotation);
+        Some((part, removed))
+    }
+
     /// Reduces what a role would borrow of its ancestors' reservations. Returns whether that changes
     /// the offering.
     pub(super) fn limit_borrowing(&mut self, accounts: &Accounts, role: &Role) -> bool {

@@ -30,7 +30,7 @@ pub(super) fn is_subject_to_quota(resource: &Resource) -> bool {
 }
 
 /// Returns the amounts that an offer of the resources adds to a role's consumption.
-pub(super) fn consumption(resources: &Resources) -> Quantities {
+pub(crate) fn consumption(resources: &Resources) -> Quantities {
     if resources.iter().all(is_subject_to_quota) {
         resources.scalar_quantities()
     } else {
@@ -207,6 +207,31 @@ impl Accounts {
         }
     }
 
+    /// Returns how much of `wanted` fits below a role's limits, if the amounts that `kept` returns for the role and each
+    /// ancestor stay free. What is kept for other roles takes nothing of the role's guarantee.
+    pub(super) fn fit_beside(
+        &self,
+        role: &Role,
+        mut wanted: Quantities,
+        kept: impl Fn(&str) -> Quantities,
+    ) -> Quantities {
+        let own = self.by_role.get(role.as_str());
+        for (owner, account) in self
+            .accounts(role)
+            .filter(|(_, it)| !it.quota.limits.is_empty())
+        {
+            let taken = kept(owner) + &account.consumed;
+            let guaranteed = own.map(Account::unclaimed).unwrap_or_default() - &kept(role.as_str());
+            for (name, limit) in &account.quota.limits {
+                let room = limit
+                    .saturating_sub(taken.get(name))
+                    .max(guaranteed.get(name));
+                wanted.sub_amount(name, wanted.get(name).saturating_sub(room));
+            }
+        }
+        wanted
+    }
+
     /// Reduces what a role would borrow with an offer to the room that the offer's unreserved
     /// resources leave below its limits. Returns `None` if the whole offer fits.
     pub(super) fn limit_borrowing(&self, role: &Role, offer: &Resources) -> Option<Resources> {
@@ -266,7 +291,7 @@ impl Accounts {
 }
 
 /// Iterates over a role and its ancestors. Unlike [`Role::ancestors`], it allocates no memory.
-fn lineage(role: &Role) -> impl Iterator<Item = &str> {
+pub(super) fn lineage(role: &Role) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(role.as_str()), |name| Some(name.rsplit_once('/')?.0))
 }
 

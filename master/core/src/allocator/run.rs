@@ -15,7 +15,7 @@ use super::Allocator;
 use super::agents::Agent;
 use super::marks::{Clients, Look};
 use super::messages::Offered;
-use super::offering::{Grant, Grants, Left, Offering};
+use super::offering::{Grant, Grants, Left, Offering, Portion};
 use super::quota::{self, Allowance};
 use super::roles::ClientKey;
 use super::slots::Slot;
@@ -242,8 +242,16 @@ impl Allocator {
                     && let Some(key) = turns.next_client(role, &mut self.roles, rng)
                     && let Some(framework) = self.frameworks.get(key.framework)
                 {
-                    let portion = offering.portion(&self.config, agent, framework, key);
-                    taken = portion.ok().map(|portion| (key, portion));
+                    let portion = match self.leave_kept_quota(&offering, key, run.rotation) {
+                        None => offering.portion(&self.config, agent, framework, key).ok(),
+                        Some((mut rest, kept)) => {
+                            self.held_back.insert_earmarked(slot, role, kept);
+                            let portion = rest.portion(&self.config, agent, framework, key).ok();
+                            let portion = portion.filter(|_| !rest.is_empty());
+                            portion.map(|it| Portion::Part(rest.take(it)))
+                        }
+                    };
+                    taken = portion.map(|portion| (key, portion));
                 }
                 let Some(((key, portion), entry)) = taken.zip(self.roles.entries.get(role)) else {
                     break;
@@ -257,11 +265,11 @@ impl Allocator {
         left.into_grants()
     }
 
-    /// Returns the resources of an agent that claims keep from an audience. They keep nothing from a guarantee.
+    /// Returns the resources of an agent that claims keep from an audience. They keep nothing from another role's guarantee.
     fn earmarked(&self, agent: &Agent, audience: Audience<'_>) -> Option<Resources> {
         let (claimant, spared) = match audience {
             Audience::Claimant(slot) => (self.frameworks.get(slot), &Quantities::new()),
-            Audience::Entitled => (None, self.accounts.unmet()),
+            Audience::Entitled => (None, &self.unmet_beside_earmarks()),
             Audience::Anyone | Audience::Relieved(_) => (None, &Quantities::new()),
         };
         self.earmarks

@@ -7,6 +7,7 @@ use model::claims::{Claim, ClaimState, ClaimStatus};
 use model::{Quantities, Role};
 use runtime_core::Time;
 
+use crate::allocator::Limits;
 use crate::master::Master;
 use crate::quotas::Quotas;
 use crate::task::Task;
@@ -18,6 +19,8 @@ pub(super) struct Budget<'a> {
     consumed: BTreeMap<Role, Quantities>,
     /// The part of that which belongs to tasks that are being killed.
     ending: BTreeMap<Role, Quantities>,
+    /// The part that belongs to holds which wait for running tasks. Each role with any hold has an entry.
+    awaited: BTreeMap<Role, Quantities>,
     /// The unreserved resources of the cluster that no task uses. Only known if there are guarantees.
     unused: Quantities,
     /// All unreserved resources, under the same condition.
@@ -36,6 +39,7 @@ impl<'a> Budget<'a> {
             quotas,
             consumed,
             ending: BTreeMap::new(),
+            awaited: BTreeMap::new(),
             unused: Quantities::new(),
             total: Quantities::new(),
             is_paused: !quotas.is_empty() && awaits_agents(master, now),
@@ -66,7 +70,7 @@ impl<'a> Budget<'a> {
         budget
     }
 
-    /// Checks that quota allows a further task of a claim. Returns how much of the task's needs may come from
+    /// Checks that guarantees allow a further task of a claim. Returns how much of the task's needs may come from
     /// unused resources. The rest must come from tasks that end, since guarantees keep some resources unused.
     pub(super) fn admit(&self, claim: &Claim) -> Result<Quantities, ClaimStatus> {
         let refuse = |message| Err(ClaimStatus::new(ClaimState::OverQuota, message));
@@ -77,16 +81,6 @@ impl<'a> Budget<'a> {
         }
         let (unmet, mut allowed) = (self.unmet_beside(&claim.role), claim.needs.clone());
         for (name, amount) in claim.needs.iter() {
-            for role in lineage(&claim.role) {
-                let limit = self.quotas.get(&role).and_then(|it| it.limits.get(name));
-                if let Some(limit) =
-                    limit.filter(|it| self.consumed(&role).get(name) + amount > **it)
-                {
-                    return refuse(format!(
-                        "the quota of role '{role}' limits {name} to {limit}"
-                    ));
-                }
-            }
             let guarantee = self
                 .quotas
                 .get(&claim.role)
@@ -110,17 +104,61 @@ impl<'a> Budget<'a> {
     }
 
     /// Counts a task of a claim, of which the amounts in `unused` may come from unused resources.
-    pub(super) fn charge(&mut self, claim: &Claim, unused: &Quantities) {
+    pub(super) fn charge(&mut self, claim: &Claim, unused: &Quantities, is_waiting: bool) {
         self.unused -= unused;
         for role in lineage(&claim.role).filter(|it| self.quotas.contains_key(it)) {
+            let awaited = self.awaited.entry(role.clone()).or_default();
+            if is_waiting {
+                *awaited += &claim.needs;
+            }
             *self.consumed.entry(role).or_default() += &claim.needs;
         }
     }
 
-    /// Returns whether a task's role and its ancestors keep their guarantees without the task.
-    pub(super) fn can_spare(&self, task: &Task) -> bool {
+    /// Iterates over those of a role and its ancestors that have limits, the nearest first.
+    pub(super) fn limits(
+        &self,
+        role: &Role,
+    ) -> impl Iterator<Item = (&'a Role, &'a Limits)> + use<'a> {
+        let (quotas, roles) = (self.quotas, lineage(role).collect::<Vec<_>>());
+        let found = roles
+            .into_iter()
+            .filter_map(move |it| quotas.get_key_value(&it));
+        found
+            .map(|(role, quota)| (role, &quota.limits))
+            .filter(|it| !it.1.is_empty())
+    }
+
+    /// Returns the amounts by which a further task of a claim, together with `more`, would exceed a role's limits.
+    pub(super) fn excess(&self, role: &Role, claim: &Claim, more: &Quantities) -> Quantities {
+        let total = self.consumed(role) + more + &claim.needs;
+        let excess = claim.needs.iter().filter_map(|(name, _)| {
+            let limit = self.quotas.get(role)?.limits.get(name)?;
+            Some((name, total.get(name).saturating_sub(*limit)))
+        });
+        excess.collect()
+    }
+
+    /// Iterates over the roles that have holds, with the part of their limits that neither tasks nor holds take.
+    pub(super) fn spare_beside_holds(&self) -> impl Iterator<Item = (&Role, Limits)> {
+        self.awaited.keys().filter_map(|role| {
+            let (limits, consumed) = (self.quotas.get(role)?.limits.iter(), self.consumed(role));
+            let spare =
+                limits.map(|(name, it)| (name.clone(), it.saturating_sub(consumed.get(name))));
+            Some((role, spare.collect()))
+        })
+    }
+
+    pub(super) fn awaited(&self, role: &Role) -> Quantities {
+        self.awaited.get(role).cloned().unwrap_or_default()
+    }
+
+    /// Returns whether a task's role and its ancestors keep their guarantees without the task. The roles that also
+    /// contain `claimant` lose nothing.
+    pub(super) fn can_spare(&self, task: &Task, claimant: &Role) -> bool {
         let amounts = task.resources().scalar_quantities();
-        task.role().into_iter().flat_map(lineage).all(|role| {
+        let roles = task.role().into_iter().flat_map(lineage);
+        roles.filter(|it| !claimant.is_within(it)).all(|role| {
             let rest = self.consumed(&role)
                 - &amounts
                 - &self.ending.get(&role).cloned().unwrap_or_default();

@@ -26,7 +26,6 @@ pub(crate) enum Purpose {
     },
     Claim {
         name: String,
-        is_urgent: bool,
         /// Time since which the framework could have launched the task.
         ready: Option<Duration>,
     },
@@ -54,7 +53,7 @@ impl Hold {
     pub(super) fn rank(&self) -> (Precedence, Duration) {
         match self.purpose {
             Purpose::Place { .. } => (Precedence::Place, self.since),
-            Purpose::Claim { is_urgent, .. } => (Precedence::of_claim(is_urgent), self.since),
+            Purpose::Claim { .. } => (Precedence::of_claim(self.earmark.is_urgent), self.since),
         }
     }
 
@@ -156,7 +155,8 @@ fn earmarks(holds: &[Hold]) -> Vec<Earmark> {
     for Hold { earmark, .. } in holds {
         match all.last_mut() {
             Some(last)
-                if (&last.framework_id, &last.role) == (&earmark.framework_id, &earmark.role) =>
+                if (&last.framework_id, &last.role) == (&earmark.framework_id, &earmark.role)
+                    && last.is_urgent == earmark.is_urgent =>
             {
                 last.amounts += &earmark.amounts
             }

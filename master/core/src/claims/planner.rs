@@ -2,6 +2,7 @@
 //!
 //! The oldest claim chooses first. Each task goes to the agent with the best [`Prospect`].
 
+mod limits;
 mod search;
 mod statuses;
 
@@ -10,11 +11,12 @@ use std::time::Duration;
 
 use model::claims::{Claim, ClaimState, ClaimStatus, MAX_CLAIMS};
 use model::{AgentId, FrameworkId, OfferId, Quantities, Role, TaskId};
-use runtime_core::{Env, Time};
+use runtime_core::Env;
 
+use self::limits::Admission;
 use self::search::{Choice, Prospect};
 use super::budget::Budget;
-use super::room::{Room, claimable};
+use super::room::{Room, Survey, Victim, claimable};
 use super::{ClaimHistory, Hold, Purpose};
 use crate::agents::Agent;
 use crate::allocator::{Earmark, smaller};
@@ -53,9 +55,11 @@ pub(crate) struct Planner<'a> {
     master: &'a Master,
     framework: &'a Framework,
     now: Duration,
-    time: Time,
+    survey: Survey<'a>,
     budget: Budget<'a>,
     agents: BTreeMap<&'a AgentId, AgentPlan<'a>>,
+    /// The room below those limits that the claims have reached.
+    quotas: BTreeMap<&'a Role, Room<'a>>,
     /// The places that are kept for the framework. Its claims should take them over.
     places: Vec<(&'a AgentId, &'a Hold)>,
     /// Sum of the holds so far.
@@ -72,7 +76,6 @@ struct AgentPlan<'a> {
     taken: Quantities,
     /// Sum of the other holds. They don't stand in the way of a smaller task that can start sooner.
     awaited: Quantities,
-    victims: BTreeSet<(&'a FrameworkId, &'a TaskId)>,
 }
 
 /// A claim while it is planned.
@@ -84,15 +87,28 @@ struct Request<'a> {
     held: BTreeMap<&'a AgentId, Option<Duration>>,
 }
 
+impl Request<'_> {
+    fn may_preempt(&self) -> bool {
+        let has_wasted_kills = self.history.has_preempted && !self.history.unused.is_empty();
+        self.claim.urgent && !has_wasted_kills
+    }
+}
+
 impl<'a> Planner<'a> {
     pub(crate) fn new(master: &'a Master, framework: &'a Framework, env: &Env<'_>) -> Self {
         Self {
             master,
             framework,
             now: env.now,
-            time: env.time,
+            survey: Survey {
+                master,
+                claimant: framework.id(),
+                now: env.time,
+                victims: BTreeSet::new(),
+            },
             budget: Budget::new(master, env.time),
             agents: BTreeMap::new(),
+            quotas: BTreeMap::new(),
             places: master
                 .holds
                 .iter()
@@ -132,6 +148,7 @@ impl<'a> Planner<'a> {
                 .histories
                 .insert(request.name.to_owned(), request.history);
         }
+        self.rescind_for_quota();
         self.decisions
     }
 
@@ -189,7 +206,7 @@ impl<'a> Planner<'a> {
         candidates: &[&'a Agent],
         count: usize,
     ) -> ClaimStatus {
-        let mut allowed = match self.budget.admit(request.claim) {
+        let mut allowed = match self.admit(request) {
             Ok(allowed) => allowed,
             Err(status) => return status,
         };
@@ -214,10 +231,9 @@ impl<'a> Planner<'a> {
                 queue.insert(choice.rank, choice);
                 continue;
             }
-            status.get_or_insert_with(|| self.describe(&choice));
-            self.hold(request, &choice);
-            self.budget.charge(request.claim, &allowed);
-            let Ok(next) = self.budget.admit(request.claim) else {
+            status.get_or_insert_with(|| self.describe(&choice, &allowed));
+            self.hold(request, &choice, &allowed);
+            let Ok(next) = self.admit(request) else {
                 break;
             };
             (allowed, placed) = (next, placed + 1);
@@ -231,28 +247,46 @@ impl<'a> Planner<'a> {
         status.unwrap_or_else(|| self.describe_failure(request, candidates))
     }
 
-    fn hold(&mut self, request: &Request<'a>, choice: &Choice<'a>) {
+    /// Plans the kills of tasks. They are carried out once the claim is old enough.
+    fn preempt(&mut self, request: &Request<'a>, victims: &[Victim<'a>]) {
+        for &Victim { task, .. } in victims {
+            self.survey.victims.insert((task.framework(), task.id()));
+            self.budget.count_as_ending(task);
+            let on_agent = self
+                .agents
+                .entry(task.agent())
+                .or_default()
+                .rooms
+                .values_mut();
+            for room in on_agent.chain(self.quotas.values_mut()) {
+                room.count_as_ending(task);
+            }
+            if request.history.since + PREEMPTION_DELAY <= self.now {
+                self.decisions
+                    .victims
+                    .push((task.framework().clone(), task.id().clone()));
+            }
+        }
+    }
+
+    fn hold(&mut self, request: &Request<'a>, choice: &Choice<'a>, allowed: &Admission<'a>) {
         let (claim, since, agent) = (request.claim, request.history.since, choice.agent);
+        let prospect = choice.prospect.max(allowed.prospect());
+        let is_waiting = prospect.state() == ClaimState::Waiting;
+        if prospect == Prospect::Preempting {
+            self.preempt(request, &choice.victims);
+            self.preempt_for_quota(request);
+        }
+        self.budget.charge(claim, &allowed.unused, is_waiting);
         let plan = self.agents.entry(agent.id()).or_default();
-        if choice.prospect.state() == ClaimState::Waiting {
+        if is_waiting {
             plan.awaited += &claim.needs;
         } else {
             plan.taken += &claim.needs;
         }
-        for victim in &choice.victims {
-            plan.victims
-                .insert((victim.task.framework(), victim.task.id()));
-            plan.rooms.clear();
-            self.budget.count_as_ending(victim.task);
-            if since + PREEMPTION_DELAY <= self.now {
-                self.decisions
-                    .victims
-                    .push((victim.task.framework().clone(), victim.task.id().clone()));
-            }
-        }
         let wanted = plan.taken.clone() + &plan.awaited;
         let is_due = !(claim.urgent && claim.deferred);
-        let is_ready = is_due && choice.prospect == Prospect::Ready;
+        let is_ready = is_due && prospect == Prospect::Ready;
         self.rescind_offers(agent, &claim.role, wanted, is_ready);
         if claim.urgent && is_due {
             let least = self
@@ -276,10 +310,10 @@ impl<'a> Planner<'a> {
                 framework_id: self.framework.id().clone(),
                 role: claim.role.clone(),
                 amounts: claim.needs.clone(),
+                is_urgent: claim.urgent,
             },
             purpose: Purpose::Claim {
                 name: request.name.to_owned(),
-                is_urgent: claim.urgent,
                 ready,
             },
             since,

@@ -1,4 +1,4 @@
-//! An agent's resources as one claimant sees them: by how soon they can be had.
+//! The resources of an agent, or of a role's quota, as one claimant sees them: by how soon they can be had.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,9 +10,19 @@ use runtime_core::Time;
 
 use super::budget::Budget;
 use crate::agents::Agent;
+use crate::allocator::{Limits, consumption};
 use crate::frameworks::Framework;
 use crate::master::Master;
 use crate::task::Task;
+
+/// A claimant's view of the cluster while its claims are planned.
+pub(super) struct Survey<'a> {
+    pub(super) master: &'a Master,
+    pub(super) claimant: &'a FrameworkId,
+    pub(super) now: Time,
+    /// The tasks that the plan so far will kill.
+    pub(super) victims: BTreeSet<(&'a FrameworkId, &'a TaskId)>,
+}
 
 #[derive(Default)]
 pub(super) struct Room<'a> {
@@ -33,7 +43,7 @@ pub(super) struct Room<'a> {
 pub(super) struct Victim<'a> {
     pub(super) task: &'a Task,
     amounts: Quantities,
-    /// The work that a kill loses: its seconds so far, times its fraction of the agent.
+    /// The work that a kill loses: its seconds so far, times its fraction of the room.
     pub(super) work: f64,
 }
 
@@ -42,15 +52,38 @@ pub(super) fn claimable(resources: &Resources, role: &Role) -> Quantities {
     resources.filter(|it| is_claimable(it, role)).quantities()
 }
 
+/// Returns the amounts that a task's end gives back to a role's quota. Reservations count whether they are used or not.
+pub(super) fn quota_of(task: &Task, role: &Role) -> Quantities {
+    if is_within(task, role) {
+        consumption(task.resources())
+    } else {
+        Quantities::new()
+    }
+}
+
+fn is_within(task: &Task, role: &Role) -> bool {
+    task.role().is_some_and(|it| it.is_within(role))
+}
+
+impl<'a> Survey<'a> {
+    /// Iterates over the other frameworks that share a role's quota.
+    pub(super) fn rivals_within(&self, role: &Role) -> impl Iterator<Item = &'a Framework> {
+        let all = self
+            .master
+            .frameworks
+            .view()
+            .registered()
+            .values()
+            .map(AsRef::as_ref);
+        all.filter(move |it: &&Framework| {
+            it.id() != self.claimant && it.roles().iter().any(|it| it.is_within(role))
+        })
+    }
+}
+
 impl<'a> Room<'a> {
-    /// `victims` are the agent's tasks that are about to be killed.
-    pub(super) fn new(
-        master: &'a Master,
-        agent: &'a Agent,
-        (claimant, role): (&FrameworkId, &Role),
-        victims: &BTreeSet<(&FrameworkId, &TaskId)>,
-        now: Time,
-    ) -> Self {
+    /// Returns the room of an agent that a role can claim.
+    pub(super) fn on_agent(survey: &Survey<'a>, agent: &'a Agent, role: &Role) -> Self {
         let total = claimable(agent.total(), role);
         let unused = total.clone() - &claimable(&agent.total_used(), role);
         let mut room = Self {
@@ -61,38 +94,48 @@ impl<'a> Room<'a> {
         for framework in agent
             .used()
             .keys()
-            .filter_map(|it| master.frameworks.get(it))
+            .filter_map(|it| survey.master.frameworks.get(it))
         {
             let id = framework.id();
-            let is_batch = master.claimants.get(id).is_some_and(|it| !it.is_urgent);
-            let keeps_places = super::keeps_places(framework.info());
             let tasks = agent.tasks_of(id).filter_map(|it| framework.task(it));
             for task in tasks.map(AsRef::as_ref).filter(|it| it.is_live()) {
-                let amounts = claimable(task.resources(), role);
-                let is_killed = victims.contains(&(id, task.id()))
-                    || agent.was_killed(id, task.id())
-                    || task.state() == TaskState::TaskKilling;
-                if is_killed && task.is_preemptible() {
-                    room.ending += &amounts;
-                } else if id == claimant || keeps_places {
-                    // Their successors would take the room.
-                } else if is_batch || task.is_preemptible() {
-                    *room.of_batches.entry(id).or_default() += &amounts;
-                    if master.config.preemption
-                        && task.is_preemptible()
-                        && !is_in_group(task, framework)
-                    {
-                        let age = task.started().map(|it| now.since(Time::from_seconds(it)));
-                        let work = age.unwrap_or_default().as_secs_f64()
-                            * amounts.largest_fraction_of(&room.total);
-                        room.preemptible.push(Victim {
-                            task,
-                            amounts,
-                            work,
-                        });
-                    }
-                } else {
-                    room.of_others += &amounts;
+                room.add(
+                    survey,
+                    (agent, framework, task),
+                    claimable(task.resources(), role),
+                );
+            }
+        }
+        room.preemptible.sort_by(|a, b| a.work.total_cmp(&b.work));
+        room
+    }
+
+    /// Returns the room that other frameworks' tasks take below a role's limits, on all connected agents.
+    pub(super) fn below_limits(survey: &Survey<'a>, role: &Role, limits: &Limits) -> Self {
+        let mut room = Self {
+            total: limits
+                .iter()
+                .map(|(name, it)| (name.as_str(), *it))
+                .collect(),
+            ..Self::default()
+        };
+        for framework in survey
+            .rivals_within(role)
+            .filter(|it| !super::keeps_places(it.info()))
+        {
+            for task in framework
+                .tasks()
+                .values()
+                .map(AsRef::as_ref)
+                .filter(|it| it.is_live())
+            {
+                if let Some(agent) = survey
+                    .master
+                    .agents
+                    .get(task.agent())
+                    .filter(|it| it.is_connected())
+                {
+                    room.add(survey, (agent, framework, task), quota_of(task, role));
                 }
             }
         }
@@ -100,18 +143,76 @@ impl<'a> Room<'a> {
         room
     }
 
-    /// Chooses tasks that together have the missing amounts, and of which none is needless.
+    fn add(
+        &mut self,
+        survey: &Survey<'a>,
+        (agent, framework, task): (&Agent, &'a Framework, &'a Task),
+        amounts: Quantities,
+    ) {
+        let (master, id) = (survey.master, framework.id());
+        let is_killed = survey.victims.contains(&(id, task.id()))
+            || agent.was_killed(id, task.id())
+            || task.state() == TaskState::TaskKilling;
+        if is_killed && task.is_preemptible() {
+            self.ending += &amounts;
+        } else if id == survey.claimant || super::keeps_places(framework.info()) {
+            // Their successors would take the room.
+        } else if task.is_preemptible() || master.claimants.get(id).is_some_and(|it| !it.is_urgent)
+        {
+            *self.of_batches.entry(id).or_default() += &amounts;
+            if master.config.preemption && task.is_preemptible() && !is_in_group(task, framework) {
+                let age = task
+                    .started()
+                    .map(|it| survey.now.since(Time::from_seconds(it)));
+                let work = age.unwrap_or_default().as_secs_f64()
+                    * amounts.largest_fraction_of(&self.total);
+                self.preemptible.push(Victim {
+                    task,
+                    amounts,
+                    work,
+                });
+            }
+        } else {
+            self.of_others += &amounts;
+        }
+    }
+
+    /// Notes that a task will be killed, if it is in this room.
+    pub(super) fn count_as_ending(&mut self, task: &'a Task) {
+        if let Some(index) = self
+            .preemptible
+            .iter()
+            .position(|it| std::ptr::eq(it.task, task))
+        {
+            let amounts = self.preemptible.remove(index).amounts;
+            *self.of_batches.entry(task.framework()).or_default() -= &amounts;
+            self.ending += &amounts;
+        }
+    }
+
+    /// Chooses tasks that together have the amounts that a claim in `role` misses, and of which none is needless. Tasks
+    /// within the role `first` are chosen before others.
     pub(super) fn victims(
         &self,
         missing: &Quantities,
+        (role, first): (&Role, Option<&Role>),
         budget: &Budget<'_>,
     ) -> Option<Vec<Victim<'a>>> {
         self.preemptible.first()?;
         let (mut chosen, mut freed, mut budget) = (Vec::new(), Quantities::new(), budget.clone());
-        for victim in &self.preemptible {
+        let is_first = |it: &&Victim<'_>| first.is_none_or(|first| is_within(it.task, first));
+        let all = self.preemptible.iter();
+        for victim in all
+            .clone()
+            .filter(is_first)
+            .chain(all.filter(|it| !is_first(it)))
+        {
             let rest = missing.clone() - &freed;
+            if rest.is_empty() {
+                break;
+            }
             let helps = rest.clone() - &victim.amounts != rest;
-            if helps && budget.can_spare(victim.task) {
+            if helps && budget.can_spare(victim.task, role) {
                 budget.count_as_ending(victim.task);
                 freed += &victim.amounts;
                 chosen.push(victim.clone());

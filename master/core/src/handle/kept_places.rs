@@ -47,6 +47,7 @@ impl Master {
                 framework_id: id.clone(),
                 role: role.clone(),
                 amounts,
+                is_urgent: true,
             };
             self.keep(turn, agent, earmark, Some(task.clone()), PLACE_TIME);
         }
@@ -71,6 +72,7 @@ impl Master {
                 framework_id: framework.clone(),
                 role: Role::any(),
                 amounts: it.per_new_agent.clone(),
+                is_urgent: true,
             })
             .collect();
         for earmark in earmarks {
@@ -100,6 +102,7 @@ impl Master {
                 framework_id: framework.id().clone(),
                 amounts: free.filter(|it| is_claimable(it, &role)).quantities(),
                 role,
+                is_urgent: true,
             };
             self.keep(turn, id, earmark, None, PLACE_TIME);
         }

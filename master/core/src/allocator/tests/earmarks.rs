@@ -7,6 +7,7 @@ fn earmark(cluster: &mut Cluster, agent: &str, list: &[(&str, &str)]) {
         framework_id: name.into(),
         role: role(name),
         amounts: amounts(text),
+        is_urgent: true,
     };
     let (agent_id, earmarks) = (agent.into(), list.iter().map(earmark).collect());
     cluster.tell(UpdateEarmarks { agent_id, earmarks });
@@ -69,4 +70,45 @@ fn an_earmark_neither_takes_a_guarantee_nor_counts_as_its_headroom() {
     cluster.withdraw("t", Some(Withdrawal::Deactivated));
     cluster.add_framework("sure", &["sure"]);
     assert_eq!(cluster.run(), [offered("sure", "sure", "s", "cpus:2")]);
+}
+
+#[test]
+fn an_earmark_keeps_its_quota_from_less_urgent_frameworks_on_all_agents() {
+    for guarantee in ["", "cpus:4"] {
+        let mut cluster = Cluster::new();
+        cluster.set_quota("team", guarantee, "cpus:4");
+        let keep = |cluster: &mut Cluster, names: &[&str]| {
+            let earmarks = names.iter().map(|&name| Earmark {
+                framework_id: name.into(),
+                role: role("team"),
+                amounts: amounts("cpus:1"),
+                is_urgent: name == "web",
+            });
+            cluster.tell(UpdateEarmarks {
+                agent_id: "away".into(),
+                earmarks: earmarks.collect(),
+            });
+        };
+        keep(&mut cluster, &["web", "web", "poor"]);
+        cluster.add_agent("s", "cpus:8");
+        for name in ["rich", "poor"] {
+            cluster.add_framework(name, &["team"]);
+            assert_eq!(cluster.run(), [offered(name, "team", "s", "cpus:1")]);
+        }
+        cluster.suppress("poor", &[]);
+        keep(&mut cluster, &["web"]);
+        assert_eq!(cluster.run(), [offered("rich", "team", "s", "cpus:1")]);
+        cluster.add_framework("web", &["team"]);
+        assert_eq!(cluster.run(), [offered("web", "team", "s", "cpus:1")]);
+    }
+}
+
+#[test]
+fn a_guarantee_leaves_the_earmarks_of_its_own_role() {
+    let mut cluster = Cluster::new();
+    cluster.set_quota("web", "cpus:1", "");
+    cluster.add_framework("batch", &["web"]);
+    earmark(&mut cluster, "s", &[("web", "cpus:1")]);
+    cluster.add_agent("s", "cpus:1");
+    cluster.no_offer();
 }

@@ -7,6 +7,7 @@ use messages::v1::framework_info::capability::Type;
 use model::claims::{AgentSet, Claim, ClaimState};
 use model::{AgentId, FrameworkId, Quantities, Role};
 
+use super::limits::Admission;
 use super::{Planner, Request};
 use crate::agents::Agent;
 use crate::allocator::smaller;
@@ -39,6 +40,8 @@ pub(super) struct Choice<'a> {
 pub(super) struct Rank<'a> {
     prospect: Prospect,
     crowding: u32,
+    /// Whether further tasks must be killed for quota, beside the victims on this agent.
+    needs_more_victims: bool,
     /// A claim that waits for tasks stays on its agent, or it would lose what it has collected.
     is_move: bool,
     /// The work of the victims, or else the fraction of the needs that is missing, in thousandths.
@@ -112,26 +115,17 @@ impl<'a> Planner<'a> {
             && (agent.total().gpus().is_zero() || has(Type::GpuResources))
     }
 
-    /// Returns how a further task of a claim would get room on an agent, if it can. `allowed` is the part of its needs
-    /// that may come from unused resources.
+    /// Returns how a further task of a claim would get room on an agent, if it can.
     pub(super) fn examine(
         &mut self,
         request: &Request<'a>,
         agent: &'a Agent,
         load: u32,
-        allowed: &Quantities,
+        allowed: &Admission<'a>,
     ) -> Option<Choice<'a>> {
-        let (claim, own) = (request.claim, self.framework.id());
+        let claim = request.claim;
         let plan = self.agents.entry(agent.id()).or_default();
-        let survey = || {
-            Room::new(
-                self.master,
-                agent,
-                (own, &claim.role),
-                &plan.victims,
-                self.time,
-            )
-        };
+        let survey = || Room::on_agent(&self.survey, agent, &claim.role);
         plan.rooms.entry(claim.role.clone()).or_insert_with(survey);
         let plan = self.agents.get(agent.id())?;
         let room = plan.rooms.get(&claim.role)?;
@@ -139,19 +133,23 @@ impl<'a> Planner<'a> {
         // Earlier holds get the unused resources first.
         let taken = self.held_for_others(request, agent) + &plan.taken;
         let wanted = add_to_needed(&claim.needs, &taken);
-        let unused = smaller(taken + allowed, &room.unused);
+        let unused = smaller(taken + &allowed.unused, &room.unused);
         let missing = wanted.clone() - &unused - &room.ending;
 
-        let has_wasted_kills = request.history.has_preempted && !request.history.unused.is_empty();
-        let may_preempt = claim.urgent && !has_wasted_kills && !missing.is_empty();
+        let shortage = allowed.shortage.as_ref();
+        let may_preempt = request.may_preempt() && !missing.is_empty();
+        let roles = (&claim.role, shortage.map(|it| it.role));
         let victims = may_preempt
-            .then(|| room.victims(&missing, &self.budget))
+            .then(|| room.victims(&missing, roles, &self.budget))
             .flatten();
         let is_held = request.held.contains_key(agent.id());
         let prospect = if unused.contains(&wanted) {
-            // Free room is a matter of fair shares, unless the claim has collected it or an offer blocks it.
-            (claim.urgent || (is_held && load == 0) || self.idle_offers(agent).next().is_some())
-                .then_some(Prospect::Ready)?
+            // Free room is a matter of fair shares, unless the claim has collected it or an offer or a limit blocks it.
+            (claim.urgent
+                || shortage.is_some()
+                || (is_held && load == 0)
+                || self.idle_offers(agent).next().is_some())
+            .then_some(Prospect::Ready)?
         } else if claim.urgent && missing.is_empty() {
             Prospect::Ending
         } else if victims.is_some() {
@@ -169,6 +167,9 @@ impl<'a> Planner<'a> {
         let rank = Rank {
             prospect,
             crowding: load + u32::from(!claim.preferred.contains(agent.id())),
+            needs_more_victims: shortage
+                .zip(victims.as_ref())
+                .is_some_and(|(it, victims)| !it.is_ended_by(victims)),
             is_move: !is_held && prospect != Prospect::Preempting,
             cost: (1000.0 * work.unwrap_or_else(|| missing.largest_fraction_of(&claim.needs)))
                 as u64,
@@ -202,11 +203,7 @@ impl<'a> Planner<'a> {
         room: &Room<'_>,
         missing: Quantities,
     ) -> Option<Prospect> {
-        let batches = room
-            .of_batches
-            .iter()
-            .filter(|(id, _)| claim.urgent || self.is_poorer(claim, id, &room.total));
-        match batches.fold(missing, |rest, (_, it)| rest - it) {
+        match self.missing_after_batches(claim, room, missing) {
             rest if rest.is_empty() => Some(Prospect::AfterBatches),
             rest => {
                 (claim.urgent && room.of_others.contains(&rest)).then_some(Prospect::AfterOthers)
@@ -214,8 +211,21 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Returns what is still missing when the batches that a claim may wait for have left a room.
+    pub(super) fn missing_after_batches(
+        &self,
+        claim: &Claim,
+        room: &Room<'_>,
+        missing: Quantities,
+    ) -> Quantities {
+        let batches = room.of_batches.iter();
+        let batches =
+            batches.filter(|(id, _)| claim.urgent || self.is_poorer(claim, id, &room.total));
+        batches.fold(missing, |rest, (_, it)| rest - it)
+    }
+
     /// Returns whether the framework has nothing, or even with a further task no greater share than another one.
-    /// Shares are weighted, and their dominant resource is that on an agent with the amounts `total`.
+    /// Shares are weighted, and their dominant resource is that of a room with the amounts `total`.
     fn is_poorer(&self, claim: &Claim, other: &FrameworkId, total: &Quantities) -> bool {
         let share = |amounts: Quantities, role: Option<&Role>| {
             let weight = role.and_then(|it| self.master.weights.get(it));

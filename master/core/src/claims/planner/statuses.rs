@@ -5,17 +5,27 @@ use std::collections::BTreeSet;
 use model::FrameworkId;
 use model::claims::{ClaimState, ClaimStatus};
 
+use super::limits::{Admission, Shortage};
 use super::search::{Choice, Prospect};
 use super::{Planner, Request};
 use crate::agents::Agent;
+use crate::claims::keeps_places;
 use crate::claims::room::claimable;
+use crate::frameworks::Framework;
 
 /// Maximum number of frameworks that a message names, and of characters in each name.
 const MAX_NAMES: usize = 3;
 const MAX_NAME_CHARS: usize = 60;
 
 impl Planner<'_> {
-    pub(super) fn describe(&self, choice: &Choice<'_>) -> ClaimStatus {
+    pub(super) fn describe(&self, choice: &Choice<'_>, allowed: &Admission<'_>) -> ClaimStatus {
+        if let Some(shortage) = allowed
+            .shortage
+            .as_ref()
+            .filter(|it| it.prospect > choice.prospect)
+        {
+            return self.describe_shortage(shortage);
+        }
         let (agent, host) = (choice.agent, choice.agent.hostname());
         let message = match choice.prospect {
             Prospect::Ready if self.idle_offers(agent).next().is_some() => {
@@ -35,15 +45,35 @@ impl Planner<'_> {
             }
             Prospect::AfterBatches | Prospect::AfterOthers => {
                 let names = self.names(agent.used().keys().filter(|it| *it != self.framework.id()));
-                let cause = if self.master.config.preemption {
-                    "they can't be preempted"
-                } else {
-                    "preemption is off"
-                };
+                let cause = self.cause_of_waiting();
                 format!("it is next on {host}, when running tasks of {names} end ({cause})")
             }
         };
         ClaimStatus::new(choice.prospect.state(), message)
+    }
+
+    fn describe_shortage(&self, shortage: &Shortage<'_>) -> ClaimStatus {
+        let (role, state) = (shortage.role, shortage.prospect.state());
+        let rivals = self.survey.rivals_within(role);
+        let batches = rivals.filter(|it| !it.used().is_empty() && !keeps_places(it.info()));
+        let names = self.names(batches.map(Framework::id));
+        let message = if state == ClaimState::Clearing {
+            format!("the master preempts tasks of {names}, which use the quota of role '{role}'")
+        } else {
+            let cause = self.cause_of_waiting();
+            format!(
+                "it is next in the quota of role '{role}', when running tasks of {names} end ({cause})"
+            )
+        };
+        ClaimStatus::new(state, message)
+    }
+
+    fn cause_of_waiting(&self) -> &'static str {
+        if self.master.config.preemption {
+            "they can't be preempted"
+        } else {
+            "preemption is off"
+        }
     }
 
     /// Says why a claim holds no room.

@@ -1,3 +1,5 @@
+mod quota;
+
 use std::sync::Arc;
 use std::time::Duration;
 
