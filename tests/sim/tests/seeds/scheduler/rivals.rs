@@ -27,6 +27,8 @@ const PREFIX: &str = "rival";
 #[derive(Debug, Clone, Copy)]
 pub struct Rival {
     pub manner: Manner,
+    /// Whether it has the scheduler's role, and so shares its quota.
+    pub shares_quota: bool,
     pub task_time: Duration,
     pub starts: Duration,
     /// The time at which its process stands still, as in a laptop, and for how long.
@@ -41,6 +43,12 @@ pub enum Manner {
     Greedy { is_preemptible: bool },
     /// Never answers an offer.
     Hoarder,
+}
+
+impl Rival {
+    fn role(&self) -> Role {
+        Role::parse(if self.shares_quota { "scheduler" } else { "*" }).expect("this is a role")
+    }
 }
 
 pub fn host(number: usize) -> String {
@@ -84,6 +92,7 @@ async fn compete(name: String, rival: Rival, scene: &Scene) -> turmoil::Result {
     let info = FrameworkInfo {
         user: "sim".to_owned(),
         name: name.clone(),
+        role: rival.shares_quota.then(|| rival.role().to_string()),
         failover_timeout: Some(1e7),
         checkpoint: Some(true),
         capabilities: vec![Capability {
@@ -99,7 +108,7 @@ async fn compete(name: String, rival: Rival, scene: &Scene) -> turmoil::Result {
     if let Manner::Batch { cpus, count } = rival.manner {
         let settings = Settings {
             scheduler: config,
-            role: Role::any(),
+            role: rival.role(),
             unreachable_timeout: Duration::from_secs(60),
             teardown: false,
         };
@@ -171,7 +180,7 @@ impl SchedulerActor for Selfish {
             return self.driver.deactivate();
         }
         for offer in offers {
-            let mut room = Room::of(&offer, &Role::any());
+            let mut room = Room::of(&offer, &self.rival.role());
             let cpus = room.left().filter(|it| it.name() == "cpus");
             self.launches += 1;
             let id = format!("{}-{}", self.driver.framework_info().name, self.launches);

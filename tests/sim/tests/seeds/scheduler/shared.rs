@@ -65,6 +65,18 @@ fn preempts_nothing(seam: Seam<'_>, _: &mut Memory) -> Fate {
     }
 }
 
+/// Earmarks keep room on their agents, but no quota.
+fn keeps_no_quota(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Message(_, message) = seam
+        && let Some(Input::UpdateEarmarks(update)) = message.downcast_mut()
+    {
+        for earmark in &mut update.earmarks {
+            earmark.role = model::Role::any();
+        }
+    }
+    Passes
+}
+
 /// The rules see tasks without the label, which the master takes for preemptible.
 fn preempts_anything(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(_, message) = seam
@@ -78,8 +90,9 @@ fn preempts_anything(seam: Seam<'_>, _: &mut Memory) -> Fate {
 
 #[test]
 fn planted_bugs_are_found() {
-    let bugs: [(Bug, &str); 3] = [
+    let bugs: [(Bug, &str); 4] = [
         (holds_no_room, "room"),
+        (keeps_no_quota, "room"),
         (preempts_nothing, "room"),
         (preempts_anything, "preemption"),
     ];

@@ -6,7 +6,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::{Action, CPUS, DEPLOYED, Plan};
-use crate::plan::{choose, millis};
+use crate::plan::{Chore, choose, millis};
 use crate::scheduler::rivals::{Manner, Rival};
 use crate::scheduler::workloads::Service;
 
@@ -31,7 +31,36 @@ impl Plan {
             }
         }
         plan.actions.sort_by_key(|(at, _)| *at);
+        plan.share_quota(&mut StdRng::seed_from_u64(!seed));
         plan
+    }
+
+    /// Often puts rivals into the scheduler's role, below a limit that they fill. The services alone stay below it.
+    fn share_quota(&mut self, rng: &mut StdRng) {
+        let has_quota = self
+            .cluster
+            .chores
+            .iter()
+            .any(|it| matches!(it.1, Chore::Quota(..)));
+        if has_quota || rng.random_bool(0.5) {
+            return;
+        }
+        for rival in &mut self.rivals {
+            // No claim gets quota back from such a framework.
+            let keeps_quota = rival.manner
+                == Manner::Greedy {
+                    is_preemptible: false,
+                };
+            rival.shares_quota = !keeps_quota && rng.random_bool(0.8);
+        }
+        if self.shares_quota() {
+            let quota = Chore::Quota("scheduler", "", "cpus:6");
+            self.cluster.chores.insert(0, (Duration::ZERO, quota));
+        }
+    }
+
+    pub fn shares_quota(&self) -> bool {
+        self.rivals.iter().any(|it| it.shares_quota)
     }
 
     fn some_rival(&self, rng: &mut StdRng) -> Rival {
@@ -51,6 +80,7 @@ impl Plan {
         ];
         Rival {
             manner: choose(rng, &manners),
+            shares_quota: false,
             task_time: Duration::from_secs(seconds),
             starts: Duration::from_secs(choose(rng, &[0, 0, 8])),
             sleep: rng

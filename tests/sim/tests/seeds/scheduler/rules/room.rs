@@ -1,5 +1,5 @@
 //! It is not alone: an instance keeps its place through a crash and a rollout, and a launch waits no longer than the
-//! tasks that run already, or some seconds if those are preemptible.
+//! tasks that run already, or some seconds if those are preemptible. That also holds if they share its quota.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -73,7 +73,7 @@ impl Spell {
                 "the scheduler's own tasks filled the cluster",
             ),
             (
-                truth.quota_until.is_some_and(|it| it >= self.since),
+                truth.quota_until.is_some_and(|it| it >= self.since) && !truth.plan.shares_quota(),
                 "quota may hold it up",
             ),
             (
