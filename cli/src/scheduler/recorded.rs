@@ -1,5 +1,7 @@
 //! The ended tasks that a scheduler records for a job. They lead to sandboxes that the master has forgotten.
 
+use std::time::Duration;
+
 use messages::v1::{Task, TaskState, TaskStatus};
 use model::{AgentId, TaskId};
 use scheduler_core::Timestamp;
@@ -14,24 +16,47 @@ pub(crate) fn tasks(job: &Status) -> Vec<Task> {
             TaskState::TaskFailed
         };
         let ids = (run.task_id.as_ref()?, run.agent_id.as_ref()?);
-        task(job, ids, state, run.ended.as_ref()?, &run.result)
+        task(job, ids, state, run.ended?, &run.result)
     });
     let failure = job.last_failure.iter().filter_map(|it| {
         let ids = (&it.task_id, it.agent_id.as_ref()?);
-        task(job, ids, TaskState::TaskFailed, &it.time, &it.message)
+        task(
+            job,
+            ids,
+            TaskState::TaskFailed,
+            it.time.parse().ok()?,
+            &it.message,
+        )
     });
-    runs.chain(failure).collect()
+    let earlier = job.runs.iter().filter_map(|run| {
+        let (id, agent) = run.previous.as_ref()?;
+        // Its own end is not recorded. This time sorts it before the run's last attempt, and after the runs before.
+        let before = job
+            .runs
+            .iter()
+            .filter_map(|it| it.ended)
+            .filter(|it| Some(*it) < run.ended)
+            .max();
+        let time = before.unwrap_or_default() + Duration::from_millis(1);
+        task(
+            job,
+            (id, agent),
+            TaskState::TaskFailed,
+            time,
+            "another attempt has followed",
+        )
+    });
+    runs.chain(failure).chain(earlier).collect()
 }
 
 fn task(
     job: &Status,
     (id, agent): (&TaskId, &AgentId),
     state: TaskState,
-    ended: &str,
+    ended: Timestamp,
     message: &str,
 ) -> Option<Task> {
     let framework = job.framework_id.as_ref().filter(|_| job.is_job)?;
-    let ended: Timestamp = ended.parse().ok()?;
     let status = TaskStatus {
         task_id: id.to_proto(),
         state: state.into(),

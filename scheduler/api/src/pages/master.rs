@@ -97,19 +97,16 @@ async fn output(backend: &dyn Backend, node: &Node, request: &Request) -> Result
 
 /// Returns the query for the sandbox of a job's ended task, which the master may have forgotten. A file's name completes it.
 fn sandbox_of_run(backend: &dyn Backend, workload: &Workload, id: &str) -> Option<String> {
-    let runs = workload.runs.history.iter();
-    let runs = runs.filter_map(|it| it.task_id.as_ref().zip(it.agent_id.as_ref()));
-    let failure = workload
-        .last_failure
+    let runs = &workload.runs;
+    let last = runs
+        .history
         .iter()
-        .filter(|_| workload.runs.total > 0);
-    let mut ended = runs.chain(failure.map(|it| (&it.task_id, &it.agent_id)));
+        .filter_map(|it| it.task_id.as_ref().zip(it.agent_id.as_ref()));
+    let failure = workload.last_failure.iter().filter(|_| runs.total > 0);
+    let mut ended = last.chain(failure.map(|it| (&it.task_id, &it.agent_id)));
     let (task, agent) = ended.find(|it| it.0.as_str() == id)?;
-    let path = model::sandbox::path(&messages::v1::Task {
-        task_id: task.to_proto(),
-        framework_id: backend.snapshot().framework_id.as_ref()?.to_proto(),
-        ..Default::default()
-    });
+    let framework = backend.snapshot().framework_id.clone()?;
+    let path = format!("/frameworks/{framework}/executors/{task}/runs/latest");
     let (agent, path) = (percent::encode(agent.as_str()), percent::encode(&path));
     Some(format!("agent_id={agent}&path={path}/"))
 }

@@ -13,6 +13,7 @@ mod groups;
 mod images;
 mod mistakes;
 mod names;
+mod old_output;
 mod pages;
 mod pods;
 mod published_ports;
