@@ -346,3 +346,28 @@ fn the_habits_of_bash_and_gnu_parallel_work_or_are_reported() {
         .unwrap();
     assert_eq!(output.stdout, b"\xff\0a");
 }
+
+#[test]
+fn a_drain_ends_while_the_client_is_away_and_its_results_are_kept() {
+    let mut cluster = Cluster::start();
+    let gated = Gated::new(cluster.folder.path(), 2);
+    let arguments = ["run", "--commands=commands", "--state=state", "--no-quiet"];
+    let mut run = mesos(&cluster, &arguments);
+    run.wait_for_lines(2, &["TASK_RUNNING"]);
+    run.signal(Signal::STOP);
+    gated.open();
+    wait_for_metric(cluster.agents[0].1, "slave/tasks_finished", |it| it == 2.0);
+    let agents = cluster.get("/slaves");
+    let id = agents["slaves"][0]["id"].as_str().unwrap();
+    printed(&cluster, &["drain", id]);
+    printed(&cluster, &["reactivate", id]);
+    printed(&cluster, &["run", "true"]);
+
+    // Only the master can tell the results now.
+    run.signal(Signal::KILL);
+    run.wait();
+    printed(&cluster, &["drain", "--gone", "--yes", id]);
+    cluster.agents[0].0.wait();
+    assert!(printed(&cluster, &arguments).contains("2 of 2 commands finished"));
+    gated.assert_each_ran_once();
+}
