@@ -183,9 +183,14 @@ pub async fn start(
         needs_tokens: options.authenticates_executors,
     };
     crate::metrics::fetcher_cache::publish(&options.containers, &node);
+    let containers = options.containers.clone();
     let core = core(options, ports.checkpoints.read()?, &node)?;
     let published: SharedSnapshot = Arc::new(ArcSwap::from_pointee(core.snapshot()));
     crate::metrics::publish(&published, &ports.containerizer, &node);
+    if matches!(node.world(), World::Real) {
+        let uploads = crate::upload_downloads::start(&containers, Arc::clone(&published), &node)?;
+        ports.containerizer.use_uploads(uploads);
+    }
     let files = FileRoots::new(authorization).with_sandboxes(ports.disk.stored_sandboxes());
     if let Some(log) = logging::file() {
         files.attach_log(log, "/slave/log");

@@ -26,6 +26,8 @@ mod program;
 mod resources;
 mod takeover;
 mod unimplemented;
+mod upload_cache;
+mod upload_downloads;
 mod usage;
 mod work_dir;
 

@@ -258,6 +258,15 @@ impl Actor for Master {
                     }
                 },
             )
+            .on(
+                "Lists the stores of uploads.",
+                |master, from, uploads::FindStores, context| {
+                    context.send(
+                        from,
+                        crate::upload_stores::find(&master.batch.published().load()),
+                    );
+                },
+            )
             .on_local("A call of the scheduler API.", Self::scheduler_call)
             .on_local("A call of the operator API.", Self::operator_call)
             .on_local("Checks the servers of ZooKeeper.", api::election::check)

@@ -22,6 +22,7 @@ pub mod registrar;
 mod streams;
 mod task_logins;
 mod unimplemented;
+mod upload_stores;
 mod usage;
 mod whitelist;
 

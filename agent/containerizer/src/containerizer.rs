@@ -6,11 +6,14 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::process::ExitStatus;
+use std::sync::Arc;
 use std::time::Duration;
 
 use messages::v1;
+use model::Role;
 use model::ids::ContainerId;
 use model::image_rules::ImageRules;
+use model::uploads::Upload;
 use serde::{Deserialize, Serialize};
 
 use crate::command::CommandError;
@@ -128,6 +131,15 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
     fn provisioner(&self) -> Option<&Provisioner> {
         None
     }
+
+    /// Sets the source of the uploads that commands name. Only the first call counts.
+    fn use_uploads(&self, _source: Box<dyn UploadSource>) {}
+}
+
+/// Brings uploads to this machine. The fetcher can't, since it runs as the task's user and has no certificate.
+pub trait UploadSource: Send + Sync + fmt::Debug {
+    /// Opens the verified archive of an upload for a task in `role`. The error is a message for users.
+    fn open(&self, upload: Upload, role: Role) -> Answer<Result<Arc<File>, String>>;
 }
 
 /// The current use of the limits of named networks.

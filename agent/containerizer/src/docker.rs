@@ -26,7 +26,7 @@ use tracing::{info, warn};
 use crate::container::Kind;
 use crate::containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, NetworkLoad, RecoverError, Termination, UsageError, Usages,
+    Limitation, NetworkLoad, RecoverError, Termination, UploadSource, UsageError, Usages,
 };
 use crate::docker_session::DockerSession;
 use crate::isolator::IsolatorError;
@@ -487,6 +487,10 @@ impl Containerizer for DockerContainerizer {
 
     fn network_load(&self) -> NetworkLoad {
         self.mesos.network_load()
+    }
+
+    fn use_uploads(&self, source: Box<dyn UploadSource>) {
+        self.mesos.use_uploads(source);
     }
 
     fn provisioner(&self) -> Option<&Provisioner> {

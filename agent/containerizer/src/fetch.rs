@@ -1,21 +1,25 @@
 //! Start of the fetcher, which downloads the files of a command.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write as _};
-use std::os::fd::AsFd as _;
+use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, lchown};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use launch::Credentials;
 use messages::fetcher::{FetcherInfo, fetcher_info::Item, fetcher_info::item::Action};
 use messages::v1::DurationInfo;
+use model::uploads::Upload;
 use rustix::process::{Gid, Uid, getegid, geteuid};
 
-use crate::containerizer::ContainerConfig;
+use crate::container::Container;
+use crate::containerizer::{ContainerConfig, UploadSource};
 use crate::process::Process;
 use crate::sandbox::Output;
 
@@ -29,6 +33,11 @@ pub(crate) const HADOOP_HOME: &str = "HADOOP_HOME";
 const CACHE_MODE: u32 = 0o700;
 /// Part of the fetcher's log that is searched for an error, in bytes from the end.
 const LOG_TAIL_BYTES: usize = 4096;
+/// Maximum number of a command's uploads. Each takes an open file.
+const MAX_UPLOADS: usize = 100;
+
+/// The archives of a command's uploads. They must stay open until the fetcher has ended.
+pub(crate) type Archives = BTreeMap<Upload, Arc<File>>;
 
 /// The reason why files were not fetched.
 #[derive(Debug, thiserror::Error)]
@@ -36,6 +45,9 @@ pub enum FetchError {
     /// The fetcher's task can't be encoded.
     #[error("cannot encode the fetcher's task: {0}")]
     Encoding(String),
+    /// An upload can't be brought to this machine.
+    #[error("{0}")]
+    Upload(String),
     /// The fetcher can't be started.
     #[error("Failed to execute '{}': {reason}", program.display())]
     Execute {
@@ -55,7 +67,7 @@ pub enum FetchError {
 }
 
 /// Starts fetchers.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct Fetcher {
     /// The folder with the program.
     pub(crate) launcher_dir: PathBuf,
@@ -69,9 +81,59 @@ pub(crate) struct Fetcher {
     pub(crate) cache_dir: PathBuf,
     /// Maximum size of each cache in bytes.
     pub(crate) cache_bytes: u64,
+    /// Set once the agent has a node.
+    pub(crate) uploads: OnceLock<Box<dyn UploadSource>>,
 }
 
 impl Fetcher {
+    /// Opens the uploads of a container's command. The role is that of the outermost container, which the master
+    /// has checked. An executor can claim any for a nested one.
+    pub(crate) async fn open_uploads(
+        &self,
+        config: &ContainerConfig,
+        mut container: &Container,
+    ) -> Result<Archives, FetchError> {
+        let uploads: BTreeSet<_> = config
+            .command
+            .uris
+            .iter()
+            .filter_map(Upload::of_uri)
+            .collect();
+        if uploads.len() > MAX_UPLOADS {
+            return Err(FetchError::Upload(format!(
+                "a command may have {MAX_UPLOADS} uploads"
+            )));
+        }
+        while let Some(parent) = &container.parent {
+            container = parent;
+        }
+        let mut archives = Archives::new();
+        for upload in uploads {
+            let failed = |reason: &str| {
+                FetchError::Upload(format!("Can't get the upload {upload}: {reason}"))
+            };
+            let source = self
+                .uploads
+                .get()
+                .ok_or_else(|| failed("this agent fetches no uploads"))?;
+            let roles: Vec<_> = container
+                .resources()
+                .requests
+                .allocations()
+                .into_keys()
+                .collect();
+            let [role] = &roles[..] else {
+                return Err(failed("the container's resources have no single role"));
+            };
+            let archive = source
+                .open(upload.clone(), role.clone())
+                .await
+                .map_err(|it| failed(&it))?;
+            archives.insert(upload, archive);
+        }
+        Ok(archives)
+    }
+
     /// Starts the fetcher for the files of a container. The path of its `sandbox` must contain no links. Blocks for
     /// as long as posix_spawn(3) does.
     ///
@@ -83,8 +145,9 @@ impl Fetcher {
         sandbox: &Path,
         owner: Option<&Credentials>,
         output: &Output,
+        archives: &Archives,
     ) -> Result<Process, FetchError> {
-        let info = messages::json::to_json(&self.info(config, sandbox, owner))
+        let info = messages::json::to_json(&self.info(config, sandbox, owner, archives))
             .map_err(|error| FetchError::Encoding(error.to_string()))?;
         let info =
             String::from_utf8(info).map_err(|error| FetchError::Encoding(error.to_string()))?;
@@ -111,7 +174,11 @@ impl Fetcher {
         config: &ContainerConfig,
         sandbox: &Path,
         owner: Option<&Credentials>,
+        archives: &Archives,
     ) -> FetcherInfo {
+        // This path stays valid if the cache evicts the file.
+        let path =
+            |file: &Arc<File>| format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
         let item = |uri: &messages::v1::command_info::Uri| Item {
             uri: uri.clone(),
             // The fetcher itself finds out whether there is an entry.
@@ -119,7 +186,9 @@ impl Fetcher {
                 true => Action::DownloadAndCache as i32,
                 false => Action::BypassCache as i32,
             },
-            cache_filename: None,
+            cache_filename: Upload::of_uri(uri)
+                .and_then(|it| archives.get(&it))
+                .map(path),
         };
         let nanoseconds = i64::try_from(self.stall_timeout.as_nanos()).unwrap_or(i64::MAX);
         FetcherInfo {

@@ -41,7 +41,8 @@ pub use cgroups::CgroupError;
 pub use command::{CommandError, DEFAULT_PATH};
 pub use containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, LimitedResource, NetworkLoad, RecoverError, Termination, UsageError, Usages,
+    Limitation, LimitedResource, NetworkLoad, RecoverError, Termination, UploadSource, UsageError,
+    Usages,
 };
 pub use docker::{DockerContainerizer, DockerOptions};
 pub use fetch::FetchError;

@@ -29,7 +29,7 @@ use crate::blocking;
 use crate::container::{Container, Kind};
 use crate::containerizer::{
     Answer, ContainerConfig, Containerizer, Counters, DestroyError, LaunchError, Launched,
-    Limitation, NetworkLoad, RecoverError, Termination, UsageError, Usages,
+    Limitation, NetworkLoad, RecoverError, Termination, UploadSource, UsageError, Usages,
 };
 use crate::fetch::Fetcher;
 use crate::isolator::{Isolator, IsolatorError};
@@ -176,6 +176,7 @@ impl MesosContainerizer {
                 stall_timeout: options.fetcher_stall_timeout,
                 cache_dir: options.fetcher_cache_dir,
                 cache_bytes: options.fetcher_cache_bytes,
+                uploads: std::sync::OnceLock::new(),
             },
             processes,
             isolators,
@@ -411,6 +412,10 @@ impl Containerizer for MesosContainerizer {
         isolators
             .find_map(Isolator::network_load)
             .unwrap_or_default()
+    }
+
+    fn use_uploads(&self, source: Box<dyn UploadSource>) {
+        self.shared.fetcher.uploads.get_or_init(|| source);
     }
 
     fn provisioner(&self) -> Option<&Provisioner> {

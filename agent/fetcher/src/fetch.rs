@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use messages::fetcher::FetcherInfo;
 use messages::fetcher::fetcher_info::Item;
+use model::uploads::is_upload;
 
 use crate::budget::Budget;
 use crate::cache::Cache;
@@ -16,6 +17,7 @@ use crate::extract::{Packaging, extract};
 use crate::hadoop;
 use crate::sandbox::{self, Sandbox, Scratch};
 use crate::task_files;
+use crate::upload;
 use crate::uri::{self, Source, UriError};
 use crate::user::{self, UserError};
 
@@ -104,6 +106,14 @@ pub(crate) fn run_with_data(
         let opened = Cache::open(Path::new(folder), info.cache_size());
         opened.inspect_err(|error| log(&format!("Not using the cache '{folder}': {error}")))
     });
+    // Only the agent's user can open its copies of uploads.
+    let open_upload = |item: &Item| {
+        item.cache_filename
+            .as_ref()
+            .filter(|_| is_upload(&item.uri))
+            .map(File::open)
+    };
+    let archives: Vec<_> = info.items.iter().map(open_upload).collect();
     if let Some(name) = &info.user {
         user::become_user(name)?;
     }
@@ -116,7 +126,13 @@ pub(crate) fn run_with_data(
             .and_then(|timeout| u64::try_from(timeout.nanoseconds).ok())
             .map(Duration::from_nanos),
     };
-    for item in &info.items {
+    for (item, archive) in info.items.iter().zip(archives) {
+        if let Some(archive) = archive {
+            let place = Path::new(item.uri.output_file());
+            let unpacked = archive.and_then(|it| upload::unpack(it, place, &fetcher.sandbox));
+            unpacked.map_err(|error| FetchError::Files(error.to_string()))?;
+            continue;
+        }
         if item.uri.value == task_files::URI {
             task_files::write_all(task_data, &fetcher.sandbox).map_err(FetchError::Files)?;
             continue;
@@ -129,8 +145,8 @@ pub(crate) fn run_with_data(
             })?;
     }
     // The log is the task's standard error, and the user who gave `files` has asked for no URI.
-    let is_files = |item: &Item| item.uri.value == task_files::URI;
-    if !matches!(&info.items[..], [only] if is_files(only)) {
+    let is_files = |item: &Item| item.uri.value == task_files::URI || is_upload(&item.uri);
+    if info.items.is_empty() || !info.items.iter().all(is_files) {
         log(&format!(
             "Successfully fetched all URIs into '{}'",
             info.sandbox_directory

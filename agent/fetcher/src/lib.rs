@@ -18,6 +18,7 @@ mod redact;
 mod sandbox;
 mod task_files;
 mod tool;
+mod upload;
 mod uri;
 mod user;
 

@@ -145,6 +145,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "agent_fetcher_cache_used_bytes",
         "Size of the cached files of the user who has the most.",
     ),
+    Description::counter(
+        "containerizer/fetcher/uploads_downloaded",
+        "agent_uploads_downloaded_total",
+        "Uploads that were fetched from a scheduler, and not found in the cache.",
+    ),
     Description::gauge(
         "containerizer/mesos/provisioner/docker_store/pulls_active",
         "agent_image_pulls_active",

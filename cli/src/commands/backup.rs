@@ -22,7 +22,7 @@ pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Source {
     /// An export, or the daemon's work directory.
     #[arg(required_unless_present = "zk", conflicts_with = "zk")]
-    path: Option<PathBuf>,
+    pub(super) path: Option<PathBuf>,
     /// The daemon's --zk: zk://host1:port1,host2:port2/path, or file://PATH with that address.
     #[arg(long, value_name = "URL", value_parser = parse_url)]
     zk: Option<ZkUrl>,
@@ -34,21 +34,21 @@ pub(crate) struct Export {
     pub(super) source: Source,
     /// The file to write, instead of the standard output.
     #[arg(short, long)]
-    output: Option<PathBuf>,
+    pub(super) output: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(crate) struct Restore {
     /// An export, or the work directory of a daemon.
-    path: PathBuf,
+    pub(super) path: PathBuf,
     /// The destination for daemons with this --zk: zk://host1:port1,host2:port2/path, or file://PATH.
     #[arg(long, value_name = "URL", value_parser = parse_url)]
     pub(super) zk: Option<ZkUrl>,
     /// The destination for a daemon without --zk.
     #[arg(long = "work_dir", alias = "work-dir", value_name = "FOLDER")]
     #[arg(required_unless_present = "zk", conflicts_with = "zk")]
-    work_dir: Option<PathBuf>,
+    pub(super) work_dir: Option<PathBuf>,
     /// Replaces what is there. All daemons that use it must be stopped.
     #[arg(long)]
     pub(super) force: bool,

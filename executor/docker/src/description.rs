@@ -231,7 +231,10 @@ impl Description {
 
     /// Lets the image's user enter a sandbox that has the task's files. Only the image knows that user's ID.
     fn add_sandbox_group(&mut self, command: &CommandInfo, setting: &Setting) {
-        if command.uris.iter().any(|it| it.value == TASK_FILES_URI)
+        if command
+            .uris
+            .iter()
+            .any(|it| it.value == TASK_FILES_URI || model::uploads::is_upload(it))
             && let Ok(sandbox) = fs::metadata(&setting.sandbox)
         {
             self.add("group-add", sandbox.gid());

@@ -317,6 +317,12 @@ impl Actor for Candidate {
                 "The roles or users of the groups have changed.",
                 |candidate, _, changed: GroupsChanged, context| {
                     candidate.options.core.groups.clone_from(&changed.0);
+                    if !candidate.options.upload_servers.is_empty() {
+                        context.send_local(
+                            &context.node().pid(uploads::STORE),
+                            GroupsChanged(changed.0.clone()),
+                        );
+                    }
                     if candidate.view.is_leading() {
                         context.send_local(&context.node().pid(leader::NAME), changed);
                     }
@@ -344,6 +350,10 @@ impl Actor for Candidate {
         for route in routes(&backend, &leader) {
             self.publish(route, context);
         }
+        self.publish(
+            super::uploads::route(backend, context.node().clone()),
+            context,
+        );
         let Some(candidacy) = self.candidacy() else {
             return self.take_over(context);
         };

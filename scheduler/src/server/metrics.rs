@@ -85,4 +85,34 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "scheduler_event_streams_refused_total",
         "Streams of /v2/events that were refused because too many were open.",
     ),
+    Description::gauge(
+        "scheduler/uploads",
+        "scheduler_uploads",
+        "Uploads on this server.",
+    ),
+    Description::gauge(
+        "scheduler/uploads_bytes",
+        "scheduler_uploads_bytes",
+        "Size of the uploads on this server.",
+    ),
+    Description::gauge(
+        "scheduler/uploads_largest_group_bytes",
+        "scheduler_uploads_largest_group_bytes",
+        "Size of the uploads of the team or group that has the most.",
+    ),
+    Description::gauge(
+        "scheduler/uploads_incoming",
+        "scheduler_uploads_incoming",
+        "Uploads of which this server has only a part.",
+    ),
+    Description::gauge(
+        "scheduler/uploads_missing",
+        "scheduler_uploads_missing",
+        "Uploads that are in use, and that this server lacks.",
+    ),
+    Description::counter(
+        "scheduler/uploads_refused",
+        "scheduler_uploads_refused_total",
+        "Uploads that were refused for a limit, a wrong hash or a failing disk.",
+    ),
 ];

@@ -4,6 +4,7 @@
 //! | --- | --- | --- |
 //! | `Candidate`, in each process | stands for election, publishes the routes, and spawns the leader | `PassOn`, `Failed` |
 //! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported`, `Introduced`, `ListProxies` |
+//! | `UploadStore`, in each process | keeps the [uploads](self::uploads) on this server's disk | `Put`, `Keep`, `ListWanted`, `Read`, `Verify` |
 
 mod candidate;
 mod effects;
@@ -16,10 +17,12 @@ mod options;
 mod probe;
 mod proxies;
 pub mod store;
+pub mod uploads;
 mod view;
 mod workload_metrics;
 
 use std::error::Error;
+use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -145,7 +148,7 @@ impl Running {
 ///
 /// If its port can't be opened.
 pub async fn start(
-    options: Options,
+    mut options: Options,
     mut ports: Ports,
     surroundings: Surroundings,
 ) -> Result<Running, Box<dyn Error>> {
@@ -171,6 +174,10 @@ pub async fn start(
     }
     let (failed, ended) = mpsc::unbounded_channel();
     let view = View::new(&options, node.address().port(), node.metrics());
+    // Simulations run the store by itself, on a disk of their own.
+    if matches!(node.world(), World::Real) {
+        options.upload_servers = start_uploads(&options, Arc::clone(&view), &node)?;
+    }
     let candidate = Candidate::new(options, ports, Arc::clone(&view), failed, &node);
     let candidacy = candidate.candidacy();
     chassis.spawn(candidate, Placement::Here).await?;
@@ -181,6 +188,41 @@ pub async fn start(
         view,
         candidacy,
     })
+}
+
+/// Starts the store of uploads, unless it has no folder or doesn't know its peers. Returns the addresses of all stores.
+fn start_uploads(
+    options: &Options,
+    view: Arc<View>,
+    node: &Node,
+) -> Result<Vec<SocketAddr>, Box<dyn Error>> {
+    let servers = options.find_upload_servers(node.address())?;
+    let Some(work_dir) = options.work_dir.as_ref().filter(|_| !servers.is_empty()) else {
+        info!("without --work_dir and --upload_servers, this scheduler stores no uploads");
+        return Ok(Vec::new());
+    };
+    let settings = uploads::Settings {
+        peers: servers
+            .iter()
+            .copied()
+            .filter(|it| *it != node.address())
+            .collect(),
+        max_group_bytes: options.max_group_upload_bytes,
+        grace_rounds: uploads::GRACE_ROUNDS,
+        readers: uploads::Readers {
+            scheduler_role: options.core.role.clone(),
+            group_roles: options.core.groups.roles.clone(),
+        },
+        named: Box::new(move || {
+            view.is_leading()
+                .then(|| uploads::named_by(&view.snapshot()))
+        }),
+    };
+    let store = uploads::UploadStore::new(settings, Box::new(uploads::Folder::within(work_dir)));
+    let store =
+        store.map_err(|error| format!("can't read {}/uploads: {error}", work_dir.display()))?;
+    node.spawn(::uploads::STORE, store, Placement::OwnThread)?;
+    Ok(servers)
 }
 
 /// Warns if `--acls` does less than its author may expect.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use messages::v1::framework_info::{Capability, capability::Type};
 use messages::v1::{FrameworkInfo, Label, Labels};
 use model::{FrameworkId, Role};
 use runtime::Node;
+use runtime::units::Bytes;
 use scheduler_core::backend::Info;
 use scheduler_core::proxy::ProxyConfig;
 use scheduler_core::state::State;
@@ -96,6 +98,11 @@ const FLAGS: &[Flag] = &[
          zk://host:port/path. Defaults to MESOS_MASTER, or 127.0.0.1:5050.",
     )
     .secret(Secret::Credentials),
+    Flag::bytes(
+        "max_group_uploads_size",
+        "Maximum size of the uploads of a team, or of another top-level group.",
+    )
+    .default("16GB"),
     Flag::text("name", "Name of the framework.").default("mesos-scheduler"),
     Flag::integer("port", "Port to listen on.").default("8080"),
     Flag::path(
@@ -150,12 +157,18 @@ const FLAGS: &[Flag] = &[
     )
     .default("5mins"),
     Flag::text(
+        "upload_servers",
+        "IP:PORT of all schedulers with this --zk, comma-separated. Most of them must store\n\
+         an upload. Defaults to a list of IP addresses in --master, with this --port.",
+    ),
+    Flag::text(
         "user",
         "User that runs tasks which name none. Defaults to the current user.",
     ),
     Flag::path(
         "work_dir",
-        "Directory for the state. With --zk it is optional, and keeps a copy.",
+        "Directory for the state and the uploads. With --zk it is optional, and keeps a\n\
+         copy of the state.",
     ),
     Flag::text(
         "zk",
@@ -185,6 +198,9 @@ pub struct Options {
     pub(super) zk: Option<ZkUrl>,
     pub(super) zk_session_timeout: Duration,
     pub(super) keys: Keys,
+    /// The stores of uploads: those of the flag, and after the start those in use.
+    pub(super) upload_servers: Vec<SocketAddr>,
+    pub(super) max_group_upload_bytes: u64,
     /// Whether to start with an empty state without asking the master.
     pub(super) is_fresh_start: bool,
     master: MasterLocator,
@@ -261,6 +277,8 @@ impl Options {
             zk,
             zk_session_timeout: flags.get("zk_session_timeout")?,
             keys,
+            upload_servers: upload_servers(flags)?,
+            max_group_upload_bytes: flags.get::<Bytes>("max_group_uploads_size")?.get(),
             is_fresh_start: flags.get("fresh_start")?,
             master,
             public_url: page_url(flags, "public_url")?,
@@ -295,6 +313,32 @@ impl Options {
         own.unwrap_or_else(|| detector_with_login(&self.master, self.login.authorization.as_ref()))
     }
 
+    /// Returns the addresses of all schedulers, or none if they are unknown. The candidates in ZooKeeper would not do:
+    /// a majority must also count the servers that are down.
+    pub(super) fn find_upload_servers(&self, own: SocketAddr) -> Result<Vec<SocketAddr>, String> {
+        if !self.upload_servers.is_empty() {
+            if self.zk.is_none() || self.work_dir.is_none() || !self.upload_servers.contains(&own) {
+                return Err(format!(
+                    "--upload_servers needs --zk and --work_dir, and must include this scheduler, {own}"
+                ));
+            }
+            return Ok(self.upload_servers.clone());
+        }
+        if self.zk.is_none() {
+            return Ok(vec![own]);
+        }
+        let MasterLocator::List(masters) = &self.master else {
+            return Ok(Vec::new());
+        };
+        let beside_masters = masters.iter().map(|master| {
+            let master: SocketAddr = master.authority().parse().ok()?;
+            Some(SocketAddr::new(master.ip(), own.port()))
+        });
+        let servers = beside_masters.collect::<Option<BTreeSet<_>>>();
+        let servers = servers.filter(|it| it.len() == masters.len() && it.contains(&own));
+        Ok(servers.into_iter().flatten().collect())
+    }
+
     /// Returns what the HTTP API shows of the settings.
     pub(super) fn info(&self, port: u16) -> Info {
         Info {
@@ -322,12 +366,19 @@ impl Options {
             Type::TaskKillingState,
             Type::GpuResources,
         ];
+        let stores: Vec<_> = self
+            .upload_servers
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        let stores = (!stores.is_empty()).then(|| stores.join(","));
         let labels = [
             (LABEL, Some(PROGRAM.name)),
             (model::abilities::LABEL, Some("true")),
             (model::claims::KEEP_PLACES_LABEL, Some("true")),
             (webui::SUMMARY_LABEL, Some("/summary")),
             (webui::PUBLIC_URL_LABEL, self.public_url.as_deref()),
+            (uploads::STORES_LABEL, stores.as_deref()),
         ];
         let labels = labels.into_iter().filter_map(|(key, value)| {
             Some(Label {
@@ -386,6 +437,21 @@ fn reserved_ports(flags: &Flags) -> Result<BTreeSet<u16>, Box<dyn Error>> {
         ports.insert(flags.get("port")?);
     }
     Ok(ports)
+}
+
+/// Reads `--upload_servers`. An address counts once, however often it is given.
+fn upload_servers(flags: &Flags) -> Result<Vec<SocketAddr>, Box<dyn Error>> {
+    let text = flags
+        .get::<Option<String>>("upload_servers")?
+        .unwrap_or_default();
+    let mut servers = BTreeSet::<SocketAddr>::new();
+    for word in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
+        let invalid = |_| {
+            format!("Invalid --upload_servers '{word}': expected addresses such as 10.0.0.1:8080")
+        };
+        servers.insert(word.parse().map_err(invalid)?);
+    }
+    Ok(servers.into_iter().collect())
 }
 
 /// Reads the address of pages, and gives it a final slash.

@@ -393,7 +393,13 @@ impl Pipeline {
         if self.config.command.uris.is_empty() {
             return Ok(());
         }
-        let (fetcher, process) = self.start_fetcher()?;
+        let archives = self
+            .shared
+            .fetcher
+            .open_uploads(&self.config, &self.container)
+            .await;
+        let archives = archives.map_err(|reason| self.not_fetched(reason))?;
+        let (fetcher, process) = self.start_fetcher(&archives)?;
         tokio::select! {
             _ = process.exited() => {}
             () = self.shared.exceeded_limit(&self.container) => return Err(LaunchError::Limit),
@@ -415,12 +421,17 @@ impl Pipeline {
 
     /// Starts the fetcher in a container of its own, beside the one that it serves. The cached pages of the fetched
     /// files count as its memory, and could exceed the other one's limit.
-    fn start_fetcher(&mut self) -> Result<(Arc<Container>, Arc<Process>), LaunchError> {
+    fn start_fetcher(
+        &mut self,
+        archives: &fetch::Archives,
+    ) -> Result<(Arc<Container>, Arc<Process>), LaunchError> {
         let (shared, output) = (&self.shared, earlier(self.output.as_ref())?);
         // The helper's path of the sandbox may be one in an image.
         let sandbox = &sandbox::real_path(&self.container.root_sandbox, &self.container.directory)?;
         let owner = self.owner.as_ref();
-        let started = shared.fetcher.start(&self.config, sandbox, owner, output);
+        let started = shared
+            .fetcher
+            .start(&self.config, sandbox, owner, output, archives);
         let process = Arc::new(started.map_err(|reason| self.not_fetched(reason))?);
         // No other container has a space in its ID.
         let id = ContainerId::from(format!("{} fetcher", self.container.id));

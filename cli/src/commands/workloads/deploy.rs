@@ -34,6 +34,10 @@ impl Deploy {
             .map_err(|all| refuse(all.iter().map(|it| sources.describe(&it.path, &it.message))))?;
 
         let scheduler = &owners::for_deployment(scheduler.cluster, &found).await?;
+        if !self.dry_run {
+            let sent = sources.archives.send(scheduler, &found).await;
+            sent.map_err(|error| refuse([error.to_string()]))?;
+        }
         let path = format!("workloads?force=true&dryRun={}", self.dry_run);
         let body = sources.definitions.to_string().into();
         let receipt: Receipt = match scheduler.call(Method::POST, &path, body).await {

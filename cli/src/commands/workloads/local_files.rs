@@ -11,9 +11,10 @@ use scheduler_formats::{Finding, MAX_DOCUMENT_BYTES};
 use serde_json::{Value, json};
 
 use super::env_file;
+use super::large_files::{self, Archives};
 
-/// The keys with which a file has its content in the definition.
-const INLINE_KEYS: [&str; 3] = ["text", "base64", "secret"];
+/// The keys with which a file takes no content from disk.
+const INLINE_KEYS: [&str; 4] = ["text", "base64", "secret", "upload"];
 
 /// Returns the files on disk that a definition in `folder` names.
 pub(super) fn named(definition: &Value, folder: &Path) -> Vec<PathBuf> {
@@ -28,9 +29,14 @@ pub(super) fn named(definition: &Value, folder: &Path) -> Vec<PathBuf> {
     Vec::from_iter(paths.flat_map(|it| folder.join(it).canonicalize()))
 }
 
-/// Gives each file from disk its content, and takes the size of that from `room`. Returns the mistakes,
-/// with paths that start at the definition.
-pub(super) fn embed(definition: &mut Value, folder: &Path, room: &mut usize) -> Vec<Finding> {
+/// Gives each file from disk its content, and takes the size of that from `room`. Large ones go into
+/// `archives`. Returns the mistakes, with paths that start at the definition.
+pub(super) fn embed(
+    definition: &mut Value,
+    folder: &Path,
+    room: &mut usize,
+    archives: &mut Archives,
+) -> Vec<Finding> {
     if !is_short_form(definition) {
         return Vec::new();
     }
@@ -44,8 +50,14 @@ pub(super) fn embed(definition: &mut Value, folder: &Path, room: &mut usize) -> 
     };
     // A folder's first file takes its place, so that the other items keep their lines.
     let mut further = Vec::new();
+    let large = large_files::select(&items, folder);
     for (index, item) in items.iter_mut().enumerate() {
-        let embedded = list_folder(item, folder).and_then(|mut listed| {
+        let listed = if large.contains(&index) {
+            archives.pack(item, folder).map(|()| Vec::new())
+        } else {
+            list_folder(item, folder)
+        };
+        let embedded = listed.and_then(|mut listed| {
             for it in listed.iter_mut().chain([&mut *item]) {
                 embed_one(it, folder, room)?;
             }
@@ -86,7 +98,11 @@ pub(super) fn undelivered(definition: &Value, folder: &Path) -> Option<Finding> 
             .into_iter()
             .flatten()
             .filter_map(|it| it.get("path")?.as_str());
-        paths.any(|it| it.trim_start_matches("./") == path.trim_start_matches("./"))
+        paths.any(|it| {
+            Path::new(".")
+                .join(path)
+                .starts_with(Path::new(".").join(it))
+        })
     };
     let is_local =
         |word: &str| word.contains('.') && !word.starts_with('/') && folder.join(word).is_file();
@@ -152,7 +168,7 @@ fn list(top: &Path, inner: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
             );
         } else if found.len() == MAX_FILES {
             return refuse(&format!(
-                "is beyond the limit of {MAX_FILES} files. Use `fetch` or an image"
+                "is beyond the limit of {MAX_FILES} files for templates"
             ));
         } else {
             found.push(name);
@@ -169,7 +185,7 @@ fn is_short_form(definition: &Value) -> bool {
 }
 
 /// Returns the path on disk from which an item of `files` takes its content, if it does.
-fn source(item: &Value) -> Option<&str> {
+pub(super) fn source(item: &Value) -> Option<&str> {
     let get = |key: &str| item.get(key).filter(|it| !it.is_null());
     let source = get("from").or(get("path")).unwrap_or(item).as_str();
     source.filter(|_| INLINE_KEYS.into_iter().all(|key| get(key).is_none()))
@@ -219,7 +235,7 @@ pub(super) fn read(path: &Path) -> io::Result<(Vec<u8>, bool)> {
     let mut limited = File::open(path)?.take(MAX_FILES_BYTES as u64 + 1);
     if limited.read_to_end(&mut content)? > MAX_FILES_BYTES {
         return Err(io::Error::other(format!(
-            "it is larger than {MAX_FILES_BYTES} bytes. Use `fetch` or an image for it"
+            "it is larger than {MAX_FILES_BYTES} bytes, the limit for templates and variables"
         )));
     }
     Ok((content, metadata.permissions().mode() & 0o100 != 0))

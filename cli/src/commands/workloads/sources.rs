@@ -9,6 +9,7 @@ use clap::Args;
 use scheduler_formats::{Document, Finding, MAX_DOCUMENT_BYTES, Variables};
 use serde_json::Value;
 
+use super::large_files::Archives;
 use super::local_files;
 
 /// The endings of the files that are taken from a folder.
@@ -40,6 +41,8 @@ pub(super) struct Sources {
     /// The list of definitions.
     pub(super) definitions: Value,
     pub(super) warnings: Vec<String>,
+    /// The uploads that the definitions name.
+    pub(super) archives: Archives,
     files: Vec<Source>,
     /// The index of each definition's file, and its path in that file.
     places: Vec<(usize, String)>,
@@ -63,15 +66,19 @@ impl SourceArguments {
         }
         let (mut definitions, mut places) = (Vec::new(), Vec::new());
         let (mut mistakes, mut warnings) = (Vec::new(), Vec::new());
-        let mut room = MAX_DOCUMENT_BYTES;
+        let (mut room, mut archives) = (MAX_DOCUMENT_BYTES, Archives::default());
         for (index, file) in files.iter().enumerate() {
             match variables.expand(&file.document.value) {
                 Ok(expanded) => {
                     let all = file.document.warnings.iter().chain(&expanded.warnings);
                     warnings.extend(all.map(|it| file.describe(it)));
                     for (path, mut definition) in expanded.definitions {
-                        for mut it in local_files::embed(&mut definition, file.folder(), &mut room)
-                        {
+                        for mut it in local_files::embed(
+                            &mut definition,
+                            file.folder(),
+                            &mut room,
+                            &mut archives,
+                        ) {
                             it.path.insert_str(0, &path);
                             mistakes.push(file.describe(&it));
                         }
@@ -92,6 +99,7 @@ impl SourceArguments {
             true => Ok(Sources {
                 definitions: Value::Array(definitions),
                 warnings,
+                archives,
                 files,
                 places,
             }),

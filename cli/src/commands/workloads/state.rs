@@ -20,6 +20,7 @@ use task_names::TaskName;
 use tokio::time::timeout;
 use webui::is_scheduler;
 
+use super::state_uploads::StateUploads;
 use crate::commands::backup;
 use crate::find::is_active;
 use crate::output::status::headline;
@@ -33,12 +34,20 @@ const MASTER_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) enum Command {
     /// Summarizes a state.
     Show(backup::Source),
-    /// Writes a state as JSON, also while its scheduler runs.
-    Export(backup::Export),
+    /// Writes a state as JSON, and its uploads beside it, also while its scheduler runs.
+    #[group(skip)]
+    Export {
+        #[command(flatten)]
+        export: backup::Export,
+        #[command(flatten)]
+        uploads: StateUploads,
+    },
     /// Writes a state back after it was lost, or moves that of a single scheduler to ZooKeeper.
     Restore {
         #[command(flatten)]
         restore: backup::Restore,
+        #[command(flatten)]
+        uploads: StateUploads,
         /// The scheduler's key. The secrets are checked against it, and encrypted if they are not.
         #[arg(long = "secrets_key", alias = "secrets-key", value_name = "FILE")]
         key: Option<PathBuf>,
@@ -69,18 +78,23 @@ impl Command {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         match self {
             Self::Show(source) => show(&source.read().await?),
-            Self::Export(command) => {
+            Self::Export {
+                export: command,
+                uploads,
+            } => {
                 let export: Export = command.source.read().await?;
-                export.state()?;
+                let state = export.state()?;
                 if export.plain_secrets() > 0 {
                     note(
                         "The export has secrets that are not encrypted, since the scheduler has no --secrets_key.",
                     );
                 }
-                command.write(&export)
+                command.write(&export)?;
+                Ok(uploads.export(command, &state)?)
             }
             Self::Restore {
                 restore: command,
+                uploads,
                 key,
                 previous_key,
                 drop_lost_secrets,
@@ -91,7 +105,7 @@ impl Command {
                     true => export.drop_lost_secrets(&keys)?,
                     false => Vec::new(),
                 };
-                restore(command, export, &keys, scheduler.cluster).await?;
+                restore(command, uploads, export, &keys, scheduler.cluster).await?;
                 print_lost_secrets(&lost)
             }
             Self::Unknown => {
@@ -128,6 +142,7 @@ fn show(export: &Export) -> Result<(), Box<dyn Error>> {
 
 async fn restore(
     command: &backup::Restore,
+    uploads: &StateUploads,
     export: Export,
     keys: &Keys,
     cluster: &Cluster,
@@ -146,6 +161,7 @@ async fn restore(
         return Err(objection.as_str().into());
     }
     command.write(export).await?;
+    uploads.restore(command, &state);
     match comparison {
         Some((unknown, _)) => print_unknown(&unknown, cluster).await,
         None => print_hint(

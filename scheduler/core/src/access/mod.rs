@@ -60,6 +60,22 @@ impl Rights {
         })
     }
 
+    /// Checks that the client may send uploads for a top-level group. Those of no group are for operators, and for
+    /// frameworks that run tasks as the default user.
+    ///
+    /// # Errors
+    ///
+    /// If it may not.
+    pub fn upload(&self, group: Option<&str>) -> Result<(), Refusal> {
+        match group {
+            _ if !has_scheduler_rules(&self.acls) => self.check_rules_of_master(),
+            Some(group) => Ok(self.allow(Action::ChangeGroups, group)?),
+            None => self
+                .allow(Action::RunTasks, &self.default_user)
+                .or_else(|_| self.operate()),
+        }
+    }
+
     /// Applies a file without rules for the scheduler. The master applies it to the scheduler's
     /// principal, whose rights all clients share, so this only refuses if neither can run any task.
     fn check_rules_of_master(&self) -> Result<(), Refusal> {

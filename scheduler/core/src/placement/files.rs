@@ -2,6 +2,7 @@
 //!
 //! They travel in `TaskInfo.data`, which no endpoint shows, and the master does not keep. A URI tells
 //! the fetcher to write them. Other fetchers fail at that URI, so no task starts without its files.
+//! An upload has a URI of its own.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use imbl::OrdMap;
@@ -39,14 +40,19 @@ struct DeliveredFile<'a> {
 }
 
 /// Adds the files to a task that has all its variables.
-pub(super) fn attach(files: &[File], secrets: &OrdMap<Name, Secret>, info: &mut TaskInfo) {
+pub(super) fn attach(
+    workload: &Name,
+    files: &[File],
+    secrets: &OrdMap<Name, Secret>,
+    info: &mut TaskInfo,
+) {
     let Some(command) = info.command.as_mut().filter(|_| !files.is_empty()) else {
         return;
     };
     let environment = command.environment.as_ref();
     let variables = environment.map_or(&[][..], |it| &it.variables);
     let mut room = MAX_FILLED_BYTES;
-    let delivered = files.iter().map(|file| {
+    let delivered = files.iter().filter(|it| !it.is_upload()).map(|file| {
         let mut content = Content::new(room);
         let filled = content.fill(file, secrets, variables);
         filled.map_err(|reason| format!("the file '{}' {reason}", file.path))?;
@@ -62,6 +68,12 @@ pub(super) fn attach(files: &[File], secrets: &OrdMap<Name, Secret>, info: &mut 
     let delivery = delivered.map_or_else(Delivery::Error, Delivery::Files);
     // Only maps with keys that are not texts fail.
     info.data = Some(serde_json::to_vec(&delivery).unwrap_or_default().into());
+    command.uris.extend(files.iter().filter_map(|file| {
+        Some(command_info::Uri {
+            output_file: Some(file.path.clone()).filter(|it| it != "."),
+            ..file.upload(workload)?.uri()
+        })
+    }));
     // It is the last one, so a file replaces one from an archive.
     command.uris.push(command_info::Uri {
         value: URI.to_owned(),
@@ -95,6 +107,7 @@ impl Content {
             FileContent::Text(text) => self.push(text.as_bytes()),
             FileContent::Binary(bytes) => self.push(bytes),
             FileContent::Template(text) => self.push_template(text, variables),
+            FileContent::Upload(_) => Ok(()),
             FileContent::Secret(name) => {
                 let missing = || format!("needs the secret '{name}', which does not exist");
                 self.has_secret = true;

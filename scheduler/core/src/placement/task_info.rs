@@ -75,7 +75,7 @@ pub(crate) fn task_info(parts: &TaskParts<'_>, resources: Vec<v1::Resource>) -> 
     if let Some(container) = &spec.task.container {
         container.rules.mark(&mut info);
     }
-    files::attach(&spec.task.files, parts.secrets, &mut info);
+    files::attach(parts.name, &spec.task.files, parts.secrets, &mut info);
     info
 }
 

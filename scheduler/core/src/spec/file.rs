@@ -1,5 +1,6 @@
 //! The files that a definition brings into the sandbox of each task.
 
+use model::uploads::{ArchiveId, Upload};
 use serde::{Deserialize, Serialize};
 
 use crate::Name;
@@ -7,7 +8,7 @@ use crate::Name;
 /// Maximum number of files of a definition.
 pub const MAX_FILES: usize = 100;
 
-/// Maximum size of a definition's files together. Each kept version has a copy.
+/// Maximum size of a definition's files together, without its uploads. Each kept version has a copy.
 pub const MAX_FILES_BYTES: usize = 128 << 10;
 
 /// A file that exists before the task starts.
@@ -32,6 +33,8 @@ pub enum FileContent {
     Binary(#[serde(with = "as_base64")] Vec<u8>),
     /// The value that a secret has when the task is launched.
     Secret(Name),
+    /// A file or folder among the uploads of the workload's top-level group. It has its own modes.
+    Upload(ArchiveId),
 }
 
 impl File {
@@ -46,12 +49,26 @@ impl File {
         }
     }
 
+    /// Returns the upload that is its content in this workload, if any. No definition can name another group's.
+    pub fn upload(&self, workload: &Name) -> Option<Upload> {
+        match &self.content {
+            FileContent::Upload(archive) => {
+                Upload::new(Some(workload.top_group()), archive.clone()).ok()
+            }
+            _ => None,
+        }
+    }
+
+    pub(crate) fn is_upload(&self) -> bool {
+        matches!(self.content, FileContent::Upload(_))
+    }
+
     /// Returns the size of the content that is part of the definition.
     pub(super) fn size(&self) -> usize {
         match &self.content {
             FileContent::Text(text) | FileContent::Template(text) => text.len(),
             FileContent::Binary(bytes) => bytes.len(),
-            FileContent::Secret(_) => 0,
+            FileContent::Secret(_) | FileContent::Upload(_) => 0,
         }
     }
 }

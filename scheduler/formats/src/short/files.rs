@@ -1,4 +1,4 @@
-//! The key `files`. `mesos deploy` has put the content of files from disk into it already.
+//! The key `files`. `mesos deploy` has put the content of files from disk into it already, or uploaded them.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use scheduler_core::spec::{File, FileContent};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::field::Field;
 use crate::marathon::write_app::extended;
 
-const NEEDS_CONTENT: &str = "needs exactly one of from, text, base64 and secret";
+const NEEDS_CONTENT: &str = "needs exactly one of from, text, base64, secret and upload";
 const ONLY_DEPLOY: &str =
     "names a file on disk, which only `mesos deploy` reads: use text or base64";
 
@@ -44,14 +44,14 @@ fn file(field: &Field<'_>) -> Option<File> {
 
 fn content(field: &Field<'_>) -> Option<FileContent> {
     let template = field.get("template");
-    let sources = ["from", "text", "base64", "secret"].map(|key| field.get(key));
+    let sources = ["from", "text", "base64", "secret", "upload"].map(|key| field.get(key));
     let bytes = match sources.each_ref().map(|it| it.is_set().then_some(it)) {
-        [None, Some(text), None, None] => text.text()?.into_bytes(),
-        [None, None, Some(base64), None] => base64.parse("base64", |text| {
+        [None, Some(text), None, None, None] => text.text()?.into_bytes(),
+        [None, None, Some(base64), None, None] => base64.parse("base64", |text| {
             let text = String::from_iter(text.split_ascii_whitespace());
             BASE64_STANDARD.decode(text).ok()
         })?,
-        [None, None, None, Some(secret)] => {
+        [None, None, None, Some(secret), None] => {
             template.forbid("can't be combined with 'secret'");
             return secret
                 .clone()
@@ -59,7 +59,15 @@ fn content(field: &Field<'_>) -> Option<FileContent> {
                 .name()
                 .map(FileContent::Secret);
         }
-        [_, None, None, None] => {
+        [None, None, None, None, Some(upload)] => {
+            template.forbid("can't be combined with 'upload'");
+            field
+                .get("mode")
+                .forbid("can't be combined with 'upload', which has its own modes");
+            let archive = upload.parse("an upload's HASH-BYTES", |text| text.parse().ok());
+            return archive.map(FileContent::Upload);
+        }
+        [_, None, None, None, None] => {
             field.refuse(ONLY_DEPLOY);
             return None;
         }
@@ -91,6 +99,7 @@ pub(super) fn write(file: &File) -> Value {
         FileContent::Template(text) => json!({"text": text, "template": true}),
         FileContent::Binary(bytes) => json!({"base64": BASE64_STANDARD.encode(bytes)}),
         FileContent::Secret(name) => json!({"secret": name}),
+        FileContent::Upload(archive) => json!({"upload": archive}),
     };
     let mode = (file.mode != File::DEFAULT_MODE).then(|| format!("{:03o}", file.mode));
     extended(content, json!({"path": file.path, "mode": mode}))

@@ -66,6 +66,11 @@ fn differences_name_files_without_their_content() {
 #[test]
 fn a_wrong_file_is_refused_at_its_place() {
     let large = format!("{{path: a, text: {}}}", "x".repeat(3 * MAX_FILES_BYTES));
+    let id = format!("{}-512", "a".repeat(64));
+    let [foreign, over_volume] = [
+        format!("{{path: a, upload: blog/{id}}}"),
+        format!("{{path: ., upload: {id}}}"),
+    ];
     for (file, expected) in [
         ("{path: ../a, text: x}", "leads out of the sandbox"),
         ("{path: /etc/a, text: x}", "leads out of the sandbox"),
@@ -77,6 +82,8 @@ fn a_wrong_file_is_refused_at_its_place() {
         ("{path: a, text: x, secret: b}", "exactly one of"),
         ("{path: a, base64: /w==, template: true}", "UTF-8"),
         ("a.py", "only `mesos deploy` reads"),
+        (&foreign, "HASH-BYTES"),
+        (&over_volume, "could overwrite the volume"),
         (&large, "is too large"),
     ] {
         let text = with_files(&format!("[{{path: z, text: x}}, {file}]"));

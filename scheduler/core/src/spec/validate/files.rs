@@ -13,7 +13,7 @@ const OUTPUT_FILES: [&str; 2] = ["stdout", "stderr"];
 
 pub(super) fn problems(task: &Task) -> Vec<Problem> {
     if task.files.len() > MAX_FILES {
-        let message = format!("must be at most {MAX_FILES} files: `fetch` an archive instead");
+        let message = format!("must be at most {MAX_FILES} files: name their folder instead");
         return vec![Problem::new("files", message)];
     }
     let problem = |index, message| Problem::new(format!("files/{index}"), message);
@@ -25,7 +25,7 @@ pub(super) fn problems(task: &Task) -> Vec<Problem> {
     if let Some((index, _)) = largest.filter(|_| bytes > MAX_FILES_BYTES) {
         let message = format!(
             "is too large: the files have {bytes} bytes together, and may have {MAX_FILES_BYTES}. \
-             Use `fetch` or an image for large ones"
+             `mesos deploy` uploads larger ones from disk, except templates"
         );
         found.push(problem(index, message));
     }
@@ -45,6 +45,16 @@ fn path_problem(file: &File, task: &Task) -> Option<String> {
              the place on this machine"
         ));
     }
+    if file.is_upload() && path == "." {
+        let volume = &task
+            .volumes
+            .iter()
+            .find(|it| !it.path.starts_with('/'))?
+            .path;
+        return Some(format!(
+            "could overwrite the volume '{volume}': give this large folder a path of its own"
+        ));
+    }
     if path.split('/').any(|it| matches!(it, "" | ".")) {
         return Some(format!("'{path}' is not the path of a file"));
     }
@@ -53,6 +63,8 @@ fn path_problem(file: &File, task: &Task) -> Option<String> {
         own.starts_with(other) || other.starts_with(own)
     };
     let earlier = task.files.iter().take_while(|it| !std::ptr::eq(*it, file));
+    // Later files may lie in an uploaded folder.
+    let earlier = earlier.filter(|it| !it.is_upload() || it.path == *path);
     let mut taken = (earlier.map(|it| it.path.as_str()))
         .chain(task.volumes.iter().map(|it| it.path.as_str()))
         .chain(OUTPUT_FILES);

@@ -1,0 +1,145 @@
+//! Turns the `files` that don't fit into a definition into uploads.
+
+use std::collections::BTreeMap;
+use std::fs::{self, Metadata};
+use std::path::{Component, Path, PathBuf};
+
+use scheduler_client::uploads::{Archive, ArchiveId, Modes, SendError, send};
+use scheduler_core::spec::{MAX_FILES, MAX_FILES_BYTES};
+use scheduler_formats::Definitions;
+use serde_json::{Value, json};
+
+use super::local_files::source;
+use crate::scheduler::Scheduler;
+
+/// The packed files and folders of one `mesos deploy`.
+#[derive(Default)]
+pub(super) struct Archives(BTreeMap<ArchiveId, Archive>);
+
+/// The share that an item of `files` would take of a definition's limits.
+#[derive(Clone, Copy, Default)]
+struct Extent {
+    bytes: u64,
+    files: usize,
+}
+
+/// Returns the indexes of the items to upload: the largest ones, until the others fit. A definition that fits has
+/// none, and so works with any scheduler.
+pub(super) fn select(items: &[Value], folder: &Path) -> Vec<usize> {
+    let mut kept: Vec<_> = items
+        .iter()
+        .map(|it| Extent::of(it, folder))
+        .enumerate()
+        .collect();
+    let can_upload = |item: &Value| {
+        source(item).is_some()
+            && item
+                .get("template")
+                .is_none_or(|it| it.is_null() || *it == false)
+    };
+    let mut selected = Vec::new();
+    loop {
+        if kept.iter().map(|it| it.1.bytes).sum::<u64>() > MAX_FILES_BYTES as u64 {
+            kept.sort_by_key(|it| it.1.bytes);
+        } else if kept.iter().map(|it| it.1.files).sum::<usize>() + selected.len() > MAX_FILES {
+            kept.sort_by_key(|it| it.1.files);
+        } else {
+            return selected;
+        }
+        match kept
+            .iter()
+            .rposition(|it| items.get(it.0).is_some_and(can_upload))
+        {
+            Some(largest) if items.len() <= MAX_FILES => selected.push(kept.remove(largest).0),
+            // The check of the definition names the limit.
+            _ => return selected,
+        }
+    }
+}
+
+impl Extent {
+    /// Measures an item. What can't be read counts as nothing, and is reported when it is read.
+    fn of(item: &Value, folder: &Path) -> Self {
+        let Some(path) = source(item).map(|it| folder.join(it)) else {
+            let text = |key| item.get(key).and_then(Value::as_str).unwrap_or_default();
+            let digits = text("base64")
+                .bytes()
+                .filter(|it| !it.is_ascii_whitespace() && *it != b'=');
+            let bytes = text("text").len() + digits.count() * 3 / 4;
+            return Self {
+                bytes: bytes as u64,
+                files: 1,
+            };
+        };
+        let mut extent = Self::default();
+        extent.add(&path, path.is_dir());
+        extent
+    }
+
+    fn add(&mut self, path: &Path, is_folder: bool) {
+        if !is_folder {
+            self.bytes += fs::metadata(path).as_ref().map_or(0, Metadata::len);
+            self.files += 1;
+            return;
+        }
+        for entry in fs::read_dir(path).into_iter().flatten().flatten() {
+            self.add(&entry.path(), entry.file_type().is_ok_and(|it| it.is_dir()));
+        }
+    }
+}
+
+impl Archives {
+    /// Packs the file or folder that an item names, and makes the item name the upload.
+    pub(super) fn pack(&mut self, item: &mut Value, folder: &Path) -> Result<(), String> {
+        let source = source(item).unwrap_or_default().to_owned();
+        let mut keys = item.as_object().cloned().unwrap_or_default();
+        let modes = match keys.remove("mode").filter(|it| !it.is_null()) {
+            Some(mode) => Modes::Fixed(parse_mode(&mode).ok_or("needs a mode such as 644 or 755")?),
+            None => Modes::Plain,
+        };
+        let archive =
+            Archive::pack_one(folder.join(&source), modes).map_err(|it| it.to_string())?;
+        if let Some(path) = keys.entry("path").or_insert(json!(source)).as_str() {
+            // People write a folder as `./site/`, too.
+            let steps = Path::new(path)
+                .components()
+                .filter(|it| *it != Component::CurDir);
+            let path = steps.collect::<PathBuf>().display().to_string();
+            keys.insert(
+                "path".to_owned(),
+                json!(if path.is_empty() { "." } else { &path }),
+            );
+        }
+        keys.retain(|key, _| key != "from" && key != "template");
+        keys.insert("upload".to_owned(), json!(archive.id()));
+        *item = Value::Object(keys);
+        self.0.insert(archive.id().clone(), archive);
+        Ok(())
+    }
+
+    /// Sends each archive for the groups whose definitions name it.
+    pub(super) async fn send(
+        &self,
+        scheduler: &Scheduler<'_>,
+        found: &Definitions,
+    ) -> Result<(), SendError> {
+        for definition in &found.workloads {
+            let files = definition.spec.task.files.iter();
+            for upload in files.filter_map(|it| it.upload(&definition.name)) {
+                // The output of `mesos show` names uploads that the cluster has already.
+                if let Some(archive) = self.0.get(upload.archive()) {
+                    send(scheduler, upload.group(), archive).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn parse_mode(mode: &Value) -> Option<u32> {
+    let text = mode
+        .as_str()
+        .map_or_else(|| mode.to_string(), str::to_owned);
+    let mode = u32::from_str_radix(text.trim_start_matches("0o"), 8).ok();
+    mode.filter(|it| *it <= 0o777)
+}

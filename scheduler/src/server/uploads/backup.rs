@@ -1,0 +1,29 @@
+//! Copies uploads between a work directory and a backup.
+
+use std::io;
+use std::path::Path;
+
+use model::uploads::Upload;
+use scheduler_core::state::State;
+
+use super::disk::read_verified;
+use super::{Disk as _, Folder, named_by};
+
+/// Copies the uploads that a state names, unless the destination has them intact. Returns those that have failed.
+pub fn copy(state: &State, from: &Path, to: &Path) -> Vec<(Upload, io::Error)> {
+    let (from, to) = (Folder::within(from), Folder::within(to));
+    let mut failures = Vec::new();
+    for upload in named_by(state) {
+        if read_verified(&to, &upload, |_, _| Ok(())).is_ok() {
+            continue;
+        }
+        // The next attempt overwrites an incomplete copy, and a scheduler removes it.
+        let written = read_verified(&from, &upload, |offset, part| {
+            to.write(&upload, offset, part)
+        });
+        if let Err(error) = written.and_then(|()| to.complete(&upload)) {
+            failures.push((upload, error));
+        }
+    }
+    failures
+}

@@ -1,0 +1,334 @@
+//! The uploads that one server has or receives, with their limits and lifetimes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind, Write as _};
+
+use model::uploads::Upload;
+use runtime::metrics::Metrics;
+use runtime::units::Bytes;
+use thiserror::Error;
+use tracing::{info, warn};
+use uploads::Hashing;
+
+use super::disk::{Disk, read_verified};
+
+/// Maximum number of uploads. The list of all must fit into one message.
+const MAX_UPLOADS: usize = 50_000;
+
+/// Maximum number of a group's uploads.
+const MAX_GROUP_UPLOADS: usize = 5_000;
+
+/// Space that uploads leave free for the daemons' state.
+const MIN_FREE_BYTES: u64 = 512 << 20;
+
+/// Number of rounds without a part after which an incomplete upload is removed.
+const STALL_ROUNDS: u32 = 12;
+
+/// The reason why a store refuses a part.
+#[derive(Debug, Error)]
+pub enum PutError {
+    /// The whole has another hash or size than its name says.
+    #[error(
+        "the content does not have the hash and the size in the upload's name, and was discarded"
+    )]
+    Mismatch,
+    /// The owner has reached its total.
+    #[error(
+        "a team or group may have {MAX_GROUP_UPLOADS} uploads of {0} together. Remove services, jobs or batches, whose \
+         uploads then go within an hour, or ask an administrator to raise the schedulers' --max_group_uploads_size"
+    )]
+    GroupFull(Bytes),
+    /// All owners together have reached the limit.
+    #[error("the cluster has {MAX_UPLOADS} uploads: remove services, jobs or batches")]
+    StoreFull,
+    /// The disk has too little space.
+    #[error(
+        "the upload would leave less than {} free in the scheduler's --work_dir",
+        Bytes::new(MIN_FREE_BYTES)
+    )]
+    DiskFull,
+    /// The disk has failed.
+    #[error("the scheduler's disk fails: {0}")]
+    Disk(#[from] io::Error),
+}
+
+pub(super) struct Holdings {
+    disk: Box<dyn Disk>,
+    complete: BTreeMap<Upload, Lifetime>,
+    incoming: BTreeMap<Upload, Incoming>,
+    grace_rounds: u32,
+}
+
+#[derive(Default)]
+struct Lifetime {
+    /// The rounds for which a client's latest request still makes the upload wanted.
+    leased_rounds: u32,
+    /// The rounds since the leader last wanted it.
+    unwanted_rounds: u32,
+}
+
+struct Incoming {
+    hash: Hashing<io::Sink>,
+    /// The rounds since the latest part.
+    stalled_rounds: u32,
+}
+
+impl Holdings {
+    pub(super) fn recover(disk: Box<dyn Disk>, grace_rounds: u32) -> io::Result<Self> {
+        let complete = disk
+            .recover()?
+            .into_iter()
+            .map(|it| (it, Lifetime::default()))
+            .collect();
+        Ok(Self {
+            disk,
+            complete,
+            incoming: BTreeMap::new(),
+            grace_rounds,
+        })
+    }
+
+    pub(super) fn has(&self, upload: &Upload) -> bool {
+        self.complete.contains_key(upload)
+    }
+
+    /// Returns the offset of the next part, or the size of a complete upload.
+    pub(super) fn received(&self, upload: &Upload) -> u64 {
+        if self.has(upload) {
+            return upload.archive().bytes();
+        }
+        self.incoming.get(upload).map_or(0, |it| it.hash.written())
+    }
+
+    /// Checks that a client may add an upload. An incomplete one counts with its whole size.
+    pub(super) fn check_limits(
+        &self,
+        upload: &Upload,
+        max_group_bytes: u64,
+    ) -> Result<(), PutError> {
+        if self.received(upload) > 0 {
+            return Ok(());
+        }
+        let all = || {
+            self.complete
+                .keys()
+                .chain(self.incoming.keys())
+                .chain([upload])
+        };
+        let of_group = || all().filter(|it| it.group() == upload.group());
+        if of_group().count() > MAX_GROUP_UPLOADS || total_bytes(of_group()) > max_group_bytes {
+            return Err(PutError::GroupFull(Bytes::new(max_group_bytes)));
+        }
+        if all().count() > MAX_UPLOADS {
+            return Err(PutError::StoreFull);
+        }
+        self.check_space(upload)
+    }
+
+    /// Checks that the disk has room for the rest of an upload.
+    pub(super) fn check_space(&self, upload: &Upload) -> Result<(), PutError> {
+        let rest = upload.archive().bytes() - self.received(upload);
+        if self.disk.free_bytes()? < MIN_FREE_BYTES + rest {
+            return Err(PutError::DiskFull);
+        }
+        Ok(())
+    }
+
+    /// Adds a part if it is the next one. So parts can be repeated, and several senders can share the work.
+    /// An error discards all parts.
+    pub(super) fn add_part(
+        &mut self,
+        upload: &Upload,
+        offset: u64,
+        part: &[u8],
+    ) -> Result<(), PutError> {
+        if part.is_empty() || self.has(upload) || offset != self.received(upload) {
+            return Ok(());
+        }
+        let written = self.write(upload, offset, part);
+        written.inspect_err(|error| self.remove(upload, &error.to_string()))
+    }
+
+    fn write(&mut self, upload: &Upload, offset: u64, part: &[u8]) -> Result<(), PutError> {
+        self.check_space(upload)?;
+        let earlier = self.incoming.remove(upload);
+        let mut hash = earlier.map_or_else(|| Hashing::new(io::sink()), |it| it.hash);
+        hash.write_all(part)?;
+        self.disk.write(upload, offset, part)?;
+        if hash.written() < upload.archive().bytes() {
+            self.incoming.insert(
+                upload.clone(),
+                Incoming {
+                    hash,
+                    stalled_rounds: 0,
+                },
+            );
+            return Ok(());
+        }
+        if hash.id() != *upload.archive() {
+            return Err(PutError::Mismatch);
+        }
+        self.disk.complete(upload)?;
+        self.complete.insert(upload.clone(), Lifetime::default());
+        info!(%upload, "stored an upload");
+        Ok(())
+    }
+
+    /// Returns a part of a complete upload.
+    pub(super) fn read(&mut self, upload: &Upload, offset: u64) -> Option<Vec<u8>> {
+        let part = self.has(upload).then(|| self.disk.read(upload, offset))?;
+        part.inspect_err(|error| self.read_failed(upload, error))
+            .ok()
+    }
+
+    /// Removes an upload if its hash has changed, so that it is copied or sent again.
+    pub(super) fn verify(&mut self, upload: &Upload) {
+        if self.has(upload)
+            && let Err(error) = read_verified(&*self.disk, upload, |_, _| Ok(()))
+        {
+            self.read_failed(upload, &error);
+        }
+    }
+
+    fn read_failed(&mut self, upload: &Upload, error: &io::Error) {
+        warn!(%upload, %error, "can't read an upload");
+        // Other errors, such as too many open files, say nothing about what may be the only copy.
+        if matches!(
+            error.kind(),
+            ErrorKind::NotFound | ErrorKind::UnexpectedEof | ErrorKind::InvalidData
+        ) {
+            self.remove(upload, "it is damaged");
+        }
+    }
+
+    /// Keeps a complete upload for a client. Returns `false` if there is none.
+    pub(super) fn lease(&mut self, upload: &Upload) -> bool {
+        let Some(lifetime) = self.complete.get_mut(upload) else {
+            return false;
+        };
+        *lifetime = Lifetime {
+            leased_rounds: self.grace_rounds,
+            unwanted_rounds: 0,
+        };
+        true
+    }
+
+    pub(super) fn leased(&self) -> impl Iterator<Item = &Upload> {
+        let leased = self.complete.iter().filter(|it| it.1.leased_rounds > 0);
+        leased.map(|it| it.0)
+    }
+
+    /// Counts a round, and removes the incomplete uploads whose senders have gone.
+    pub(super) fn expire_incoming(&mut self) {
+        let stalled = self.incoming.extract_if(.., |_, it| {
+            it.stalled_rounds += 1;
+            it.stalled_rounds > STALL_ROUNDS
+        });
+        for (upload, _) in stalled.collect::<Vec<_>>() {
+            self.remove(&upload, "its sender has stopped");
+        }
+    }
+
+    /// Counts a round in which the leader wants these uploads, and removes those that were unwanted for too long.
+    pub(super) fn expire_unwanted(&mut self, wanted: &BTreeSet<Upload>) {
+        let expired = self.complete.extract_if(.., |upload, it| {
+            it.leased_rounds = it.leased_rounds.saturating_sub(1);
+            it.unwanted_rounds = if wanted.contains(upload) {
+                0
+            } else {
+                it.unwanted_rounds + 1
+            };
+            it.unwanted_rounds > self.grace_rounds
+        });
+        for (upload, _) in expired.collect::<Vec<_>>() {
+            self.remove(&upload, "nothing names it");
+        }
+    }
+
+    fn remove(&mut self, upload: &Upload, reason: &str) {
+        self.complete.remove(upload);
+        self.incoming.remove(upload);
+        match self.disk.remove(upload) {
+            Ok(()) => info!(%upload, reason, "removed an upload"),
+            Err(error) => warn!(%upload, reason, %error, "can't remove an upload"),
+        }
+    }
+
+    pub(super) fn publish(&self, metrics: &Metrics) {
+        let mut by_group = BTreeMap::<_, u64>::new();
+        for upload in self.complete.keys() {
+            *by_group.entry(upload.group()).or_default() += upload.archive().bytes();
+        }
+        for (name, value) in [
+            ("scheduler/uploads", self.complete.len() as u64),
+            ("scheduler/uploads_incoming", self.incoming.len() as u64),
+            ("scheduler/uploads_bytes", by_group.values().sum()),
+            (
+                "scheduler/uploads_largest_group_bytes",
+                by_group.into_values().max().unwrap_or(0),
+            ),
+        ] {
+            metrics.gauge(name).set(value as f64);
+        }
+    }
+}
+
+fn total_bytes<'a>(uploads: impl Iterator<Item = &'a Upload>) -> u64 {
+    uploads.map(|it| it.archive().bytes()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Folder;
+    use super::*;
+
+    fn upload(group: &str, content: &[u8]) -> Upload {
+        let mut hash = Hashing::new(io::sink());
+        hash.write_all(content).unwrap();
+        Upload::new(Some(group), hash.id()).unwrap()
+    }
+
+    #[test]
+    fn a_wrong_abandoned_or_interrupted_upload_leaves_no_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Holdings::recover(Box::new(Folder::within(folder.path())), 1).unwrap();
+        let files = || {
+            folder
+                .path()
+                .join("uploads/v1/shop")
+                .read_dir()
+                .map_or(0, Iterator::count)
+        };
+        let (mut holdings, upload) = (open(), upload("shop", b"abcd"));
+        for wrong in [&b"abcx"[..], b"abcde"] {
+            assert!(matches!(
+                holdings.add_part(&upload, 0, wrong),
+                Err(PutError::Mismatch)
+            ));
+            assert_eq!(files(), 0);
+        }
+        holdings.add_part(&upload, 0, b"ab").unwrap();
+        (0..=STALL_ROUNDS).for_each(|_| holdings.expire_incoming());
+        assert_eq!(files(), 0);
+        holdings.add_part(&upload, 0, b"ab").unwrap();
+        holdings = open();
+        assert_eq!(files(), 0);
+        for (offset, part) in [(2, b"cd"), (0, b"ab"), (0, b"ab"), (2, b"cd")] {
+            holdings.add_part(&upload, offset, part).unwrap();
+        }
+        assert_eq!(open().read(&upload, 1).unwrap(), b"bcd");
+    }
+
+    #[test]
+    fn a_groups_total_counts_incomplete_uploads_and_no_other_group() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut holdings = Holdings::recover(Box::new(Folder::within(folder.path())), 1).unwrap();
+        holdings
+            .add_part(&upload("shop", b"abcd"), 0, b"a")
+            .unwrap();
+        let fits =
+            |group, content: &[u8]| holdings.check_limits(&upload(group, content), 6).is_ok();
+        assert!(fits("shop", b"abcd") && fits("shop", b"12") && fits("blog", b"123"));
+        assert!(!fits("shop", b"123"));
+    }
+}
