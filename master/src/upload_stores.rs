@@ -11,7 +11,7 @@ const MAX_STORES: usize = 100;
 /// Returns the registered stores. A team's framework has none, or it would learn what other teams fetch.
 pub(crate) fn find(snapshot: &Snapshot) -> Stores {
     let mut stores = Vec::new();
-    for framework in snapshot.frameworks.iter() {
+    for framework in snapshot.frameworks.registered().values() {
         let is_of_team = framework
             .roles()
             .iter()

@@ -64,11 +64,6 @@ impl FrameworksView {
         }
     }
 
-    /// Iterates over the frameworks that are not completed.
-    pub fn iter(&self) -> impl Iterator<Item = &Arc<Framework>> {
-        self.registered.values()
-    }
-
     /// Returns a framework unless it is completed.
     pub fn get(&self, id: &FrameworkId) -> Option<&Arc<Framework>> {
         self.registered.get(id)

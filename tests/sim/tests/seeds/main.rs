@@ -21,6 +21,7 @@ mod scheduler;
 mod seams;
 mod storage;
 mod timing;
+mod upload_store;
 mod visible;
 mod volumes;
 mod zookeeper;

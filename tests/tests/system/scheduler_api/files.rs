@@ -55,11 +55,12 @@ fn a_job_gets_its_files_and_no_endpoint_shows_its_secret() {
     }
     assert_has(&site.mesos(0, "deploy -", &shown), "reader: unchanged");
 
-    write("image.bin", &vec![0; 200_000]);
+    let image = fs::File::create(folder.path().join("image.bin")).unwrap();
+    image.set_len((256 << 20) + 1).unwrap();
     fs::remove_file(folder.path().join("run")).unwrap();
     let refused = site.mesos(1, &deploy, "");
     assert_has(&refused, "job.yaml:5: files(0) can't use ");
-    assert_has(&refused, "image.bin: it is larger than 131072 bytes");
+    assert_has(&refused, "image.bin: an upload may have 256 MB");
     let outside = "job: reader\ncommand: a\nfiles:\n- {path: b, text: b}\n- {path: ../a, text: a}";
     assert_has(&site.deploy(1, outside), "-:5: files(1) '../a' leads out");
     assert_eq!(site.mesos(0, "show reader", ""), shown);
@@ -154,8 +155,11 @@ fn folders_and_files_of_variables_come_along_or_are_refused_with_their_place() {
     ] {
         assert_has(&refused, words);
     }
-    fs::remove_file(path("app/inner/link")).unwrap();
+    // With so many files, the folder would be an upload.
     (0..100).for_each(|number| write(&format!("app/{number}"), ""));
-    assert_has(&site.mesos(1, &deploy, ""), "beyond the limit of 100 files");
+    assert_has(
+        &site.mesos(1, &deploy, ""),
+        "inner/link: it is a link that is absolute or leads out",
+    );
     assert_eq!(site.mesos(0, "show reader", ""), shown);
 }

@@ -20,6 +20,7 @@ mod published_ports;
 mod routes;
 mod sharing;
 mod teams;
+mod uploads;
 mod volumes;
 
 use std::io::Write as _;

@@ -12,7 +12,7 @@ const ANN: (&str, &str) = ("Authorization", "Basic YW5uOm9uZQ==");
 const OPS: (&str, &str) = ("Authorization", "Basic b3BzOnR3bw==");
 
 impl Site {
-    fn restart_scheduler_with(&mut self, flags: &[&str]) {
+    pub(super) fn restart_scheduler_with(&mut self, flags: &[&str]) {
         self.scheduler.terminate();
         self.scheduler = start_scheduler(&self.cluster, "scheduler", flags);
         self.address = tests::cluster::address(&self.scheduler);
@@ -67,11 +67,13 @@ fn rules_hold_in_all_apis_events_and_pages() {
     let short = |name: &str| json!({"service": name, "command": "sleep 600", "instances": 0});
     for (login, group) in [(OPS, "blog"), (ANN, "shop")] {
         let secret = format!("PUT /v1/secrets/{group}/key");
+        let upload = format!("PUT /v1/uploads/{group}/{}-512", "a".repeat(64));
         for (call, body) in [
             ("POST /v2/apps", app(&format!("{group}/app"))),
             ("POST /scheduler/iso8601", job(&format!("{group}/job"))),
             ("POST /v1/workloads", short(&format!("{group}/web"))),
             (secret.as_str(), json!("hunter2")),
+            (upload.as_str(), json!("the first part")),
         ] {
             if group == "blog" {
                 let refused = site.call_as(ANN, call, &body);

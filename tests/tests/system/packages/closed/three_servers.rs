@@ -9,6 +9,10 @@ use super::{
 
 const LAPTOP: u8 = 5;
 
+/// Deploys a job with an upload of several parts.
+const UPLOAD: &str = r#"seq 400000 > numbers
+    echo '{"job": "shop/count", "command": "seq 400000 | cmp - numbers", "files": "numbers"}' | mesos deploy -"#;
+
 #[test]
 fn the_guide_makes_a_cluster_that_lasts() {
     let Some(mut machines) = crate::packages::machines(5) else {
@@ -86,6 +90,7 @@ fn replace_the_leading_server(machines: &mut Machines) {
     ));
     let logs = machines[LAPTOP].spawn_as("root", "mesos logs web --follow");
     logs.wait_for_line("GET /");
+    machines[LAPTOP].run(UPLOAD);
     machines[leader].cut_power();
     let laptop = &machines[LAPTOP];
     laptop.wait_until(&format!(
@@ -97,6 +102,7 @@ fn replace_the_leading_server(machines: &mut Machines) {
     ));
     laptop.run("mesos exec web true; mesos run true; curl -s 10.0.0.4:8000/after-the-failover");
     logs.wait_for_line("after-the-failover");
+    laptop.run("mesos trigger shop/count");
     assert_refused(
         laptop,
         &format!("mesos machines remove 10.0.0.{leader}"),
@@ -110,6 +116,7 @@ fn replace_the_leading_server(machines: &mut Machines) {
     ));
     await_agent(&machines[LAPTOP], leader);
     machines[LAPTOP].wait_until("[ $(mesos masters | grep -c waits) = 2 ]");
+    machines[leader].wait_until("ls /var/lib/mesos/scheduler/uploads/v1/shop/*[0-9]");
 }
 
 fn remove_a_dead_agent(machines: &mut Machines) {
