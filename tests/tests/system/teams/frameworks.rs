@@ -2,13 +2,15 @@
 
 use std::fs;
 
-use model::teams::{LOGIN_LABEL, login_label};
 use rustix::process::Signal;
 
 use super::*;
 
 const ANN: &str = "teams/shop/ann";
 const NIGHTLY: &str = "tasks/teams/shop/nightly";
+/// The label for its secret `secret`. Stored jobs have such labels, so later releases must accept it.
+const NIGHTLY_HASH: &str =
+    "sha256:d78b01fc2dd15e14a3afe844099df726c526df53a0af99e15b4c970da829898b";
 const RUN: &str = "run --role=teams/shop --user=team-shop";
 
 fn command_as(cluster: &Cluster, principal: &str, line: &str) -> Command {
@@ -73,7 +75,7 @@ fn members_and_tasks_run_frameworks_that_no_rule_allows() {
         "name": "holder", "task_id": {"value": "holder"}, "agent_id": {"value": ""},
         "resources": [{"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}}],
         "command": {"value": "exec sleep 600", "user": "team-shop"},
-        "labels": {"labels": [{"key": LOGIN_LABEL, "value": login_label(NIGHTLY, "secret")}]},
+        "labels": {"labels": [{"key": "mesos.login", "value": NIGHTLY_HASH}]},
     });
     let mut holder = command_as(&cluster, "admin", "execute --checkpoint --role=teams/shop");
     let _holder = Process::start(holder.arg(format!("--task={task}")));
