@@ -228,6 +228,7 @@ fn one_server_grows_to_three_which_are_restored_from_their_backup() {
     ));
     server.run(DEPLOY);
     await_service(server, 4);
+    server.run(super::three_servers::UPLOAD);
     let tasks = server.run(TASKS);
     let is_whole = |machines: &Machines| {
         await_service(&machines[2], 4);
@@ -255,6 +256,6 @@ fn one_server_grows_to_three_which_are_restored_from_their_backup() {
     backup.follow("Restore a cluster from `mesos init`", &machines);
     is_whole(&machines);
     // Its new instances need the secret.
-    machines[2].run("mesos restart web");
+    machines[2].run("mesos restart web; mesos trigger shop/count");
     await_service(&machines[2], 4);
 }

@@ -10,7 +10,7 @@ use super::{
 const LAPTOP: u8 = 5;
 
 /// Deploys a job with an upload of several parts.
-const UPLOAD: &str = r#"seq 400000 > numbers
+pub(super) const UPLOAD: &str = r#"seq 400000 > numbers
     echo '{"job": "shop/count", "command": "seq 400000 | cmp - numbers", "files": "numbers"}' | mesos deploy -"#;
 
 #[test]
