@@ -82,7 +82,49 @@ pub fn find(path: &Path, name: &str) -> io::Result<Option<Record>> {
     Ok(None)
 }
 
+/// Parses a log that arrives in parts, and may still grow.
+#[derive(Debug, Default)]
+pub struct Parser {
+    has_head: bool,
+    unparsed: String,
+}
+
+impl Parser {
+    /// Takes the next part, and returns the records that it completes.
+    ///
+    /// # Errors
+    ///
+    /// If the log has another format, or a damaged line.
+    pub fn push(&mut self, part: &str) -> Result<Vec<Record>, &'static str> {
+        self.unparsed.push_str(part);
+        if !self.has_head {
+            if HEAD.starts_with(&self.unparsed) {
+                return Ok(Vec::new());
+            }
+            let rest = self.unparsed.strip_prefix(HEAD);
+            self.unparsed = rest
+                .ok_or("The batch's log has the format of another release")?
+                .to_owned();
+            self.has_head = true;
+        }
+        let end = self.unparsed.rfind('\n').map_or(0, |it| it + 1);
+        let whole = self.unparsed.drain(..end);
+        let records: Option<_> = whole.as_str().lines().map(Record::parse).collect();
+        records.ok_or("The batch's log is damaged")
+    }
+}
+
 impl Record {
+    /// Returns the command's name, such as `build-7`.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns whether the command has used up its attempts.
+    pub const fn has_failed(&self) -> bool {
+        !self.finished
+    }
+
     /// Returns the command's last task, as far as needed to find its files and explain its end.
     pub fn task(&self) -> Option<Task> {
         let run = self.run.clone()?;
@@ -225,6 +267,9 @@ mod tests {
         std::fs::write(&file, format!("{HEAD}{line}a-b-8\tfini")).unwrap();
         let mut record = find(file.path(), "7").unwrap().unwrap();
         assert_eq!(record.to_string(), line);
+        let (mut parser, text) = (Parser::default(), std::fs::read_to_string(&file).unwrap());
+        let parsed = text.split("").flat_map(|it| parser.push(it).unwrap());
+        assert!(parsed.eq([record.clone()]));
         assert_eq!(
             model::sandbox::path(&record.task().unwrap()),
             "/frameworks/F/executors/shared-1/runs/latest/tasks/a-b-7.9"

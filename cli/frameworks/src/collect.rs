@@ -4,6 +4,7 @@
 //! point, the next process leaves each command once in the log, and its output in the folder.
 
 mod output;
+mod results;
 
 use std::error::Error;
 use std::fs::File;
@@ -17,7 +18,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::{JoinHandle, spawn_local};
 use tracing::warn;
 
-use self::output::Folder;
+pub use self::output::Folder;
+pub use self::results::Pattern;
 use crate::batch_log::{HEAD, MARK, Record};
 
 /// The places that `--log` and `--output` name.
@@ -53,8 +55,12 @@ impl Destinations {
         if log.is_some() && log == state {
             return Err("--log and --state need a file each".into());
         }
+        let (output, patterns) = (path("output")?, Pattern::of_flags(flags)?);
+        if !patterns.is_empty() && output.is_none() {
+            return Err("--collect needs --output=DIR, the folder for the copies".into());
+        }
         // First, since the log may be in it.
-        let folder = path("output")?.map(Folder::open).transpose()?;
+        let folder = output.map(|it| Folder::open(it, patterns)).transpose()?;
         let keeps_order = flags.is_given("keep_order") && flags.get("keep_order")?;
         if keeps_order && folder.is_none() {
             return Err("--keep_order needs --output".into());
@@ -86,13 +92,14 @@ impl Destinations {
             collection.log = Some(spawn_local(log.write_all(unlogged, logged)));
         }
         if let Some(mut folder) = self.folder {
-            folder.digits = if self.keeps_order {
-                commands.to_string().len()
-            } else {
-                0
-            };
+            if self.keeps_order {
+                folder.keep_order(commands);
+            }
             folder.warn_of_earlier_files(self.is_resumed);
-            collection.output = Some(spawn_local(folder.fetch_all(records, cluster)));
+            collection.output = Some(spawn_local(async move {
+                let advice = "With --state, another run tries again";
+                folder.fetch_all(records, &cluster, advice).await
+            }));
         }
         collection
     }

@@ -9,6 +9,7 @@ mod doubts;
 mod help;
 mod job;
 mod launch;
+mod maintenance;
 mod options;
 mod report;
 mod template;
@@ -17,10 +18,13 @@ mod tests;
 
 use std::collections::BTreeSet;
 use std::error::Error;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use daemon::flags::{Flags, Program};
-use messages::v1::{Offer, TaskInfo};
+use messages::v1::{self, Label, Offer, TaskInfo};
+use model::AgentId;
+use model::uploads::Upload;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tracing::warn;
@@ -28,8 +32,11 @@ use tracing::warn;
 use self::agents::{Agents, Trust};
 use self::job::Job;
 use self::launch::Launch;
+use self::maintenance::Maintenance;
+pub(crate) use self::options::given_env;
 use self::report::Hints;
 use crate::batch_log::Record;
+use crate::detached;
 use crate::ended::{Cause, Circumstances, Ended};
 use crate::flags::COMMON;
 use crate::plan::{Needs, Plan, Run, Tally, program};
@@ -58,6 +65,9 @@ pub struct Commands {
     #[serde(default)]
     workdir: Option<String>,
     jobs: Vec<Job>,
+    /// The run of its job for which a detached batch has last worked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    job_run: Option<u64>,
     /// Number of commands with a result.
     done: usize,
     /// Number of those that have failed. [`Self::set`] counts those of a stored state.
@@ -79,13 +89,32 @@ pub struct Commands {
     #[serde(skip)]
     agents: Agents,
     #[serde(skip)]
+    maintenance: Maintenance,
+    #[serde(skip)]
     launch: Launch,
+    #[serde(skip)]
+    setup: Setup,
     #[serde(skip)]
     phase: Phase,
     #[serde(skip)]
     hints: Hints,
     #[serde(skip)]
     shows_only_output: bool,
+}
+
+/// The settings of a batch that no flag gives.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Setup {
+    /// The files of `--file`.
+    pub(crate) upload: Option<Upload>,
+    /// Whether the master holds it to the rights of a team's member.
+    pub(crate) is_confined: bool,
+    /// Whether the user of a detached batch has given `--file` or `--collect`.
+    pub(crate) uses_sandbox: bool,
+    /// A copy to read in place of the file of `--commands` or `--each_line`.
+    pub(crate) input: Option<PathBuf>,
+    /// The number of its job's run, if it is detached.
+    pub(crate) job_run: Option<u64>,
 }
 
 /// The life of a batch in one process.
@@ -134,6 +163,33 @@ pub struct OtherCommands {
 }
 
 impl Commands {
+    pub(crate) fn set_up(&mut self, setup: Setup) {
+        self.setup = setup;
+    }
+
+    /// Returns the number of commands.
+    pub(crate) const fn count(&self) -> usize {
+        self.jobs.len()
+    }
+
+    /// Returns `--workdir` as an absolute path.
+    pub(crate) fn workdir(&self) -> Option<&str> {
+        self.workdir.as_deref()
+    }
+
+    const fn is_detached(&self) -> bool {
+        self.setup.job_run.is_some()
+    }
+
+    fn counts(&self, tasks: &Tasks) -> Tally {
+        Tally {
+            total: self.jobs.len(),
+            done: self.done,
+            failed: self.failed,
+            running: tasks.len(),
+        }
+    }
+
     /// Sets the commands of a new plan. An existing plan must have the same ones.
     ///
     /// # Errors
@@ -342,16 +398,33 @@ impl Plan for Commands {
     }
 
     fn tally(&self, tasks: &Tasks) -> Option<Tally> {
-        (self.jobs.len() > 1).then_some(Tally {
-            total: self.jobs.len(),
-            done: self.done,
-            failed: self.failed,
-            running: tasks.len(),
-        })
+        (self.jobs.len() > 1).then(|| self.counts(tasks))
+    }
+
+    fn labels(&self, tasks: &Tasks) -> Vec<Label> {
+        let mut labels = vec![self.counts(tasks).progress().label()];
+        labels.extend(
+            self.is_detached()
+                .then(|| launch::label(detached::LABEL, "true")),
+        );
+        labels
+    }
+
+    fn unusable_agents(&self) -> BTreeSet<AgentId> {
+        self.maintenance.agents.clone()
+    }
+
+    fn failed_in_sandbox(&self) -> Option<v1::Task> {
+        let index = self.jobs.iter().rposition(Job::has_failed)?;
+        let record = self.jobs.get(index)?.record(self.name(index))?;
+        record
+            .task()
+            .filter(|_| self.workdir.is_none() && record.exit().is_some())
     }
 
     fn shows_output(&self) -> bool {
-        self.jobs.len() == 1
+        // The login of a detached batch opens no sandbox.
+        self.jobs.len() == 1 && !self.is_detached()
     }
 
     fn shows_only_output(&self) -> bool {
@@ -362,7 +435,7 @@ impl Plan for Commands {
         if let Some(index) = self.index(&task.name)
             && let Some(job) = self.jobs.get(index)
         {
-            self.launch.complete(task, index + 1, job);
+            self.launch.complete(task, index + 1, job, &self.setup);
         }
     }
 
@@ -403,10 +476,16 @@ impl Plan for Commands {
         &mut self,
         tasks: &Tasks,
         offers: &[Offer],
-        _now: Duration,
+        now: Duration,
         mut take: impl FnMut(&Run, usize) -> bool,
     ) -> Option<Vec<Run>> {
-        let mut agents = Vec::from_iter(offers.iter().map(|it| &it.agent_id.value).enumerate());
+        let usable = offers
+            .iter()
+            .enumerate()
+            .filter(|(_, offer)| self.maintenance.allows(offer, self.launch.timeout, now));
+        let mut agents: Vec<_> = usable
+            .map(|(index, it)| (index, &it.agent_id.value))
+            .collect();
         agents.sort_by_key(|(_, agent)| self.agents.trust(agent));
         let (mut room, mut has_placed, mut left) = (self.room(tasks), false, None);
         for (offer, agent) in agents {

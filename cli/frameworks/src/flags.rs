@@ -61,7 +61,11 @@ pub(crate) const COMMON: &[Flag] = &[
         "The framework's name. By default that of the program. 'mesos-run' also\n\
          names its tasks after it.",
     ),
-    Flag::text("role", "Role whose resources to use.").default("*"),
+    Flag::text(
+        "role",
+        "Role whose resources to use. For a team's member, 'mesos-run' takes the team's.",
+    )
+    .default("*"),
     Flag::text(
         "user",
         "User that runs the tasks. Defaults to the current user.",
@@ -101,6 +105,8 @@ pub(crate) struct Common {
     pub(crate) authorization: Option<Authorization>,
     /// Address of the master, as it was given.
     pub(crate) master: String,
+    /// Whether the program is the driver of a detached batch, which no user watches.
+    pub(crate) is_detached: bool,
 }
 
 impl Common {
@@ -161,6 +167,7 @@ impl Common {
             authorization: login.authorization,
             listen: SocketAddr::new(ip, flags.get("port")?),
             master,
+            is_detached: false,
         })
     }
 }

@@ -5,20 +5,19 @@
 
 mod claims;
 mod events;
+mod labels;
 mod offers;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use actors::framework::needs_labels;
 use actors::scheduler_driver::{
     Acknowledgements, SchedulerActor as _, SchedulerConfig, SchedulerDriver,
 };
 use daemon::flags::Flags;
 use daemon::store::{Store, StoreError};
-use messages::v1::scheduler::call::UpdateFramework;
-use messages::v1::{AgentId, FrameworkId, FrameworkInfo, Labels, TaskId, TaskState, TaskStatus};
+use messages::v1::{AgentId, FrameworkId, TaskId, TaskState, TaskStatus};
 use model::Role;
 use model::task_state::TaskStateExt as _;
 use runtime::http::{Help, Request, Responder, Response};
@@ -30,7 +29,7 @@ use self::offers::Throttle;
 use crate::batch_log::Record;
 use crate::ended::Ended;
 use crate::journal::{Entry, Journal, State};
-use crate::plan::{Needs, Plan, Tally};
+use crate::plan::{Plan, Tally};
 use crate::shell;
 
 /// Interval for repeating the kill of an unwanted task, in case the master fails before it forwards
@@ -90,6 +89,8 @@ pub struct Framework<P: Plan> {
     /// Names of tasks for which the user was told that no offer has enough room.
     reported_waiting: BTreeSet<String>,
     is_connected: bool,
+    /// Whether it fails if no master accepts it within [`START_TIMEOUT`].
+    needs_master_at_start: bool,
     /// Whether the user was told of a failed subscription since the last successful one.
     has_reported_no_master: bool,
     /// Time since 1970 when the connection was last lost. Zero if it never was.
@@ -131,7 +132,7 @@ impl<P: Plan> Framework<P> {
             teardown,
         } = settings;
         scheduler.framework_info.id = state.id.clone().map(|value| FrameworkId { value });
-        scheduler.framework_info.labels = Some(labels(&state.plan));
+        scheduler.framework_info.labels = Some(state.labels());
         if P::IS_BATCH {
             scheduler.acknowledgements = Acknowledgements::Explicit;
         }
@@ -155,6 +156,7 @@ impl<P: Plan> Framework<P> {
             throttle: Throttle::default(),
             reported_waiting: BTreeSet::new(),
             is_connected: false,
+            needs_master_at_start: !P::RUNS_FOREVER,
             has_reported_no_master: false,
             master_flag: None,
             disconnected: Duration::ZERO,
@@ -173,6 +175,11 @@ impl<P: Plan> Framework<P> {
         if P::IS_BATCH {
             self.journal = journal;
         }
+    }
+
+    /// Lets the framework wait for its first master without a limit.
+    pub(crate) const fn wait_for_master(&mut self) {
+        self.needs_master_at_start = false;
     }
 
     /// Sets the `--master` that the commands in its warnings need.
@@ -231,20 +238,10 @@ impl<P: Plan> Framework<P> {
             return;
         }
         info!("applying the changed file");
-        let update = UpdateFramework {
-            framework_info: FrameworkInfo {
-                labels: Some(labels(&plan)),
-                ..self.driver.framework_info().clone()
-            },
-            ..UpdateFramework::default()
-        };
         if self.change(context, |state, _| state.plan = plan).is_none() {
             return;
         }
-        if let Err(error) = self.driver.update_framework(update) {
-            // The next subscription has the new information.
-            info!(%error, "can't update the framework's labels now");
-        }
+        self.publish_labels();
         self.proceed(context);
     }
 
@@ -350,7 +347,10 @@ impl<P: Plan> Framework<P> {
     }
 
     fn fail(&mut self, reason: String, context: &mut Context<'_, Self>) {
-        error!(reason, "the framework can't continue");
+        // The user of a batch would read the reason twice.
+        if !P::IS_BATCH {
+            error!(reason, "the framework can't continue");
+        }
         self.outcome = Err(reason);
         // Stop immediately. Otherwise, the driver would acknowledge an update that was not stored.
         self.unacknowledged.clear();
@@ -385,6 +385,7 @@ impl<P: Plan> Framework<P> {
     /// Removes the framework, which has no tasks left. Otherwise, the master would wait for its return.
     fn finish(&mut self, context: &mut Context<'_, Self>) {
         self.store_ends(context);
+        self.publish_labels();
         // Without a connection, the master removes it after the failover timeout.
         let _ = self.driver.teardown();
         self.forget(context);
@@ -451,7 +452,7 @@ impl<P: Plan> Framework<P> {
     fn check_start(&mut self, context: &mut Context<'_, Self>) {
         // A framework that was accepted before waits for a master to return.
         let was_accepted = self.is_connected || !self.disconnected.is_zero();
-        if !was_accepted && !P::RUNS_FOREVER {
+        if !was_accepted && self.needs_master_at_start {
             let seconds = START_TIMEOUT.as_secs();
             self.fail(
                 format!("no master accepted the framework within {seconds} seconds"),
@@ -465,12 +466,6 @@ impl<P: Plan> Framework<P> {
     fn status(&mut self, _: Request, responder: Responder, _: &mut Context<'_, Self>) {
         responder.answer(Response::json(&self.state));
     }
-}
-
-/// Returns labels with the resources that the plan's tasks need.
-fn labels<P: Plan>(plan: &P) -> Labels {
-    let needs: BTreeSet<_> = plan.needs().into_iter().map(Needs::text).collect();
-    needs_labels(needs.into_iter().map(str::to_owned))
 }
 
 impl<P: Plan> Actor for Framework<P> {
@@ -497,6 +492,7 @@ impl<P: Plan> Actor for Framework<P> {
         context.after(START_TIMEOUT, Self::check_start);
         if P::IS_BATCH {
             context.after(claims::CLAIM_INTERVAL, Self::claim_share);
+            context.after(labels::PROGRESS_INTERVAL, Self::publish_progress);
         }
         if !self.teardown {
             self.proceed(context);

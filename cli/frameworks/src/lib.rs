@@ -11,15 +11,18 @@
 //! framework that was killed continues after a restart. The plans for services and jobs wrap the
 //! scheduler's core, [`scheduler_core::Scheduler`], which makes their decisions (`workloads.rs`).
 
+mod batch;
 pub mod batch_log;
-mod collect;
+pub mod collect;
 pub mod commands;
+pub mod detached;
 mod ended;
 mod flags;
 mod former_paths;
 mod framework;
 pub mod jobs;
 mod journal;
+pub mod missing_file;
 mod plan;
 mod program;
 mod progress_bar;

@@ -5,9 +5,10 @@ use std::error::Error;
 use std::time::Duration;
 
 use daemon::flags::{Flag, Flags, Program};
-use messages::v1::{Offer, TaskInfo};
+use messages::v1::{self, Label, Offer, TaskInfo};
+use model::batch::Progress;
 use model::resources::advice;
-use model::{Resources, Role};
+use model::{AgentId, Resources, Role};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -119,6 +120,21 @@ pub trait Plan:
     /// Returns the resources that the tasks need, for `mesos why`.
     fn needs(&self) -> Vec<&Needs>;
 
+    /// Returns further labels of the framework. Those of a batch may change.
+    fn labels(&self, _tasks: &Tasks) -> Vec<Label> {
+        Vec::new()
+    }
+
+    /// Returns the agents on which room would be of no use.
+    fn unusable_agents(&self) -> BTreeSet<AgentId> {
+        BTreeSet::new()
+    }
+
+    /// Returns the task of a command that has failed, and has run in its sandbox.
+    fn failed_in_sandbox(&self) -> Option<v1::Task> {
+        None
+    }
+
     /// Returns the IDs of the tasks to kill.
     fn unwanted(&self, _tasks: &Tasks) -> Vec<String> {
         Vec::new()
@@ -180,6 +196,17 @@ pub struct Tally {
     pub failed: usize,
     /// Those with a task.
     pub running: usize,
+}
+
+impl Tally {
+    pub(crate) const fn progress(self) -> Progress {
+        Progress {
+            done: self.done.saturating_sub(self.failed),
+            running: self.running,
+            waiting: self.total.saturating_sub(self.done + self.running),
+            failed: self.failed,
+        }
+    }
 }
 
 /// A command to run as a task.

@@ -24,7 +24,7 @@ use crate::journal::{Journal, State};
 use crate::plan::{Needs, Plan};
 use crate::services::Services;
 use crate::tasks::Tasks;
-use crate::{progress_bar, suitable_agents};
+use crate::{batch, missing_file, progress_bar, suitable_agents};
 
 /// Exit status if a task of the framework has failed.
 const SOME_FAILED: u8 = 2;
@@ -39,11 +39,16 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the program of a plan.
 pub fn main<P: Plan>() -> ExitCode {
+    start::<P>(async |flags| run::<P>(flags, Common::read(P::PROGRAM.name, flags)?, |_| ()).await)
+}
+
+/// Loads the flags of a plan's program, and reports the error of `run`.
+fn start<P: Plan>(run: impl AsyncFnOnce(&Flags) -> Result<ExitCode, Box<dyn Error>>) -> ExitCode {
     let flags = match load_flags_with_help(&P::PROGRAM, P::help().as_deref()) {
         Ok(flags) => flags,
         Err(code) => return code,
     };
-    runtime::run(run::<P>(&flags)).unwrap_or_else(|error| {
+    runtime::run(run(&flags)).unwrap_or_else(|error| {
         let _ = writeln!(io::stderr(), "{error}");
         ExitCode::FAILURE
     })
@@ -52,7 +57,7 @@ pub fn main<P: Plan>() -> ExitCode {
 /// Runs `mesos-run`. Unlike a call of [`main`], these functions are compiled once, with this crate's settings.
 #[inline(never)]
 pub fn run_main() -> ExitCode {
-    main::<Commands>()
+    start::<Commands>(batch::run)
 }
 
 /// Runs `mesos-services`.
@@ -72,16 +77,20 @@ pub(crate) fn caution(text: &str) {
     let _ = writeln!(io::stderr(), "warning: {text}");
 }
 
-/// Runs the framework until its plan is complete, and reports.
-async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
-    let name = P::PROGRAM.name;
-    let common = Common::read(name, flags)?;
+/// Runs the framework until its plan is complete, and reports. `prepare` gets the plan before the flags apply.
+pub(crate) async fn run<P: Plan>(
+    flags: &Flags,
+    common: Common,
+    prepare: impl FnOnce(&mut P),
+) -> Result<ExitCode, Box<dyn Error>> {
+    let (name, is_detached) = (P::PROGRAM.name, common.is_detached);
     let is_quiet = flags.get::<Option<bool>>("quiet")?;
     let is_quiet = is_quiet.unwrap_or(!P::RUNS_FOREVER);
-    logging::to_stderr(match is_quiet {
-        true => Level::WARN,
-        false => Level::INFO,
-    })?;
+    match is_quiet {
+        true if P::IS_BATCH => logging::to_terminal(),
+        true => logging::to_stderr(Level::WARN),
+        false => logging::to_stderr(Level::INFO),
+    }?;
     log_warnings::<P>(flags);
     let is_teardown = common.settings.teardown;
     let has_state = common.state.is_some();
@@ -106,6 +115,7 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let (mut needs, mut commands) = (Vec::new(), 0);
     let update = |plan: &mut P| {
         if !is_teardown {
+            prepare(plan);
             plan.update(flags)?;
             commands = plan.tally(&Tasks::default()).map_or(1, |it| it.total);
             needs.extend(plan.needs().into_iter().cloned());
@@ -123,10 +133,20 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let role = common.settings.role.clone();
     let (mut framework, over) = Framework::new(common.settings, store, update)?;
     framework.set_journal(journal);
+    if is_detached {
+        framework.wait_for_master();
+    }
     framework.set_master_flag(flags.shown().remove("master"));
     let connect = || Cluster::new(&common.master, common.authorization.clone());
     let collection = destinations.collect(|| framework.watch_records(), commands, connect());
-    let progress = progress_bar::show(framework.watch_tally(), is_quiet);
+    let tallies = framework.watch_tally();
+    let progress = async {
+        if is_detached {
+            progress_bar::print_lines(tallies).await
+        } else {
+            progress_bar::show(tallies, is_quiet).await
+        }
+    };
     let is_asking = framework.watch_need_of_agents();
     let node = match needs_port {
         true => Node::start(NodeConfig::new(common.listen)).await?,
@@ -143,10 +163,11 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     tokio::pin!(over, reload);
     let (outcome, was_interrupted) = tokio::select! {
         outcome = &mut over => (outcome, false),
-        never = &mut reload => match never {},
+        never = &mut reload, if !is_detached => match never {},
         never = agents => match never {},
         never = progress => match never {},
-        () = interrupted() => {
+        // A driver dies of a signal. For its scheduler, an exit status would be the batch's result.
+        () = interrupted(), if !is_detached => {
             // Without a stored state, nothing could take the tasks over.
             framework.call(match has_state {
                 true => Framework::leave,
@@ -170,6 +191,11 @@ async fn run<P: Plan>(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
         return Ok(ExitCode::from(INTERRUPTED));
     }
     let succeeded = report(&state, &cluster).await?;
+    if let Some(task) = state.plan.failed_in_sandbox().filter(|_| !is_detached)
+        && let Some(hint) = missing_file::hint(&cluster, &task).await
+    {
+        let _ = io::stderr().write_all(hint.as_bytes());
+    }
     collected?;
     Ok(match succeeded {
         true => ExitCode::SUCCESS,

@@ -12,6 +12,9 @@ use crate::plan::Tally;
 /// Minimum time between two drawings.
 const DRAW_INTERVAL: Duration = Duration::from_millis(100);
 
+/// Minimum time between two lines of a detached batch.
+const LINE_INTERVAL: Duration = Duration::from_secs(10);
+
 /// Number of characters of the bar.
 const WIDTH: usize = 16;
 
@@ -49,6 +52,22 @@ pub(crate) async fn show(
         let text = format!("{NO_WRAP}{}{END_OF_LINE}{WRAP}", line(tally, rate));
         let _ = io::stderr().write_all(text.as_bytes());
         sleep(DRAW_INTERVAL).await;
+    }
+    std::future::pending().await
+}
+
+/// Prints a line whenever the progress has changed, for the page of a detached batch's job.
+pub(crate) async fn print_lines(mut tallies: watch::Receiver<Option<Tally>>) -> Infallible {
+    let mut printed = None;
+    while let Ok(Some(tally)) = tallies.wait_for(|it| *it != printed).await.map(|it| *it) {
+        let _ = writeln!(
+            io::stdout(),
+            "{:.0}  {}",
+            jiff::Timestamp::now(),
+            tally.progress()
+        );
+        printed = Some(tally);
+        sleep(LINE_INTERVAL).await;
     }
     std::future::pending().await
 }

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use client::cluster::{Cluster, ClusterError, DownloadError};
@@ -12,13 +12,16 @@ use futures_util::{StreamExt as _, stream};
 use messages::v1::Task;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::{Instant, sleep};
-use tracing::warn;
 
+use super::results::{self, Gaps, Pattern};
 use crate::batch_log::Record;
 use crate::program::caution;
 
 /// The files of a sandbox, which are also the extensions of their copies.
 const STREAMS: [&str; 2] = ["stdout", "stderr"];
+
+/// The extension of the folder with a command's results.
+const RESULTS: &str = "files";
 
 /// Maximum number of commands whose output is copied at the same time.
 const MAX_DOWNLOADS: usize = 8;
@@ -30,20 +33,28 @@ const LONG_LISTING: usize = 10_000;
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Maximum number of commands whose missing output gets a warning of its own.
+/// Maximum number of warnings about single commands.
 const MAX_WARNINGS: usize = 10;
 
-pub(super) struct Folder {
+/// The folder of `--output`.
+pub struct Folder {
     path: PathBuf,
+    /// The results to copy besides the output.
+    patterns: Vec<Pattern>,
+    warnings: Cell<usize>,
     /// Minimum number of digits in a file's name.
-    pub(super) digits: usize,
+    digits: usize,
     /// Time since when an agent's files can't be read, by its ID.
     outages: RefCell<BTreeMap<String, Instant>>,
 }
 
 impl Folder {
     /// Creates the folder, and checks that files can be written in it.
-    pub(super) fn open(path: PathBuf) -> Result<Self, String> {
+    ///
+    /// # Errors
+    ///
+    /// If they can't.
+    pub fn open(path: PathBuf, patterns: Vec<Pattern>) -> Result<Self, String> {
         let probe = path.join(format!(".{}.part", std::process::id()));
         let written = fs::create_dir_all(&path).and_then(|()| fs::write(&probe, "\n"));
         let checked = written.and(fs::remove_file(&probe));
@@ -52,9 +63,24 @@ impl Folder {
         let outages = RefCell::default();
         Ok(Self {
             path,
+            patterns,
+            warnings: Cell::new(0),
             digits: 0,
             outages,
         })
+    }
+
+    /// Gives the numbers in file names the leading zeros that sort a batch of this size.
+    pub fn keep_order(&mut self, commands: usize) {
+        self.digits = commands.to_string().len();
+    }
+
+    fn warn(&self, text: &str) {
+        match self.warnings.replace(self.warnings.get() + 1) {
+            ..MAX_WARNINGS => caution(text),
+            MAX_WARNINGS => caution("further warnings about single commands are left out"),
+            _ => {}
+        }
     }
 
     /// Warns of the output of another batch, or of a resumed one's under other names.
@@ -80,27 +106,33 @@ impl Folder {
     }
 
     /// Copies the output of each command that the folder lacks.
-    pub(super) async fn fetch_all(
+    ///
+    /// # Errors
+    ///
+    /// If some output is missing. The text ends with `advice` if another try may succeed.
+    pub async fn fetch_all(
         self,
         mut records: UnboundedReceiver<Record>,
-        cluster: Cluster,
+        cluster: &Cluster,
+        advice: &str,
     ) -> Result<(), String> {
-        let (folder, cluster, missing) = (&self, &cluster, &Cell::new(0));
+        let (folder, missing) = (&self, &Cell::new(0));
         let may_succeed_later = &Cell::new(false);
         let fetch = |record: Record| async move {
             if let Err(error) = folder.fetch(&record, cluster).await {
                 may_succeed_later.set(may_succeed_later.get() || record.run.is_some());
                 missing.set(missing.get() + 1);
-                if missing.get() <= MAX_WARNINGS {
-                    warn!("can't collect the output of {}: {error}", record.name);
-                }
+                folder.warn(&format!(
+                    "can't collect the output of {}: {error}",
+                    record.name
+                ));
             }
         };
         let records = stream::poll_fn(|context| records.poll_recv(context));
         records.for_each_concurrent(MAX_DOWNLOADS, fetch).await;
         let advice = match may_succeed_later.get() {
-            true => ". With --state, another run tries again",
-            false => "",
+            true => format!(". {advice}"),
+            false => String::new(),
         };
         match missing.get() {
             0 => Ok(()),
@@ -121,7 +153,8 @@ impl Folder {
         let ended = SystemTime::UNIX_EPOCH + ended;
         let copies = STREAMS.map(|stream| self.copy_of(&record.name, stream));
         let time_of = |path| fs::metadata(path).and_then(|it| it.modified()).ok();
-        if copies.iter().all(|copy| time_of(copy) == Some(ended)) {
+        let has_results = self.patterns.is_empty() || self.copy_of(&record.name, RESULTS).is_dir();
+        if has_results && copies.iter().all(|copy| time_of(copy) == Some(ended)) {
             return Ok(());
         }
         loop {
@@ -142,6 +175,7 @@ impl Folder {
         let mut outages = self.outages.borrow_mut();
         // An agent that has just restarted has yet to find its old sandboxes.
         (error.is_temporary() || error.is_missing_file())
+            && !error.is_removed()
             && outages
                 .entry(agent.to_owned())
                 .or_insert_with(Instant::now)
@@ -162,6 +196,11 @@ impl Folder {
             Err(error) if error.is_missing_file() && record.exit().is_none() => BTreeMap::new(),
             sizes => sizes?,
         };
+        // The results come first, since the time of the output's copies marks a command as collected.
+        if !self.patterns.is_empty() {
+            let sandbox = (!sizes.is_empty()).then_some(task);
+            self.copy_results(record, sandbox, cluster).await?;
+        }
         let mut removed = Vec::new();
         for stream in STREAMS {
             let part = self.copy_of(&record.name, &format!("{stream}.part"));
@@ -198,10 +237,46 @@ impl Folder {
         }
     }
 
+    /// Replaces the folder with a command's results, once the new one is complete. `task` is `None` without a sandbox.
+    async fn copy_results(
+        &self,
+        record: &Record,
+        task: Option<&Task>,
+        cluster: &Cluster,
+    ) -> Result<(), DownloadError> {
+        let name = &record.name;
+        let (part, whole) = (
+            self.copy_of(name, &format!("{RESULTS}.part")),
+            self.copy_of(name, RESULTS),
+        );
+        remove_folder(&part)?;
+        fs::create_dir(&part)?;
+        let gaps = match task {
+            Some(task) => results::copy(cluster, task, &self.patterns, &part).await,
+            None => Ok(Gaps::default()),
+        };
+        let gaps = gaps.inspect_err(|_| drop(remove_folder(&part)))?;
+        for pattern in gaps.unmatched.iter().filter(|_| record.finished) {
+            self.warn(&format!("{name} has left no '{pattern}' to collect"));
+        }
+        for path in gaps.skipped {
+            self.warn(&format!("{name}: leaving out {path:?}, which is a link or a special file, or has a name that is not UTF-8"));
+        }
+        remove_folder(&whole)?;
+        Ok(fs::rename(part, whole)?)
+    }
+
     fn copy_of(&self, name: &str, extension: &str) -> PathBuf {
         let (name, digits) = (name.replace('/', "_"), self.digits);
         let (prefix, number) = name.rsplit_once('-').unwrap_or(("", &name));
         self.path
             .join(format!("{prefix}-{number:0>digits$}.{extension}"))
+    }
+}
+
+fn remove_folder(path: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result,
     }
 }

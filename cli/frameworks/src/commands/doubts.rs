@@ -144,7 +144,7 @@ pub(super) fn about_program(script: &str) -> Option<String> {
         .next()
         .filter(|it| it.starts_with("./") && Path::new(it).is_file())?;
     Some(format!(
-        "{program} is in this folder, but commands start in an empty one. If the agents share this folder, give --workdir=."
+        "{program} is in this folder, but commands start in an empty one. Give --file={program}, or if the agents share this folder, --workdir=."
     ))
 }
 

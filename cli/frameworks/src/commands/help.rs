@@ -13,14 +13,17 @@ Usage: mesos run [FLAGS] 'SHELL COMMAND'
 
 /// The titles of the groups, and the names of their flags.
 const GROUPS: [(&str, &str); 7] = [
-    ("Many commands", "commands each_line array at_most"),
+    ("Many commands", "commands each_line array at_most detach"),
     ("Resources of each command", "cpus mem resources role"),
-    ("Surroundings", "env image workdir shell user"),
+    ("Surroundings", "file env image workdir shell user"),
     (
         "Failures",
         "attempts preemptible timeout max_failures state retry_failed teardown",
     ),
-    ("Output", "only_output output keep_order log name quiet"),
+    (
+        "Output",
+        "only_output output collect keep_order log name quiet",
+    ),
     ("The cluster", "master principal secret"),
     (
         "Rarely needed",
@@ -34,6 +37,7 @@ Examples:
   mesos run --only_output 'tar -c /etc/mesos' > settings.tar
   mesos run --each_line=list --workdir=. --output=out --keep_order 'wc -l {}'
   mesos run --array=1-1000 --state=batch.state --attempts=3 'simulate {}'
+  mesos run --detach --name=fit --array=1-1000 --file=fit.py --collect=fit.csv './fit.py {}'
 
 The exit status is 0 if all commands have finished, and 2 if one has not.
 ";

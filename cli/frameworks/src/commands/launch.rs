@@ -6,10 +6,11 @@ use std::time::Duration;
 use messages::v1::environment::Variable;
 use messages::v1::{DurationInfo, Environment, Label, TaskInfo, TaskState};
 use model::claims::make_preemptible;
-use model::image_container::any_container;
-use model::image_rules::ImageRules;
+use model::image_container::{any_container, mesos_container};
+use model::image_rules::{ImageRules, USER_LABEL};
 use model::sandbox::SHARE_EXECUTOR_LABEL;
 
+use super::Setup;
 use super::job::Job;
 use super::template::{DECIMAL_VARIABLE, INPUT_VARIABLE, PLACEHOLDER};
 use crate::ended::{Cause, Circumstances, Ended, exit_status};
@@ -32,6 +33,8 @@ pub(super) struct Launch {
     pub(super) template: Option<String>,
     /// The shell that runs the commands, unless that is `/bin/sh`.
     pub(super) shell: Option<String>,
+    /// Whether the commands get or leave files, by `--file` or `--collect`.
+    pub(super) uses_sandbox: bool,
     pub(super) env: BTreeMap<String, String>,
     pub(super) timeout: Option<Duration>,
     /// Whether the tasks ask to share executors.
@@ -50,12 +53,16 @@ impl Launch {
         };
         match workdir.map(shell::argument) {
             Some(workdir) => format!("cd {workdir} || exit {NO_WORKDIR}; {command}"),
+            None if !self.uses_sandbox => command,
+            None if self.image.is_some() => format!("cd \"$MESOS_SANDBOX\" || exit; {command}"),
+            // A shared executor starts this form without a shell.
+            None if is_one_call(&command) => format!("exec {command}"),
             None => command,
         }
     }
 
     /// Adds all settings to the task of the command with this number.
-    pub(super) fn complete(&self, task: &mut TaskInfo, number: usize, job: &Job) {
+    pub(super) fn complete(&self, task: &mut TaskInfo, number: usize, job: &Job, setup: &Setup) {
         let variable = |(name, value): (&str, &String)| Variable {
             name: name.to_owned(),
             value: Some(value.clone()),
@@ -79,6 +86,9 @@ impl Launch {
         command.environment = Some(Environment {
             variables: variables.map(variable).collect(),
         });
+        command
+            .uris
+            .extend(setup.upload.as_ref().map(|it| it.uri()));
         if let Some(words) = &self.arguments {
             let filled = words.iter().map(|word| match &job.input {
                 Some(input) => word.replace(PLACEHOLDER, input),
@@ -88,22 +98,44 @@ impl Launch {
             command.arguments = filled.collect();
         }
         if let Some(image) = &self.image {
-            task.container = Some(any_container(image));
+            if setup.is_confined {
+                task.container = Some(mesos_container(image));
+                add_label(task, USER_LABEL, "");
+            } else {
+                task.container = Some(any_container(image));
+            }
             ImageRules::Docker.mark(task);
         }
         task.max_completion_time = self.timeout.map(|time| DurationInfo {
             nanoseconds: time.as_nanos().try_into().unwrap_or(i64::MAX),
         });
         if self.shares_executors && job.may_share() {
-            task.labels.get_or_insert_default().labels.push(Label {
-                key: SHARE_EXECUTOR_LABEL.to_owned(),
-                value: Some("true".to_owned()),
-            });
+            add_label(task, SHARE_EXECUTOR_LABEL, "true");
         }
         if !self.forbids_preemption {
             make_preemptible(task);
         }
     }
+}
+
+pub(super) fn label(key: &str, value: &str) -> Label {
+    Label {
+        key: key.to_owned(),
+        value: Some(value.to_owned()),
+    }
+}
+
+fn add_label(task: &mut TaskInfo, key: &str, value: &str) {
+    task.labels
+        .get_or_insert_default()
+        .labels
+        .push(label(key, value));
+}
+
+/// Returns whether a shell command only starts a program of its folder.
+fn is_one_call(command: &str) -> bool {
+    let is_plain = |it: char| it.is_ascii_alphanumeric() || " /._+=,:@%\"${}-".contains(it);
+    command.starts_with("./") && command.chars().all(is_plain)
 }
 
 /// Returns an end and its cause in the light of the task's settings.

@@ -45,6 +45,24 @@ pub(super) const FLAGS: &[Flag] = &[
         "Run the command for each of these numbers, such as 1-100 or 0-90:10,95. {} in\n\
          the command stands for the number.",
     ),
+    Flag::path(
+        "file",
+        "File or folder of this computer to put into each command's folder. Can be\n\
+         repeated. Up to 256 MB together.",
+    )
+    .repeatable(),
+    Flag::text(
+        "collect",
+        "File or folder of each command to copy to NAME.files in --output. Can be\n\
+         repeated, and can have *, as in 'plots/*.png'.",
+    )
+    .repeatable(),
+    Flag::bool(
+        "detach",
+        "Hand the batch to the cluster, and return. Needs --name, by which `mesos status`,\n\
+         `logs`, `trigger`, `kill` and `remove` find it.",
+    )
+    .default("false"),
     Flag::text(
         "image",
         "Image in which to run the commands, with Docker if the agent has it. As with\n\
@@ -125,7 +143,7 @@ pub(super) const FLAGS: &[Flag] = &[
     Flag::bool(
         "share_executors",
         "Run many commands in one container, which is much faster for short ones. By\n\
-         default, for more than 100 commands.",
+         default, for more than 100 commands, or with --file.",
     ),
 ];
 
@@ -156,15 +174,17 @@ impl Commands {
         if let (None, Some(home)) = (&self.launch.image, home(flags.get("user")?)) {
             self.launch.env.insert("HOME".to_owned(), home);
         }
-        for text in flags.get_all::<String>("env")? {
-            self.launch.env.extend(parse_env(&text)?);
-        }
+        self.launch.env.extend(given_env(flags)?);
+        self.launch.uses_sandbox =
+            flags.is_given("file") || flags.is_given("collect") || self.setup.uses_sandbox;
         let workdir: Option<PathBuf> = flags.get("workdir")?;
         if workdir.is_some() && self.launch.image.is_some() {
             return Err("--workdir can't be used with --image, which has its own files".into());
         }
         self.workdir = workdir.as_deref().map(absolute).transpose()?;
         let mut shown = flags.shown();
+        // The hints of a detached batch are read on other computers.
+        shown.retain(|_, _| !self.is_detached());
         self.hints = Hints {
             master: shown.remove("master"),
             log: shown.remove("log"),
@@ -174,12 +194,18 @@ impl Commands {
 
     /// Reads the commands, and compares them with the stored ones.
     pub(super) fn read_commands(&mut self, flags: &Flags) -> Result<(), Box<dyn Error>> {
-        let retries_failed = flags.get("retry_failed")?;
+        let last_run = std::mem::replace(&mut self.job_run, self.setup.job_run);
+        let is_triggered = last_run
+            .zip(self.job_run)
+            .is_some_and(|(last, this)| last != this);
+        let retries_failed = is_triggered || flags.get("retry_failed")?;
         if retries_failed && !flags.is_given("state") {
             return Err("--retry_failed needs the --state of the earlier run".into());
         }
         let name: Option<String> = flags.get("name")?;
-        let prefix = name.unwrap_or_else(default_prefix);
+        // A task's ID can't have the slash of a group.
+        let own_name = name.as_ref().and_then(|it| it.rsplit('/').next());
+        let prefix = own_name.map_or_else(default_prefix, str::to_owned);
         if prefix != self.prefix && !self.inherited.is_empty() {
             let name = &self.prefix;
             return Err(format!("--state has running commands: give their --name={name}").into());
@@ -196,7 +222,8 @@ impl Commands {
         let outdated = pairs.filter(|(job, new)| job.has_finished() && job.command != new.command);
         let outdated = outdated.count();
         let shares: Option<bool> = flags.get("share_executors")?;
-        self.launch.shares_executors = jobs.len() > 1 && shares.unwrap_or(jobs.len() > LARGE_BATCH);
+        let is_worth_sharing = jobs.len() > LARGE_BATCH || self.setup.upload.is_some();
+        self.launch.shares_executors = jobs.len() > 1 && shares.unwrap_or(is_worth_sharing);
         self.set_jobs(jobs, retries_failed)?;
         if outdated > 0 {
             caution(&format!(
@@ -219,7 +246,9 @@ impl Commands {
                 return Err(USAGE.into());
             }
             let on_doubt = |doubt| caution(&format!("'{}': {doubt}", path.display()));
-            let commands = read(&path, |file| shell::parse(file, on_doubt))?;
+            let commands = read(&path, self.setup.input.as_deref(), |file| {
+                shell::parse(file, on_doubt)
+            })?;
             self.warn_of_scripts(&commands);
             return Ok(commands.into_iter().map(Job::new).collect());
         }
@@ -243,6 +272,9 @@ impl Commands {
                     "--shell needs a shell command, and not the image's or one after --".into(),
                 );
             }
+            (Some(_), None) if self.launch.uses_sandbox => caution(
+                "the image's program starts in the image's own folder. The files of --file and --collect are in /mnt/mesos/sandbox",
+            ),
             (Some(_), None) => {}
         }
         let (lines, array): (Option<PathBuf>, Option<String>) =
@@ -263,7 +295,9 @@ impl Commands {
                 )
                 .into());
             }
-            (Some(path), _) => read(&path, |file| input_lines(file, template.needs_number()))?,
+            (Some(path), _) => read(&path, self.setup.input.as_deref(), |file| {
+                input_lines(file, template.needs_number())
+            })?,
             (None, Some(array)) => numbers(&array)?,
         };
         if template.may_be_in_here_document() {
@@ -278,10 +312,11 @@ impl Commands {
 
     /// Warns of the first command that would hardly do what was meant.
     fn warn_of_scripts(&self, scripts: &[String]) {
-        let is_in_sandbox = self.workdir.is_none() && self.launch.image.is_none();
+        let is_in_empty_folder =
+            self.workdir.is_none() && self.launch.image.is_none() && !self.launch.uses_sandbox;
         let of_program = scripts
             .first()
-            .filter(|_| is_in_sandbox)
+            .filter(|_| is_in_empty_folder)
             .and_then(|it| doubts::about_program(it));
         let of_syntax = scripts.iter().find_map(|it| {
             doubts::about_script(
@@ -327,14 +362,15 @@ fn resources(flags: &Flags) -> Result<String, Box<dyn Error>> {
     Ok(format!("cpus:{cpus};mem:{mem}"))
 }
 
-/// Parses a file, or the standard input for `-`.
+/// Parses a file, or the standard input for `-`. Prefers its `copy`.
 fn read(
     path: &Path,
+    copy: Option<&Path>,
     parse: impl FnOnce(&TextFile) -> Result<Vec<String>, LineError>,
 ) -> Result<Vec<String>, String> {
-    let file = match path == Path::new("-") {
-        true => text_file::read_from(io::stdin()),
-        false => text_file::read(path),
+    let file = match copy {
+        None if path == Path::new("-") => text_file::read_from(io::stdin()),
+        _ => text_file::read(copy.unwrap_or(path)),
     };
     let parsed = file.and_then(|file| Ok(parse(&file)?));
     parsed.map_err(|error| format!("Can't read '{}': {error}", path.display()))
@@ -392,6 +428,15 @@ fn numbers(text: &str) -> Result<Vec<String>, String> {
         true => Err(format!("--array has more than {MAX_NUMBERS} numbers")),
         false => Ok(all),
     }
+}
+
+/// Returns the variables of `--env`.
+pub(crate) fn given_env(flags: &Flags) -> Result<BTreeMap<String, String>, Box<dyn Error>> {
+    let mut all = BTreeMap::new();
+    for text in flags.get_all::<String>("env")? {
+        all.extend(parse_env(&text)?);
+    }
+    Ok(all)
 }
 
 /// Parses `NAME=VALUE`, the `NAME` of a variable of this process, or a JSON object of names and values.

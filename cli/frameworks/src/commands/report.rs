@@ -28,6 +28,11 @@ impl Hints {
 }
 
 impl Commands {
+    /// Returns a command of `mesos` that finds this batch's cluster.
+    pub(crate) fn hint(&self, verb: &str, name: &str) -> String {
+        self.hints.command(verb, name)
+    }
+
     /// Returns a line for each command with its result, host and text. The failed ones come last, where
     /// a terminal still shows them.
     pub fn table(&self) -> String {
@@ -88,7 +93,7 @@ impl Commands {
             let command = self.hints.command("logs", &self.name(index));
             lines.push(format!("`{command}` shows the output of a command."));
         }
-        if total > REMEMBERED_TASKS && self.hints.log.is_none() {
+        if total > REMEMBERED_TASKS && self.hints.log.is_none() && !self.is_detached() {
             lines.push(format!(
                 "Without --log, that works only for the last {REMEMBERED_TASKS} commands. The output \
                  of the others is on their hosts: run `find WORK_DIR -name 'NAME.*'` there."

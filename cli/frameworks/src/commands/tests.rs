@@ -39,6 +39,14 @@ impl Batch {
 
     /// Continues a state as a new process does.
     fn resume(state: &State<Commands>, arguments: &[&str]) -> Result<Self, String> {
+        Self::resume_with(state, arguments, Setup::default())
+    }
+
+    fn resume_with(
+        state: &State<Commands>,
+        arguments: &[&str],
+        setup: Setup,
+    ) -> Result<Self, String> {
         let mut store = MemoryStore::default();
         state.save(&mut store).unwrap();
         let mut state = State::<Commands>::load(&store).unwrap();
@@ -47,6 +55,7 @@ impl Batch {
             panic!("invalid flags")
         };
         state.plan.resume(&state.tasks);
+        state.plan.set_up(setup);
         state.plan.update(&flags).map_err(|it| it.to_string())?;
         let now = Duration::from_secs(1000);
         Ok(Self { state, now })
@@ -54,11 +63,21 @@ impl Batch {
 
     /// Offers room for a number of commands on an agent. Returns the launched tasks.
     fn offer(&mut self, agent: &str, slots: u32) -> Vec<TaskInfo> {
+        self.offer_with(agent, slots, None)
+    }
+
+    fn offer_with(
+        &mut self,
+        agent: &str,
+        slots: u32,
+        unavailability: Option<v1::Unavailability>,
+    ) -> Vec<TaskInfo> {
         let free = Resources::parse(&format!("cpus:100;mem:{}", slots * 32), &Role::any());
         let offer = Offer {
             agent_id: AgentId {
                 value: agent.to_owned(),
             },
+            unavailability,
             hostname: agent.to_owned(),
             resources: free.unwrap().to_proto(),
             ..Offer::default()
@@ -435,4 +454,63 @@ fn the_first_format_is_read_and_a_later_one_is_refused() {
     store.save(later.as_bytes()).unwrap();
     let error = State::<Commands>::load(&store).unwrap_err().to_string();
     assert!(error.contains("its format is 3"), "{error}");
+}
+
+#[test]
+fn a_command_starts_only_where_its_timeout_misses_the_maintenance() {
+    let mut batch = Batch::start(&["--array=1-9", "--timeout=100s", "echo {}"]);
+    // It is the second 1000.
+    for (start, length, starts) in [
+        (1099, Some(1), false),
+        (1100, None, true),
+        (900, Some(101), false),
+        (900, Some(100), true),
+        (0, None, false),
+    ] {
+        const SECOND: i64 = 1_000_000_000;
+        let window = v1::Unavailability {
+            start: v1::TimeInfo {
+                nanoseconds: start * SECOND,
+            },
+            duration: length.map(|it| v1::DurationInfo {
+                nanoseconds: it * SECOND,
+            }),
+        };
+        assert_eq!(
+            batch.offer_with("a", 1, Some(window)).len(),
+            usize::from(starts),
+            "{start} {length:?}"
+        );
+        assert_eq!(batch.state.plan.unusable_agents().is_empty(), starts);
+    }
+}
+
+#[test]
+fn only_a_new_run_of_its_job_repeats_the_failures_of_a_detached_batch() {
+    let attempt = |state: &State<Commands>, run| {
+        let setup = Setup {
+            job_run: Some(run),
+            ..Setup::default()
+        };
+        Batch::resume_with(
+            state,
+            &["--state=s", "--name=shop/a", "--array=1-4", "echo {}"],
+            setup,
+        )
+        .unwrap()
+    };
+    let progress = |it: &Batch| it.state.plan.counts(&it.state.tasks).progress().to_string();
+    let mut first = attempt(&State::default(), 3);
+    let tasks = first.offer("a", 3);
+    assert_eq!(tasks[0].name, "a-1");
+    first.update(&tasks[..1], FINISHED);
+    first.update(&tasks[1..2], FAILED);
+    assert_eq!(
+        progress(&attempt(&first.state, 3)),
+        "1 done, 1 running, 1 waiting, 1 failed"
+    );
+    assert_eq!(
+        progress(&attempt(&first.state, 4)),
+        "1 done, 1 running, 2 waiting, 0 failed"
+    );
 }

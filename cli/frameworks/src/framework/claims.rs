@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::claims::{Claim, Claims};
+use model::claims::{AgentSet, Claim, Claims};
 use runtime::Context;
 
 use super::Framework;
@@ -23,6 +23,7 @@ impl<P: Plan> Framework<P> {
         let claims = waiting.next().map(|first| {
             let mut claim = Claim::new(self.role.clone(), first.needs.resources().quantities());
             claim.count += waiting.take(MAX_CLAIMED - 1).count() as u32;
+            claim.agents = AgentSet::Except(self.state.plan.unusable_agents());
             Claims::default().with("commands", claim)
         });
         self.driver.set_claims(claims.unwrap_or_default());

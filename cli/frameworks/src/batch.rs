@@ -1,0 +1,104 @@
+//! The program `mesos-run`: finds the user's team, uploads her files, and runs the batch here or in the cluster.
+
+use std::error::Error;
+use std::path::{self, Component, Path, PathBuf};
+use std::process::ExitCode;
+
+use client::cluster::Cluster;
+use daemon::flags::Flags;
+use model::{Role, teams};
+use scheduler_client::Scheduler;
+use scheduler_client::uploads::{self, Archive, Item};
+
+use crate::commands::{Commands, Setup};
+use crate::flags::Common;
+use crate::plan::Plan as _;
+use crate::{detached, program};
+
+pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
+    if detached::is_driver() {
+        return detached::drive().await;
+    }
+    let mut common = Common::read(Commands::PROGRAM.name, flags)?;
+    let archive = pack(flags)?;
+    let cluster = Cluster::new(&common.master, common.authorization.clone());
+    let own_team = choose_team(cluster.own_teams().await?, flags)?;
+    if let Some(team) = &own_team {
+        let info = &mut common.settings.scheduler.framework_info;
+        info.role = Some(teams::role(team));
+        info.user = (flags.get::<Option<String>>("user")?).unwrap_or_else(|| teams::user(team));
+        common.settings.role = Role::parse(&teams::role(team))?;
+    }
+    let scheduler = Scheduler::new(&cluster);
+    if flags.get("detach")? {
+        detached::submit(flags, &common, &scheduler, archive).await?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let mut setup = Setup {
+        is_confined: own_team.is_some(),
+        ..Setup::default()
+    };
+    let Some(archive) = archive else {
+        return program::run(flags, common, |it: &mut Commands| it.set_up(setup)).await;
+    };
+    let team = teams::of_role(common.settings.role.as_str());
+    let upload = uploads::send(&scheduler, team, &archive).await?;
+    setup.upload = Some(upload.clone());
+    tokio::select! {
+        result = program::run(flags, common, |it: &mut Commands| it.set_up(setup)) => result,
+        never = uploads::keep(&scheduler, &upload, &archive) => match never {},
+    }
+}
+
+/// Returns the one of the user's teams that the batch belongs to.
+fn choose_team(mut own: Vec<String>, flags: &Flags) -> Result<Option<String>, Box<dyn Error>> {
+    if flags.is_given("role") {
+        let role: String = flags.get("role")?;
+        return Ok(own.into_iter().find(|it| teams::role(it) == role));
+    }
+    let name = flags.get::<Option<String>>("name")?.unwrap_or_default();
+    let group = name.split_once('/').map(|it| it.0);
+    if let Some(team) = own.iter().find(|it| Some(it.as_str()) == group) {
+        return Ok(Some(team.clone()));
+    }
+    if let [first, _, ..] = &own[..] {
+        return Err(format!(
+            "You are in several teams: {}. Choose one, as by --role={} or --name={first}/NAME",
+            own.join(", "),
+            teams::role(first)
+        )
+        .into());
+    }
+    Ok(own.pop())
+}
+
+/// Packs the files of `--file`, if there are any.
+fn pack(flags: &Flags) -> Result<Option<Archive>, Box<dyn Error>> {
+    let paths: Vec<PathBuf> = flags.get_all("file")?;
+    if paths.is_empty() || flags.get("teardown")? {
+        return Ok(None);
+    }
+    if flags.is_given("workdir") {
+        return Err("Give either --file, which fills each command's sandbox, or --workdir".into());
+    }
+    if paths.iter().any(|it| it.as_os_str().is_empty()) {
+        return Err("--file is empty: give a file or a folder, or '.' for this one".into());
+    }
+    let item = |source: PathBuf| Item {
+        name: name_in_sandbox(&source),
+        source,
+    };
+    let items: Vec<_> = paths.into_iter().map(item).collect();
+    let archive = Archive::pack(&items).map_err(|error| format!("--file: {error}"))?;
+    Ok(Some(archive))
+}
+
+/// Keeps a path below the current folder, so that a command finds it as it would here. Any other keeps its last name.
+fn name_in_sandbox(source: &Path) -> PathBuf {
+    let is_downward = |it| matches!(it, Component::CurDir | Component::Normal(_));
+    if source.components().all(is_downward) {
+        return source.to_owned();
+    }
+    let whole = path::absolute(source).unwrap_or_default();
+    whole.file_name().unwrap_or(".".as_ref()).into()
+}
