@@ -12,6 +12,7 @@ use model::task_state::TaskStateExt as _;
 use task_names::{TaskName, shown};
 
 use crate::ask_agents;
+use crate::batches::results;
 use crate::suggest::did_you_mean;
 
 /// Maximum number of candidates that an error lists.
@@ -43,7 +44,7 @@ pub enum FindError {
 /// The arguments that identify a task.
 #[derive(Debug, Args)]
 pub struct TaskArguments {
-    /// A service, job or group, an instance such as shop/web@1a2b3c4d, or a task's name or ID.
+    /// A service, job, group or batch, an instance such as shop/web@1a2b3c4d, or a task's name or ID.
     pub task: String,
     /// Only tasks of this framework: its name, or the start or end of its ID.
     #[arg(long)]
@@ -109,7 +110,7 @@ impl TaskArguments {
         Ok(tasks)
     }
 
-    /// Finds the task among the result of [`Self::candidates`], or else among those of the agents.
+    /// Finds the task among the result of [`Self::candidates`], or else in the log of a detached batch, or at the agents.
     pub(crate) async fn find_among(
         &self,
         cluster: &Cluster,
@@ -118,6 +119,11 @@ impl TaskArguments {
         match task(&tasks, &self.task) {
             Err(FindError::None { .. }) => {}
             found => return Ok(found?.clone()),
+        }
+        if !self.has_framework()
+            && let Some(task) = results::command(cluster, &self.task).await?
+        {
+            return Ok(task);
         }
         let framework_id = self.framework_id(cluster).await?;
         let is_wanted = |it: &Task| {

@@ -3,6 +3,7 @@
 mod agent_name;
 mod arguments;
 mod ask_agents;
+mod batches;
 pub mod commands;
 pub mod execute;
 pub mod find;

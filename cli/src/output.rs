@@ -1,5 +1,6 @@
 //! Prints the results and messages of commands.
 
+pub(crate) mod batch;
 pub(crate) mod hints;
 pub(crate) mod status;
 

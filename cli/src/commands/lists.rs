@@ -16,6 +16,7 @@ use futures_util::future::join_all;
 use messages::v1::master::response::GetAgents;
 use messages::v1::{Task, TaskState};
 use model::Resources;
+use model::batch::Progress;
 use model::task_state::TaskStateExt as _;
 use runtime::{Node, World};
 use task_names::TaskName;
@@ -24,6 +25,7 @@ use zookeeper::election;
 use zookeeper::health::Candidate;
 
 use crate::agent_name;
+use crate::batches::{self, Batch};
 use crate::commands::backup::SESSION_TIMEOUT;
 use crate::commands::{connect, now};
 use crate::output::{note, print_json, print_text};
@@ -41,7 +43,7 @@ pub(crate) struct Json {
 /// Lists tasks, newest first.
 #[derive(Debug, Args)]
 pub(crate) struct Tasks {
-    /// Only tasks of this service, job, instance or group, or with this name.
+    /// Only tasks of this service, job, instance, group or batch, or with this name.
     name: Option<String>,
     /// Includes tasks that have ended.
     #[arg(short, long)]
@@ -60,9 +62,10 @@ pub(crate) struct Tasks {
 }
 
 impl Tasks {
-    fn has_name(&self, task: &Task) -> bool {
+    fn has_name(&self, task: &Task, batch: Option<&Batch>) -> bool {
         let id = &task.task_id.value;
         (self.name.as_ref()).is_none_or(|text| is_listed(text, id, &task.name, TaskName::of(task)))
+            || batch.and_then(Batch::framework_id) == Some(&task.framework_id.value)
     }
 
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
@@ -120,8 +123,20 @@ impl Tasks {
                 "No agent has the host name or ID '{host}'.{suggestion}"
             ));
         }
-        if let Some(text) = &self.name
-            && !find::all_tasks(&tasks).any(|it| self.has_name(it))
+        let batch = match &self.name {
+            Some(text) if batches::has_framework(&frameworks, text) => {
+                batches::find(cluster, text).await?
+            }
+            _ => None,
+        };
+        if let Some(batch) = &batch {
+            note(&format!(
+                "{} {}",
+                batch.name,
+                batch.summary(batch.progress())
+            ));
+        } else if let Some(text) = &self.name
+            && !find::all_tasks(&tasks).any(|it| self.has_name(it, None))
         {
             let suggestion = find::suggest_task(&tasks, text);
             note(&format!("No task belongs to '{text}'.{suggestion}"));
@@ -143,7 +158,7 @@ impl Tasks {
                 let state = self.state.as_ref();
                 let (by_host, agent) = (self.host.as_ref(), task.agent_id.value.as_str());
                 let by_framework = self.framework.as_ref();
-                self.has_name(task)
+                self.has_name(task, batch.as_ref())
                     && state.is_none_or(|state| state_word(task) == plain_state(state))
                     && by_host.is_none_or(|wanted| named.contains(agent) || agent == wanted)
                     && by_framework.is_none_or(|wanted| {
@@ -190,7 +205,16 @@ impl Tasks {
             hide_first: &["ID", "FRAMEWORK"],
             cut: &[],
         };
-        print_text(&narrowing.table(titles, &rows))
+        print_text(&narrowing.table(titles, &rows))?;
+        // Commands that wait have no tasks, so the table alone would hide most of a batch.
+        for info in frameworks.frameworks.iter().map(|it| &it.framework_info) {
+            if let Some(progress) =
+                Progress::of(info).filter(|it| it.total() > 1 && self.name.is_none())
+            {
+                note(&format!("The batch {} has {progress}.", info.name));
+            }
+        }
+        Ok(())
     }
 }
 

@@ -1,5 +1,6 @@
 //! `mesos logs`.
 
+mod batch;
 mod file;
 mod follow;
 mod output;
@@ -16,6 +17,7 @@ use task_names::{TaskName, shown};
 
 use self::file::SandboxFile;
 use self::output::{Closed, Output, Stream};
+use crate::batches;
 use crate::commands::batch_log;
 use crate::find::{self, TaskArguments};
 use crate::output::note;
@@ -32,7 +34,7 @@ const MISSING_OUTPUT: &str = "The output of some instances is missing.";
 pub(crate) struct Logs {
     #[command(flatten)]
     task: TaskArguments,
-    /// Keeps printing new output until the task or run ends. Follows a service through its restarts.
+    /// Keeps printing new output until the task, run or batch ends. Follows a service through its restarts.
     #[arg(short, long)]
     follow: bool,
     /// Prints the instance of a service that has ended last, or the task before the latest one.
@@ -50,6 +52,8 @@ pub(crate) struct Logs {
     /// Finds the task, by its name or number, in this log of `mesos run`.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["previous", "framework"])]
     log: Option<PathBuf>,
+    #[command(flatten)]
+    collection: batch::Collection,
 }
 
 impl Logs {
@@ -63,6 +67,7 @@ impl Logs {
             file: Some(file),
             lines: None,
             log: None,
+            collection: batch::Collection::default(),
         }
     }
 
@@ -78,7 +83,14 @@ impl Logs {
             let (_, task) = batch_log::find(log, &self.task.task)?;
             return self.print(cluster, &task, false, self.lines).await;
         }
-        let mut selected = match by_name::resolve(cluster, &self.task).await? {
+        let named = by_name::resolve(cluster, &self.task).await?;
+        let batch = batches::meant(cluster, &self.task, &named).await?;
+        if self.collection.is_wanted() {
+            return self.collection.run(cluster, batch, self.follow).await;
+        } else if let Some(batch) = batch.filter(|_| !self.previous) {
+            return batch::print(self, cluster, batch).await;
+        }
+        let mut selected = match named {
             Named::Workloads(selected) => selected,
             Named::Other(tasks) => {
                 let task = self.find_task(cluster, tasks).await?;

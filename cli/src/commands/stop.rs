@@ -14,6 +14,7 @@ use model::task_reason;
 use scheduler_core::spec::units::parse_duration;
 use task_names::TaskName;
 
+use crate::batches::{self, Batch};
 use crate::output::hints::quote;
 use crate::output::{note, print_text};
 use crate::scheduler::{Scheduler, by_name};
@@ -36,7 +37,11 @@ pub(crate) struct Kill {
 
 impl Kill {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        let task = by_name::task_to_kill(cluster, &self.task).await?;
+        let named = by_name::resolve(cluster, &self.task).await?;
+        if let Some(batch) = batches::meant(cluster, &self.task, &named).await? {
+            return self.cancel(cluster, batch).await;
+        }
+        let task = by_name::task_to_kill(cluster, &self.task, named).await?;
         if !find::is_active(&task) {
             let last = task.statuses.last().map(task_reason::describe);
             let last = last.unwrap_or_default();
@@ -91,6 +96,22 @@ impl Kill {
             ));
         }
         Ok(())
+    }
+
+    async fn cancel(&self, cluster: &Cluster, mut batch: Batch) -> Result<(), Box<dyn Error>> {
+        if self.grace_period.is_some() {
+            return Err("--grace-period is for one task, and not for a whole batch.".into());
+        } else if batch.is_over() && batch.registered().is_none() {
+            return Err(format!("'{}' has ended already.", batch.name).into());
+        }
+        batch.cancel(cluster).await?;
+        if batch.job.is_some() {
+            note(&format!(
+                "`mesos trigger {}` continues it.",
+                quote(&batch.name)
+            ));
+        }
+        print_text(&format!("Cancelled {}\n", batch.name))
     }
 
     async fn ask_scheduler(&self, cluster: &Cluster, task: &Task) -> Result<(), Box<dyn Error>> {

@@ -1,5 +1,6 @@
 //! `mesos why`.
 
+mod batch;
 mod offers;
 pub(super) mod task;
 mod workload;
@@ -14,6 +15,7 @@ use messages::v1::master::response::GetTasks;
 use self::offers::explain_framework;
 use self::task::explain_task;
 use crate::ask_agents::ended_tasks;
+use crate::batches::{self, results};
 use crate::commands::batch_log;
 use crate::find::{self, TaskArguments};
 use crate::output::{note, print_text};
@@ -27,7 +29,7 @@ const MAX_TASKS: usize = 5;
 /// Explains why a task failed, or why a framework gets no offers.
 #[derive(Debug, Args)]
 pub(crate) struct Why {
-    /// The name of a service, job, instance, group, task or framework, or the start or end of an ID.
+    /// The name of a service, job, instance, group, batch, task or framework, or the start or end of an ID.
     name: String,
     /// Finds the task, by its name or number, in this log of `mesos run`.
     #[arg(long, value_name = "FILE")]
@@ -42,11 +44,15 @@ impl Why {
             return print_text(&explain_task(cluster, &task).await?);
         }
         let owners = Owners::of(cluster, &self.name).await;
-        if !self.name.contains('@') && owners.workloads().next().is_some() {
+        if !self.name.contains('@') && owners.workloads().any(|(_, it)| it.batch.is_none()) {
             return print_text(&workload::explain_all(&owners).await);
         }
         let arguments = TaskArguments::named(self.name.clone());
-        let text = match by_name::resolve(cluster, &arguments).await? {
+        let named = by_name::resolve(cluster, &arguments).await?;
+        if let Some(batch) = batches::meant(cluster, &arguments, &named).await? {
+            return print_text(&batch::explain(cluster, batch).await?);
+        }
+        let text = match named {
             Named::Other(tasks) => self.explain_other(cluster, tasks).await?,
             Named::Workloads(selected) => {
                 let frameworks = cluster.frameworks().await?;
@@ -73,6 +79,9 @@ impl Why {
         if find::task(&tasks, &self.name).is_err()
             && find::framework(&frameworks, &self.name).is_err()
         {
+            if let Some(task) = results::command(cluster, &self.name).await? {
+                return explain_task(cluster, &task).await;
+            }
             tasks
                 .completed_tasks
                 .extend(ended_tasks(cluster).await?.tasks);

@@ -247,8 +247,9 @@ pub(crate) async fn one_task(
 pub(crate) async fn task_to_kill(
     cluster: &Cluster,
     arguments: &TaskArguments,
+    named: Named,
 ) -> Result<Task, Box<dyn Error>> {
-    let selected = match resolve(cluster, arguments).await? {
+    let selected = match named {
         Named::Workloads(selected) => selected,
         Named::Other(tasks) => return arguments.find_among(cluster, tasks).await,
     };

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::output::Output;
 use crate::find::is_active;
 use crate::output::note;
+use crate::scheduler::SchedulerError;
 
 /// Interval for asking for more output.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -145,9 +146,7 @@ pub(super) struct Outage {
 impl Outage {
     /// Returns the error, unless a failover or a restart can cause it and hasn't lasted too long.
     pub(super) fn tolerate(&mut self, error: Box<dyn Error>) -> Result<(), Box<dyn Error>> {
-        if !error.downcast_ref().is_some_and(ClusterError::is_temporary)
-            || self.since.is_some_and(|it| it.elapsed() > OUTAGE_TIMEOUT)
-        {
+        if !is_temporary(&*error) || self.since.is_some_and(|it| it.elapsed() > OUTAGE_TIMEOUT) {
             return Err(error);
         }
         if self.since.is_none() {
@@ -159,6 +158,17 @@ impl Outage {
             ));
         }
         Ok(())
+    }
+}
+
+fn is_temporary(error: &(dyn Error + 'static)) -> bool {
+    match error.downcast_ref() {
+        Some(SchedulerError::Master(error)) => error.is_temporary(),
+        Some(SchedulerError::Refused { status, .. }) => *status >= 500,
+        Some(SchedulerError::Unauthenticated(_)) => false,
+        // A new master lists the scheduler only after a while.
+        Some(_) => true,
+        None => error.downcast_ref().is_some_and(ClusterError::is_temporary),
     }
 }
 

@@ -24,7 +24,7 @@ const ADVICE: [(&str, &str); 3] = [
     (
         "exited with status 127",
         "Status 127 means that a program was not found. A task starts in an empty folder on its agent: install the \
-         program there, or bring it along by `files`, `fetch` or an image.\n",
+         program there, or bring it along by `files`, `fetch` or an image, or by --file of `mesos run`.\n",
     ),
     (
         "exited with status 0",

@@ -82,7 +82,7 @@ async fn explain_further(
 }
 
 /// Returns the reasons of a workload's waits, and its last failure. Each part follows an empty line.
-async fn causes(scheduler: &Scheduler<'_>, status: &Status) -> String {
+pub(super) async fn causes(scheduler: &Scheduler<'_>, status: &Status) -> String {
     let (cluster, mut text) = (scheduler.cluster, String::new());
     if !status.reasons.is_empty() {
         let _ = writeln!(text, "\n{}", polish(&status.reasons.join("\n")));

@@ -4,14 +4,17 @@ use std::error::Error;
 
 use bytes::Bytes;
 use clap::Args;
+use frameworks::detached;
 use http::Method;
 use scheduler_core::{Name, Version};
 use scheduler_formats::status::{Receipt, RunInputs};
 use tokio::time::sleep;
 
 use super::rollout::Watch;
+use super::secret;
 use super::sources::assignment;
 use super::subject::{Subject, whole};
+use crate::batches;
 use crate::commands::operator::POLL_INTERVAL;
 use crate::output::hints::quote;
 use crate::output::status::{headline, overview};
@@ -62,7 +65,7 @@ pub(crate) struct Rollback {
 
 #[derive(Debug, Args)]
 pub(crate) struct Remove {
-    /// The service, job or group.
+    /// The service, job, detached batch or group.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// Confirms that the data in its persistent volumes is destroyed.
@@ -81,7 +84,7 @@ pub(crate) struct Abandon {
 
 #[derive(Debug, Args)]
 pub(crate) struct Trigger {
-    /// The job.
+    /// The job. A detached batch then runs the commands that have failed, or have not run.
     #[arg(value_parser = whole)]
     pub(super) name: Name,
     /// Returns once the run is due.
@@ -162,7 +165,8 @@ impl Rollback {
 
 impl Remove {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let (route, all) = match scheduler.select(&self.name).await? {
+        let name = &batches::whole_name(scheduler, &self.name).await?;
+        let (route, all) = match scheduler.select(name).await? {
             Selection::One(status) => ("workloads", vec![*status]),
             Selection::Group(members) => ("groups", members),
         };
@@ -182,8 +186,15 @@ impl Remove {
             }
             return Err(message.into());
         }
-        let path = format!("{route}/{}?force=true", self.name);
+        let path = format!("{route}/{name}?force=true");
         let receipt: Receipt = scheduler.call(Method::DELETE, &path, Bytes::new()).await?;
+        if all.iter().any(|it| it.batch.is_some()) {
+            let batches = batches::list(&scheduler.cluster.frameworks().await?, &all);
+            for batch in batches.iter().filter(|it| it.job.is_some()) {
+                batch.tear_down(scheduler.cluster).await?;
+                secret::remove_all(scheduler, &detached::secret_prefix(&batch.name)).await?;
+            }
+        }
         self.watch.follow(scheduler, receipt.deployment).await?;
         (all.iter()).try_for_each(|it| print_text(&format!("Removed {}\n", it.name)))
     }
@@ -199,11 +210,17 @@ impl Abandon {
 
 impl Trigger {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let name = &self.name;
+        let name = &batches::whole_name(scheduler, &self.name).await?;
         let inputs = RunInputs {
             arguments: self.arguments.clone(),
             env: self.env.iter().cloned().collect(),
         };
+        let has_inputs = !self.arguments.is_empty() || !self.env.is_empty();
+        if has_inputs && scheduler.status(name).await?.batch.is_some() {
+            return Err(
+                "A batch keeps its command and its variables. For others, start a new one.".into(),
+            );
+        }
         let body = serde_json::to_vec(&inputs)?.into();
         let receipt: Receipt = scheduler
             .call(Method::POST, &format!("trigger/{name}"), body)

@@ -28,7 +28,7 @@ use crate::scheduler::{Scheduler, owners};
 pub(super) enum Command {
     /// Creates or changes the services and jobs in files.
     Deploy(deploy::Deploy),
-    /// Lists services and jobs, or shows one, or those of a group.
+    /// Lists services, jobs and batches, or shows one, or those of a group.
     Status(status::Show),
     /// Prints a service, job or group as a file for `mesos deploy`.
     Show(versions::Show),
@@ -46,7 +46,7 @@ pub(super) enum Command {
     Promote(change::Promote),
     /// Returns a service, job or group to an earlier version.
     Rollback(change::Rollback),
-    /// Removes a service, a job or a group, and kills its tasks.
+    /// Removes a service, job, batch or group, and kills its tasks.
     Remove(change::Remove),
     /// Replaces instances whose agents are away. Deletes no data.
     Abandon(change::Abandon),

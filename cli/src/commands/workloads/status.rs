@@ -3,19 +3,21 @@
 use std::error::Error;
 
 use clap::Args;
+use client::cluster::Cluster;
 use scheduler_core::Name;
 use scheduler_formats::status::Status;
 
-use crate::output::status::{details, overview, row};
-use crate::output::{note, print_hint, print_text};
+use crate::batches::{self, Batch};
+use crate::output::status::{details, row};
+use crate::output::{batch, note, print_hint, print_text};
 use crate::scheduler::owners::{candidates, workload_of};
 use crate::scheduler::volumes::resolve_folders;
-use crate::scheduler::{Scheduler, Selection};
+use crate::scheduler::{Scheduler, SchedulerError, Selection};
 use crate::table::table;
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {
-    /// A service, a job, an instance of one, or a group. Without one, lists all.
+    /// A service, a job, an instance of one, a group, or a batch. Without one, lists all.
     #[arg(value_parser = workload_of)]
     name: Option<Name>,
     /// Prints JSON.
@@ -27,12 +29,16 @@ impl Show {
     pub(super) async fn run(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
         match &candidates(scheduler.cluster).await?[..] {
             [] | [_] => self.show(scheduler).await,
-            several => self.show_all(several).await,
+            several => self.show_all(scheduler.cluster, several).await,
         }
     }
 
     /// Lists the workloads of several schedulers, or shows the only one with the name.
-    async fn show_all(&self, schedulers: &[Scheduler<'_>]) -> Result<(), Box<dyn Error>> {
+    async fn show_all(
+        &self,
+        cluster: &Cluster,
+        schedulers: &[Scheduler<'_>],
+    ) -> Result<(), Box<dyn Error>> {
         let (mut all, mut is_complete) = (Vec::new(), true);
         for scheduler in schedulers {
             match scheduler.get::<Vec<Status>>("workloads").await {
@@ -48,7 +54,15 @@ impl Show {
             let exact = Vec::from_iter(all.iter().filter(|(_, it)| it.name == name.as_str()));
             match exact[..] {
                 [(scheduler, _)] => return self.show(scheduler).await,
-                _ if all.is_empty() => return Err(format!("No scheduler has '{name}'.").into()),
+                _ if all.is_empty() => {
+                    let found = batches::find(cluster, name.as_str()).await?;
+                    return self
+                        .show_batch(
+                            cluster,
+                            found.ok_or_else(|| format!("No scheduler has '{name}'."))?,
+                        )
+                        .await;
+                }
                 _ => {}
             }
         }
@@ -70,27 +84,56 @@ impl Show {
     }
 
     async fn show(&self, scheduler: &Scheduler<'_>) -> Result<(), Box<dyn Error>> {
-        let all = match &self.name {
-            None => scheduler.get("workloads").await?,
-            Some(name) => match scheduler.select(name).await? {
-                Selection::Group(members) => members,
-                Selection::One(mut status) => {
-                    resolve_folders(scheduler.cluster, &mut status.volumes).await;
-                    return print_text(&match self.json {
-                        true => format!("{:#}\n", serde_json::json!(status)),
-                        false => details(&status),
-                    });
-                }
-            },
+        let cluster = scheduler.cluster;
+        let Some(name) = &self.name else {
+            return self.list(cluster, scheduler.get("workloads").await?).await;
         };
-        print_text(&match all {
-            all if self.json => format!("{:#}\n", serde_json::json!(all)),
-            all if all.is_empty() => {
-                return print_hint(
-                    "There are no services or jobs. `mesos deploy FILE` creates them.\n",
-                );
+        match scheduler.select(name).await {
+            Ok(Selection::Group(members)) => self.list(cluster, members).await,
+            Ok(Selection::One(mut status)) if status.batch.is_none() => {
+                resolve_folders(cluster, &mut status.volumes).await;
+                print_text(&match self.json {
+                    true => format!("{:#}\n", serde_json::json!(status)),
+                    false => details(&status),
+                })
             }
-            all => overview(all),
-        })
+            Err(error @ SchedulerError::Master(_)) => Err(error.into()),
+            selected => match batches::find(cluster, name.as_str()).await? {
+                Some(batch) => self.show_batch(cluster, batch).await,
+                None => Err(selected.map_or_else(Into::into, |_| "It was just removed.".into())),
+            },
+        }
+    }
+
+    async fn show_batch(&self, cluster: &Cluster, mut batch: Batch) -> Result<(), Box<dyn Error>> {
+        let outcome = batch.outcome(cluster).await?;
+        if !self.json {
+            return print_text(&batch::details(&batch, &outcome));
+        }
+        let failed: Vec<_> = outcome.failures.iter().map(|it| &it.name).collect();
+        let json = serde_json::json!({
+            "name": batch.name, "is_over": batch.is_over(), "progress": outcome.progress, "failed": failed, "job": batch.job,
+        });
+        print_text(&format!("{json:#}\n"))
+    }
+
+    async fn list(&self, cluster: &Cluster, all: Vec<Status>) -> Result<(), Box<dyn Error>> {
+        if self.json {
+            return print_text(&format!("{:#}\n", serde_json::json!(all)));
+        }
+        // With the scheduler's URL, this command needs no master.
+        let mut batches = batches::list(&cluster.frameworks().await.unwrap_or_default(), &all);
+        batches.retain(|it| it.job.is_some() || (self.name.is_none() && !it.is_over()));
+        let others = all.into_iter().filter(|it| it.batch.is_none());
+        let rows: Vec<_> = others
+            .map(row)
+            .chain(batches.iter().map(batch::row))
+            .collect();
+        if rows.is_empty() {
+            return print_hint(
+                "There are no services or jobs. `mesos deploy FILE` creates them.\n",
+            );
+        }
+        print_text(&table(["NAME", "KIND", "STATE"], &rows))
     }
 }

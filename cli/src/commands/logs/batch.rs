@@ -1,0 +1,191 @@
+//! Prints or collects the output of a batch's commands.
+
+use std::collections::HashSet;
+use std::error::Error;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use client::cluster::Cluster;
+use frameworks::batch_log::Record;
+use frameworks::collect::{Folder, Pattern};
+use frameworks::detached::Description;
+use messages::v1::{Task, TaskState};
+use tokio::sync::mpsc::unbounded_channel;
+use tokio::time::sleep;
+
+use super::file::Outage;
+use super::{Logs, MAX_MERGED};
+use crate::batches::Batch;
+use crate::batches::results::LogReader;
+use crate::find::is_active;
+use crate::output::note;
+
+/// Interval for asking for further results.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The flags that copy a batch's output to a folder.
+#[derive(Debug, Default, Args)]
+pub(super) struct Collection {
+    /// Copies the output and the results of a detached batch to this folder. Skips what is there already.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["previous", "stderr", "file", "lines", "log"])]
+    output: Option<PathBuf>,
+    /// Copies this file or folder of each command, besides those that `mesos run --collect` has named.
+    #[arg(long, value_name = "PATH", requires = "output")]
+    collect: Vec<Pattern>,
+    /// Gives the numbers in --output leading zeros.
+    #[arg(long, alias = "keep_order", requires = "output")]
+    keep_order: bool,
+}
+
+/// Reads the results of a batch once, or until the batch is over.
+struct Watch<'a> {
+    cluster: &'a Cluster,
+    batch: Batch,
+    log: LogReader,
+    follow: bool,
+    has_read: bool,
+}
+
+impl<'a> Watch<'a> {
+    fn new(cluster: &'a Cluster, batch: Batch, follow: bool) -> Self {
+        Self {
+            cluster,
+            batch,
+            log: LogReader::default(),
+            follow,
+            has_read: false,
+        }
+    }
+
+    /// Returns the new records, or `None` at the end. An attached batch has no records.
+    async fn next(&mut self) -> Result<Option<Vec<Record>>, Box<dyn Error>> {
+        if self.has_read && (!self.follow || self.batch.is_over()) {
+            return Ok(None);
+        }
+        let mut outage = Outage::default();
+        loop {
+            if std::mem::replace(&mut self.has_read, true) {
+                sleep(POLL_INTERVAL).await;
+            }
+            match self.log.read(self.cluster, &mut self.batch).await {
+                Err(error) if self.follow => outage.tolerate(error)?,
+                records => return records.map(Some),
+            }
+        }
+    }
+
+    async fn note_progress(&mut self) -> Result<(), Box<dyn Error>> {
+        let progress = self.batch.outcome(self.cluster).await?.progress;
+        note(&format!(
+            "{} {}",
+            self.batch.name,
+            self.batch.summary(progress)
+        ));
+        Ok(())
+    }
+}
+
+impl Collection {
+    pub(super) const fn is_wanted(&self) -> bool {
+        self.output.is_some()
+    }
+
+    pub(super) async fn run(
+        &self,
+        cluster: &Cluster,
+        batch: Option<Batch>,
+        follow: bool,
+    ) -> Result<(), Box<dyn Error>> {
+        let (Some(path), Some(batch)) = (&self.output, batch.filter(|it| it.job.is_some())) else {
+            return Err("--output needs the name of a detached batch. `mesos status` lists them. For another batch, give it to `mesos run`".into());
+        };
+        let mut watch = Watch::new(cluster, batch, follow);
+        // Only a driver that has a result is sure to have its description.
+        let (first, driver) = loop {
+            match (watch.next().await?, &watch.log.driver) {
+                (None, _) => return watch.note_progress().await,
+                (Some(records), Some(driver)) if !records.is_empty() => {
+                    break (records, driver.clone());
+                }
+                _ => {}
+            }
+        };
+        let mut patterns = self.collect.clone();
+        for text in Description::download(cluster, &driver).await?.collect {
+            patterns.push(text.parse()?);
+        }
+        let mut folder = Folder::open(path.clone(), patterns)?;
+        if self.keep_order {
+            folder.keep_order(watch.batch.total());
+        }
+        let (sender, receiver) = unbounded_channel();
+        let read = async {
+            let (sender, mut next) = (sender, Some(first));
+            while let Some(records) = next {
+                records.into_iter().for_each(|it| drop(sender.send(it)));
+                next = watch.next().await?;
+            }
+            Ok::<_, Box<dyn Error>>(())
+        };
+        let (read, fetched) = tokio::join!(
+            read,
+            folder.fetch_all(receiver, cluster, "The same command tries again")
+        );
+        read?;
+        watch.note_progress().await?;
+        Ok(fetched?)
+    }
+}
+
+/// Prints the output of one command after another. While following several, each appears when it has ended.
+pub(super) async fn print(
+    logs: &Logs,
+    cluster: &Cluster,
+    batch: Batch,
+) -> Result<(), Box<dyn Error>> {
+    let (is_detached, is_single) = (batch.job.is_some(), batch.total() == 1);
+    let shows_running = is_single || !logs.follow;
+    let is_shown = |task: &Task| {
+        if is_active(task) {
+            shows_running && task.state() == TaskState::TaskRunning
+        } else {
+            !is_detached
+        }
+    };
+    let mut watch = Watch::new(cluster, batch, logs.follow);
+    let (mut printed, mut is_complete) = (HashSet::new(), true);
+    while let Some(records) = watch.next().await? {
+        let mut tasks: Vec<_> = records.iter().filter_map(Record::task).collect();
+        if shows_running || !is_detached {
+            tasks.extend(
+                watch
+                    .batch
+                    .tasks(cluster)
+                    .await?
+                    .into_iter()
+                    .filter(is_shown),
+            );
+        }
+        tasks.retain(|it| printed.insert(it.task_id.value.clone()));
+        tasks.sort_by(|a, b| (a.name.len(), &a.name).cmp(&(b.name.len(), &b.name)));
+        if tasks.len() > MAX_MERGED && !logs.follow {
+            note(&format!(
+                "Showing the last {MAX_MERGED} of {} commands. --follow shows all.",
+                tasks.len()
+            ));
+            tasks.drain(..tasks.len() - MAX_MERGED);
+        }
+        for task in &tasks {
+            is_complete &= logs
+                .print_or_note(cluster, task, !is_single, logs.lines)
+                .await?;
+        }
+    }
+    watch.note_progress().await?;
+    if is_complete {
+        Ok(())
+    } else {
+        Err("The output of some commands is missing.".into())
+    }
+}

@@ -1,0 +1,31 @@
+//! Explains why the commands of a batch fail or wait.
+
+use std::error::Error;
+
+use client::cluster::Cluster;
+use frameworks::missing_file;
+
+use super::offers::explain_offers;
+use super::task::explain_task;
+use super::workload::causes;
+use crate::batches::Batch;
+use crate::output::batch::details;
+use crate::scheduler::owners::owner;
+
+pub(super) async fn explain(cluster: &Cluster, mut batch: Batch) -> Result<String, Box<dyn Error>> {
+    let outcome = batch.outcome(cluster).await?;
+    let mut text = details(&batch, &outcome);
+    if let Some(task) = outcome.failures.first() {
+        text += &format!("\n{}", explain_task(cluster, task).await?);
+        text.extend(missing_file::hint(cluster, task).await);
+    }
+    if outcome.progress.is_some_and(|it| it.waiting == 0) {
+        return Ok(text);
+    }
+    if let Some(framework) = batch.registered().filter(|it| it.connected) {
+        text += &explain_offers(cluster, framework, &cluster.frameworks().await?, None).await?;
+    } else if let Some(job) = &batch.job {
+        text += &causes(&owner(cluster, &job.name.parse()?, false).await?, job).await;
+    }
+    Ok(text)
+}
