@@ -1,7 +1,14 @@
 //! The table of frameworks.
 
+use std::ops::Deref;
+
+use askama::Template;
+use model::batch::Progress;
+
+use crate::FrameworkView;
 use crate::cell::Cell;
 use crate::format::{amount, megabytes};
+use crate::pages::since;
 use crate::table::{Column, Frame, Key, Listing, Query, Table, any_contains};
 use crate::tasks::or_id;
 
@@ -30,6 +37,43 @@ pub struct FrameworkRow {
     pub registered: f64,
 }
 
+/// A framework in the list, which may be a batch.
+#[derive(Debug, Clone)]
+pub struct ListedFramework {
+    /// All that the list shows of any framework.
+    pub row: FrameworkRow,
+    /// The numbers of a batch's commands.
+    pub progress: Option<Progress>,
+}
+
+/// The page of a batch.
+#[derive(Debug, Clone, Template)]
+#[template(path = "batch.html")]
+pub struct BatchView {
+    /// All that the page of any framework shows.
+    pub framework: FrameworkView,
+    /// The numbers of its commands.
+    pub progress: Progress,
+}
+
+impl From<FrameworkRow> for ListedFramework {
+    fn from(row: FrameworkRow) -> Self {
+        Self {
+            row,
+            progress: None,
+        }
+    }
+}
+
+/// The template extends that of a framework, and so reads its fields.
+impl Deref for BatchView {
+    type Target = FrameworkView;
+
+    fn deref(&self) -> &FrameworkView {
+        &self.framework
+    }
+}
+
 /// Returns whether a framework says that it is a `mesos-scheduler`, whatever its name is.
 pub fn is_scheduler(framework: &messages::v1::FrameworkInfo) -> bool {
     let mut labels = framework.labels.iter().flat_map(|it| &it.labels);
@@ -47,11 +91,11 @@ impl FrameworkRow {
 
 /// Returns the part of a table of frameworks that a query asks for.
 pub fn framework_table(
-    frameworks: impl Iterator<Item = FrameworkRow>,
+    frameworks: impl Iterator<Item = impl Into<ListedFramework>>,
     query: &Query,
     frame: &Frame<'_>,
 ) -> Table {
-    listing().table(frameworks, query, frame)
+    listing().table(frameworks.map(Into::into), query, frame)
 }
 
 /// Returns the same for schedulers, whose names lead to their own pages.
@@ -64,86 +108,97 @@ pub fn scheduler_table(
     listing.noun = "schedulers";
     if let Some(name) = listing.columns.first_mut() {
         name.title = "Scheduler";
-        name.cell = |it, _| Cell::link(or_id(&it.name, &it.id), it.link().map(str::to_owned));
+        name.cell = |it, _| {
+            Cell::link(
+                or_id(&it.row.name, &it.row.id),
+                it.row.link().map(str::to_owned),
+            )
+        };
     }
-    listing.table(schedulers, query, frame)
+    listing.table(schedulers.map(Into::into), query, frame)
 }
 
-fn listing() -> Listing<FrameworkRow> {
+fn listing() -> Listing<ListedFramework> {
     Listing {
         noun: "frameworks",
         columns: columns(),
         default_sort: "tasks",
-        state: |it| it.state,
+        state: |it| it.row.state,
         groups: &[("registered", |state| state != "completed")],
-        is_found: |it, search| any_contains(&[&it.id, &it.name], search),
+        is_found: |it, search| any_contains(&[&it.row.id, &it.row.name], search),
     }
 }
 
-fn columns() -> Vec<Column<FrameworkRow>> {
+fn columns() -> Vec<Column<ListedFramework>> {
     vec![
         Column {
             name: "name",
             title: "Framework",
             class: "name",
-            key: |it| Key::Text(&it.name),
+            key: |it| Key::Text(&it.row.name),
             cell: |it, frame| Cell {
-                tooltip: it.id.clone(),
-                external: it.link().map(str::to_owned),
-                ..Cell::link(or_id(&it.name, &it.id), frame.link("framework", &[&it.id]))
+                tooltip: it.row.id.clone(),
+                external: it.row.link().map(str::to_owned),
+                ..Cell::link(
+                    or_id(&it.row.name, &it.row.id),
+                    frame.link("framework", &[&it.row.id]),
+                )
             },
         },
         Column {
             name: "state",
             title: "State",
             class: "",
-            key: |it| Key::Text(it.state),
-            cell: |it, _| Cell::state(it.state),
+            key: |it| Key::Text(it.row.state),
+            cell: |it, _| match it.progress {
+                Some(progress) => Cell::state(it.row.state).with_note(progress),
+                None => Cell::state(it.row.state),
+            },
         },
         Column {
             name: "user",
             title: "User",
             class: "name extra",
-            key: |it| Key::Text(&it.user),
-            cell: |it, _| Cell::text(&it.user),
+            key: |it| Key::Text(&it.row.user),
+            cell: |it, _| Cell::text(&it.row.user),
         },
         Column {
             name: "roles",
             title: "Roles",
             class: "name extra",
-            key: |it| Key::Text(&it.roles),
-            cell: |it, _| Cell::text(&it.roles),
+            key: |it| Key::Text(&it.row.roles),
+            cell: |it, _| Cell::text(&it.row.roles),
         },
         Column {
             name: "tasks",
             title: "Tasks",
             class: "n",
-            key: |it| Key::Number(Some(it.tasks as f64)),
+            key: |it| Key::Number(Some(it.row.tasks as f64)),
             cell: |it, frame| {
-                let page = frame.link("framework", &[&it.id]);
-                Cell::link(it.tasks, page.map(|page| page + "?state=active#tasks"))
+                let page = frame.link("framework", &[&it.row.id]);
+                Cell::link(it.row.tasks, page.map(|page| page + "?state=active#tasks"))
             },
         },
         Column {
             name: "cpu",
             title: "CPUs allocated",
             class: "n extra",
-            key: |it| Key::Number(Some(it.cpus)),
-            cell: |it, _| Cell::text(amount(it.cpus)),
+            key: |it| Key::Number(Some(it.row.cpus)),
+            cell: |it, _| Cell::text(amount(it.row.cpus)),
         },
         Column {
             name: "mem",
             title: "Memory allocated",
             class: "n",
-            key: |it| Key::Number(Some(it.mem)),
-            cell: |it, _| Cell::text(megabytes(it.mem)),
+            key: |it| Key::Number(Some(it.row.mem)),
+            cell: |it, _| Cell::text(megabytes(it.row.mem)),
         },
         Column {
             name: "since",
             title: "Since",
             class: "n extra",
-            key: |it| Key::Number(Some(it.registered)),
-            cell: |it, frame| Cell::age(Some(it.registered), frame),
+            key: |it| Key::Number(Some(it.row.registered)),
+            cell: |it, frame| Cell::age(Some(it.row.registered), frame),
         },
     ]
 }

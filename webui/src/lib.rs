@@ -23,7 +23,9 @@ pub use agents::{ListedAgent, agent_table};
 pub use cell::{Button, Cell};
 #[doc(hidden)]
 pub use former_paths::{AgentPage, FrameworkPage, Overview, TaskPage, TaskRow, render_overview};
-pub use frameworks::{FrameworkRow, framework_table, is_scheduler, scheduler_table};
+pub use frameworks::{
+    BatchView, FrameworkRow, ListedFramework, framework_table, is_scheduler, scheduler_table,
+};
 pub use graphs::Graphs;
 pub use maintenance::{AgentRow, MachineRow, MaintenancePage};
 pub use pages::{

@@ -220,7 +220,7 @@ pub struct FrameworkView {
 
 impl FrameworkView {
     /// Returns the call that removes the framework.
-    fn teardown(&self) -> String {
+    pub(crate) fn teardown(&self) -> String {
         let teardown = json!({"framework_id": {"value": self.row.id}});
         json!({"type": "TEARDOWN", "teardown": teardown}).to_string()
     }

@@ -14,11 +14,11 @@ use model::{sandbox, task_reason};
 use webui::format::ago;
 use webui::is_scheduler;
 use webui::{
-    AgentView, FrameworkView, Graphs, HistoryEntry, InstanceView, ListedAgent as _,
+    AgentView, BatchView, FrameworkView, Graphs, HistoryEntry, InstanceView, ListedAgent as _,
     ListedTask as _, TaskView, facts, task_table,
 };
 
-use super::lists::framework_row;
+use super::lists::{framework_row, progress};
 use super::{Visit, ids};
 use crate::api::{agent_name, shell};
 use crate::usage::TaskKey;
@@ -103,14 +103,21 @@ pub(super) fn agent(visit: &Visit<'_>) -> Option<String> {
 pub(super) fn framework(visit: &Visit<'_>) -> Option<String> {
     let seen = &visit.seen;
     let framework = seen.framework(ids(visit.request))?;
-    Some(visit.viewer.render(&FrameworkView {
+    let view = FrameworkView {
         row: framework_row(&seen.snapshot, framework),
         offers: framework.offer_count(),
         has_ended: seen.snapshot.frameworks.get(framework.id()).is_none(),
         table: task_table(seen.tasks_of(framework), &visit.query(), &visit.frame()),
         now: visit.now,
         root: visit.root.clone(),
-    }))
+    };
+    Some(match progress(&seen.snapshot, framework) {
+        Some(progress) => visit.viewer.render(&BatchView {
+            framework: view,
+            progress,
+        }),
+        None => visit.viewer.render(&view),
+    })
 }
 
 pub(super) fn task(visit: &Visit<'_>) -> Option<String> {

@@ -4,9 +4,10 @@ use master_core::Snapshot;
 use master_core::frameworks::Framework;
 use messages::v1::{FrameworkInfo, TaskState};
 use model::Resources;
+use model::batch::Progress;
 use webui::{
-    ClusterView, FrameworkRow, FrontView, ListView, PUBLIC_URL_LABEL, Query, Table, Tasks,
-    agent_table, facts, framework_table, task_table,
+    ClusterView, FrameworkRow, FrontView, ListView, ListedFramework, PUBLIC_URL_LABEL, Query,
+    Table, Tasks, agent_table, facts, framework_table, task_table,
 };
 
 use super::Visit;
@@ -114,9 +115,23 @@ fn count_tasks(snapshot: &Snapshot) -> Tasks {
     }
 }
 
-fn framework_rows(snapshot: &Snapshot) -> impl Iterator<Item = FrameworkRow> {
+fn framework_rows(snapshot: &Snapshot) -> impl Iterator<Item = ListedFramework> {
     let frameworks = snapshot.all_frameworks();
-    frameworks.map(|framework| framework_row(snapshot, framework))
+    frameworks.map(|framework| ListedFramework {
+        row: framework_row(snapshot, framework),
+        progress: progress(snapshot, framework),
+    })
+}
+
+/// Returns the numbers of a framework's commands, if it is a batch.
+pub(super) fn progress(snapshot: &Snapshot, framework: &Framework) -> Option<Progress> {
+    let published = Progress::of(framework.info())?;
+    let is_registered = snapshot.frameworks.get(framework.id()).is_some();
+    Some(if is_registered {
+        published
+    } else {
+        published.after_removal()
+    })
 }
 
 pub(super) fn framework_row(snapshot: &Snapshot, framework: &Framework) -> FrameworkRow {

@@ -37,7 +37,7 @@ impl Condition {
             _ if workload.is_removed => Self::Removed,
             _ if workload.obstacle == Some(Obstacle::Promotion) => Self::NeedsPromotion,
             _ if workload.deployment.is_some() => Self::Deploying,
-            (Some(_), _) if !workload.instances.is_empty() => Self::Running,
+            (Some(_), _) if workload.tasks().next().is_some() => Self::Running,
             (Some(_), _) if !workload.runs.active.is_empty() => Self::Starting,
             (Some(job), _) if job.disabled => Self::Disabled,
             (Some(_), _) => Self::Idle,
