@@ -1,6 +1,7 @@
 //! Clusters from `mesos init`, on machines as Debian leaves them.
 
 mod daily_work;
+mod detached_batch;
 mod guards;
 mod kept_cluster;
 mod one_server;

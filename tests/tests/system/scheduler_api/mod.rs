@@ -1,6 +1,7 @@
 //! `mesos-scheduler` as users meet it: commands, routes and pages, and published clients.
 
 mod backup;
+mod batches;
 mod clients;
 mod commands;
 mod containers;

@@ -37,6 +37,10 @@ fn the_pages_work_for_a_member() {
     let Some(office) = Office::open() else { return };
     let (server, laptop) = (office.server(), office.laptop());
     run(ADD_SERVERS, &server.path(""));
+    // In two teams, she would have to choose one.
+    Page::parse(&read("run/batches.md"))
+        .unwrap()
+        .follow(PRELUDE, laptop);
     server.run("mesos teams add site ann; install -d -o team-shop /srv/backups");
     let login = server
         .run("mesos logins add ops --rank=admin --program --via=localhost:15055 2> /dev/null");
@@ -48,7 +52,6 @@ fn the_pages_work_for_a_member() {
     let mut pages: Vec<_> = in_folder
         .map(|it| format!("run/{}", it.unwrap().file_name().display()))
         .collect();
-    // Its example needs a file system that the laptop shares with the agents.
     pages.retain(|it| it != "run/batches.md");
     pages.sort();
     pages.insert(0, "start/tutorial.md".to_owned());
