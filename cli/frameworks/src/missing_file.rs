@@ -31,7 +31,7 @@ pub async fn hint(cluster: &Cluster, task: &Task) -> Option<String> {
     };
     let errors = tokio::time::timeout(READ_TIMEOUT, read).await.ok()??;
     let file = find(&errors.data, |it| Path::new(it).exists())?;
-    let flag = shell::quote(&[format!("--file={file}")]);
+    let flag = format!("--file={}", shell::argument(&file));
     Some(format!(
         "{} lacks {file}, which is on this computer. Give {flag} to send it along.\n",
         task.name

@@ -97,13 +97,10 @@ fn an_attached_batch_is_one_thing_for_all_commands() {
         .find(|it| it["name"] == "many")
         .unwrap();
     for page in [
-        "frameworks",
+        "ui/frameworks",
         &format!("framework/{}", own["id"].as_str().unwrap()),
     ] {
-        assert!(
-            get(&format!("/ui/{page}")).text().contains(COUNTS),
-            "{page}"
-        );
+        assert!(get(&format!("/{page}")).text().contains(COUNTS), "{page}");
     }
     check(&site, "mesos kill many", 0, &["Cancelled many"]);
     assert_eq!(run.wait().code(), Some(1));
