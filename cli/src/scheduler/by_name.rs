@@ -10,6 +10,7 @@ use std::error::Error;
 use client::cluster::{Cluster, ClusterError};
 use messages::v1::master::response::GetTasks;
 use messages::v1::{Task, TaskState};
+use model::acls::Owner;
 use scheduler_formats::status::Status;
 use task_names::{TaskName, shown};
 
@@ -48,13 +49,13 @@ pub(crate) struct Selected {
 }
 
 /// Finds out what a name stands for. A task's ID comes first, then a service or job, then the name of
-/// another task, and then a group.
+/// another task, and then a group. The tasks of teams' own frameworks come last, so they can't take the name of a service.
 pub(crate) async fn resolve(
     cluster: &Cluster,
     arguments: &TaskArguments,
 ) -> Result<Named, Box<dyn Error>> {
     let (text, tasks) = (&arguments.task, arguments.candidates(cluster).await?);
-    if all_tasks(&tasks).any(|it| it.task_id.value == *text) {
+    if all_tasks(&tasks).any(|it| it.task_id.value == *text && !is_of_team_framework(it)) {
         return Ok(Named::Other(tasks));
     }
     let mut selected = Selected {
@@ -89,7 +90,9 @@ pub(crate) async fn resolve(
         }
         return Ok(Named::Workloads(selected));
     }
-    if all_tasks(&tasks).any(|it| it.name == *text && TaskName::of(it).is_none()) {
+    if all_tasks(&tasks)
+        .any(|it| it.name == *text && TaskName::of(it).is_none() && !is_of_team_framework(it))
+    {
         return Ok(Named::Other(tasks));
     }
     let members = BTreeSet::from_iter(owners.members().map(|(_, it)| &it.name));
@@ -106,6 +109,11 @@ pub(crate) async fn resolve(
         true => Named::Other(tasks),
         false => Named::Workloads(selected),
     })
+}
+
+fn is_of_team_framework(task: &Task) -> bool {
+    let role = Owner::of(task.user(), &task.resources).role;
+    role.and_then(model::teams::of_role).is_some() && TaskName::of(task).is_none()
 }
 
 /// Returns the ID of the scheduler that the user has chosen, if the master knows which that is.
