@@ -103,12 +103,14 @@ fn filter_on_a_reservation_does_not_withhold_more() {
 
 #[test]
 fn a_confined_framework_is_not_offered_the_volumes_and_places_of_its_role() {
-    let kept = resources(
-        r#"[{"name": "cpus", "type": "SCALAR", "scalar": {"value": 1},
+    let kept: v1::AgentInfo = ::messages::json::from_json(
+        br#"{"hostname": "a", "resources": [
+            {"name": "cpus", "type": "SCALAR", "scalar": {"value": 1},
              "reservations": [{"type": "DYNAMIC", "role": "a", "labels": {"labels": [{"key": "volume"}]}}]},
             {"name": "disk", "type": "SCALAR", "scalar": {"value": 9}, "reservations": [{"type": "STATIC", "role": "a"}],
-             "disk": {"persistence": {"id": "v"}, "volume": {"mode": "RW", "container_path": "v"}}}]"#,
-    );
+             "disk": {"persistence": {"id": "v"}, "volume": {"mode": "RW", "container_path": "v"}}}]}"#,
+    ).unwrap();
+    let kept = Resources::from_proto(&kept.resources).unwrap();
     let (mut cluster, mut confined) = (Cluster::new(), facts(&["a"]));
     confined.capabilities.is_confined = true;
     cluster.tell(framework("batch", confined));
