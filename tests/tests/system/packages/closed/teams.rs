@@ -219,6 +219,11 @@ fn look_from_tasks(ann: Visit<'_>, admin: Visit<'_>, agent: &Machine) -> Vec<Str
             ann,
             "mesos exec $SERVICE sh -c \"$(cat probes)\"".to_owned(),
         ),
+        (ann, "mesos run --cpus=0.1 \"$(cat probes)\"".to_owned()),
+        (
+            ann,
+            "mesos run --cpus=0.1 --image=busybox \"$(cat probes)\"".to_owned(),
+        ),
         (admin, "mesos run \"$(cat probes)\"".to_owned()),
         (
             admin,
@@ -306,8 +311,10 @@ fn replace_an_instance(ann: Visit<'_>) {
 fn remove_a_member(ann: Visit<'_>, admin: Visit<'_>, streams: [Process; 2]) {
     let shell = ann.spawn("mesos exec shop/redis sh -c 'echo inside; sleep 1000'");
     shell.wait_for_line("inside");
+    let batch = ann.spawn("mesos run --cpus=0.1 'id -un; sleep 2000'");
+    batch.wait_for_line("team-shop");
     admin.run("mesos teams remove shop ann");
-    for mut process in streams.into_iter().chain([shell]) {
+    for mut process in streams.into_iter().chain([shell, batch]) {
         process.wait();
     }
     ann.run("rm /root/ann.*-events");
