@@ -11,6 +11,7 @@ use containerizer::{Answer, UploadSource};
 use model::Role;
 use model::uploads::Upload;
 use rand::seq::SliceRandom as _;
+use runtime::metrics::Counter;
 use runtime::{Actor, Context, Declaration, Node, Pid, Placement, SpawnError, local_message};
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, sleep};
@@ -20,7 +21,6 @@ use crate::actor::SharedSnapshot;
 use crate::upload_cache::UploadCache;
 
 const ACTOR: &str = "upload-downloads";
-const DOWNLOADS_METRIC: &str = "containerizer/fetcher/uploads_downloaded";
 
 /// Maximum number of downloads at a time. Further ones wait.
 const MAX_DOWNLOADS: usize = 4;
@@ -49,6 +49,7 @@ struct Downloader {
     permits: Semaphore,
     /// The time for which failed downloads are repeated.
     timeout: Duration,
+    downloads: Counter,
 }
 
 /// The containerizer's way to the actor.
@@ -70,8 +71,10 @@ pub(crate) fn start(
         },
         permits: Semaphore::new(MAX_DOWNLOADS),
         timeout: options.fetcher_stall_timeout,
+        downloads: node
+            .metrics()
+            .counter("containerizer/fetcher/uploads_downloaded"),
     });
-    node.metrics().counter(DOWNLOADS_METRIC);
     let actor = UploadDownloads {
         downloader,
         waiting: BTreeMap::new(),
@@ -180,7 +183,7 @@ impl Downloader {
         let _permit = self.permits.acquire().await;
         let partial = self.cache.create()?;
         download(&self.node, store, upload, role, &partial.file).await?;
-        self.node.metrics().counter(DOWNLOADS_METRIC).increment();
+        self.downloads.increment();
         Ok(self.cache.insert(name, &partial)?)
     }
 }

@@ -4,7 +4,7 @@
 
 use std::ffi::OsString;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use tokio::process::Child;
@@ -43,6 +43,8 @@ pub(super) async fn restore(machine: &Machine, sources: Sources) -> Result<()> {
             .args([subject, "restore", "--force", &destination])
             .arg(source)
             .args(more);
+        // It warns of uploads that the backup lacks.
+        mesos.stderr(Stdio::inherit());
         // With a list of masters, it would wait for one to lead.
         run(mesos
             .arg(format!("--master={}", machine.address))

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind, Write as _};
 
 use model::uploads::Upload;
-use runtime::metrics::Metrics;
 use runtime::units::Bytes;
 use thiserror::Error;
 use tracing::{info, warn};
 use uploads::Hashing;
 
 use super::disk::{Disk, read_verified};
+use super::metrics::StoreMetrics;
 
 /// Maximum number of uploads. The list of all must fit into one message.
 const MAX_UPLOADS: usize = 50_000;
@@ -254,22 +254,16 @@ impl Holdings {
         }
     }
 
-    pub(super) fn publish(&self, metrics: &Metrics) {
+    pub(super) fn publish(&self, metrics: &StoreMetrics) {
         let mut by_group = BTreeMap::<_, u64>::new();
         for upload in self.complete.keys() {
             *by_group.entry(upload.group()).or_default() += upload.archive().bytes();
         }
-        for (name, value) in [
-            ("scheduler/uploads", self.complete.len() as u64),
-            ("scheduler/uploads_incoming", self.incoming.len() as u64),
-            ("scheduler/uploads_bytes", by_group.values().sum()),
-            (
-                "scheduler/uploads_largest_group_bytes",
-                by_group.into_values().max().unwrap_or(0),
-            ),
-        ] {
-            metrics.gauge(name).set(value as f64);
-        }
+        metrics.complete.set(self.complete.len() as f64);
+        metrics.incoming.set(self.incoming.len() as f64);
+        metrics.bytes.set(total_bytes(self.complete.keys()) as f64);
+        let largest = by_group.into_values().max().unwrap_or(0);
+        metrics.largest_group_bytes.set(largest as f64);
     }
 }
 

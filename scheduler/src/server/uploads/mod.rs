@@ -12,6 +12,7 @@
 pub mod backup;
 mod disk;
 mod holdings;
+mod metrics;
 mod readers;
 mod route;
 mod store;

@@ -16,6 +16,7 @@ use tracing::warn;
 use uploads::{Part, READ_TIMEOUT, Read, ReadRefusal, Verify, store_at};
 
 use super::holdings::{Holdings, PutError};
+use super::metrics::StoreMetrics;
 use super::{Disk, Settings};
 use crate::server::candidate::GroupsChanged;
 
@@ -90,6 +91,7 @@ pub struct UploadStore {
     copying: BTreeSet<Upload>,
     /// The missing uploads whose copies have yet to begin.
     repairs: Vec<Upload>,
+    metrics: StoreMetrics,
 }
 
 impl UploadStore {
@@ -104,6 +106,7 @@ impl UploadStore {
             settings,
             copying: BTreeSet::new(),
             repairs: Vec::new(),
+            metrics: StoreMetrics::default(),
         })
     }
 
@@ -121,10 +124,7 @@ impl UploadStore {
             .check_limits(&upload, self.settings.max_group_bytes);
         // In each case, the client may have left.
         if let Err(error) = allowed.and_then(|()| self.holdings.add_part(&upload, offset, &part)) {
-            context
-                .metrics()
-                .counter("scheduler/uploads_refused")
-                .increment();
+            self.metrics.refused.increment();
             let _ = reply.send(Err(error));
         } else if self.holdings.lease(&upload) {
             let progress = replicate(context.node().clone(), self.settings.peers.clone(), upload);
@@ -192,7 +192,7 @@ impl UploadStore {
     fn round(&mut self, context: &mut Context<'_, Self>) {
         context.after(ROUND_INTERVAL, Self::round);
         self.holdings.expire_incoming();
-        self.holdings.publish(context.metrics());
+        self.holdings.publish(&self.metrics);
         if let Some(wanted) = self.wanted() {
             return self.align_with(wanted, context);
         }
@@ -213,10 +213,7 @@ impl UploadStore {
     fn align_with(&mut self, mut wanted: BTreeSet<Upload>, context: &mut Context<'_, Self>) {
         self.holdings.expire_unwanted(&wanted);
         wanted.retain(|it| !self.holdings.has(it));
-        context
-            .metrics()
-            .gauge("scheduler/uploads_missing")
-            .set(wanted.len() as f64);
+        self.metrics.missing.set(wanted.len() as f64);
         // Each gets its turn before any is tried again, since some may be lost for good.
         if self.repairs.is_empty() {
             self.repairs.extend(wanted);
@@ -361,8 +358,7 @@ impl Actor for UploadStore {
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        context.metrics().counter("scheduler/uploads_refused");
-        context.metrics().gauge("scheduler/uploads_missing");
+        self.metrics = StoreMetrics::new(context.metrics());
         self.round(context);
     }
 }
