@@ -12,7 +12,7 @@ use futures_util::stream;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderValue};
 use http_body_util::{BodyExt as _, StreamBody};
-use hyper::body::{Body as _, Frame, Incoming};
+use hyper::body::{Body as _, Bytes, Frame, Incoming};
 use runtime::Node;
 use runtime::http::{Request, Responder, Response, StreamHead, StreamWriter, Upload};
 use tokio::sync::oneshot;
@@ -49,7 +49,7 @@ const RESPONSE_HEADERS: [&str; 17] = [
 ];
 
 /// Maximum time until a response begins.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Number of unread bytes from which a stream waits for its client.
 const MAX_QUEUED_BYTES: usize = 256 << 10;
 /// Polling interval during that wait.
@@ -67,8 +67,8 @@ pub(crate) struct Relayed<'a> {
 }
 
 impl Relayed<'_> {
-    /// Sends the request to an endpoint.
-    pub(crate) async fn send(&self, endpoint: &Endpoint) -> Result<Upstream, FetchError> {
+    /// Returns the request for the daemon, without its target.
+    pub(crate) fn copy(&self) -> Result<http::Request<Bytes>, FetchError> {
         let request = self.request;
         let mut copy = http::Request::builder().method(request.method().name());
         for name in REQUEST_HEADERS {
@@ -79,10 +79,14 @@ impl Relayed<'_> {
         if let Some(value) = &self.authorization {
             copy = copy.header(AUTHORIZATION, value);
         }
-        let copy = copy
-            .body(request.body().clone())
-            .map_err(|error| FetchError::Failed(error.to_string()))?;
-        let Some(upload) = request.upload().cloned() else {
+        copy.body(request.body().clone())
+            .map_err(|error| FetchError::Failed(error.to_string()))
+    }
+
+    /// Sends the request to an endpoint.
+    pub(crate) async fn send(&self, endpoint: &Endpoint) -> Result<Upstream, FetchError> {
+        let copy = self.copy()?;
+        let Some(upload) = self.request.upload().cloned() else {
             return fetch::open(self.node, endpoint, copy, RESPONSE_TIMEOUT).await;
         };
         let frames = stream::unfold(upload, async |it: Upload| {
@@ -140,6 +144,12 @@ pub(crate) fn headers(all: &HeaderMap) -> Vec<(&'static str, String)> {
 pub(crate) async fn respond(upstream: Upstream, responder: Responder) {
     let (head, mut body) = upstream.into_parts();
     let (status, headers) = (head.status.as_u16(), headers(&head.headers));
+    if body.is_end_stream() {
+        return responder.answer(Response {
+            headers,
+            ..Response::empty(status)
+        });
+    }
     let (client, client_has_left) = oneshot::channel::<()>();
     let Some(length) = body.size_hint().exact() else {
         let writer = responder.stream(StreamHead { status, headers }, Box::new(|| drop(client)));

@@ -8,6 +8,8 @@
 //!
 //! The gateway has no rights of its own: it shows no certificate, and each daemon checks the client's login.
 
+mod calls;
+
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,7 +28,9 @@ use runtime::metrics::Counter;
 use runtime::tls::Tls;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use self::calls::CallConnections;
 use crate::Result;
+use crate::defaults::Adopted;
 use crate::machine::{Cluster, Machine};
 use crate::relay::{self, Relayed, Upstream};
 use crate::roster::Roster;
@@ -48,6 +52,7 @@ const MAX_PAGE_BYTES: usize = 16 << 20;
 struct Gateway {
     /// A client that accepts only the certificates of servers and agents.
     client: Node,
+    calls: CallConnections,
     own_address: Ipv4Addr,
     published: SharedSnapshot<Arc<Cluster>>,
     requests: Arc<Semaphore>,
@@ -58,7 +63,8 @@ struct Gateway {
 /// The places of a cluster's daemons.
 struct Daemons<'a> {
     roster: &'a Roster,
-    scheduler_port: u16,
+    /// Reads the scheduler's port, which a request for a master doesn't need.
+    scheduler_port: fn(&Adopted) -> u16,
 }
 
 /// Adds the gateway to a node, whose guard must require a login for [`ENDPOINT`].
@@ -74,6 +80,7 @@ pub(super) fn install(
     let requests = Arc::new(Semaphore::new(MAX_REQUESTS));
     let gateway = Arc::new(Gateway {
         client: Node::offline_with(Tls::client(Some(&machine.authority))?.only_units(&roles)),
+        calls: CallConnections::default(),
         own_address: machine.address,
         published,
         requests: Arc::clone(&requests),
@@ -133,7 +140,7 @@ impl Gateway {
         let cluster = self.published.load_full();
         let daemons = Daemons {
             roster: &cluster.roster,
-            scheduler_port: scheduler_port(&cluster.roster.defaults),
+            scheduler_port,
         };
         let named = request.target().strip_prefix(DAEMON_PREFIX);
         let result = match named {
@@ -184,10 +191,18 @@ impl Gateway {
             request,
             authorization,
         };
-        relayed
-            .send_to_any(&[*address.ip()], address.port(), target)
-            .await
-            .map_err(|it| relay::failure(&it))
+        let is_call = address.port() == MASTER_PORT && request.header("mesos-stream-id").is_some();
+        let result = if is_call && request.upload().is_none() {
+            let call = relayed.copy().map_err(|it| relay::failure(&it))?;
+            self.calls
+                .send(&self.client, address.into(), target, call)
+                .await
+        } else {
+            relayed
+                .send_to_any(&[*address.ip()], address.port(), target)
+                .await
+        };
+        result.map_err(|it| relay::failure(&it))
     }
 
     /// Passes a request on to any master or scheduler, and then to the leader if that one redirects.
@@ -242,10 +257,10 @@ fn has_links(response: &Upstream) -> bool {
 
 impl Daemons<'_> {
     /// Returns the paths that lead to leaders, each with the port of its daemons.
-    const fn leaders(&self) -> [(&'static str, u16); 2] {
+    fn leaders(&self) -> [(&'static str, u16); 2] {
         [
             (MASTER_PATH, MASTER_PORT),
-            (SCHEDULER_PATH, self.scheduler_port),
+            (SCHEDULER_PATH, (self.scheduler_port)(&self.roster.defaults)),
         ]
     }
 
@@ -268,7 +283,7 @@ impl Daemons<'_> {
             AGENT_PORT => self.roster.machine(*address.ip()).is_some(),
             port => {
                 self.roster.servers().contains(address.ip())
-                    && self.leaders().iter().any(|it| it.1 == port)
+                    && (port == MASTER_PORT || port == (self.scheduler_port)(&self.roster.defaults))
             }
         };
         is_known.then_some(address)
@@ -326,7 +341,7 @@ mod tests {
         roster.merge(roster.with_machine(agent, Some(member), Duration::ZERO));
         let daemons = Daemons {
             roster: &roster,
-            scheduler_port: 5054,
+            scheduler_port: |_| 5054,
         };
         for known in ["10.0.0.1:5050", "10.0.0.1:5054", "10.0.0.4:5051"] {
             assert!(daemons.find(known).is_some(), "{known}");
