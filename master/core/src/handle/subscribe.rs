@@ -320,9 +320,8 @@ impl Master {
         self.frameworks.recount(id);
     }
 
-    /// Sends a framework's updated description to operators and to the agents that run its tasks or
-    /// executors.
-    pub(crate) fn publish_framework(&self, turn: &mut Turn<'_, '_>, id: &FrameworkId) {
+    /// Sends a framework's updated description to operators.
+    pub(crate) fn show_framework_to_operators(&self, turn: &mut Turn<'_, '_>, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else {
             return;
         };
@@ -335,6 +334,15 @@ impl Master {
                 }),
                 ..operators::event(operator_event::Type::FrameworkUpdated)
             });
+    }
+
+    /// Sends a framework's updated description to operators and to the agents that run its tasks or
+    /// executors.
+    pub(crate) fn publish_framework(&self, turn: &mut Turn<'_, '_>, id: &FrameworkId) {
+        self.show_framework_to_operators(turn, id);
+        let Some(framework) = self.frameworks.get(id) else {
+            return;
+        };
         let message = framework.update_message();
         for agent in framework
             .presence()

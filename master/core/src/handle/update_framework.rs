@@ -1,6 +1,8 @@
 //! UPDATE_FRAMEWORK: changes a framework's description without a new subscription.
 
+use messages::v1::FrameworkInfo;
 use messages::v1::scheduler::call::UpdateFramework;
+use model::batch;
 use model::ids::FrameworkId;
 use model::validation::framework;
 
@@ -39,12 +41,26 @@ impl Master {
             return Outcome::BadRequest(format!("FrameworkInfo update is not valid: {error}"));
         }
         let changed = *known.info() != subscription.info;
+        // An agent repeats all unacknowledged updates when it is told, and a batch reports its progress often.
+        let concerns_agents =
+            without_progress(known.info()) != without_progress(&subscription.info);
         self.change_framework(turn, id, subscription);
-        if changed {
+        if concerns_agents {
             self.publish_framework(turn, id);
+        } else if changed {
+            self.show_framework_to_operators(turn, id);
         }
         Outcome::Ok
     }
+}
+
+fn without_progress(info: &FrameworkInfo) -> FrameworkInfo {
+    let mut info = info.clone();
+    let labels = info.labels.iter_mut().flat_map(|it| &mut it.labels);
+    for label in labels.filter(|it| it.key == batch::LABEL) {
+        label.value = None;
+    }
+    info
 }
 
 #[cfg(test)]

@@ -127,3 +127,24 @@ fn changes_of_immutable_fields_are_refused() {
         refused(constrained).starts_with("'UpdateFramework.offer_constraints' are not valid: ")
     );
 }
+
+#[test]
+fn agents_learn_that_a_framework_is_a_batch_but_not_its_progress() {
+    let mut world = World::new();
+    let agent = world.agent(1, "cpus:4;mem:1024");
+    let (id, _) = world.framework();
+    world.task(&id, &agent, "t");
+    for (progress, messages) in [("first", 1), ("later", 0)] {
+        let mut info = with_id(framework_info(), &id);
+        info.labels.get_or_insert_default().labels.push(v1::Label {
+            key: model::batch::LABEL.to_owned(),
+            value: Some(progress.to_owned()),
+        });
+        let (_, effects) = world.try_call(&id, update(info.clone()));
+        assert_eq!(to_agents(&effects).len(), messages);
+        assert_eq!(
+            world.master.frameworks.get(&id).unwrap().info().labels,
+            info.labels
+        );
+    }
+}
