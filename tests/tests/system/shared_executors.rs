@@ -235,7 +235,7 @@ fn each_command_has_unchanged_uploads_and_keeps_only_small_or_changed_ones() {
         test $(cat small) = new
         echo used > small
         test $1 != 3 || echo >> large
-        echo "folder $PWD""#;
+        echo $PWD >> $2"#;
     let cluster = Cluster::start();
     let _store = start(
         &cluster,
@@ -252,15 +252,14 @@ fn each_command_has_unchanged_uploads_and_keeps_only_small_or_changed_ones() {
         fs::write(&path, content).unwrap();
         fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
     }
-    let flags = "--file=script --file=small --file=large --array=1-8 --at_most=1 --share_executors --no-quiet";
-    let arguments: Vec<_> = flags.split(' ').chain(["./script {}"]).collect();
+    let flags = "--file=script --file=small --file=large --array=1-8 --at_most=1 --share_executors";
+    let list = cluster.folder.path().join("folders");
+    let command = format!("./script {{}} {}", list.display());
+    let arguments: Vec<_> = flags.split(' ').chain([command.as_str()]).collect();
     let mut batch = start(&cluster, "mesos-run", &arguments);
     assert!(batch.wait().success());
-    let printed = batch.printed();
-    let lines = printed
-        .lines()
-        .filter_map(|line| line.split_once("folder "));
-    let folders: Vec<_> = lines.map(|(_, path)| Path::new(path)).collect();
+    let list = fs::read_to_string(list).unwrap();
+    let folders: Vec<_> = list.lines().map(Path::new).collect();
     assert!(
         folders
             .windows(2)
