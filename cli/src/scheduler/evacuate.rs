@@ -129,7 +129,9 @@ impl Evacuate {
                 }
                 Err(error) => {
                     let own = tasks_of(scheduler.choice());
-                    let bound = own.iter().filter(|it| has_volume(it));
+                    let is_run =
+                        |it: &Task| task_names::TaskName::of(it).is_some_and(|it| it.is_job);
+                    let bound = own.iter().filter(|it| has_volume(it) && !is_run(it));
                     tasks
                         .bound
                         .extend(bound.map(|it| task_names::shown(it).into_owned()));

@@ -5,13 +5,14 @@ use std::time::Duration;
 use messages::v1::TaskState::{self, TaskFailed, TaskFinished, TaskGone, TaskKilled, TaskLost};
 use messages::v1::task_status::Reason;
 use model::claims::AgentSet;
-use scheduler_core::request::{Change, Request};
+use scheduler_core::request::{Adoption, Change, Request};
 use scheduler_core::spec::{Job, Kind, Spec};
 use scheduler_core::state::{Obstacle, RunResult};
 
 use crate::cluster::{Cluster, job, name, put};
 use crate::jobs::results;
 use crate::rollouts::with_and_without_failovers;
+use crate::seeds::restore;
 use crate::volumes::{database, volume_id};
 
 fn resuming() -> Job {
@@ -267,4 +268,23 @@ fn an_abandoned_volume_that_returns_is_kept_and_not_used() {
             (2, 1)
         );
     });
+}
+
+#[test]
+fn a_restored_job_gets_no_empty_volume_beside_its_data() {
+    let cluster = &mut Cluster::new(2);
+    let export = cluster.records.clone();
+    start(cluster, with_volume(resuming()));
+    end(cluster, TaskFinished, None, "");
+    restore(cluster, export);
+    start(cluster, with_volume(resuming()));
+    let Some(Obstacle::UnknownVolume(id)) = cluster.workload("job").obstacle.clone() else {
+        panic!("the job does not wait: {:?}", attempts(cluster));
+    };
+    cluster
+        .request(Request::Adopt(name("job"), Adoption::Volumes(vec![id])))
+        .unwrap();
+    cluster.pass(5);
+    assert_eq!(attempts(cluster), ["1@a0", "1@a0"]);
+    assert_one_volume(cluster);
 }

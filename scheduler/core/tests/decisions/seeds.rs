@@ -29,7 +29,7 @@ fn with_unknown_tasks(spec: Spec) -> Cluster {
     cluster
 }
 
-fn restore(cluster: &mut Cluster, export: records::Records) {
+pub(crate) fn restore(cluster: &mut Cluster, export: records::Records) {
     cluster.records = export;
     for write in records::restore(&records::load(&cluster.records).unwrap()) {
         write.apply_to(&mut cluster.records);

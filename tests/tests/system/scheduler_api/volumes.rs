@@ -96,7 +96,7 @@ fn a_job_resumes_on_its_volume_after_a_signal_and_a_drain() {
                   1) kill -9 $$;; 2) exec sleep 600;; esac; PATH=$MESOS_PROGRAM_PATH mesos-run --version";
     let job = json!({
         "job": "sum", "schedule": "R1//P", "resume": true, "command": script, "cpus": 0,
-        "volumes": [{"path": "state", "size": 10}], "labels": {"mesos.batch": "1"},
+        "volumes": [{"path": "state", "size": 10}],
     });
     for status in [200, 409] {
         let answer = site.call("POST", "/v1/workloads?create=true", &job);
@@ -133,7 +133,7 @@ fn a_job_resumes_on_its_volume_after_a_signal_and_a_drain() {
     await_reason();
     site.mesos(0, "abandon sum", "");
     assert_eq!(status()["volumes"][0]["state"], "abandoned");
-    site.mesos(0, "remove sum", "");
+    site.mesos(0, "remove sum --destroy-volumes", "");
     site.mesos(0, "reactivate 127.0.0.1", "");
     eventually("the volume is deleted", || !log.exists());
 }

@@ -2,7 +2,7 @@
 
 use super::plan::Plan;
 use super::{cluster, rules};
-use crate::seams::Seams;
+use crate::seams::{Fate, Memory, Seam, Seams};
 
 const SEEDS: u64 = 50;
 
@@ -33,4 +33,25 @@ fn seeds() {
 #[test]
 fn one() {
     super::trace(Plan::with_resuming_job);
+}
+
+fn ignores_resume(seam: Seam<'_>, _: &mut Memory) -> Fate {
+    if let Seam::Request(request) = seam
+        && let Some(resume) = request.body.pointer_mut("/0/resume")
+    {
+        *resume = false.into();
+    }
+    Fate::Passes
+}
+
+#[test]
+fn planted_bugs_are_found() {
+    assert!((0..SEEDS).any(|seed| {
+        let outcome = cluster::run(
+            &Plan::with_resuming_job(seed),
+            Seams::with(ignores_resume, seed),
+            false,
+        );
+        outcome.violations.iter().any(|it| it.starts_with("resume"))
+    }));
 }

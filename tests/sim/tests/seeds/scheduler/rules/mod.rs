@@ -67,7 +67,7 @@ pub const CEILINGS: [Ceiling; 13] = [
 pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 62.0)];
 
 /// The same for the rule of jobs that resume.
-pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 8.0)];
+pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
 
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
