@@ -358,6 +358,7 @@ mod tests {
         let names: Vec<String> = world
             .take()
             .into_iter()
+            .skip_while(|effect| matches!(effect, crate::Effect::StoreOwner { .. }))
             .map_while(|effect| match effect {
                 crate::Effect::AttachFile {
                     path,

@@ -65,18 +65,6 @@ fn preempts_nothing(seam: Seam<'_>, _: &mut Memory) -> Fate {
     }
 }
 
-/// Earmarks keep room on their agents, but no quota.
-fn keeps_no_quota(seam: Seam<'_>, _: &mut Memory) -> Fate {
-    if let Seam::Message(_, message) = seam
-        && let Some(Input::UpdateEarmarks(update)) = message.downcast_mut()
-    {
-        for earmark in &mut update.earmarks {
-            earmark.role = model::Role::any();
-        }
-    }
-    Passes
-}
-
 /// The rules see tasks without the label, which the master takes for preemptible.
 fn preempts_anything(seam: Seam<'_>, _: &mut Memory) -> Fate {
     if let Seam::Message(_, message) = seam
@@ -88,17 +76,28 @@ fn preempts_anything(seam: Seam<'_>, _: &mut Memory) -> Fate {
     Passes
 }
 
+/// Returns whether long tasks of rivals can fill the scheduler's quota, but not the cluster.
+fn lacks_only_quota(plan: &Plan) -> bool {
+    let mut rivals = plan.rivals.iter();
+    plan.cluster.master.preemption
+        && rivals.all(|it| it.shares_quota && it.task_time.as_secs() > 30)
+}
+
 #[test]
 fn planted_bugs_are_found() {
-    let bugs: [(Bug, &str); 4] = [
-        (holds_no_room, "room"),
-        (keeps_no_quota, "room"),
-        (preempts_nothing, "room"),
-        (preempts_anything, "preemption"),
+    type Suits = fn(&Plan) -> bool;
+    let bugs: [(Bug, &str, Suits); 4] = [
+        (holds_no_room, "room", |it| !it.shares_quota()),
+        (preempts_nothing, "room", |it| !it.shares_quota()),
+        (preempts_nothing, "room", lacks_only_quota),
+        (preempts_anything, "preemption", |_| true),
     ];
-    let found = crate::in_parallel(&bugs, |(bug, rule)| {
+    let found = crate::in_parallel(&bugs, |(bug, rule, suits)| {
         let mut calm = (0..1000)
-            .filter(|it| Plan::with_rivals(*it).cluster.faults.len() < 3)
+            .filter(|seed| {
+                let plan = Plan::with_rivals(*seed);
+                plan.cluster.faults.len() < 3 && suits(&plan)
+            })
             .take(SEEDS as usize);
         calm.find(|seed| {
             let outcome = cluster::run(&Plan::with_rivals(*seed), Seams::with(*bug, *seed), false);
