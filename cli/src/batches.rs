@@ -5,6 +5,7 @@
 pub(crate) mod results;
 
 use std::error::Error;
+use std::time::Duration;
 
 use bytes::Bytes;
 use client::cluster::Cluster;
@@ -19,6 +20,7 @@ use model::batch::{self, Progress};
 use scheduler_core::Name;
 use scheduler_formats::status::Status;
 use serde::de::IgnoredAny;
+use tokio::time::{Instant, sleep};
 
 use crate::find::{TaskArguments, all_tasks};
 use crate::output::hints::polish;
@@ -26,6 +28,10 @@ use crate::output::some_of;
 use crate::scheduler::by_name::Named;
 use crate::scheduler::owners::{candidates, owner};
 use crate::scheduler::{Scheduler, id};
+
+/// Maximum time to wait for the end of a cancelled driver. Its machine may be away.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) struct Batch {
     pub(crate) name: String,
@@ -43,7 +49,15 @@ pub(crate) fn list(frameworks: &GetFrameworks, workloads: &[Status]) -> Vec<Batc
         .iter()
         .chain(frameworks.completed_frameworks.iter().rev());
     let all = all.filter(|it| Progress::of(&it.framework_info).is_some());
-    let (detached, attached): (Vec<_>, Vec<_>) = all.partition(|it| is_detached(it));
+    // Commands may still run after their job was removed through the API.
+    let is_orphan = |it: &Framework| {
+        is_registered(it)
+            && workloads
+                .iter()
+                .all(|job| job.name != it.framework_info.name)
+    };
+    let (detached, attached): (Vec<_>, Vec<_>) =
+        all.partition(|it| is_detached(it) && !is_orphan(it));
     let of_jobs = workloads.iter().filter(|it| it.batch.is_some()).map(|job| {
         let latest = detached
             .iter()
@@ -146,7 +160,10 @@ pub(crate) async fn whole_name(
         return Ok(name.clone());
     };
     match find(scheduler.cluster, name.as_str()).await? {
-        Some(batch) if batch.job.is_some() => Ok(batch.name.parse()?),
+        Some(batch) if batch.job.is_some() => {
+            batch.check_name(scheduler.cluster, name.as_str()).await?;
+            Ok(batch.name.parse()?)
+        }
         Some(_) => Err(format!("'{name}' is a batch without --detach. `mesos kill {name}` cancels it, and `mesos run --retry_failed` repeats its failures").into()),
         None => Err(unknown.into()),
     }
@@ -239,6 +256,29 @@ impl Batch {
         counts + &hindrance.map(|it| format!("; {it}")).unwrap_or_default()
     }
 
+    /// Checks the name by which a user wants to change it. Only its team's members may leave the group out.
+    pub(crate) async fn check_name(
+        &self,
+        cluster: &Cluster,
+        text: &str,
+    ) -> Result<(), Box<dyn Error>> {
+        let is_whole = self.name == text || self.framework_id() == Some(text);
+        if is_whole
+            || cluster
+                .own_teams()
+                .await?
+                .iter()
+                .any(|team| self.name == format!("{team}/{text}"))
+        {
+            return Ok(());
+        }
+        Err(format!(
+            "Nothing is called '{text}'. If you mean the batch '{}', give its whole name",
+            self.name
+        )
+        .into())
+    }
+
     /// Reads the state of its job and its framework again.
     pub(crate) async fn refresh(&mut self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         if self.job.is_some() {
@@ -251,21 +291,28 @@ impl Batch {
         Ok(())
     }
 
+    fn has_driver(&self) -> bool {
+        self.job
+            .as_ref()
+            .is_some_and(|it| !it.active_runs.is_empty() || !it.instances.is_empty())
+    }
+
     /// Ends the run of its job, and kills its commands.
     pub(crate) async fn cancel(&mut self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
-        if self.job.is_some() && !self.is_over() {
+        if self.has_driver() {
             let scheduler = owner(cluster, &self.name.parse()?, true).await?;
             let path = format!("kill/{}", self.name);
             scheduler
                 .call::<IgnoredAny>(Method::POST, &path, Bytes::new())
                 .await?;
-            self.refresh(cluster).await?;
+            // A driver that is just starting could subscribe a further framework.
+            let start = Instant::now();
+            while self.has_driver() && start.elapsed() < STOP_TIMEOUT {
+                sleep(POLL_INTERVAL).await;
+                self.refresh(cluster).await?;
+            }
         }
-        self.tear_down(cluster).await
-    }
-
-    /// Kills its commands. They outlive their driver, which may only be restarting.
-    pub(crate) async fn tear_down(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        // Commands outlive their driver, which may only be restarting.
         if let Some(framework_id) = self
             .registered()
             .and_then(|it| it.framework_info.id.clone())

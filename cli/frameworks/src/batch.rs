@@ -3,17 +3,23 @@
 use std::error::Error;
 use std::path::{self, Component, Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
-use client::cluster::Cluster;
+use client::cluster::{Cluster, ClusterError};
 use daemon::flags::Flags;
 use model::{Role, teams};
 use scheduler_client::Scheduler;
 use scheduler_client::uploads::{self, Archive, Item};
+use tokio::time::{Instant, sleep};
 
 use crate::commands::{Commands, Setup};
 use crate::flags::Common;
+use crate::framework::START_TIMEOUT;
 use crate::plan::Plan as _;
 use crate::{detached, program};
+
+/// Delay before a master that is away is asked again.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     if detached::is_driver() {
@@ -22,7 +28,7 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     let mut common = Common::read(Commands::PROGRAM.name, flags)?;
     let archive = pack(flags)?;
     let cluster = Cluster::new(&common.master, common.authorization.clone());
-    let own_team = choose_team(cluster.own_teams().await?, flags)?;
+    let own_team = choose_team(own_teams(&cluster).await?, flags)?;
     if let Some(team) = &own_team {
         let info = &mut common.settings.scheduler.framework_info;
         info.role = Some(teams::role(team));
@@ -47,6 +53,19 @@ pub(crate) async fn run(flags: &Flags) -> Result<ExitCode, Box<dyn Error>> {
     tokio::select! {
         result = program::run(flags, common, |it: &mut Commands| it.set_up(setup)) => result,
         never = uploads::keep(&scheduler, &upload, &archive) => match never {},
+    }
+}
+
+/// Asks for the user's teams. Waits for a master as long as the framework would.
+async fn own_teams(cluster: &Cluster) -> Result<Vec<String>, ClusterError> {
+    let start = Instant::now();
+    loop {
+        match cluster.own_teams().await {
+            Err(error) if error.is_temporary() && start.elapsed() < START_TIMEOUT => {
+                sleep(RETRY_DELAY).await
+            }
+            result => return result,
+        }
     }
 }
 
@@ -89,7 +108,13 @@ fn pack(flags: &Flags) -> Result<Option<Archive>, Box<dyn Error>> {
         source,
     };
     let items: Vec<_> = paths.into_iter().map(item).collect();
-    let archive = Archive::pack(&items).map_err(|error| format!("--file: {error}"))?;
+    // A continued batch would otherwise send its own results.
+    let mut own_files = Vec::new();
+    for name in ["log", "output", "state"] {
+        own_files.extend(flags.get::<Option<PathBuf>>(name)?);
+    }
+    let archive =
+        Archive::pack_without(&items, &own_files).map_err(|error| format!("--file: {error}"))?;
     Ok(Some(archive))
 }
 

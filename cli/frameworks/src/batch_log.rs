@@ -120,6 +120,11 @@ impl Record {
         &self.name
     }
 
+    /// Returns a text that differs for each run of each command.
+    pub fn key(&self) -> &str {
+        self.run.as_ref().map_or(&self.name, |it| &it.task)
+    }
+
     /// Returns whether the command has used up its attempts.
     pub const fn has_failed(&self) -> bool {
         !self.finished

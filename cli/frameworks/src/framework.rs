@@ -37,7 +37,7 @@ use crate::shell;
 const KILL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Time after the start at which a framework that is not accepted gives up, unless it runs forever.
-const START_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of appended changes after which the state is written anew, so that its file stays small
 /// enough to be read.

@@ -166,7 +166,7 @@ pub(crate) async fn run<P: Plan>(
         never = &mut reload, if !is_detached => match never {},
         never = agents => match never {},
         never = progress => match never {},
-        // A driver dies of a signal. For its scheduler, an exit status would be the batch's result.
+        // A driver doesn't catch signals: the scheduler resumes a killed task, but treats an exit status as final.
         () = interrupted(), if !is_detached => {
             // Without a stored state, nothing could take the tasks over.
             framework.call(match has_state {

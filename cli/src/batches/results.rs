@@ -8,9 +8,11 @@ use frameworks::batch_log::{Parser, Record};
 use frameworks::detached::LOG_FILE;
 use messages::v1::{Task, TaskState};
 use model::batch::Progress;
+use scheduler_core::Timestamp;
+use task_names::TaskName;
 
 use super::Batch;
-use crate::find::all_tasks;
+use crate::find::{all_tasks, last_time};
 use crate::output::note;
 use crate::scheduler::recorded;
 
@@ -21,7 +23,7 @@ pub(crate) struct LogReader {
     pub(crate) driver: Option<Task>,
     offset: u64,
     parser: Parser,
-    /// The names of the commands whose records were read.
+    /// The keys of the records that were read.
     seen: HashSet<String>,
     /// The records that were read before an error.
     unreturned: Vec<Record>,
@@ -44,25 +46,21 @@ impl LogReader {
         batch.refresh(cluster).await?;
         self.find_driver(cluster, batch).await?;
         while let Some(driver) = &self.driver {
-            let part = match cluster
+            let part = cluster
                 .read_sandbox(driver, LOG_FILE, self.offset.try_into()?)
-                .await
-            {
-                Err(error) if error.is_missing_file() && !batch.is_over() => break,
-                part => part?,
-            };
+                .await?;
             if part.end() <= self.offset {
                 break;
             }
             let records = self.parser.push(&part.data)?.into_iter();
             self.unreturned
-                .extend(records.filter(|it| self.seen.insert(it.name().to_owned())));
+                .extend(records.filter(|it| self.seen.insert(it.key().to_owned())));
             self.offset = part.end();
         }
         Ok(std::mem::take(&mut self.unreturned))
     }
 
-    /// Turns to the present driver, or to the last one if the batch is over.
+    /// Turns to the latest driver that has a log. One that was stopped early has none.
     async fn find_driver(
         &mut self,
         cluster: &Cluster,
@@ -71,19 +69,48 @@ impl LogReader {
         let Some(job) = &batch.job else {
             return Ok(());
         };
-        let ended = job
-            .runs
-            .iter()
-            .find_map(|it| it.task_id.as_ref())
-            .filter(|_| batch.is_over());
-        let Some(id) = job.instances.first().map(|it| &it.task_id).or(ended) else {
-            return Ok(());
+        let is_live = |task: &Task| {
+            job.instances
+                .iter()
+                .any(|it| it.task_id.as_str() == task.task_id.value)
         };
-        let is_driver = |it: &&Task| it.task_id.value == id.as_str();
-        if self.driver.iter().all(|it| !is_driver(&it)) {
-            let (known, recorded) = (cluster.tasks().await?, recorded::tasks(job));
-            self.driver = recorded.iter().chain(&known.tasks).find(is_driver).cloned();
-            (self.offset, self.parser) = (0, Parser::default());
+        if self.driver.as_ref().is_some_and(is_live) {
+            return Ok(());
+        }
+        // The master may also know the drivers of a removed batch with this name.
+        let created = job
+            .version
+            .parse::<Timestamp>()?
+            .since(Timestamp(0))
+            .as_secs_f64();
+        let is_own = |task: &Task| {
+            last_time(task) > created
+                && TaskName::of(task).is_some_and(|it| it.workload == job.name)
+        };
+        let (known, recorded) = (cluster.tasks().await?, recorded::tasks(job));
+        let mut drivers: Vec<_> = all_tasks(&known)
+            .filter(|it| is_live(it) || is_own(it))
+            .chain(&recorded)
+            .collect();
+        drivers.sort_by(|a, b| {
+            is_live(b)
+                .cmp(&is_live(a))
+                .then(last_time(b).total_cmp(&last_time(a)))
+        });
+        for driver in drivers {
+            match cluster.read_sandbox(driver, LOG_FILE, -1).await {
+                Err(error) if error.is_missing_file() && !error.is_removed() => continue,
+                found => found?,
+            };
+            if self
+                .driver
+                .as_ref()
+                .is_none_or(|it| it.task_id != driver.task_id)
+            {
+                (self.driver, self.offset, self.parser) =
+                    (Some(driver.clone()), 0, Parser::default());
+            }
+            break;
         }
         Ok(())
     }

@@ -104,6 +104,7 @@ impl Kill {
         } else if batch.is_over() && batch.registered().is_none() {
             return Err(format!("'{}' has ended already.", batch.name).into());
         }
+        batch.check_name(cluster, &self.task.task).await?;
         batch.cancel(cluster).await?;
         if batch.job.is_some() {
             note(&format!(

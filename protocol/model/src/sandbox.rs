@@ -11,6 +11,12 @@ pub const SHARE_EXECUTOR_LABEL: &str = "share_executor";
 /// changed them, and then gets no further task.
 pub const SHARED_UPLOADS: &str = ".uploads";
 
+/// The files in a sandbox that take the task's output.
+pub const OUTPUT_FILES: [&str; 2] = ["stdout", "stderr"];
+
+/// The URI that makes the fetcher write the files in a task's `data` into the sandbox.
+pub const TASK_FILES_URI: &str = "task-data:files";
+
 /// Returns the path of a task's sandbox on its agent.
 pub fn path(task: &Task) -> String {
     let id = task.task_id.value.as_str();

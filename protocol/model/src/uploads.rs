@@ -28,6 +28,13 @@ pub const AGENT_MESSAGES: [&str; 3] = [
     "mesos.uploads.v1.Verify",
 ];
 
+/// The label in which a scheduler tells the master the addresses of the stores, separated by commas.
+#[doc(hidden)]
+pub const STORES_LABEL: &str = "upload_stores";
+
+/// The label by which a service or job keeps an upload of its group without fetching it. Its value is an [`ArchiveId`].
+pub const KEEP_LABEL: &str = "mesos.upload";
+
 const URI_PREFIX: &str = "upload:";
 
 /// Maximum length of a group's name.

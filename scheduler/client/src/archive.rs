@@ -8,15 +8,13 @@ use std::io::{self, BufWriter, Read as _, Write};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Component, Path, PathBuf};
 
+use model::sandbox::OUTPUT_FILES;
 use model::uploads::{
     ArchiveId, MAX_ARCHIVE_BYTES, MAX_CONTENT_BYTES, MAX_ENTRIES, MAX_PART_BYTES, link_stays_inside,
 };
 use tar::{Builder, EntryType, Header};
 use thiserror::Error;
 use uploads::Hashing;
-
-/// The files in a sandbox that take the task's output.
-const OUTPUT_FILES: [&str; 2] = ["stdout", "stderr"];
 
 /// A file or folder to pack.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +56,8 @@ pub struct Archive {
 struct Listing {
     entries: BTreeMap<PathBuf, (PathBuf, Metadata)>,
     content_bytes: u64,
+    /// The devices and inodes of the entries to leave out of folders.
+    excluded: Vec<(u64, u64)>,
 }
 
 fn unusable(path: &Path, reason: impl ToString) -> PackError {
@@ -86,7 +86,20 @@ impl Archive {
     ///
     /// If one is missing, too large or a special file, or if a name or a link leads out.
     pub fn pack(items: &[Item]) -> Result<Self, PackError> {
-        let mut listing = Listing::default();
+        Self::pack_without(items, &[])
+    }
+
+    /// Does the same, but leaves some files and folders out of the folders that contain them.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`Self::pack`].
+    pub fn pack_without(items: &[Item], excluded: &[PathBuf]) -> Result<Self, PackError> {
+        let excluded = excluded.iter().flat_map(fs::metadata);
+        let mut listing = Listing {
+            excluded: excluded.map(|it| (it.dev(), it.ino())).collect(),
+            ..Listing::default()
+        };
         items.iter().try_for_each(|item| listing.add_item(item))?;
         let mut names = listing.entries.iter();
         match names.find(|(name, _)| OUTPUT_FILES.iter().any(|it| name.starts_with(it))) {
@@ -153,6 +166,9 @@ impl Listing {
         metadata: Metadata,
     ) -> Result<(), PackError> {
         let failed = |error: io::Error| unusable(source, error);
+        if source != top && self.excluded.contains(&(metadata.dev(), metadata.ino())) {
+            return Ok(());
+        }
         if let Some((other, known)) = self.entries.get(name) {
             if (known.dev(), known.ino()) == (metadata.dev(), metadata.ino()) {
                 return Ok(());

@@ -1,7 +1,7 @@
 //! Copies the output of each command from its sandbox to a folder.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -117,9 +117,16 @@ impl Folder {
         advice: &str,
     ) -> Result<(), String> {
         let (folder, missing) = (&self, &Cell::new(0));
+        let copying = &RefCell::new(BTreeSet::new());
         let may_succeed_later = &Cell::new(false);
         let fetch = |record: Record| async move {
-            if let Err(error) = folder.fetch(&record, cluster).await {
+            // A repeated command has two records, whose copies have the same names.
+            while !copying.borrow_mut().insert(record.name.clone()) {
+                sleep(RETRY_DELAY).await;
+            }
+            let fetched = folder.fetch(&record, cluster).await;
+            copying.borrow_mut().remove(&record.name);
+            if let Err(error) = fetched {
                 may_succeed_later.set(may_succeed_later.get() || record.run.is_some());
                 missing.set(missing.get() + 1);
                 folder.warn(&format!(
@@ -196,10 +203,9 @@ impl Folder {
             Err(error) if error.is_missing_file() && record.exit().is_none() => BTreeMap::new(),
             sizes => sizes?,
         };
-        // The results come first, since the time of the output's copies marks a command as collected.
+        // The results of an earlier run must not pass for those of this one.
         if !self.patterns.is_empty() {
-            let sandbox = (!sizes.is_empty()).then_some(task);
-            self.copy_results(record, sandbox, cluster).await?;
+            remove_folder(&self.copy_of(&record.name, RESULTS))?;
         }
         let mut removed = Vec::new();
         for stream in STREAMS {
@@ -228,6 +234,10 @@ impl Folder {
                 removed.push(stream);
             }
         }
+        if !self.patterns.is_empty() {
+            let sandbox = (!sizes.is_empty()).then_some(task);
+            self.copy_results(record, sandbox, cluster).await?;
+        }
         match removed.is_empty() {
             true => Ok(()),
             false => {
@@ -237,7 +247,7 @@ impl Folder {
         }
     }
 
-    /// Replaces the folder with a command's results, once the new one is complete. `task` is `None` without a sandbox.
+    /// Creates the folder with a command's results, which gets its name once it is complete. `task` is `None` without a sandbox.
     async fn copy_results(
         &self,
         record: &Record,
@@ -262,7 +272,6 @@ impl Folder {
         for path in gaps.skipped {
             self.warn(&format!("{name}: leaving out {path:?}, which is a link or a special file, or has a name that is not UTF-8"));
         }
-        remove_folder(&whole)?;
         Ok(fs::rename(part, whole)?)
     }
 

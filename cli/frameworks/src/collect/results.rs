@@ -17,7 +17,7 @@ use model::sandbox;
 use runtime_core::percent;
 use serde::Deserialize;
 
-/// Maximum number of files and folders of one command. An agent lists no more in one folder.
+/// Maximum number of files and folders to collect of one command.
 const MAX_ENTRIES: usize = 10_000;
 
 /// The files of a sandbox that `--output` has anyway.
@@ -119,13 +119,7 @@ pub(super) async fn copy(
     let (mut unmatched, mut skipped) = (patterns.to_vec(), Vec::new());
     let (mut folders, mut count) = (vec![String::new()], 0);
     while let Some(folder) = folders.pop() {
-        let entries = list(cluster, task, &folder).await?;
-        count += entries.len();
-        if count >= MAX_ENTRIES {
-            let text = format!("it has {MAX_ENTRIES} files or more. Let the command pack them");
-            return Err(io::Error::other(text).into());
-        }
-        for Listed { path, mode } in entries {
+        for Listed { path, mode } in list(cluster, task, &folder).await? {
             let name = path.rsplit('/').next().unwrap_or_default();
             let path = format!("{folder}{name}");
             if matches!(name, "" | "." | "..")
@@ -133,6 +127,13 @@ pub(super) async fn copy(
                 || !patterns.iter().any(|it| it.leads_through(&path))
             {
                 continue;
+            }
+            count += 1;
+            if count > MAX_ENTRIES {
+                let text = format!(
+                    "--collect matches more than {MAX_ENTRIES} files. Let the command pack them"
+                );
+                return Err(io::Error::other(text).into());
             }
             unmatched.retain(|it| !it.covers(&path));
             let is_covered = patterns.iter().any(|it| it.covers(&path));

@@ -12,6 +12,7 @@ use daemon::host_secret::hex;
 use daemon::store::MAX_STATE_BYTES;
 use http::Method;
 use messages::v1::master::{Call, call::Type};
+use model::uploads::KEEP_LABEL;
 use model::{batch, teams};
 use scheduler_client::uploads::{self, Archive, Item};
 use scheduler_client::{Scheduler, SchedulerError};
@@ -81,11 +82,11 @@ pub(crate) async fn submit(
             caution(&warning);
         }
     }
-    let upload = match &files {
-        // The driver doesn't need these files, but the store keeps only what a job names.
-        Some(files) => Some(job.upload(scheduler, "files", files).await?),
-        None => None,
-    };
+    let (group, mut upload) = (Some(name.top_group()), None);
+    if let Some(files) = &files {
+        upload = Some(uploads::send(scheduler, group, files).await?);
+        job.labels.insert(KEEP_LABEL.to_owned(), json!(files.id()));
+    }
     let description = Description {
         format: FORMAT,
         arguments: arguments(flags, common, &name, &plan, scheduler.cluster).await?,
@@ -102,7 +103,9 @@ pub(crate) async fn submit(
         source,
         name: name_inside,
     }])?;
-    job.upload(scheduler, FOLDER, &archive).await?;
+    uploads::send(scheduler, group, &archive).await?;
+    job.files
+        .push(json!({"path": FOLDER, "upload": archive.id()}));
     job.add_secrets(flags, team)?;
     job.create(scheduler).await?;
     let _ = writeln!(
@@ -282,18 +285,6 @@ impl<'a> DriverJob<'a> {
         })
     }
 
-    /// Sends an archive, and makes it a folder of the driver's sandbox.
-    async fn upload(
-        &mut self,
-        scheduler: &Scheduler<'_>,
-        folder: &str,
-        archive: &Archive,
-    ) -> Result<uploads::Upload, uploads::SendError> {
-        self.files
-            .push(json!({"path": folder, "upload": archive.id()}));
-        uploads::send(scheduler, Some(self.name.top_group()), archive).await
-    }
-
     /// Adds the values of `--env`, and a login that is valid only while the driver runs.
     fn add_secrets(&mut self, flags: &Flags, team: Option<&str>) -> Result<(), Box<dyn Error>> {
         if flags.is_given("env") {
@@ -350,7 +341,7 @@ impl<'a> DriverJob<'a> {
             // One run, at once.
             "schedule": "R1//P",
             "resume": true,
-            // With any CPU for the driver, a quota of two would have room for only one command that needs a whole one.
+            // No CPU, so that commands can use the team's whole quota.
             "cpus": 0,
             "mem": BASE_MEM_MEGABYTES + 6 * self.state_megabytes,
             "volumes": [{"path": VOLUME, "size": BASE_DISK_MEGABYTES + 3 * self.state_megabytes}],
@@ -359,5 +350,35 @@ impl<'a> DriverJob<'a> {
             "env": env,
         })
         .to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A new flag that names something on the user's computer must be refused or replaced.
+    #[test]
+    fn only_flags_that_work_on_an_agent_reach_the_driver() {
+        let passed = "array at_most attempts checkpoint commands content_type cpus each_line failover_timeout image max_failures \
+                      mem preemptible quiet resources share_executors shell timeout unreachable_timeout";
+        let lists = REFUSED_FLAGS
+            .iter()
+            .map(|it| it.0)
+            .chain([REPLACED_FLAGS, passed]);
+        let known: Vec<_> = lists.flat_map(|it| it.split(' ')).collect();
+        assert!(
+            known
+                .iter()
+                .all(|it| Commands::PROGRAM.takes(&format!("--{it}")))
+        );
+        assert_eq!(
+            known.len(),
+            Commands::PROGRAM
+                .flags
+                .iter()
+                .map(|it| it.len())
+                .sum::<usize>()
+        );
     }
 }

@@ -13,7 +13,7 @@ use super::Framework;
 use crate::journal::State;
 use crate::plan::{Needs, Plan};
 
-/// Minimum time between two updates of a batch's progress. The master passes each on to the batch's agents.
+/// Minimum time between two updates of a batch's progress.
 pub(super) const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 impl<P: Plan> State<P> {

@@ -171,7 +171,7 @@ pub(super) async fn print(
         tasks.sort_by(|a, b| (a.name.len(), &a.name).cmp(&(b.name.len(), &b.name)));
         if tasks.len() > MAX_MERGED && !logs.follow {
             note(&format!(
-                "Showing the last {MAX_MERGED} of {} commands. --follow shows all.",
+                "Showing the last {MAX_MERGED} of {} commands. --follow has no such limit.",
                 tasks.len()
             ));
             tasks.drain(..tasks.len() - MAX_MERGED);
@@ -183,6 +183,13 @@ pub(super) async fn print(
         }
     }
     watch.note_progress().await?;
+    let ended = watch
+        .batch
+        .progress()
+        .map_or(0, |it| it.done.saturating_add(it.failed));
+    if !is_detached && logs.follow && printed.len() < ended {
+        return Err("The master has forgotten some commands. `mesos run --output` collects the output of all.".into());
+    }
     if is_complete {
         Ok(())
     } else {

@@ -186,14 +186,16 @@ impl Remove {
             }
             return Err(message.into());
         }
-        let path = format!("{route}/{name}?force=true");
-        let receipt: Receipt = scheduler.call(Method::DELETE, &path, Bytes::new()).await?;
         if all.iter().any(|it| it.batch.is_some()) {
             let batches = batches::list(&scheduler.cluster.frameworks().await?, &all);
-            for batch in batches.iter().filter(|it| it.job.is_some()) {
-                batch.tear_down(scheduler.cluster).await?;
-                secret::remove_all(scheduler, &detached::secret_prefix(&batch.name)).await?;
+            for mut batch in batches.into_iter().filter(|it| it.job.is_some()) {
+                batch.cancel(scheduler.cluster).await?;
             }
+        }
+        let path = format!("{route}/{name}?force=true");
+        let receipt: Receipt = scheduler.call(Method::DELETE, &path, Bytes::new()).await?;
+        for batch in all.iter().filter(|it| it.batch.is_some()) {
+            secret::remove_all(scheduler, &detached::secret_prefix(&batch.name)).await?;
         }
         self.watch.follow(scheduler, receipt.deployment).await?;
         (all.iter()).try_for_each(|it| print_text(&format!("Removed {}\n", it.name)))

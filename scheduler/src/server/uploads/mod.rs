@@ -20,7 +20,7 @@ mod store;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use model::uploads::Upload;
+use model::uploads::{KEEP_LABEL, Upload};
 use scheduler_core::state::State;
 
 pub use disk::{Disk, Folder};
@@ -51,8 +51,20 @@ pub fn named_by(state: &State) -> BTreeSet<Upload> {
     let mut named = BTreeSet::new();
     for workload in state.workloads.values() {
         let revisions = workload.revisions.values().chain([&workload.current]);
-        let files = revisions.flat_map(|it| &it.spec.task.files);
-        named.extend(files.filter_map(|it| it.upload(&workload.name)));
+        for spec in revisions.map(|it| &it.spec) {
+            named.extend(
+                spec.task
+                    .files
+                    .iter()
+                    .filter_map(|it| it.upload(&workload.name)),
+            );
+            let kept = spec
+                .task
+                .labels
+                .get(KEEP_LABEL)
+                .and_then(|it| it.parse().ok());
+            named.extend(kept.and_then(|it| Upload::new(Some(workload.name.top_group()), it).ok()));
+        }
     }
     named
 }

@@ -54,6 +54,9 @@ fn files_go_out_and_results_come_back() {
         "warning: command-2 has left no 'none'",
     ];
     check(&site, script, 0, &texts);
+    let again =
+        "cd bin; for _ in 1 2; do mesos run --file=. --output=out 'test -e plot -a ! -e out'; done";
+    check(&site, again, 0, &[]);
     check(&site, "mesos run 'cat input'", 2, &["Give --file=input"]);
     for (flags, reason) in [
         ("--file=missing", "missing"),
@@ -143,6 +146,8 @@ fn a_detached_batch_is_cancelled_continued_and_retried() {
         0,
         &[],
     );
+    let in_group = "mesos run --detach --name=shop/other true; mesos remove other";
+    check(&site, in_group, 1, &["'shop/other', give its whole name"]);
     // A new batch with that name shows nothing of the old one.
     check(
         &site,
