@@ -1,4 +1,4 @@
-//! Lets HTTP clients use the logins of tasks. The node asks again while a stream lasts, so that ends with its task.
+//! Lets HTTP clients use the logins of tasks. The node rechecks the logins of open streams, so a stream closes when its task ends.
 
 use std::sync::OnceLock;
 

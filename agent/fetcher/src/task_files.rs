@@ -6,13 +6,11 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+pub(crate) use model::sandbox::TASK_FILES_URI as URI;
 use serde::Deserialize;
 
 use crate::sandbox::Sandbox;
 use crate::uri;
-
-/// The URI that stands for these files.
-pub(crate) const URI: &str = "task-data:files";
 
 /// The sticky bit, which Linux ignores on a file. The agent doesn't serve a file that has it, unless
 /// everybody may write to that file.

@@ -6,15 +6,13 @@ use std::io::{self, BufReader, Read};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Component, Path, PathBuf};
 
+use model::sandbox::OUTPUT_FILES;
 use model::uploads::{MAX_CONTENT_BYTES, MAX_ENTRIES, link_stays_inside};
 
 use crate::budget::Budget;
 use crate::extract::entry::{Dialect, Entry, Kind, Sink};
 use crate::extract::tar;
 use crate::sandbox::Sandbox;
-
-/// The files in a sandbox that take the task's output.
-const OUTPUT_FILES: [&str; 2] = ["stdout", "stderr"];
 
 struct Unpacker<'a> {
     sandbox: &'a Sandbox,

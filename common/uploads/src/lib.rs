@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use model::Role;
+pub use model::uploads::STORES_LABEL;
 use model::uploads::Upload;
 use runtime::{Pid, Request};
 use serde::{Deserialize, Serialize};
@@ -19,9 +20,6 @@ pub use hashing::Hashing;
 
 /// The name of the store's actor in each scheduler.
 pub const STORE: &str = "uploads";
-
-/// The label of a scheduler's framework that has the comma-separated addresses of its stores.
-pub const STORES_LABEL: &str = "upload_stores";
 
 /// Maximum time for the response to [`Read`].
 pub const READ_TIMEOUT: Duration = Duration::from_secs(10);

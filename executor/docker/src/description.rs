@@ -16,6 +16,7 @@ use engine::settings::ExecutorSettings;
 use messages::v1::environment::Variable;
 use messages::v1::{CommandInfo, Environment, ExecutorInfo, Parameter, TaskId, TaskInfo};
 use model::image_rules::ImageRules;
+use model::sandbox::TASK_FILES_URI;
 use thiserror::Error;
 use tracing::warn;
 
@@ -41,9 +42,6 @@ const SHORT: &[(&str, &str)] = &[
     ("v", "volume"),
     ("w", "workdir"),
 ];
-
-/// The URI by which the fetcher writes the files that come with a task.
-const TASK_FILES_URI: &str = "task-data:files";
 
 /// Options that a parameter with an empty value turns on.
 const SWITCHES: &[&str] = &[

@@ -40,7 +40,7 @@ pub enum SendError {
     #[error("The scheduler is too old for uploads: upgrade all servers")]
     Unsupported,
     /// Too few servers have a copy, for these reasons.
-    #[error("Most servers must store an upload, but they don't: {}", .0.join("; "))]
+    #[error("The upload has not reached a majority of the servers: {}", .0.join("; "))]
     Unconfirmed(Vec<String>),
     /// The temporary file has failed.
     #[error("Can't read the packed files: {0}")]

@@ -31,7 +31,7 @@ use crate::chronos::schedule_of;
 use summaries::{advice, job_summary, obstacle_summary, service_summary, waiting_summary};
 
 /// The label of a job that runs a detached batch.
-pub const BATCH_LABEL: &str = "mesos.batch";
+pub const BATCH_LABEL: &str = model::batch::LABEL;
 
 /// The state of a service or job.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

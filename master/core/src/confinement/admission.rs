@@ -9,6 +9,7 @@ use model::acls::{Acls, Action};
 use model::capabilities::framework_has;
 use model::claims::KEEP_PLACES_LABEL;
 use model::teams::{self, TaskLogin};
+use model::uploads::STORES_LABEL;
 
 use super::{Confinement, first_role, seal_in_id};
 use crate::connection::Connection;
@@ -18,12 +19,7 @@ use crate::master::Master;
 use crate::turn::Turn;
 
 /// The labels by which commands, pages and masters know a scheduler of services.
-const SCHEDULER_LABELS: [&str; 4] = [
-    "scheduler",
-    "summary_path",
-    "upload_stores",
-    KEEP_PLACES_LABEL,
-];
+const SCHEDULER_LABELS: [&str; 4] = ["scheduler", "summary_path", STORES_LABEL, KEEP_PLACES_LABEL];
 const SCHEDULER_NAME: &str = "mesos-scheduler";
 
 impl Master {
@@ -51,7 +47,7 @@ impl Master {
             let checked = confinement
                 .check_role(acls, roles.len())
                 .and_then(|()| confinement.check_description());
-            checked.map_err(|wish| confinement.refusal(&wish))?;
+            checked.map_err(|forbidden| confinement.refusal(&forbidden))?;
             return Ok(Some(confinement.seal()));
         }
         let by_rules = by_rules.inspect_err(|error| tracing::warn!("audit: {error}"));
@@ -64,13 +60,13 @@ impl Master {
         let frameworks = self.frameworks.view().registered().clone();
         for (id, framework) in frameworks.iter().filter(|(_, it)| it.is_connected()) {
             if let Some(confinement) = Confinement::of(framework.info())
-                && let Err(wish) =
+                && let Err(forbidden) =
                     confinement.check_role(&self.config.acls, framework.roles().len())
             {
                 self.tell(
                     turn,
                     id,
-                    events::error(confinement.refusal(&wish)),
+                    events::error(confinement.refusal(&forbidden)),
                     DriverDetail::None,
                 );
                 if let Some(stream) = framework.connection().and_then(Connection::stream) {
@@ -96,15 +92,20 @@ impl Confinement<'_> {
                 .map(|it| teams::role(it))
                 .collect(),
         };
-        let wish = match role_count {
+        let forbidden = match role_count {
             1 if own.iter().any(|it| it == role) => return Ok(()),
             1 => format!("the role '{role:.100}'"),
             _ => format!("{role_count} roles"),
         };
         if own.is_empty() {
-            Err(format!("{wish} in a team's framework: it is in no team"))
+            Err(format!(
+                "{forbidden} in a team's framework: it is in no team"
+            ))
         } else {
-            Err(format!("{wish}. Use the one role '{}'", own.join("' or '")))
+            Err(format!(
+                "{forbidden}. Use the one role '{}'",
+                own.join("' or '")
+            ))
         }
     }
 

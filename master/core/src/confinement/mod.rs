@@ -75,9 +75,9 @@ impl<'a> Confinement<'a> {
     }
 
     /// Logs and returns the refusal of something that the framework asks for.
-    fn refusal(self, wish: &str) -> String {
+    fn refusal(self, forbidden: &str) -> String {
         let principal = self.info.principal();
-        let text = format!("Principal '{principal}' is not authorized to use {wish}");
+        let text = format!("Principal '{principal}' is not authorized to use {forbidden}");
         tracing::warn!("audit: {}", text.replace(char::is_control, " "));
         text
     }

@@ -6,6 +6,7 @@ use messages::v1::{ContainerInfo, ExecutorInfo, Resource, TaskInfo, Volume, exec
 use model::acls::{Acls, Action};
 use model::host_access::{self, is_in_sandbox, is_remote};
 use model::image_rules::{ImageRules, USER_LABEL, image_user};
+use model::sandbox::TASK_FILES_URI;
 use model::teams::{self, LOGIN_LABEL};
 use model::uploads::is_upload;
 use task_names::TaskName;
@@ -16,9 +17,6 @@ use crate::checks::{LaunchError, commands_of};
 /// The least memory and CPU time that agents allow a container.
 const MIN_MEGABYTES: f64 = 32.0;
 const MIN_CPUS: f64 = 0.001;
-
-/// The URI of the files in a task's `data`.
-const TASK_FILES_URI: &str = "task-data:files";
 
 impl Confinement<'_> {
     /// Checks a single task, or the tasks of a group with their executor. Their resources must be valid.
@@ -36,7 +34,7 @@ impl Confinement<'_> {
                     .iter()
                     .try_for_each(|it| self.check_task(acls, it, of_group.is_some()))
             })
-            .map_err(|wish| LaunchError::Forbidden(self.refusal(&wish)))
+            .map_err(|forbidden| LaunchError::Forbidden(self.refusal(&forbidden)))
     }
 
     fn check_executor(self, executor: &ExecutorInfo) -> Result<(), String> {
@@ -109,7 +107,7 @@ impl Confinement<'_> {
             && (amount(resources, "cpus") < MIN_CPUS || amount(resources, "mem") < MIN_MEGABYTES)
         {
             return Err(format!(
-                "more than its quota counts. Request at least {MIN_CPUS} cpus and {MIN_MEGABYTES} MB mem"
+                "so few resources. Request at least {MIN_CPUS} cpus and {MIN_MEGABYTES} MB mem"
             ));
         }
         Ok(())
@@ -121,7 +119,7 @@ impl Confinement<'_> {
         let Some(team) = self.team.filter(|_| !are_requested) else {
             return Ok(());
         };
-        // Only the right of the whole team counts, so a person can't lend it that of another.
+        // Only the right of the whole team counts, so a member of two teams can't use one team's right in the other.
         let any_member = teams::role(team) + "/%";
         let allowed = acls.authorize(Some(&any_member), Action::UseLimits, Some(team));
         allowed.map_err(|error| format!("limits above its requests{}", error.advice()))

@@ -8,6 +8,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use imbl::OrdMap;
 use messages::v1::environment::{Variable, variable};
 use messages::v1::{TaskInfo, command_info};
+use model::sandbox::TASK_FILES_URI;
 use model::secrets::value_of;
 use serde::Serialize;
 
@@ -15,9 +16,6 @@ use crate::Name;
 use crate::spec::references::{Piece, pieces};
 use crate::spec::{File, FileContent, MAX_FILES_BYTES};
 use crate::state::Secret;
-
-/// The URI by which `mesos-fetcher` knows that the task's data has files.
-const URI: &str = "task-data:files";
 
 /// Maximum size of a task's files together, with the values of their variables and secrets.
 const MAX_FILLED_BYTES: usize = 2 * MAX_FILES_BYTES;
@@ -76,7 +74,7 @@ pub(super) fn attach(
     }));
     // It is the last one, so a file replaces one from an archive.
     command.uris.push(command_info::Uri {
-        value: URI.to_owned(),
+        value: TASK_FILES_URI.to_owned(),
         ..command_info::Uri::default()
     });
 }

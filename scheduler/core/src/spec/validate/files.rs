@@ -2,14 +2,13 @@
 
 use std::path::Path;
 
+use model::sandbox::OUTPUT_FILES;
+
 use super::Problem;
 use crate::spec::{File, MAX_FILES, MAX_FILES_BYTES, Task};
 
 /// Maximum length of a file's path. Linux allows that much for each name in it.
 const MAX_PATH_BYTES: usize = 255;
-
-/// The files in a sandbox that take the task's output.
-const OUTPUT_FILES: [&str; 2] = ["stdout", "stderr"];
 
 pub(super) fn problems(task: &Task) -> Vec<Problem> {
     if task.files.len() > MAX_FILES {

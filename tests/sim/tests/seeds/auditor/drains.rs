@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use master_core::Snapshot;
 use model::batch::Progress;
+use model::task_state::TaskStateExt as _;
 
 use super::{Findings, Invariant, Sight};
 
@@ -48,7 +49,7 @@ impl Invariant for Drains {
                     .filter(|it| Progress::of(it.info()).is_some());
                 batch
                     .and_then(|it| it.tasks().get(task))
-                    .is_none_or(|it| it.is_live())
+                    .is_none_or(|it| !it.reported_state().is_terminal())
             });
             if is_drained && left.next().is_some() {
                 found.say(format!("{id} is drained, and has tasks"));
