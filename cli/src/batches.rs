@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::cluster::Cluster;
-use frameworks::detached;
+use frameworks::detached::{self, BatchSize};
 use http::Method;
 use messages::v1::Task;
 use messages::v1::master::Call;
@@ -100,10 +100,9 @@ pub(crate) async fn find(cluster: &Cluster, text: &str) -> Result<Option<Batch>,
             Err(_) => {}
         }
     }
-    if workloads
-        .iter()
-        .any(|it| it.name.starts_with(&group) || (it.name == text && it.batch.is_none()))
-    {
+    let is_group = || workloads.iter().any(|it| it.name.starts_with(&group));
+    let exact = workloads.iter().find(|it| it.name == text);
+    if exact.map_or_else(is_group, |it| it.batch.is_none()) {
         return Ok(None);
     }
     let mut found = list(&frameworks, &workloads);
@@ -187,12 +186,16 @@ fn is_called(name: &str, text: &str) -> bool {
 }
 
 fn is_detached(framework: &Framework) -> bool {
+    label(framework, detached::LABEL).is_some()
+}
+
+pub(crate) fn label<'a>(framework: &'a Framework, key: &str) -> Option<&'a str> {
     let mut labels = framework
         .framework_info
         .labels
         .iter()
         .flat_map(|it| &it.labels);
-    labels.any(|it| it.key == detached::LABEL)
+    Some(labels.find(|it| it.key == key)?.value())
 }
 
 const fn is_registered(framework: &Framework) -> bool {
@@ -228,7 +231,8 @@ impl Batch {
         let of_job = self
             .job
             .as_ref()
-            .and_then(|it| it.batch.as_ref()?.parse().ok());
+            .and_then(BatchSize::of)
+            .map(|it| it.commands);
         of_job.or(self.progress().map(|it| it.total())).unwrap_or(0)
     }
 
@@ -252,7 +256,7 @@ impl Batch {
             (None, None) => Some("it was stopped".to_owned()),
         };
         let counts =
-            progress.map_or_else(|| format!("{} commands", self.total()), |it| it.to_string());
+            progress.map_or_else(|| format!("{} in all", self.total()), |it| it.to_string());
         counts + &hindrance.map(|it| format!("; {it}")).unwrap_or_default()
     }
 

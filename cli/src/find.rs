@@ -42,7 +42,7 @@ pub enum FindError {
 }
 
 /// The arguments that identify a task.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct TaskArguments {
     /// A service, job, group or batch, an instance such as shop/web@1a2b3c4d, or a task's name or ID.
     pub task: String,

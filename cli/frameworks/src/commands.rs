@@ -42,6 +42,12 @@ use crate::flags::COMMON;
 use crate::plan::{Needs, Plan, Run, Tally, program};
 use crate::tasks::{Task, Tasks};
 
+/// The framework's label with the value of `--at_most`, for `mesos why`.
+pub const AT_MOST_LABEL: &str = "mesos.at_most";
+
+/// The framework's label while it avoids agents because of their maintenance.
+pub const MAINTENANCE_LABEL: &str = "mesos.avoids_maintenance";
+
 /// Version of the stored plan. The first had no number.
 const FORMAT: u32 = 2;
 
@@ -109,8 +115,8 @@ pub(crate) struct Setup {
     pub(crate) upload: Option<Upload>,
     /// Whether the master holds it to the rights of a team's member.
     pub(crate) is_confined: bool,
-    /// Whether the user of a detached batch has given `--file` or `--collect`.
-    pub(crate) uses_sandbox: bool,
+    /// Whether the user of a detached batch has given `--collect`.
+    pub(crate) collects: bool,
     /// A copy to read in place of the file of `--commands` or `--each_line`.
     pub(crate) input: Option<PathBuf>,
     /// The number of its job's run, if it is detached.
@@ -407,6 +413,13 @@ impl Plan for Commands {
             self.is_detached()
                 .then(|| launch::label(detached::LABEL, "true")),
         );
+        labels.extend(
+            self.at_most
+                .map(|it| launch::label(AT_MOST_LABEL, &it.to_string())),
+        );
+        if !self.maintenance.agents.is_empty() {
+            labels.push(launch::label(MAINTENANCE_LABEL, "true"));
+        }
         labels
     }
 

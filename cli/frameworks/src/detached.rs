@@ -4,6 +4,7 @@
 //! volume. Each attempt of the job continues that state, and each further run also repeats the failures. The driver
 //! writes its log into its sandbox, where commands such as `mesos logs` read it.
 
+mod quota;
 mod submit;
 
 use std::error::Error;
@@ -14,6 +15,7 @@ use client::cluster::Cluster;
 use daemon::flags::Loaded;
 use messages::v1::Task;
 use model::uploads::Upload;
+use scheduler_formats::status::Status;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::submit::submit;
@@ -61,6 +63,24 @@ pub struct Description {
     is_confined: bool,
     /// The values of `--collect`.
     pub collect: Vec<String>,
+}
+
+/// The size of a detached batch. As JSON, it is the value of its job's [`model::batch::LABEL`].
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct BatchSize {
+    /// Number of commands.
+    pub commands: usize,
+    /// Memory of one command, in megabytes.
+    command_mem: f64,
+    /// Memory of the driver, in megabytes.
+    driver_mem: f64,
+}
+
+impl BatchSize {
+    /// Reads the label of a job. Returns `None` if the job is no batch.
+    pub fn of(job: &Status) -> Option<Self> {
+        serde_json::from_str(job.batch.as_ref()?).ok()
+    }
 }
 
 impl Description {
@@ -113,7 +133,7 @@ pub(crate) async fn drive() -> Result<ExitCode, Box<dyn Error>> {
         ..Common::read(Commands::PROGRAM.name, &flags)?
     };
     let setup = Setup {
-        uses_sandbox: description.upload.is_some() || !description.collect.is_empty(),
+        collects: !description.collect.is_empty(),
         upload: description.upload,
         is_confined: description.is_confined,
         input: Some(INPUT_FILE.into()),

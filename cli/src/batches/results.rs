@@ -12,7 +12,7 @@ use scheduler_core::Timestamp;
 use task_names::TaskName;
 
 use super::Batch;
-use crate::find::{all_tasks, last_time};
+use crate::find::{all_tasks, is_active, last_time};
 use crate::output::note;
 use crate::scheduler::recorded;
 
@@ -126,13 +126,10 @@ impl Batch {
     }
 
     pub(crate) async fn outcome(&mut self, cluster: &Cluster) -> Result<Outcome, Box<dyn Error>> {
-        if self.job.is_some() {
-            let mut log = LogReader::default();
-            match log.read(cluster, self).await {
-                Ok(records) if log.driver.is_some() => return Ok(self.count(&records)),
-                Ok(_) => {}
-                Err(error) => note(&format!("The batch's log can't be read: {error}")),
-            }
+        match self.logged_outcome(cluster).await {
+            Ok(Some(outcome)) => return Ok(outcome),
+            Ok(None) => {}
+            Err(error) => note(&format!("The batch's log can't be read: {error}")),
         }
         let (progress, mut failures) = (self.progress(), self.tasks(cluster).await?);
         // A later attempt may have succeeded.
@@ -151,10 +148,27 @@ impl Batch {
         Ok(Outcome { progress, failures })
     }
 
-    fn count(&self, records: &[Record]) -> Outcome {
+    /// Returns the outcome by the log of a detached batch, if there is one yet.
+    pub(crate) async fn logged_outcome(
+        &mut self,
+        cluster: &Cluster,
+    ) -> Result<Option<Outcome>, Box<dyn Error>> {
+        let mut log = LogReader::default();
+        let records = log.read(cluster, self).await?;
+        // The framework's own figure stands still while its driver is away.
+        let running = self
+            .tasks(cluster)
+            .await?
+            .iter()
+            .filter(|it| is_active(it))
+            .count();
+        Ok(log.driver.map(|_| self.count(&records, running)))
+    }
+
+    fn count(&self, records: &[Record], running: usize) -> Outcome {
         let failures: Vec<_> = records.iter().filter(|it| it.has_failed()).collect();
         let left = self.total().saturating_sub(records.len());
-        let running = self.progress().map_or(0, |it| it.running.min(left));
+        let running = running.min(left);
         let progress = Progress {
             done: records.len() - failures.len(),
             running,

@@ -207,7 +207,8 @@ impl Tasks {
         };
         print_text(&narrowing.table(titles, &rows))?;
         // Commands that wait have no tasks, so the table alone would hide most of a batch.
-        for info in frameworks.frameworks.iter().map(|it| &it.framework_info) {
+        let connected = frameworks.frameworks.iter().filter(|it| it.connected);
+        for info in connected.map(|it| &it.framework_info) {
             if let Some(progress) =
                 Progress::of(info).filter(|it| it.total() > 1 && self.name.is_none())
             {

@@ -29,8 +29,10 @@ const MAX_MERGED: usize = 100;
 const MISSING_OUTPUT: &str = "The output of some instances is missing.";
 
 /// Prints the output of a task.
-#[derive(Debug, Args)]
-#[command(after_help = "The standard error of a service or job is passed on as standard error.")]
+#[derive(Debug, Clone, Args)]
+#[command(
+    after_help = "The standard error of a service, job or batch is passed on as standard error."
+)]
 pub(crate) struct Logs {
     #[command(flatten)]
     task: TaskArguments,
@@ -54,6 +56,9 @@ pub(crate) struct Logs {
     log: Option<PathBuf>,
     #[command(flatten)]
     collection: batch::Collection,
+    /// Whether the tasks are the commands of a whole batch.
+    #[arg(skip)]
+    is_of_batch: bool,
 }
 
 impl Logs {
@@ -68,6 +73,7 @@ impl Logs {
             lines: None,
             log: None,
             collection: batch::Collection::default(),
+            is_of_batch: false,
         }
     }
 
@@ -170,7 +176,9 @@ impl Logs {
         match (&self.file, self.stderr) {
             (Some(file), _) => print(file, Stream::Stdout).await,
             (None, true) => print("stderr", Stream::Stdout).await,
-            _ if TaskName::of(task).is_none() => print("stdout", Stream::Stdout).await,
+            _ if TaskName::of(task).is_none() && !self.is_of_batch => {
+                print("stdout", Stream::Stdout).await
+            }
             _ if self.follow => {
                 let (output, errors) = (
                     print("stdout", Stream::Stdout),

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use model::batch::Progress;
+
 use super::hints::{polish, quote};
 use crate::batches::Batch;
 use crate::batches::results::Outcome;
@@ -11,11 +13,11 @@ use crate::table::table;
 const MAX_FAILURES: usize = 10;
 
 /// Returns the name, kind and state of a batch.
-pub(crate) fn row(batch: &Batch) -> [String; 3] {
+pub(crate) fn row(batch: &Batch, progress: Option<Progress>) -> [String; 3] {
     [
         batch.name.clone(),
         "batch".to_owned(),
-        batch.summary(batch.progress()),
+        batch.summary(progress),
     ]
 }
 

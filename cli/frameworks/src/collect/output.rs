@@ -127,7 +127,9 @@ impl Folder {
             let fetched = folder.fetch(&record, cluster).await;
             copying.borrow_mut().remove(&record.name);
             if let Err(error) = fetched {
-                may_succeed_later.set(may_succeed_later.get() || record.run.is_some());
+                let is_removed = matches!(&error, DownloadError::Cluster(it) if it.is_removed());
+                may_succeed_later
+                    .set(may_succeed_later.get() || (record.run.is_some() && !is_removed));
                 missing.set(missing.get() + 1);
                 folder.warn(&format!(
                     "can't collect the output of {}: {error}",
@@ -200,7 +202,11 @@ impl Folder {
         // One request spares up to four, since most files are empty or missing.
         let sizes = match cluster.sandbox_sizes(task).await {
             // A command that never started may have no sandbox.
-            Err(error) if error.is_missing_file() && record.exit().is_none() => BTreeMap::new(),
+            Err(error)
+                if error.is_missing_file() && !error.is_removed() && record.exit().is_none() =>
+            {
+                BTreeMap::new()
+            }
             sizes => sizes?,
         };
         // The results of an earlier run must not pass for those of this one.

@@ -33,6 +33,8 @@ pub(super) struct Launch {
     pub(super) template: Option<String>,
     /// The shell that runs the commands, unless that is `/bin/sh`.
     pub(super) shell: Option<String>,
+    /// Whether the commands get files by `--file`.
+    pub(super) has_files: bool,
     /// Whether the commands get or leave files, by `--file` or `--collect`.
     pub(super) uses_sandbox: bool,
     pub(super) env: BTreeMap<String, String>,

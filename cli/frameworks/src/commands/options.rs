@@ -175,8 +175,9 @@ impl Commands {
             self.launch.env.insert("HOME".to_owned(), home);
         }
         self.launch.env.extend(given_env(flags)?);
+        self.launch.has_files = flags.is_given("file") || self.setup.upload.is_some();
         self.launch.uses_sandbox =
-            flags.is_given("file") || flags.is_given("collect") || self.setup.uses_sandbox;
+            self.launch.has_files || flags.is_given("collect") || self.setup.collects;
         let workdir: Option<PathBuf> = flags.get("workdir")?;
         if workdir.is_some() && self.launch.image.is_some() {
             return Err("--workdir can't be used with --image, which has its own files".into());
@@ -313,7 +314,7 @@ impl Commands {
     /// Warns of the first command that would hardly do what was meant.
     fn warn_of_scripts(&self, scripts: &[String]) {
         let is_in_empty_folder =
-            self.workdir.is_none() && self.launch.image.is_none() && !self.launch.uses_sandbox;
+            self.workdir.is_none() && self.launch.image.is_none() && !self.launch.has_files;
         let of_program = scripts
             .first()
             .filter(|_| is_in_empty_folder)

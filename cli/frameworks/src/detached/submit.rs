@@ -21,8 +21,8 @@ use serde::de::IgnoredAny;
 use serde_json::{Map, json};
 
 use super::{
-    DESCRIPTION_FILE, DRIVER_VARIABLE, Description, ENV_VARIABLE, FOLDER, FORMAT, INPUT_FILE,
-    VOLUME, secret_prefix,
+    BatchSize, DESCRIPTION_FILE, DRIVER_VARIABLE, Description, ENV_VARIABLE, FOLDER, FORMAT,
+    INPUT_FILE, VOLUME, quota, secret_prefix,
 };
 use crate::collect::Pattern;
 use crate::commands::{Commands, Setup, given_env};
@@ -46,11 +46,14 @@ const REFUSED_FLAGS: [(&str, &str); 5] = [
 const REPLACED_FLAGS: &str =
     "collect detach env file master name principal role secret user workdir";
 
+/// Maximum length of a name. Those of its secrets and commands are longer.
+const MAX_NAME_BYTES: usize = 100;
+
 /// Size of a command's result in the state, as an estimate.
 const RESULT_BYTES: u64 = 500;
 
 /// The driver's memory and disk for a batch without commands. The disk also takes the journal.
-const BASE_MEM_MEGABYTES: u64 = 64;
+const BASE_MEM_MEGABYTES: u64 = 32;
 const BASE_DISK_MEGABYTES: u64 = 100;
 
 /// Stores the batch, and tells the user how to come back to it.
@@ -70,6 +73,9 @@ pub(crate) async fn submit(
     match scheduler.status(&name).await {
         Err(SchedulerError::Refused { status: 404, .. }) => {}
         Err(error) => return Err(error.into()),
+        Ok(other) if other.batch.is_none() => {
+            return Err(format!("'{name}' is a service or job. Give another --name").into());
+        }
         Ok(_) => {
             return Err(format!(
                 "'{name}' exists already. Give another --name, or first run `mesos remove {name}`"
@@ -78,6 +84,9 @@ pub(crate) async fn submit(
         }
     }
     for needs in plan.needs() {
+        if let Some(team) = team {
+            quota::check(scheduler, team, needs.resources(), job.size).await?;
+        }
         if let Some(warning) = scheduler.cluster.warn_if_too_large(needs.resources()).await {
             caution(&warning);
         }
@@ -124,8 +133,8 @@ fn job_name(flags: &Flags, team: Option<&str>) -> Result<Name, Box<dyn Error>> {
     let name = name.ok_or("--detach needs a --name, by which you find the batch again")?;
     let group = team.map(|it| format!("{it}/")).unwrap_or_default();
     let own: Name = name.strip_prefix(&group).unwrap_or(&name).parse()?;
-    if !own.is_plain() {
-        return Err("The --name of a detached batch can't have a space or '#'".into());
+    if !own.is_plain() || own.as_str().len() > MAX_NAME_BYTES {
+        return Err(format!("The --name of a detached batch has up to {MAX_NAME_BYTES} letters, without a space or '#'").into());
     }
     Ok(format!("{group}{own}").parse()?)
 }
@@ -149,11 +158,11 @@ fn check_flags(
     }
     let has_other_place =
         team.is_none() && (flags.is_given("role") || name.groups().next().is_some());
-    if is_from_init && (flags.is_given("user") || has_other_place) {
+    if is_from_init && has_other_place {
+        return Err("Only a team's detached batch has a role or a group. Give --role=teams/TEAM, or neither".into());
+    } else if is_from_init && flags.is_given("user") {
         return Err(
-            "A detached batch has the user, role and group of its team, or else runs as nobody. \
-                    Leave --user out, and give --role=teams/TEAM, or neither a role nor a group"
-                .into(),
+            "A detached batch runs as its team's user, or else as nobody. Leave --user out".into(),
         );
     }
     Ok(())
@@ -256,6 +265,7 @@ async fn master_for_agents(master: &str, cluster: &Cluster) -> Result<String, Bo
 /// The driver's job, before it is stored.
 struct DriverJob<'a> {
     name: &'a Name,
+    size: BatchSize,
     state_megabytes: u64,
     labels: Map<String, serde_json::Value>,
     files: Vec<serde_json::Value>,
@@ -276,10 +286,24 @@ impl<'a> DriverJob<'a> {
             )
             .into());
         }
+        let state_megabytes = state_bytes >> 20;
+        let size = BatchSize {
+            commands: count,
+            command_mem: plan
+                .needs()
+                .iter()
+                .map(|it| it.resources().scalar("mem").to_f64())
+                .sum(),
+            driver_mem: (BASE_MEM_MEGABYTES + 6 * state_megabytes) as f64,
+        };
         Ok(Self {
             name,
-            state_megabytes: state_bytes >> 20,
-            labels: Map::from_iter([(batch::LABEL.to_owned(), count.to_string().into())]),
+            size,
+            state_megabytes,
+            labels: Map::from_iter([(
+                batch::LABEL.to_owned(),
+                serde_json::to_string(&size)?.into(),
+            )]),
             files: Vec::new(),
             secrets: Vec::new(),
         })
@@ -343,7 +367,7 @@ impl<'a> DriverJob<'a> {
             "resume": true,
             // No CPU, so that commands can use the team's whole quota.
             "cpus": 0,
-            "mem": BASE_MEM_MEGABYTES + 6 * self.state_megabytes,
+            "mem": self.size.driver_mem,
             "volumes": [{"path": VOLUME, "size": BASE_DISK_MEGABYTES + 3 * self.state_megabytes}],
             "files": self.files,
             "labels": self.labels,

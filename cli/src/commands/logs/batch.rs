@@ -25,7 +25,7 @@ use crate::output::note;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The flags that copy a batch's output to a folder.
-#[derive(Debug, Default, Args)]
+#[derive(Debug, Clone, Default, Args)]
 pub(super) struct Collection {
     /// Copies the output and the results of a detached batch to this folder. Skips what is there already.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["previous", "stderr", "file", "lines", "log"])]
@@ -75,14 +75,27 @@ impl<'a> Watch<'a> {
         }
     }
 
-    async fn note_progress(&mut self) -> Result<(), Box<dyn Error>> {
+    /// Prints the progress. Returns whether all commands are done.
+    async fn note_progress(&mut self) -> Result<bool, Box<dyn Error>> {
         let progress = self.batch.outcome(self.cluster).await?.progress;
         note(&format!(
             "{} {}",
             self.batch.name,
             self.batch.summary(progress)
         ));
-        Ok(())
+        Ok(progress.is_some_and(|it| it.done == it.total()))
+    }
+
+    /// Prints the progress. Fails if the batch was followed to an end at which some commands are not done.
+    async fn conclude(&mut self) -> Result<(), Box<dyn Error>> {
+        if self.note_progress().await? || !self.follow {
+            return Ok(());
+        }
+        Err(format!(
+            "`mesos why {}` shows why some commands are not done.",
+            self.batch.name
+        )
+        .into())
     }
 }
 
@@ -104,7 +117,7 @@ impl Collection {
         // Only a driver that has a result is sure to have its description.
         let (first, driver) = loop {
             match (watch.next().await?, &watch.log.driver) {
-                (None, _) => return watch.note_progress().await,
+                (None, _) => return watch.conclude().await,
                 (Some(records), Some(driver)) if !records.is_empty() => {
                     break (records, driver.clone());
                 }
@@ -133,8 +146,9 @@ impl Collection {
             folder.fetch_all(receiver, cluster, "The same command tries again")
         );
         read?;
-        watch.note_progress().await?;
-        Ok(fetched?)
+        let concluded = watch.conclude().await;
+        fetched?;
+        concluded
     }
 }
 
@@ -145,6 +159,10 @@ pub(super) async fn print(
     batch: Batch,
 ) -> Result<(), Box<dyn Error>> {
     let (is_detached, is_single) = (batch.job.is_some(), batch.total() == 1);
+    let logs = Logs {
+        is_of_batch: true,
+        ..logs.clone()
+    };
     let shows_running = is_single || !logs.follow;
     let is_shown = |task: &Task| {
         if is_active(task) {

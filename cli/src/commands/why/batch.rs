@@ -3,12 +3,13 @@
 use std::error::Error;
 
 use client::cluster::Cluster;
+use frameworks::commands::{AT_MOST_LABEL, MAINTENANCE_LABEL};
 use frameworks::missing_file;
 
 use super::offers::explain_offers;
 use super::task::explain_task;
 use super::workload::causes;
-use crate::batches::Batch;
+use crate::batches::{Batch, label};
 use crate::output::batch::details;
 use crate::scheduler::owners::owner;
 
@@ -23,6 +24,17 @@ pub(super) async fn explain(cluster: &Cluster, mut batch: Batch) -> Result<Strin
         return Ok(text);
     }
     if let Some(framework) = batch.registered().filter(|it| it.connected) {
+        let at_most = label(framework, AT_MOST_LABEL).and_then(|it| it.parse().ok());
+        if let Some(most) =
+            at_most.filter(|most| outcome.progress.is_some_and(|it| it.running >= *most))
+        {
+            return Ok(format!(
+                "{text}\nFurther commands wait because of --at_most={most}.\n"
+            ));
+        }
+        if label(framework, MAINTENANCE_LABEL).is_some() {
+            text += "\nNo command starts on a machine whose maintenance begins before --timeout ends.\n";
+        }
         text += &explain_offers(cluster, framework, &cluster.frameworks().await?, None).await?;
     } else if let Some(job) = &batch.job {
         text += &causes(&owner(cluster, &job.name.parse()?, false).await?, job).await;

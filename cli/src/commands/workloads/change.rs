@@ -242,7 +242,12 @@ impl Trigger {
                     false => format!("{name}@{number}"),
                 };
                 let (result, run_name) = (&run.result, quote(&run_name));
-                let text = format!("It {result}. `mesos logs {run_name}` shows its output.");
+                let mut text = format!("It {result}. `mesos logs {run_name}` shows its output.");
+                if status.batch.is_some()
+                    && let Some(batch) = batches::find(scheduler.cluster, name.as_str()).await?
+                {
+                    text = format!("{name} {}", batch.summary(batch.progress()));
+                }
                 return if run.has_succeeded {
                     print_hint(&format!("{text}\n"))
                 } else {

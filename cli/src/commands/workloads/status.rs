@@ -1,11 +1,13 @@
 //! `mesos status`.
 
 use std::error::Error;
+use std::time::Duration;
 
 use clap::Args;
 use client::cluster::Cluster;
 use scheduler_core::Name;
 use scheduler_formats::status::Status;
+use tokio::time::{Instant, timeout_at};
 
 use crate::batches::{self, Batch};
 use crate::output::status::{details, row};
@@ -14,6 +16,9 @@ use crate::scheduler::owners::{candidates, workload_of};
 use crate::scheduler::volumes::resolve_folders;
 use crate::scheduler::{Scheduler, SchedulerError, Selection};
 use crate::table::table;
+
+/// Maximum time for reading the logs of all listed batches that the master has forgotten.
+const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Args)]
 pub(crate) struct Show {
@@ -125,10 +130,18 @@ impl Show {
         let mut batches = batches::list(&cluster.frameworks().await.unwrap_or_default(), &all);
         batches.retain(|it| it.job.is_some() || (self.name.is_none() && !it.is_over()));
         let others = all.into_iter().filter(|it| it.batch.is_none());
-        let rows: Vec<_> = others
-            .map(row)
-            .chain(batches.iter().map(batch::row))
-            .collect();
+        let mut rows: Vec<_> = others.map(row).collect();
+        let deadline = Instant::now() + LOG_TIMEOUT;
+        for batch in &mut batches {
+            let mut progress = batch.progress();
+            if progress.is_none()
+                && let Ok(Ok(Some(logged))) =
+                    timeout_at(deadline, batch.logged_outcome(cluster)).await
+            {
+                progress = logged.progress;
+            }
+            rows.push(batch::row(batch, progress));
+        }
         if rows.is_empty() {
             return print_hint(
                 "There are no services or jobs. `mesos deploy FILE` creates them.\n",

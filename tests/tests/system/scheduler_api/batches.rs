@@ -89,7 +89,12 @@ fn an_attached_batch_is_one_thing_for_all_commands() {
     await_text(&site, "mesos status", COUNTS);
     check(&site, "mesos status many", 0, &[COUNTS, "many-2"]);
     check(&site, "mesos ps many", 0, &[COUNTS, "many-4"]);
-    check(&site, "mesos why many", 0, &[COUNTS, "status 3"]);
+    check(
+        &site,
+        "mesos why many",
+        0,
+        &[COUNTS, "status 3", "--at_most=2"],
+    );
     check(&site, "mesos logs many", 0, &[COUNTS, "many-1 | is 1"]);
     let get = |path: &str| http::get(site.cluster.address, path);
     let frameworks = get("/frameworks").json();
@@ -126,6 +131,7 @@ fn a_detached_batch_is_cancelled_continued_and_retried() {
     check(&site, "mesos why work", 0, &["work-2", "status 3"]);
     check(&site, "mesos kill work", 0, &["Cancelled work"]);
     await_text(&site, "mesos status work", "`mesos trigger work`");
+    check(&site, "mesos logs work -f --output=out", 1, &["not done"]);
     await_text(&site, "mesos ps | grep -q work || echo none", "none");
 
     check(
@@ -146,9 +152,9 @@ fn a_detached_batch_is_cancelled_continued_and_retried() {
         0,
         &[],
     );
-    let in_group = "mesos run --detach --name=shop/other true; mesos remove other";
-    check(&site, in_group, 1, &["'shop/other', give its whole name"]);
-    // A new batch with that name shows nothing of the old one.
+    let in_group = "mesos run --detach --name=work/other true; mesos remove other";
+    check(&site, in_group, 1, &["'work/other', give its whole name"]);
+    // A new batch with that name shows nothing of the old one, or of the group.
     check(
         &site,
         "mesos run --detach --name=work -- echo 'a  b'; mesos logs -f work",

@@ -2,7 +2,7 @@
 
 use tests::machines::Machine;
 
-use super::await_agent;
+use super::{assert_refused, await_agent};
 
 const COMMANDS: usize = 1000;
 const LAPTOP: u8 = 4;
@@ -40,6 +40,11 @@ fn a_batch_outlives_its_laptop_its_machine_and_the_leader() {
 
     log_in(&machines[LAPTOP], &tokens[0]);
     machines[LAPTOP].run(SUBMIT);
+    assert_refused(
+        &machines[LAPTOP],
+        "mesos run --detach --name=large --mem=980 true",
+        "no room for a further",
+    );
     machines[LAPTOP].cut_power();
     // The batch doesn't depend on her login.
     machines[1].run("mesos teams remove shop ann");
