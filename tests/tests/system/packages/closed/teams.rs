@@ -311,8 +311,9 @@ fn replace_an_instance(ann: Visit<'_>) {
 fn remove_a_member(ann: Visit<'_>, admin: Visit<'_>, streams: [Process; 2]) {
     let shell = ann.spawn("mesos exec shop/redis sh -c 'echo inside; sleep 1000'");
     shell.wait_for_line("inside");
-    let batch = ann.spawn("mesos run --cpus=0.1 'id -un; sleep 2000'");
-    batch.wait_for_line("team-shop");
+    let batch = ann.spawn("mesos run --name=long --cpus=0.1 'id -un; sleep 2000'");
+    ann.0
+        .wait_until(&ann.script("mesos logs long-1 | grep team-shop"));
     admin.run("mesos teams remove shop ann");
     for mut process in streams.into_iter().chain([shell, batch]) {
         process.wait();
