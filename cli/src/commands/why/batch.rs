@@ -24,7 +24,7 @@ pub(super) async fn explain(cluster: &Cluster, mut batch: Batch) -> Result<Strin
         return Ok(text);
     }
     if let Some(framework) = batch.registered().filter(|it| it.connected) {
-        let at_most = label(framework, AT_MOST_LABEL).and_then(|it| it.parse().ok());
+        let at_most = label(framework, AT_MOST_LABEL).and_then(|it| it.parse::<usize>().ok());
         if let Some(most) =
             at_most.filter(|most| outcome.progress.is_some_and(|it| it.running >= *most))
         {
