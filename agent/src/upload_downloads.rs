@@ -28,6 +28,10 @@ const MAX_DOWNLOADS: usize = 4;
 /// Delay before all stores are tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// Time for which failed downloads are repeated. It ends well before the usual `--executor_registration_timeout`,
+/// which would fail the task without the stores' reasons.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(25);
+
 /// An archive, or a message for users.
 type Opened = Result<Arc<File>, String>;
 
@@ -47,8 +51,6 @@ struct Downloader {
     agent: SharedSnapshot,
     cache: UploadCache,
     permits: Semaphore,
-    /// The time for which failed downloads are repeated.
-    timeout: Duration,
     downloads: Counter,
 }
 
@@ -70,7 +72,6 @@ pub(crate) fn start(
             max_bytes: options.fetcher_cache_bytes,
         },
         permits: Semaphore::new(MAX_DOWNLOADS),
-        timeout: options.fetcher_stall_timeout,
         downloads: node
             .metrics()
             .counter("containerizer/fetcher/uploads_downloaded"),
@@ -137,7 +138,7 @@ impl Downloader {
         if let Some(file) = self.cache.open(name, upload.archive().bytes()) {
             return Ok(file);
         }
-        let deadline = Instant::now() + self.timeout;
+        let deadline = Instant::now() + RETRY_TIMEOUT;
         loop {
             let mut failures = Vec::new();
             for store in self.find_stores().await.unwrap_or_default() {

@@ -187,7 +187,8 @@ impl Listing {
                 return Err(unusable(
                     source,
                     format!(
-                        "it is a link that is absolute or leads out of {}",
+                        "it is a link that is absolute or leads out of {}. Replace it by a copy, or name only the \
+                         files and folders that the task needs",
                         top.display()
                     ),
                 ));
