@@ -37,11 +37,11 @@ retry() {
 # Runs the daemons as `mesos init` tells a supervisor to, and logs a team's member in.
 start_closed() {
   local command
-  mesos init --servers 10.0.0.1 > init
+  mesos init --servers 10.0.0.1 > init.log
   echo "$resources" > /etc/mesos-agent/resources
   while read -r command; do
     [[ $command != *"exec /"* ]] || { sh -c "$command" >> daemons.log 2>&1 & }
-  done < init
+  done < init.log
   retry mesos logins add ann --via=10.0.0.1
   command=$(grep -o 'mesos login .*' attempt)
   mesos teams add shop ann
