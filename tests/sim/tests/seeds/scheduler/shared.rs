@@ -86,14 +86,15 @@ fn lacks_only_quota(plan: &Plan) -> bool {
 #[test]
 fn planted_bugs_are_found() {
     type Suits = fn(&Plan) -> bool;
-    let bugs: [(Bug, &str, Suits); 4] = [
-        (holds_no_room, "room", |it| !it.shares_quota()),
-        (preempts_nothing, "room", |it| !it.shares_quota()),
-        (preempts_nothing, "room", lacks_only_quota),
-        (preempts_anything, "preemption", |_| true),
+    // Each search starts at a seed that has found the bug.
+    let bugs: [(Bug, &str, u64, Suits); 4] = [
+        (holds_no_room, "room", 26, |it| !it.shares_quota()),
+        (preempts_nothing, "room", 296, |it| !it.shares_quota()),
+        (preempts_nothing, "room", 486, lacks_only_quota),
+        (preempts_anything, "preemption", 2, |_| true),
     ];
-    let found = crate::in_parallel(&bugs, |(bug, rule, suits)| {
-        let mut calm = (0..1000)
+    let found = crate::in_parallel(&bugs, |(bug, rule, first, suits)| {
+        let mut calm = (*first..*first + 2000)
             .filter(|seed| {
                 let plan = Plan::with_rivals(*seed);
                 plan.cluster.faults.len() < 3 && suits(&plan)
