@@ -111,6 +111,9 @@ fn assert_is_upgraded(laptop: &Machine) {
     laptop.wait_until(&format!("mesos doctor | grep 'All have {RELEASE}'"));
     let lists = laptop.run("mesos masters; mesos agents");
     assert_eq!(lists.matches(RELEASE).count(), 7, "{lists}");
+    let batch = "export HOME=/root/ann
+        mesos run --detach --name=who 'id -un'; mesos logs who --follow; mesos remove who";
+    assert!(laptop.run(batch).contains("team-shop"));
 }
 
 /// Creates a cluster with the last release. Each machine has this release's package as `new.deb`.
