@@ -4,7 +4,7 @@
 //! | --- | --- | --- |
 //! | `Candidate`, in each process | stands for election, publishes the routes, and spawns the leader | `PassOn`, `Failed` |
 //! | `Leader`, in the elected one | feeds the core of `scheduler-core`, and stores its writes in the [`Store`] | `Submit`, `Follow`, `Abdicate`, `Rivals`, `Reported`, `Introduced`, `ListProxies` |
-//! | `UploadStore`, in each process | keeps the [uploads](self::uploads) on this server's disk | `Put`, `Keep`, `ListWanted`, `Read`, `Verify` |
+//! | `UploadStore`, in each process | keeps the uploads on this server's disk | `Put`, `Keep`, `ListWanted`, `Read`, `Verify` |
 
 mod candidate;
 mod effects;
