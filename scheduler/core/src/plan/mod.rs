@@ -141,7 +141,7 @@ pub(crate) enum Progress {
 
 /// Decides what has to change about a workload.
 pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
-    let mut routes = Routes::new(workload, &situation.ports, situation.now);
+    let mut routes = Routes::new(workload, situation);
     let mut own = plan_instances(workload, situation, &mut routes);
     stop_slow_launches(workload, situation, &mut own);
     own.is_delayed = (workload.delay).is_some_and(|it| !own.has_come(it.until, situation.now));

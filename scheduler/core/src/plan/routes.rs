@@ -4,6 +4,7 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::Situation;
 use crate::proxy::{Knowledge, ProxyConfig, Reports};
 use crate::spec::Spec;
 use crate::state::{Goal, Instance, Phase, PortFault, Workload};
@@ -39,7 +40,8 @@ struct Route<'a> {
 }
 
 impl<'a> Routes<'a> {
-    pub(super) fn new(service: &'a Workload, ports: &PortFacts<'a>, now: Timestamp) -> Self {
+    pub(super) fn new(service: &'a Workload, situation: &Situation<'a>) -> Self {
+        let ports = &situation.ports;
         let mut routes = Self {
             service,
             all: BTreeMap::new(),
@@ -53,7 +55,7 @@ impl<'a> Routes<'a> {
                 routes.contested = Some(PortFault::Taken { port, reason });
                 continue;
             }
-            let receivers = receivers.get_or_init(|| choose_receivers(service, now));
+            let receivers = receivers.get_or_init(|| choose_receivers(service, situation));
             let all = receivers.iter();
             let addresses = Arc::from_iter(all.filter_map(|it| address(service, it, port, &key)));
             let route = Route {
@@ -145,21 +147,29 @@ fn numbers(service: &Workload, config: &ProxyConfig) -> BTreeMap<u16, String> {
 
 /// Returns the available instances. Without any, returns those that may run, and prefers those that have worked,
 /// as an adopted one has.
-fn choose_receivers(service: &Workload, now: Timestamp) -> Vec<&Instance> {
+fn choose_receivers<'a>(service: &'a Workload, situation: &Situation<'_>) -> Vec<&'a Instance> {
     let may_run = |it: &&Instance| {
         it.goal == Goal::Run
             && it.started.is_some()
             && matches!(it.phase, Phase::Running | Phase::Unreachable)
     };
+    // The unconfirmed instances of a restored state may have ended long ago, so they must not displace adopted ones.
+    let keeps_requests = |it: &Instance| {
+        !situation.unconfirmed.is_empty()
+            && it.was_adopted()
+            && it.phase == Phase::Running
+            && it.is_healthy() != Some(false)
+    };
     let rank = |it: &Instance| {
         (
-            service.is_available(it, now),
+            service.is_available(it, situation.now),
             service.proven_at(it).is_some() || it.was_adopted(),
         )
     };
     let best = service.tasks().filter(may_run).map(rank).max();
     let all = service.tasks().filter(may_run);
-    all.filter(|it| Some(rank(it)) == best).collect()
+    all.filter(|it| Some(rank(it)) == best || keeps_requests(it))
+        .collect()
 }
 
 /// Returns the address of the port that an instance's own version publishes on `number`, or else of the one with

@@ -14,6 +14,7 @@ use scheduler_core::state::{Obstacle, RunResult};
 
 use crate::cluster::{Cluster, START, job, name, put, service};
 use crate::jobs::{each_minute, results};
+use crate::publishing::{serve, server};
 use crate::restored::{adopt_tasks, singleton};
 use crate::resuming::start;
 use crate::rollouts::checked;
@@ -457,4 +458,21 @@ fn new_versions_of_a_job_claim_room_if_only_a_broken_agent_has_any() {
             gets_room
         );
     }
+}
+
+// Seed 310488.
+#[test]
+fn an_adopted_task_keeps_its_requests_beside_one_that_may_have_ended() {
+    let cluster = &mut Cluster::new(2);
+    cluster.start(put("web", server("v1", Some(8000), &[])));
+    serve(cluster, 20, None);
+    let export = cluster.records.clone();
+    let mut tasks = cluster.tasks_on("a0").into_iter();
+    let replaced = tasks.find(|it| it.starts_with("web")).unwrap();
+    cluster.end(&replaced, TaskState::TaskFailed);
+    serve(cluster, 20, None);
+    cluster.away.insert("a1".to_owned());
+    restore(cluster, export);
+    adopt_tasks(cluster, "web").unwrap();
+    assert_eq!(cluster.routing.lists[&8000].len(), 2);
 }
