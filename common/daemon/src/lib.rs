@@ -19,7 +19,6 @@ mod credentials;
 #[cfg(test)]
 mod example;
 mod former_paths;
-pub mod host_secret;
 mod launch;
 pub mod metrics;
 mod modules;
@@ -49,8 +48,9 @@ pub use launch::{
     ExitReason, interrupted, load_flags, load_flags_with_help, log_ignored, main, notify_ready,
     reload_flags, run, serve,
 };
-pub use model::release;
+pub use model::certificate_role::CertificateRole;
+pub use model::{host_secret, release};
 pub use modules::{MODULES, Module, Modules};
 pub use reload::reload;
-pub use roles::{CertificateRole, CertificateRoles};
+pub use roles::CertificateRoles;
 pub use start::{Chassis, Common, Exemption, Profile, Surroundings, start};

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use messages::internal::FrameworkToExecutorMessage;
 use messages::protocol::{AgentToMaster, ClientToAuthenticator, FrameworkToMaster};
+use model::certificate_role::CertificateRole;
 use model::usage::{HistoryReport, UsageReport};
 use runtime::tls::PeerCertificate;
 use runtime::{Message, MessageSet, MessageVisitor, Node};
-use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use crate::flags::{Flag, FlagError, Flags};
@@ -29,34 +29,6 @@ pub(crate) const REVOKED_FLAG: Flag = Flag::path(
     "File with the common name of a refused certificate on each line. It is reloaded\n\
      when it changes. Needs --certificate_roles.",
 );
-
-/// The role of a certificate's owner. It is the organizational unit (`OU`) of the subject.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum CertificateRole {
-    /// A machine with a master. It may send every message.
-    Server,
-    /// A machine with only an agent.
-    Agent,
-    /// A framework whose driver uses libprocess.
-    Framework,
-}
-
-impl CertificateRole {
-    /// Returns the role's name in certificates.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Server => "server",
-            Self::Agent => "agent",
-            Self::Framework => "framework",
-        }
-    }
-
-    fn parse(name: &str) -> Option<Self> {
-        let all = [Self::Server, Self::Agent, Self::Framework];
-        all.into_iter().find(|role| role.name() == name)
-    }
-}
 
 /// The names of the messages that a role may send.
 #[derive(Debug, Default)]
