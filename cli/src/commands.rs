@@ -24,6 +24,7 @@ mod roles;
 mod scripts;
 mod stop;
 mod teams;
+mod tokens;
 mod top;
 mod usage;
 mod volumes;
@@ -138,7 +139,9 @@ enum Command {
     /// Lets your commands use a cluster, or lists those that they can use.
     Login(setup::commands::Login),
     /// Makes a token for `join` or `login`.
-    Token(members::Token),
+    Token(tokens::Token),
+    /// Lists the valid tokens, or revokes one.
+    Tokens(tokens::Tokens),
     /// Lists the machines that have joined, or removes one.
     Machines(members::Machines),
     /// Lists, adds or removes logins, or sets your password.
@@ -187,7 +190,7 @@ pub fn main() -> ExitCode {
 
 fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn Error>> {
     match command {
-        Command::Membership => return Ok(setup::membership::main()),
+        Command::Membership => return Ok(membership::main()),
         Command::Init(command) => runtime::run(command.run()),
         Command::Join(command) => runtime::run(command.run()),
         Command::Leave(command) => runtime::run(command.run()),
@@ -285,6 +288,7 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         Command::Resolve(command) => command.run(cluster.authorization).await,
         Command::Teams(command) => command.run(&cluster).await,
         Command::Token(command) => command.run().await,
+        Command::Tokens(command) => command.run().await,
         Command::Machines(command) => command.run(&cluster).await,
         Command::Logins(command) => command.run().await,
         Command::Authority(command) => command.run().await,

@@ -11,6 +11,7 @@ mod listed_masters;
 pub mod local;
 mod output;
 mod release;
+mod roster;
 mod scheduler;
 mod suggest;
 pub mod table;

@@ -10,14 +10,13 @@ use crate::config::{self, PACKAGED_ZK, TASK_USER, WORK_DIR, ZK_FILE};
 use crate::files::{self, File};
 use crate::machine::Machine;
 use crate::services::Service;
+pub(crate) use crate::services::accepts;
 use crate::{Result, date, list, now, protocol};
 
 /// Maximum difference between the clocks of a machine and a server.
 const MAX_CLOCK_DIFFERENCE: Duration = Duration::from_secs(60);
 /// The start of 2026, since 1970. A clock that shows less was never set.
 const EARLIEST_TIME: Duration = Duration::from_secs(1_767_225_600);
-/// Maximum time for a connection that only shows that a port is open.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// The starts of the names of interfaces for containers, which lead to no other machine.
 const LOCAL_INTERFACES: [&str; 6] = ["docker", "br-", "cni", "mesos", "podman", "virbr"];
 
@@ -72,15 +71,6 @@ pub(crate) fn route_to(other: Ipv4Addr) -> Result<Ipv4Addr> {
         SocketAddr::V4(own) => Ok(*own.ip()),
         SocketAddr::V6(_) => Err("A cluster needs IPv4 addresses.".into()),
     }
-}
-
-/// Returns whether a port accepts connections.
-pub(crate) async fn accepts(address: Ipv4Addr, port: u16) -> bool {
-    let connecting = tokio::net::TcpStream::connect((address, port));
-    matches!(
-        tokio::time::timeout(CONNECT_TIMEOUT, connecting).await,
-        Ok(Ok(_))
-    )
 }
 
 /// Checks this machine's clock, against that of a server in seconds since 1970 if there is one.

@@ -31,15 +31,24 @@ fn say(line: &str) {
     let _ = writeln!(io::stdout(), "{line}");
 }
 
-/// Parses a token for a command such as `mesos join`. `-` stands for the standard input.
-fn read_token(argument: &str, command: &str) -> Result<Token> {
+/// Parses a token. `-` stands for the standard input.
+///
+/// # Errors
+///
+/// If the text is no token. The error doesn't repeat it.
+pub fn parse_token(argument: &str) -> Result<Token> {
     if argument.starts_with("mesos1-login-") {
         return Err("This is no token, but a value for the variable MESOS_LOGIN.".into());
     }
-    let token: Token = match argument {
+    Ok(match argument {
         "-" => io::read_to_string(io::stdin().take(MAX_TOKEN_BYTES))?.parse()?,
         text => text.parse()?,
-    };
+    })
+}
+
+/// Parses a token for a command such as `mesos join`.
+fn read_token(argument: &str, command: &str) -> Result<Token> {
+    let token = parse_token(argument)?;
     let (kind, expected) = (token.ticket.kind.name(), token.ticket.kind.command());
     match expected == command {
         true => Ok(token),

@@ -3,6 +3,7 @@
 mod checks;
 mod defaults;
 mod facts;
+mod machines;
 mod probe;
 mod schedulers;
 mod zookeeper;
@@ -78,8 +79,14 @@ impl Doctor {
 /// Runs the checks for which the user's login suffices.
 async fn findings(facts: &Facts) -> Vec<Finding> {
     match operate::<Listing>(Request::List).await {
-        Ok(listing) if checks::is_upgraded(facts) => {
-            [checks::all(facts), defaults::offers(&listing)].concat()
+        Ok(listing) => {
+            let offers = checks::is_upgraded(facts).then(|| defaults::offers(&listing));
+            [
+                checks::all(facts),
+                machines::check(&listing),
+                offers.unwrap_or_default(),
+            ]
+            .concat()
         }
         Err(error)
             if matches!(

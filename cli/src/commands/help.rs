@@ -55,7 +55,7 @@ const GROUPS: [(&str, &str); 10] = [
     ),
     (
         "Set a cluster up",
-        "init join leave login token machines logins defaults",
+        "init join leave login token tokens machines logins defaults",
     ),
     ("Back up and restore", "state registry authority"),
     ("Set up your tools", "completions schema relay"),

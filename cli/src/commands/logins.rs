@@ -15,6 +15,7 @@ use setup::protocol::{FRAMEWORK_PREFIX, Listing, Password, Request};
 
 use super::teams::with_access;
 use crate::output::{note, print_hint, print_text};
+use crate::roster::{await_applied, await_applied_as};
 use crate::table::table;
 use crate::terminal::{EndingSignals, Mode};
 
@@ -170,6 +171,11 @@ async fn reset(principal: String) -> Result<(), Box<dyn Error>> {
         principal, secret, ..
     } = operate(Request::ResetLogin { principal, secret }).await?;
     store_secret(&principal, &secret)?;
+    let applied = if credentials()?.0 == principal {
+        await_applied_as(&principal, &secret).await
+    } else {
+        await_applied().await
+    };
     if let Some(listed) = listing.people.get(&principal) {
         warn_of_namesakes(&principal, &listing);
         let flag = if listed.person.is_program {
@@ -178,12 +184,12 @@ async fn reset(principal: String) -> Result<(), Box<dyn Error>> {
             ""
         };
         return print_hint(&format!(
-            "The former secret is refused within seconds. `mesos logins add {principal}{flag}` hands out the new one.\n"
+            "{principal} has a new secret, which `mesos logins add {principal}{flag}` hands out. {applied}\n"
         ));
     }
     print_hint(&format!(
-        "{principal} has a new password, which all machines take within seconds. Others need \
-         `mesos login` with a new token, and root on the servers needs `mesos init`.\n"
+        "{principal} has a new password. Others need \
+         `mesos login` with a new token, and root on the servers needs `mesos init`. {applied}\n"
     ))
 }
 
@@ -228,11 +234,14 @@ async fn remove(name: String) -> Result<(), Box<dyn Error>> {
     operate::<()>(Request::RemoveLogin(login.clone())).await?;
     warn_of_namesakes(&login, &listing);
     let consequence = if login.starts_with(FRAMEWORK_PREFIX) {
-        "Its tasks go on until its failover timeout or `mesos teardown`."
+        " Its tasks go on until its failover timeout or `mesos teardown`."
     } else {
-        "It is refused within seconds."
+        ""
     };
-    print_hint(&format!("Removed {login}. {consequence}\n"))
+    print_hint(&format!(
+        "Removed {login}.{consequence} {}\n",
+        await_applied().await
+    ))
 }
 
 async fn set_password() -> Result<(), Box<dyn Error>> {

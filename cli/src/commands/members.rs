@@ -3,7 +3,6 @@
 use std::error::Error;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use client::cluster::Cluster;
@@ -12,34 +11,15 @@ use messages::v1::AgentId;
 use messages::v1::master::Call;
 use messages::v1::master::call::{MarkAgentGone, Type};
 use model::agent_name::address_in_id;
-use scheduler_core::spec::units::parse_duration;
 use setup::api::{operate, selected};
+use setup::defaults;
 use setup::protocol::{Listing, Request};
-use setup::{TokenKind, defaults};
 
 use super::operator::{call, send};
 use crate::agent_name::{id_of, missing};
 use crate::output::{note, print_hint, print_text};
+use crate::roster::{await_applied, describe};
 use crate::table::table;
-
-/// Makes a token.
-#[derive(Debug, Args)]
-#[command(after_help = "Example: mesos token agent --valid=1h")]
-pub(crate) struct Token {
-    /// The right that it gives.
-    kind: TokenKind,
-    /// The time until it expires, at most `30days`. It can't be revoked.
-    #[arg(long, value_name = "DURATION", default_value = "1days", value_parser = parse_duration)]
-    valid: Duration,
-}
-
-impl Token {
-    pub(crate) async fn run(&self) -> Result<(), Box<dyn Error>> {
-        let (kind, seconds) = (self.kind, self.valid.as_secs());
-        let token: String = operate(Request::Token { kind, seconds }).await?;
-        print_text(&format!("{token}\n"))
-    }
-}
 
 /// Lists or removes machines.
 #[derive(Debug, Args)]
@@ -68,9 +48,19 @@ impl Machines {
         let listing: Listing = operate(Request::List).await?;
         let rows = listing.machines.iter().map(|it| {
             let joined = it.joined.map_or_else(|| "not yet".to_owned(), setup::date);
-            [it.address.to_string(), it.role.name().to_owned(), joined]
+            let name = it.name.clone().unwrap_or_else(|| "-".to_owned());
+            [
+                it.address.to_string(),
+                it.role.name().to_owned(),
+                joined,
+                name,
+                describe(&it.state),
+            ]
         });
-        print_text(&table(["ADDRESS", "ROLE", "JOINED"], &Vec::from_iter(rows)))
+        print_text(&table(
+            ["ADDRESS", "ROLE", "JOINED", "NAME", "ROSTER"],
+            &Vec::from_iter(rows),
+        ))
     }
 }
 
@@ -125,7 +115,8 @@ async fn remove_machine(
         .await?;
     }
     print_hint(&format!(
-        "Removed {address}. To return, it needs `mesos join` with a new token.\n"
+        "Removed {address}. To return, it needs `mesos join` with a new token, or with that of a scaling group. {}\n",
+        await_applied().await
     ))
 }
 
@@ -165,7 +156,7 @@ impl Authority {
 }
 
 fn export(output: &Path) -> Result<(), Box<dyn Error>> {
-    let text = serde_json::to_vec_pretty(&setup::Cluster::load()?)?;
+    let text = serde_json::to_vec_pretty(&setup::store::load_cluster()?)?;
     replace_file(output, &text)
         .map_err(|error| format!("can't write {}: {error}", output.display()))?;
     note("Whoever has this file can do everything in the cluster, and decrypt its secrets.");
@@ -176,8 +167,9 @@ async fn set_name(name: String, is_certified: bool) -> Result<(), Box<dyn Error>
     let mut names: Vec<String> = operate(Request::SetName { name, is_certified }).await?;
     names.push("their own addresses".to_owned());
     print_text(&format!(
-        "Within seconds, the servers' certificates are for: {}.\n",
-        names.join(", ")
+        "The servers' certificates are for: {}. {}\n",
+        names.join(", "),
+        await_applied().await
     ))
 }
 
@@ -194,7 +186,7 @@ impl Defaults {
     pub(crate) async fn run(self) -> Result<(), Box<dyn Error>> {
         if let Some(name) = self.adopt {
             operate::<()>(Request::Adopt(name)).await?;
-            return print_text("The change applies within seconds.\n");
+            return print_hint(&format!("{}\n", await_applied().await));
         }
         let listing: Listing = operate(Request::List).await?;
         let lines = defaults::ALL.map(|it| {

@@ -18,6 +18,7 @@ use tokio::time::{sleep, timeout};
 use super::logins::{invitation, own_gateway, warn_of_namesakes};
 use super::quota::{Bounds, parse_bounds, remove_if_set, set_limit};
 use crate::output::{print_hint, print_text};
+use crate::roster::await_applied;
 use crate::scheduler::Scheduler;
 use crate::table::table;
 
@@ -129,7 +130,7 @@ impl Grant {
             is_granted,
         })
         .await?;
-        print_hint("The change applies within seconds.\n")
+        print_hint(&format!("{}\n", await_applied().await))
     }
 }
 
@@ -197,17 +198,15 @@ async fn remove(team: &str, members: &[String], listing: &Listing) -> Result<(),
             .is_some_and(|it| it.teams.contains_key(team))
         {
             set_membership(team, name, None).await?;
-            print_hint(&format!(
-                "Removed {name} from {team}. The change applies within seconds.\n"
-            ))?;
+            print_text(&format!("Removed {name} from {team}.\n"))?;
         }
         let login = principal(team, name);
         if listing.logins.contains_key(&login) {
             operate::<()>(Request::RemoveLogin(login.clone())).await?;
-            print_hint(&format!("Removed {login}. It is refused within seconds.\n"))?;
+            print_text(&format!("Removed {login}.\n"))?;
         }
     }
-    Ok(())
+    print_hint(&format!("{}\n", await_applied().await))
 }
 
 /// Deletes a team. Anything that it left behind would lose its user, and go to the next team of that name.

@@ -20,7 +20,7 @@ pub const PRINCIPAL: &str = "admin";
 /// The same login as a header.
 pub const AUTHORIZATION: &str = "Authorization: Basic YWRtaW46c2VjcmV0\r\n";
 
-const RULES: &str = include_str!("../../../cli/setup/src/acls.json");
+const RULES: &str = include_str!("../../../membership/src/acls.json");
 
 /// The files of a closed cluster, and the TLS settings of the simulated agents and frameworks.
 #[derive(Debug)]

@@ -5,11 +5,12 @@ use std::net::Ipv4Addr;
 use super::install::Options;
 use super::say;
 use super::state::{self, Sources};
+use crate::cluster::Cluster;
 use crate::config::{self, SCHEDULER_DIR, WORK_DIR};
-use crate::machine::{Cluster, Machine};
-use crate::membership::upkeep::certificate;
+use crate::machine::Machine;
 use crate::services::{Service, has_systemd, systemctl};
-use crate::{Result, checks, now, zookeeper};
+use crate::{Result, checks, now, store, zookeeper};
+use membership::certificate;
 
 /// The daemons that write the state.
 const WRITERS: [Service; 3] = [Service::Scheduler, Service::Master, Service::Membership];
@@ -50,7 +51,7 @@ pub(super) async fn grow(
     }
     checks::ports(&machine, &WRITERS)?;
     // The roster may have changed until its daemon stopped.
-    let mut cluster = Cluster::load()?;
+    let mut cluster = store::load_cluster()?;
     if let Err(error) = move_state(&machine, &cluster).await {
         if has_systemd() {
             systemctl("start", &WRITERS)?;
@@ -64,8 +65,8 @@ pub(super) async fn grow(
     cluster
         .roster
         .merge(cluster.roster.with_servers(servers.to_vec(), now()));
-    machine.save()?;
-    cluster.save()?;
+    store::save_machine(&machine)?;
+    store::save_cluster(&cluster)?;
     Ok((machine, cluster))
 }
 

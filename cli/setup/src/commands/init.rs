@@ -9,13 +9,14 @@ use clap::Args;
 use super::install::{self, Options};
 use super::{grow, restore, say};
 use crate::authority::{Authority, DAY};
-use crate::machine::{Cluster, Machine};
-use crate::membership::upkeep::is_due;
+use crate::cluster::Cluster;
+use crate::machine::Machine;
 use crate::protocol::PORT;
 use crate::roster::Roster;
 use crate::services::Service;
 use crate::token::TokenKind;
-use crate::{Result, checks, defaults, list, now, parse_name};
+use crate::{Result, checks, defaults, list, now, parse_name, store};
+use membership::is_due;
 
 /// Creates a closed cluster, with this machine as its first server.
 #[derive(Debug, Args)]
@@ -58,7 +59,7 @@ impl Init {
         if distinct != self.servers.len() || ![0, 1, 3, 5].contains(&distinct) {
             return Err("--servers takes one, three or five different addresses: more than half of them must run.".into());
         }
-        let (machine, cluster) = match Machine::load()? {
+        let (machine, cluster) = match store::load_machine()? {
             Some(machine) => self.continued(machine).await?,
             None => self.created().await?,
         };
@@ -109,8 +110,8 @@ impl Init {
                 .as_ref()
                 .map(|_| restore::begin())
                 .transpose()?;
-            cluster.save()?;
-            machine.save()?;
+            store::save_cluster(&cluster)?;
+            store::save_machine(&machine)?;
         }
         Ok((machine, cluster))
     }
@@ -140,7 +141,7 @@ impl Init {
         if !machine.is_server() {
             return Err(format!("{belongs}, as an agent. Run `mesos leave` first.").into());
         }
-        let cluster = Cluster::load()?;
+        let cluster = store::load_cluster()?;
         machine.servers = cluster.roster.servers().to_vec();
         let restored = self.restore.as_deref().map(restore::read).transpose()?;
         let has_other_authority =

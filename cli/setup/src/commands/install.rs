@@ -13,12 +13,14 @@ use tokio::time::{Instant, sleep};
 
 use super::{login, say};
 use crate::api::Servers;
+use crate::cluster::Cluster;
 use crate::config::{self, LOCAL_LOGIN};
 use crate::files::File;
-use crate::machine::{Cluster, FOLDER, Machine};
+use crate::machine::Machine;
 use crate::protocol::Grant;
 use crate::roster::{ADMIN, SCHEDULER};
 use crate::services::{AGENT_PORT, Service, has_systemd, systemctl};
+use crate::store::FOLDER;
 use crate::{Result, Secret, checks, list, upgrade, zookeeper};
 
 /// Maximum time for a machine's daemons to work.

@@ -8,12 +8,13 @@ use clap::Args;
 use super::install::{self, Options};
 use super::{read_token, say};
 use crate::api::{CallError, Servers};
-use crate::machine::{Cluster, Machine};
-use crate::membership::upkeep::is_due;
+use crate::cluster::Cluster;
+use crate::machine::Machine;
 use crate::protocol::{self, Call, Grant, Welcome};
 use crate::services::{AGENT_PORT, Service, has_systemd, program, run, systemctl};
 use crate::token::{Token, TokenKind, fingerprint};
-use crate::{Result, checks, config, list, now};
+use crate::{Result, checks, config, list, now, store};
+use membership::is_due;
 
 /// Adds this machine to a cluster, as a server or as an agent.
 #[derive(Debug, Args)]
@@ -44,7 +45,7 @@ impl Join {
         if !self.options.dry_run {
             checks::is_root("join")?;
         }
-        let former = Machine::load()?;
+        let former = store::load_machine()?;
         let known = match &former {
             Some(former) => self.continued(former, &token).await?,
             None => None,
@@ -88,7 +89,7 @@ impl Join {
         self.options.check_unchanged(machine)?;
         let mut machine = machine.clone();
         if machine.is_server() {
-            let cluster = Cluster::load()?;
+            let cluster = store::load_cluster()?;
             let grant = cluster.grant_to(&machine, is_due().then(now))?;
             return Ok(Some(Joined {
                 machine,
@@ -99,10 +100,7 @@ impl Join {
         if own_address(token)? != machine.address {
             return Ok(None);
         }
-        let call = Call::Refresh {
-            machine: machine.proof(),
-            renews: is_due(),
-        };
+        let call = Call::refresh(machine.proof(), is_due());
         match Servers::new(&machine.authority, &token.servers)?
             .call::<Grant>(&call)
             .await
@@ -155,6 +153,7 @@ impl Join {
             .call::<()>(&Call::Check {
                 ticket: ticket.clone(),
                 address,
+                ports: vec![port],
             })
             .await?;
         drop(listener);
@@ -175,10 +174,10 @@ impl Join {
             })
             .await?;
         machine.servers.clone_from(&grant.servers);
-        cluster.as_ref().map(Cluster::save).transpose()?;
+        cluster.as_ref().map(store::save_cluster).transpose()?;
         // A former certificate is for another key.
         crate::files::remove(&config::kept("certificate.pem"))?;
-        machine.save()?;
+        store::save_machine(&machine)?;
         Ok(Some(Joined {
             machine,
             grant,
@@ -198,9 +197,8 @@ fn own_address(token: &Token) -> Result<Ipv4Addr> {
 
 /// Ends the former identity of an agent that joins anew at `address`. Its volumes stay.
 async fn retire(former: &Machine, address: Ipv4Addr, servers: &Servers) -> Result<()> {
-    let (machine, renews) = (former.proof(), false);
     let known = servers
-        .call::<Grant>(&Call::Refresh { machine, renews })
+        .call::<Grant>(&Call::refresh(former.proof(), false))
         .await;
     // It has joined after the backup from which the servers were restored. Its tasks still count.
     if former.address == address && matches!(known, Err(CallError::Refused { status: 404, .. })) {

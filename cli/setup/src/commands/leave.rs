@@ -13,10 +13,11 @@ use super::say;
 use crate::api::{CallError, Servers};
 use crate::config::{self, PACKAGED_ZK, WORK_DIR, ZK_FILE};
 use crate::files::{self, File};
-use crate::machine::{FOLDER, Machine};
+use crate::machine::Machine;
 use crate::protocol::Call;
 use crate::services::{Service, has_systemd, systemctl};
-use crate::{Result, checks, upgrade, zookeeper};
+use crate::store::FOLDER;
+use crate::{Result, checks, store, upgrade, zookeeper};
 
 /// Maximum time for the agent to end its tasks and to tell the master.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -41,7 +42,7 @@ impl Leave {
     /// If leaving needs `--force`, or a daemon can't be stopped.
     pub async fn run(&self) -> Result<()> {
         checks::is_root("leave")?;
-        let Some(machine) = Machine::load()? else {
+        let Some(machine) = store::load_machine()? else {
             say("This machine belongs to no cluster from `mesos init`.");
             return Ok(());
         };

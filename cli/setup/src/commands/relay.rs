@@ -12,9 +12,9 @@ use runtime::{Node, NodeConfig};
 use super::say;
 use crate::Result;
 use crate::api::{Servers, selected};
-use crate::membership::gateway::{MASTER_PATH, SCHEDULER_PATH};
 use crate::protocol::PORT;
 use crate::relay::{self, Relayed};
+use membership::gateway::{MASTER_PATH, SCHEDULER_PATH};
 
 /// Serves the master's and the scheduler's APIs on loopback, without TLS and under your login.
 #[derive(Debug, Args)]

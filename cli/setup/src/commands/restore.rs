@@ -4,9 +4,10 @@ use std::path::Path;
 
 use super::say;
 use super::state::{self, Sources};
+use crate::cluster::Cluster;
 use crate::files::{self, File};
-use crate::machine::{Cluster, Machine};
-use crate::{Result, checks, config, now, protocol};
+use crate::machine::Machine;
+use crate::{Result, checks, config, now, protocol, store};
 
 /// The file that exists until the data of a backup is in place.
 const MARKER: &str = "restoring";
@@ -17,7 +18,7 @@ pub(super) fn read(backup: &Path) -> Result<Cluster> {
         true => Err(
             "--restore takes the folder with authority.json, state.json and registry.json.".into(),
         ),
-        false => Cluster::read(&backup.join("authority.json")),
+        false => store::read_cluster(&backup.join("authority.json")),
     }
 }
 

@@ -1,0 +1,55 @@
+//! Recommended settings that could stop what runs. A new cluster has all of them, and an older one adopts them on request.
+
+use std::collections::BTreeSet;
+
+/// The names of the defaults that a cluster has. A later release may have added unknown ones.
+pub type Adopted = BTreeSet<String>;
+
+/// A setting that not every cluster has.
+#[derive(Debug, Clone, Copy)]
+pub struct NewDefault {
+    /// Its name in commands and files.
+    pub name: &'static str,
+    /// Its effect, with the risk for a running cluster.
+    pub effect: &'static str,
+}
+
+/// The proxy runs as a user of its own.
+pub const PROXY_USER: NewDefault = NewDefault {
+    name: "proxy-user",
+    effect: "The proxy always has its own user. It restarts, and needs upgraded agents.",
+};
+/// The scheduler leaves port 8080 to services.
+pub const SCHEDULER_PORT: NewDefault = NewDefault {
+    name: "scheduler-port",
+    effect: "The scheduler moves from port 8080 to 5054. Firewalls and its clients must follow.",
+};
+/// Tasks get a home folder.
+pub const TASK_HOMES: NewDefault = NewDefault {
+    name: "task-homes",
+    effect: "New tasks get a HOME and their own /tmp, and only root reads /var/log/mesos.",
+};
+/// Batches make way for services.
+pub const PREEMPTION: NewDefault = NewDefault {
+    name: "preemption",
+    effect: "Commands of `mesos run` make way for services and jobs, and then run again.",
+};
+/// Unused offers return to the pool.
+pub const IDLE_OFFERS: NewDefault = NewDefault {
+    name: "idle-offers",
+    effect: "A framework loses an offer after 10 seconds, if another one wants offers.",
+};
+
+/// All defaults of this release.
+pub const ALL: [NewDefault; 5] = [
+    PROXY_USER,
+    SCHEDULER_PORT,
+    TASK_HOMES,
+    PREEMPTION,
+    IDLE_OFFERS,
+];
+
+/// Returns the defaults of a new cluster.
+pub fn all() -> Adopted {
+    ALL.iter().map(|it| it.name.to_owned()).collect()
+}

@@ -1,0 +1,113 @@
+//! The requests about persons and programs.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::operate::check_secret;
+use super::teams::check_member_name;
+use super::{Handler, Refusal, json, refuse};
+use crate::people::{Person, Rank, TeamAccess};
+use crate::roster::LOCAL_LOGIN;
+use crate::roster::{ADMIN, Login, READER, Roster, SCHEDULER, change_of, find};
+use crate::secret::Secret;
+
+impl Handler<'_> {
+    pub(super) fn person(&self, name: &str) -> Option<Person> {
+        find(&self.roster().people, name).copied()
+    }
+
+    pub(super) fn add_person(
+        &mut self,
+        name: &str,
+        rank: Option<Rank>,
+        is_program: bool,
+        secret: Secret,
+        now: Duration,
+    ) -> Result<Value, Refusal> {
+        check_member_name(name)?;
+        check_secret(&secret)?;
+        if [ADMIN, LOCAL_LOGIN, READER, SCHEDULER].contains(&name) {
+            return refuse(
+                400,
+                format!("Every cluster has the login '{name}'. Choose another name."),
+            );
+        }
+        let (roster, mut change) = (self.roster(), Roster::default());
+        let former = self.person(name);
+        if former.is_some_and(|it| it.is_program != is_program) {
+            let remedy = if is_program {
+                "a person. Choose another name"
+            } else {
+                "a program. Add --program"
+            };
+            return refuse(409, format!("'{name}' is {remedy}."));
+        }
+        if former.is_none() || roster.login(name).is_none() {
+            self.check_room()?;
+            change = roster.with_login(
+                name,
+                Some(Login {
+                    secret,
+                    member: None,
+                }),
+                now,
+            );
+        }
+        let names_rank = rank.is_some();
+        let rank = rank.unwrap_or(former.unwrap_or_default().rank);
+        let person = Some(Person { rank, is_program });
+        // A named rank also overrides a change that a cut-off server has stored, and could not confirm.
+        if names_rank || person != former {
+            change.people = change_of(&roster.people, name, person, now);
+        }
+        self.commit(change)?;
+        self.issue_member_token(name, now)
+    }
+
+    /// Removes a login with all its rights, so that the next person of that name has none of them.
+    pub(super) fn remove_person(&mut self, name: &str, now: Duration) -> Result<Value, Refusal> {
+        let roster = self.roster();
+        let mut change = roster.with_login(name, None, now);
+        change.people = change_of(&roster.people, name, None, now);
+        for team in roster.teams_of(name).keys() {
+            change.merge(roster.with_membership(name, team, None, now));
+        }
+        self.commit(change).map(json)
+    }
+
+    pub(super) fn set_membership(
+        &mut self,
+        team: &str,
+        name: &str,
+        access: Option<TeamAccess>,
+        now: Duration,
+    ) -> Result<Value, Refusal> {
+        if self.person(name).is_none() {
+            return refuse(
+                404,
+                format!("There is no person '{name}'. `mesos logins add {name}` adds her."),
+            );
+        }
+        let mut change = self.roster().with_membership(name, team, access, now);
+        if access.is_some() {
+            change.merge(self.with_new_team(team, now)?);
+        }
+        self.commit(change).map(json)
+    }
+
+    pub(super) fn set_password(
+        &mut self,
+        principal: &str,
+        hash: Secret,
+        now: Duration,
+    ) -> Result<Value, Refusal> {
+        check_secret(&hash)?;
+        let passwords = change_of(&self.roster().passwords, principal, Some(hash), now);
+        self.commit(Roster {
+            passwords,
+            ..Roster::default()
+        })
+        .map(json)
+    }
+}
