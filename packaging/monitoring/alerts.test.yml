@@ -16,6 +16,19 @@ tests:
               description: "Check its machine, and the log of its service."
   - interval: 1m
     input_series:
+      - {series: 'mesos_membership_machine_lagging{instance="a", machine="10.0.0.4", state="silent"}', values: 1x60}
+      - {series: 'mesos_membership_machine_lagging{instance="b", machine="10.0.0.4", state="silent"}', values: 1x60}
+      - {series: 'mesos_membership_machine_lagging{instance="a", machine="ok", state="behind"}', values: 1x3}
+    alert_rule_test:
+      - alertname: MesosRosterNotApplied
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning, machine: "10.0.0.4", state: "silent"}
+            exp_annotations:
+              summary: "mesos-membership on 10.0.0.4 is silent."
+              description: "Removed logins may still work there, and its certificate can expire. `mesos doctor` says what to do."
+  - interval: 1m
+    input_series:
       - {series: 'mesos_master_elected{cluster="x", instance="a"}', values: 0x60}
       - {series: 'mesos_master_elected{cluster="ok", instance="b"}', values: 1x60}
       - {series: 'mesos_master_elected{cluster="ok", instance="c"}', values: 0x60}

@@ -10,6 +10,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} doesn't respond."
           description: "Check its machine, and the log of its service."
+      - alert: MesosRosterNotApplied
+        expr: max by (cluster, machine, state) (mesos_membership_machine_lagging) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "mesos-membership on {{ $labels.machine }} is {{ $labels.state }}."
+          description: "Removed logins may still work there, and its certificate can expire. `mesos doctor` says what to do."
       - alert: MesosNoLeader
         expr: >-
           (sum by (cluster) (mesos_master_elected) or 0 * sum by (cluster) (up{job=~"mesos-master.*"})) != 1

@@ -159,7 +159,9 @@ fn daemons_serve_all_that_alerts_dashboard_and_docs_use() {
         "docs/operate/monitoring.md",
     ] {
         let text = read(file);
-        let used: BTreeSet<_> = name.find_iter(&text).map(|it| it.as_str()).collect();
+        let mut used: BTreeSet<_> = name.find_iter(&text).map(|it| it.as_str()).collect();
+        // Only a cluster from `mesos init` has this daemon, so `closed/three_servers.rs` checks its metric.
+        used.remove("mesos_membership_machine_lagging");
         assert!(!used.is_empty(), "{file}");
         assert_eq!(&used - &served, BTreeSet::new(), "{file}");
     }

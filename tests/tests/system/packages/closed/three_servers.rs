@@ -28,6 +28,7 @@ fn the_guide_makes_a_cluster_that_lasts() {
     assert!(!laptop.run("mesos access").contains("EVERYONE"));
     laptop.run("mesos doctor");
     Guide::read(MEMBERSHIP).follow("Browsers and Prometheus", &machines);
+    Guide::read(MEMBERSHIP).follow("Tokens", &machines);
     guards::check(&machines);
     laptop.run("mesos teams add shop");
 
@@ -123,6 +124,19 @@ fn remove_a_dead_agent(machines: &mut Machines) {
     let old_token = machines[LAPTOP].run("mesos token agent");
     machines[4].cut_power();
     machines[LAPTOP].wait_until("mesos agents | grep -E '^10.0.0.4 +unreachable'");
+    let laptop = &machines[LAPTOP];
+    laptop.wait_until(
+        "{ mesos doctor || true; } | grep 'No server hears mesos-membership of 10.0.0.4'",
+    );
+    laptop.wait_until(
+        r#"curl -sfk --user reader:$(mesos logins show reader) https://10.0.0.1:5055/metrics |
+            grep -F 'mesos_membership_machine_lagging{machine="10.0.0.4",state="silent"} 1'"#,
+    );
+    let removal = laptop.run("mesos logins add eve > /dev/null; mesos logins remove eve");
+    assert!(
+        removal.contains("Not known to have applied this yet: 10.0.0.4"),
+        "{removal}"
+    );
     machines[LAPTOP].run("mesos machines remove 10.0.0.4");
     await_service(&machines[LAPTOP], 1);
     machines[4].power_on();
