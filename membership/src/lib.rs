@@ -122,7 +122,7 @@ async fn run_server(machine: Machine, servers: Servers) -> Result<ExitReason> {
             ..Limits::default()
         },
     };
-    let chassis = server::listen(machine.address, surroundings).await?;
+    let chassis = server::listen((machine.address, protocol::PORT).into(), surroundings).await?;
     let system = System::new(chassis.node.clone());
     let published = server::start(
         &chassis,

@@ -1,6 +1,6 @@
 //! The actor on a server: its endpoints, and the effects of its core.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use membership_core::server::{Effect, Input, Server, Snapshot};
 use model::release::RELEASE;
 use runtime::http::{Help, Method, Request, Responder, Response};
 use runtime::metrics::{Counter, Description};
-use runtime::{Actor, Context, Declaration, Node, Placement, World};
+use runtime::{Actor, Context, Declaration, Node, Placement};
 use tracing::{info, warn};
 
 use crate::api::Servers;
@@ -24,7 +24,7 @@ use crate::host::{Host, TICK_INTERVAL};
 use crate::logins::Logins;
 use crate::machine::Machine;
 use crate::people::Rank;
-use crate::protocol::{Call, Greeting, MachineState, PORT, Refusal};
+use crate::protocol::{Call, Greeting, MachineState, Refusal};
 use crate::roster::ADMIN;
 use crate::{Result, Secret, gateway, list};
 
@@ -99,25 +99,15 @@ struct Membership {
 }
 
 /// Opens a server's port.
-pub async fn listen(address: Ipv4Addr, surroundings: Surroundings) -> Result<Chassis> {
+pub async fn listen(listen: SocketAddr, surroundings: Surroundings) -> Result<Chassis> {
     let Loaded::Run(flags) = PROGRAM.load([], [])? else {
         return Err("mesos-membership has no flags".into());
     };
-    // A simulated host can only listen on all its addresses.
-    let is_real = matches!(surroundings.world, World::Real);
     let common = Common {
         address: Address {
-            listen: (
-                if is_real {
-                    address
-                } else {
-                    Ipv4Addr::UNSPECIFIED
-                },
-                PORT,
-            )
-                .into(),
-            advertise: Some((address, PORT).into()),
-            hostname: address.to_string(),
+            listen,
+            advertise: None,
+            hostname: listen.ip().to_string(),
             require_peer_address_match: false,
             chosen: None,
         },

@@ -87,9 +87,9 @@ impl Host for System {
     fn apply(&self, update: Update) -> Work {
         Box::pin(async move {
             let machine = &update.machine;
-            let is_renewal = machine.zookeeper.is_some() && update.grant.certificate.is_some();
-            let needs_restart = is_renewal && accepts(machine.address, CLIENT_PORT).await;
-            blocking(move || write(update, needs_restart)).await
+            let runs_zookeeper =
+                machine.zookeeper.is_some() && accepts(machine.address, CLIENT_PORT).await;
+            blocking(move || write(update, runs_zookeeper)).await
         })
     }
 
@@ -129,15 +129,18 @@ impl Host for System {
     }
 }
 
-/// Writes the files that follow from an update. `needs_restart` says whether ZooKeeper runs with the former certificate.
-fn write(update: Update, needs_restart: bool) -> Result<()> {
+/// Writes the files that follow from an update.
+fn write(update: Update, runs_zookeeper: bool) -> Result<()> {
     let Update {
         mut machine,
         grant,
         cluster,
         names,
     } = update;
-    if needs_restart && read(RESTART_MARKER).is_none() {
+    if !runs_zookeeper {
+        // It will read the present certificate at its start, as after a boot.
+        files::remove(&config::kept(RESTART_MARKER))?;
+    } else if grant.certificate.is_some() && read(RESTART_MARKER).is_none() {
         // A certificate from the future is as useless as an expired one.
         let former = validity(&certificate()).filter(|it| it.start <= now());
         let end = former.map_or(0, |it| it.end.as_secs());

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use runtime_core::Env;
 
+use crate::authority::needs_renewal;
 use crate::machine::Machine;
 use crate::protocol::{Call, Grant, Receipt};
 use crate::update::{LocalState, RETRY_DELAY, Update, Updater};
@@ -78,7 +79,7 @@ impl Agent {
                     self.call(env, effects);
                 }
             }
-            Input::Responded(Ok(grant)) => self.apply(*grant, effects),
+            Input::Responded(Ok(grant)) => self.apply(*grant, env, effects),
             Input::Responded(Err(reason)) => {
                 self.failures.push(reason);
                 self.server_index = self.server_index.wrapping_add(1);
@@ -126,9 +127,14 @@ impl Agent {
         (self.next_call, self.last_call) = (None, env.now);
     }
 
-    fn apply(&mut self, grant: Grant, effects: &mut Vec<Effect>) {
+    fn apply(&mut self, grant: Grant, env: &Env<'_>, effects: &mut Vec<Effect>) {
         self.failures.clear();
-        if grant.is_from_minority {
+        // A certificate that is due at once may come from a server with a wrong clock.
+        let is_due = grant
+            .certificate
+            .as_ref()
+            .is_some_and(|it| needs_renewal(it, wall_time(env)));
+        if grant.is_from_minority || is_due {
             self.server_index = self.server_index.wrapping_add(1);
         }
         let seconds = grant.refresh_seconds.unwrap_or(u64::MAX);

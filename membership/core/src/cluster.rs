@@ -59,6 +59,11 @@ impl Cluster {
             .collect()
     }
 
+    /// Returns whether this server replaces another one, and has no vote yet.
+    pub const fn is_catching_up(&self) -> bool {
+        self.is_catching_up
+    }
+
     /// Returns the time between two calls of an agent.
     pub(crate) fn refresh_seconds(&self) -> u64 {
         (self.roster.machines.len() / REFRESHES_PER_SECOND) as u64

@@ -16,6 +16,7 @@ mod observer;
 mod operations;
 mod operator;
 mod plan;
+mod roster;
 mod scenarios;
 mod scheduler;
 mod seams;
