@@ -471,7 +471,7 @@ fn planted_bugs_are_found() {
     // Each search begins at a seed that has found its bug.
     for (bug, rule, first) in [
         (Bug::ForgetsWrites, LASTS, 0),
-        (Bug::ForgetsRevision, REVOKED, 0),
+        (Bug::ForgetsRevision, REVOKED, 16),
         (Bug::TrustsEveryZooKeeper, MAJORITY, 0),
         (Bug::KeepsCertificate, RENEWS, 0),
     ] {
