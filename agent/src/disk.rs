@@ -1,15 +1,17 @@
 //! The disk with the work directory: its usage, the removal of folders, and volumes.
 
+mod ballast;
 mod volumes;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use std::{fmt, io, thread};
 
-use agent_core::VolumeFolder;
 use agent_core::input::FoundSandbox;
+use agent_core::{DiskAmount, DiskSpace, VolumeFolder};
 use daemon::store::keep_private;
 use files::sandboxes::{SandboxOwner, Sandboxes};
 use model::AgentId;
@@ -18,6 +20,7 @@ use rustix::io::Errno;
 use thiserror::Error;
 use tokio::task::spawn_blocking;
 
+use ballast::Ballast;
 pub use volumes::SourceError;
 pub(crate) use volumes::{create_durably, is_volume_open, prepare_sources};
 
@@ -40,6 +43,16 @@ pub type Answer<T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send>>;
 pub trait Disk: Send + Sync + fmt::Debug {
     /// Returns the used fraction of the filesystem that holds `path`, in `[0, 1]`.
     fn usage(&self, path: &Path) -> Answer<f64>;
+
+    /// Returns the size and the free space of the filesystem that holds `path`. A disk without a size never fills.
+    fn space(&self, _path: &Path) -> Answer<DiskSpace> {
+        Box::pin(async { Ok(DiskSpace::default()) })
+    }
+
+    /// Keeps this much space allocated in the work directory, and releases the rest.
+    fn resize_ballast(&self, _work_dir: &Path, _bytes: u64) -> Answer<()> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Creates a directory and its missing parents.
     fn create(&self, path: PathBuf) -> Answer<()>;
@@ -85,6 +98,7 @@ pub struct RealDisk {
     /// Lock file of the work directory, locked while the agent runs.
     _lock: File,
     stored: Sandboxes,
+    ballast: Arc<Mutex<Ballast>>,
     /// Whether the agent can mount volumes. Otherwise tasks must be able to follow a link to them.
     pub(crate) mounts_volumes: bool,
 }
@@ -131,6 +145,7 @@ impl RealDisk {
                     return Ok(Self {
                         _lock: file,
                         stored: Sandboxes::new(work_dir),
+                        ballast: Arc::default(),
                         mounts_volumes: false,
                     });
                 }
@@ -152,6 +167,31 @@ impl Disk for RealDisk {
             }
             let used = found.f_blocks.saturating_sub(found.f_bfree);
             Ok(used as f64 / found.f_blocks as f64)
+        })
+    }
+
+    fn space(&self, path: &Path) -> Answer<DiskSpace> {
+        let path = path.to_owned();
+        aside(move || {
+            let found = rustix::fs::statvfs(&path).map_err(|error| error.to_string())?;
+            let amount = |blocks: u64, inodes| DiskAmount {
+                bytes: blocks.saturating_mul(found.f_frsize),
+                inodes,
+            };
+            Ok(DiskSpace {
+                total: amount(found.f_blocks, found.f_files),
+                available: amount(found.f_bavail, found.f_favail),
+            })
+        })
+    }
+
+    fn resize_ballast(&self, work_dir: &Path, bytes: u64) -> Answer<()> {
+        let (ballast, work_dir) = (Arc::clone(&self.ballast), work_dir.to_owned());
+        aside(move || {
+            let mut ballast = ballast.lock().unwrap_or_else(PoisonError::into_inner);
+            ballast
+                .resize(&work_dir, bytes)
+                .map_err(|error| error.to_string())
         })
     }
 

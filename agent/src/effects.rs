@@ -83,6 +83,9 @@ impl Agent {
                     agent.input(Input::DiskUsage(usage), context);
                 });
             }
+            Effect::CheckSpace { ballast_bytes } => self.check_space(ballast_bytes, context),
+            Effect::MeasureContainers(ids) => self.measure_containers(&ids, context),
+            Effect::PruneImages => self.prune_images(context),
             Effect::FindFormerAgents => {
                 let finding = self
                     .ports

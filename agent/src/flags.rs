@@ -59,6 +59,12 @@ const FLAGS: &[Flag] = &[
         "Role for detected resources, and for those in --resources that name no role.",
     )
     .default("*"),
+    Flag::bytes(
+        "disk_reserve",
+        "Free space that tasks must leave on the disk of --work_dir, such as 2GB. At most a\n\
+         tenth of the disk counts. With less, the agent removes old sandboxes and unused\n\
+         images, kills the task that fills the disk, and refuses new tasks.",
+    ),
     Flag::duration(
         "disk_watch_interval",
         "Interval between checks of the disk usage.",

@@ -10,6 +10,7 @@ mod checkpoints;
 mod containers;
 mod daemon;
 mod disk;
+mod disk_space;
 mod domain_socket;
 mod effects;
 mod executor_tokens;

@@ -30,6 +30,7 @@ use model::abilities::Ability;
 use model::attributes::{self, AttributeError};
 use model::{ResourceError, Role};
 use runtime::tls::{self, TlsError};
+use runtime::units::Bytes;
 use runtime::units::DurationText;
 use serde_json::Value;
 use thiserror::Error;
@@ -325,6 +326,9 @@ fn core(
         recovery_timeout: flags.get("recovery_timeout")?,
         gc_delay: flags.get("gc_delay")?,
         gc_disk_headroom: gc_disk_headroom(flags)?,
+        disk_reserve_bytes: flags
+            .get::<Option<Bytes>>("disk_reserve")?
+            .map_or(0, Bytes::get),
         disk_watch_interval: flags.get("disk_watch_interval")?,
         max_completed_executors_per_framework: flags
             .get("max_completed_executors_per_framework")?,

@@ -144,6 +144,27 @@ tests:
               description: "Free space or enlarge the disk. On an agent, `mesos top --sort=disk` finds large sandboxes."
   - interval: 1m
     input_series:
+      - {series: 'mesos_agent_disk_pressure{instance="a"}', values: 1x60}
+      - {series: 'mesos_agent_disk_pressure{instance="ok"}', values: 0x58 1 1}
+      - {series: 'mesos_agent_executors_evicted_total{instance="a"}', values: 0x55 1x4}
+      - {series: 'mesos_agent_executors_evicted_total{instance="ok"}', values: 3x60}
+    alert_rule_test:
+      - alertname: MesosAgentRefusesTasks
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a"}
+            exp_annotations:
+              summary: "a refuses new tasks, because its disk is nearly full."
+              description: "Free space or inodes. A volume, or something outside of the tasks, has filled the disk."
+      - alertname: MesosTasksEvicted
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "a"}
+            exp_annotations:
+              summary: "a has killed a task that filled its disk."
+              description: "The agent's log names the task. Give it a `disk` limit, or let it write less."
+  - interval: 1m
+    input_series:
       - {series: 'mesos_runtime_tls_certificate_remaining_seconds{instance="a"}', values: 86400x60}
       - {series: 'mesos_runtime_tls_certificate_remaining_seconds{instance="ok"}', values: 8640000x60}
     alert_rule_test:

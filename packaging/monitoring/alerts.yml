@@ -80,6 +80,19 @@ groups:
         annotations:
           summary: "The work directory of {{ $labels.instance }} has less than 10% free space."
           description: "Free space or enlarge the disk. On an agent, `mesos top --sort=disk` finds large sandboxes."
+      - alert: MesosAgentRefusesTasks
+        expr: mesos_agent_disk_pressure == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new tasks, because its disk is nearly full."
+          description: "Free space or inodes. A volume, or something outside of the tasks, has filled the disk."
+      - alert: MesosTasksEvicted
+        expr: increase(mesos_agent_executors_evicted_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has killed a task that filled its disk."
+          description: "The agent's log names the task. Give it a `disk` limit, or let it write less."
       - alert: MesosCertificateExpiring
         expr: mesos_runtime_tls_certificate_remaining_seconds < 14 * 86400
         labels: {severity: warning}

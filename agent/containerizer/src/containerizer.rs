@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::process::ExitStatus;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::CommandError;
 use crate::fetch::FetchError;
+use crate::footprint::Footprints;
 use crate::isolator::IsolatorError;
 use crate::process::KillError;
 use crate::provisioner::{ImageError, Provisioner};
@@ -88,6 +89,12 @@ pub trait Containerizer: Send + Sync + fmt::Debug {
 
     /// Measures containers. Those that don't run are left out.
     fn usage(&self, containers: &[ContainerId]) -> Answer<Result<Usages, UsageError>>;
+
+    /// Measures the space that containers take on the file system of `work_dir`, by walking through their folders.
+    /// Those that have ended are left out.
+    fn footprints(&self, _containers: &[ContainerId], _work_dir: &Path) -> Answer<Footprints> {
+        Box::pin(async { Footprints::new() })
+    }
 
     /// Starts a command in a running container, with its input and output. The command's own container is nested
     /// in the other one, shares its sandbox, and ends with the agent.

@@ -7,6 +7,7 @@ mod limits;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::File;
+use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -29,6 +30,7 @@ use crate::containerizer::{
     Limitation, NetworkLoad, RecoverError, Termination, UploadSource, UsageError, Usages,
 };
 use crate::docker_session::DockerSession;
+use crate::footprint::Footprints;
 use crate::isolator::IsolatorError;
 use crate::mesos::MesosContainerizer;
 use crate::provisioner::Provisioner;
@@ -452,6 +454,10 @@ impl Containerizer for DockerContainerizer {
 
     fn is_vacant(&self, container: &ContainerId) -> bool {
         self.mesos.is_vacant(container)
+    }
+
+    fn footprints(&self, containers: &[ContainerId], work_dir: &Path) -> Answer<Footprints> {
+        self.mesos.footprints(containers, work_dir)
     }
 
     fn usage(&self, containers: &[ContainerId]) -> Answer<Result<Usages, UsageError>> {

@@ -18,6 +18,7 @@ mod docker;
 mod docker_session;
 pub mod fake;
 mod fetch;
+mod footprint;
 mod isolator;
 mod isolators;
 mod launcher;
@@ -46,6 +47,7 @@ pub use containerizer::{
 };
 pub use docker::{DockerContainerizer, DockerOptions};
 pub use fetch::FetchError;
+pub use footprint::{FolderSize, Footprint, Footprints};
 pub use isolator::IsolatorError;
 pub use isolators::{
     DockerVolumeOptions, Gpus, Isolation, IsolationError, IsolatorOptions, IsolatorsError,

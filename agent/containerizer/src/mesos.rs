@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::future::ready;
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -32,6 +32,7 @@ use crate::containerizer::{
     Limitation, NetworkLoad, RecoverError, Termination, UploadSource, UsageError, Usages,
 };
 use crate::fetch::Fetcher;
+use crate::footprint::{self, Footprints};
 use crate::isolator::{Isolator, IsolatorError};
 use crate::isolators::{IsolatorOptions, Isolators, IsolatorsError};
 use crate::launcher::{HelperProgram, Processes};
@@ -385,6 +386,18 @@ impl Containerizer for MesosContainerizer {
         let measuring = async move { shared.usages(&running) };
         let measuring = blocking::spawn_limited(&self.shared.measurements, measuring);
         Box::pin(async { measuring.await.unwrap_or(Err(UsageError::Stopping)) })
+    }
+
+    fn footprints(&self, ids: &[ContainerId], work_dir: &Path) -> Answer<Footprints> {
+        // One that is being launched counts too, since its fetcher writes to the sandbox.
+        let living: Vec<_> = ids.iter().filter_map(|id| self.living(id)).collect();
+        let (shared, work_dir) = (Arc::clone(&self.shared), work_dir.to_owned());
+        let measure = move |it: Arc<Container>| {
+            let nested = shared.table().nested_in(&it.id);
+            (it.id.clone(), footprint::measure(&it, &nested, &work_dir))
+        };
+        let walking = spawn_blocking(|| living.into_iter().map(measure).collect());
+        Box::pin(async { walking.await.unwrap_or_default() })
     }
 
     fn status(&self, id: &ContainerId) -> Option<v1::ContainerStatus> {

@@ -12,8 +12,10 @@ use runtime_core::{Env, Pid};
 
 use crate::checkpoint::{HostRecord, Written};
 use crate::config::Config;
+use crate::disk_reserve::DiskReserve;
 use crate::effect::{CallId, Effect};
 use crate::gc::Gc;
+use crate::handle::disk_space::Cleanup;
 use crate::handle::operation_queue::OperationQueue;
 use crate::handle::recovery::Recovery;
 use crate::handle::sharing::Sharing;
@@ -48,6 +50,8 @@ pub struct Agent {
     pub(crate) volume_files: BTreeMap<ContainerId, VolumeFiles>,
     /// Sandbox folders to remove.
     pub(crate) gc: Gc,
+    pub(crate) reserve: DiskReserve,
+    pub(crate) cleanup: Cleanup,
     /// Upper bound of the random delay before the next registration attempt.
     pub(crate) backoff: Duration,
     /// Number of registration attempts since the master was detected, or last unreachable.
@@ -107,6 +111,7 @@ impl Agent {
             nested: imbl::OrdMap::new(),
             completed_frameworks: imbl::Vector::new(),
             sandbox_max_age: config.gc_delay,
+            has_disk_pressure: false,
             counters: Counters::default(),
         };
         Self {
@@ -117,6 +122,8 @@ impl Agent {
             host: Arc::new(HostRecord::of(&config)),
             queue: OperationQueue::new(config.resources.clone()),
             registered_total: config.resources.clone(),
+            reserve: DiskReserve::new(config.disk_reserve_bytes),
+            cleanup: Cleanup::default(),
             config: Arc::new(config),
             state,
             streams: StatusStreams::default(),
@@ -144,6 +151,7 @@ impl Agent {
         match input {
             Input::Start => {
                 turn.push(Effect::CheckDisk);
+                self.check_space(turn);
                 turn.push(Effect::FindFormerAgents);
                 let containers = self.containers.keys().cloned().collect();
                 turn.push(Effect::RecoverContainers(containers));
@@ -199,6 +207,11 @@ impl Agent {
             Input::FormerAgents(found) => self.former_agents(turn, found),
             Input::Sandboxes(found) => self.sandboxes_found(turn, found),
             Input::DiskUsage(usage) => self.disk_usage(turn, usage),
+            Input::DiskSpace(space) => self.space_checked(turn, space),
+            Input::ContainersMeasured { footprints, space } => {
+                self.containers_measured(turn, &footprints, space)
+            }
+            Input::ImagesPruned => self.cleanup.images_pruned(),
             Input::PathRemoved { path, result } => self.path_removed(turn, &path, result),
             Input::VolumesChanged(result) => self.volumes_changed(turn, result),
             Input::VolumesErased(result) => self.volumes_erased(turn, result),
@@ -292,6 +305,7 @@ impl Agent {
             Timer::Oversubscription => self.update_oversubscribed(turn),
             Timer::LoadCheck => self.check_load(turn),
             Timer::DiskWatch => turn.push(Effect::CheckDisk),
+            Timer::SpaceCheck => self.check_space(turn),
             Timer::Gc => self.gc.remove_due(turn),
             Timer::LastResponse => self.response_timeout(turn),
             Timer::ErasureRetry => self.queue.erasures.retry(),

@@ -156,6 +156,8 @@ pub struct Config {
     pub gc_delay: Duration,
     /// `--gc_disk_headroom`, as a fraction of the disk in `[0, 1]`.
     pub gc_disk_headroom: f64,
+    /// `--disk_reserve`: the space that tasks must leave free. With 0, the agent evicts none.
+    pub disk_reserve_bytes: u64,
     /// `--disk_watch_interval`.
     pub disk_watch_interval: Duration,
     /// `--max_completed_executors_per_framework`.

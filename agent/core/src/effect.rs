@@ -125,6 +125,18 @@ pub enum Effect {
     },
     /// Measure the usage of the disk that holds the work directory.
     CheckDisk,
+    /// Resize the ballast, and then measure the free space of that disk. The result is an
+    /// [`Input::DiskSpace`](crate::Input::DiskSpace).
+    CheckSpace {
+        /// The space to keep allocated.
+        ballast_bytes: u64,
+    },
+    /// Measure the space that containers take. The result is an
+    /// [`Input::ContainersMeasured`](crate::Input::ContainersMeasured).
+    MeasureContainers(Vec<ContainerId>),
+    /// Remove the images that no container uses. The result is an
+    /// [`Input::ImagesPruned`](crate::Input::ImagesPruned).
+    PruneImages,
     /// Find the folders of agents with other ids in the work directory. The result is an
     /// [`Input::FormerAgents`](crate::Input::FormerAgents).
     FindFormerAgents,

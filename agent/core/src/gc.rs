@@ -99,7 +99,7 @@ impl Gc {
     }
 
     /// Makes all folders due that are scheduled within `margin` from now.
-    fn prune(&mut self, margin: Duration, now: Duration) {
+    pub(crate) fn prune(&mut self, margin: Duration, now: Duration) {
         let limit = now.saturating_add(margin);
         while let Some((when, folder)) = self.by_time.first().cloned() {
             if when > limit {
@@ -120,6 +120,11 @@ impl Gc {
         self.scheduled.len() + self.due.len() + self.removing.len()
     }
 
+    /// Returns whether folders are due or being removed.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.due.is_empty() || !self.removing.is_empty()
+    }
+
     /// Sets the timer, unless it already fires in time.
     pub(crate) fn arm(&mut self, turn: &mut Turn<'_, '_>) {
         let Some((when, _)) = self.by_time.first() else {
@@ -131,7 +136,8 @@ impl Gc {
         }
     }
 
-    fn remove_soon(&mut self, folder: SandboxPath) {
+    /// Makes a folder due, whether it was scheduled or not.
+    pub(crate) fn remove_soon(&mut self, folder: SandboxPath) {
         self.forget(&folder);
         if self.due.insert(folder.clone()) {
             self.due_in_order.push_back(folder);

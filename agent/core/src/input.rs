@@ -9,6 +9,7 @@ use messages::v1;
 use model::ids::{AgentId, ContainerId, ExecutorId, FrameworkId};
 use runtime_core::Pid;
 
+use crate::disk_reserve::{DiskSpace, Footprint};
 use crate::effect::CallId;
 use crate::nested::ContainerCall;
 use crate::timer::Timer;
@@ -118,6 +119,17 @@ pub enum Input {
     /// Result of [`Effect::CheckDisk`](crate::Effect::CheckDisk): the used fraction of the disk
     /// that holds the work directory, in `[0, 1]`.
     DiskUsage(Result<f64, String>),
+    /// Result of [`Effect::CheckSpace`](crate::Effect::CheckSpace).
+    DiskSpace(Result<DiskSpace, String>),
+    /// Result of [`Effect::MeasureContainers`](crate::Effect::MeasureContainers).
+    ContainersMeasured {
+        /// The containers that have not ended.
+        footprints: BTreeMap<ContainerId, Footprint>,
+        /// The free space just after the measurement, which can take long.
+        space: Result<DiskSpace, String>,
+    },
+    /// Result of [`Effect::PruneImages`](crate::Effect::PruneImages), also if that has failed.
+    ImagesPruned,
     /// Result of [`Effect::FindFormerAgents`](crate::Effect::FindFormerAgents): the agents whose
     /// folders were found, and the time since each folder last changed.
     FormerAgents(Vec<(AgentId, Duration)>),

@@ -11,6 +11,7 @@ mod command_executor;
 mod compatibility;
 pub mod config;
 mod container_status;
+mod disk_reserve;
 mod docker_executor;
 mod early_updates;
 pub mod effect;
@@ -46,6 +47,7 @@ pub use config::{
     Config, ContainerSetting, DockerConfig, DomainSocket, LoginTimeout, Oversubscription,
     ReconfigurationPolicy,
 };
+pub use disk_reserve::{DiskAmount, DiskSpace, Footprint};
 pub use effect::{Answer, CallId, ContainerLaunch, Effect, VolumeFolder};
 pub use input::{Input, Load, Master, Termination};
 pub use state::State;

@@ -17,6 +17,27 @@ pub const RESPONSE_MARGIN: Duration = Duration::from_secs(2);
 /// Time between two log lines that say that the master can't be reached.
 pub const UNREACHABLE_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
+/// The speed of the fastest writer, from which the time between checks of the disk reserve follows.
+pub const MAX_WRITE_BYTES_PER_SECOND: u64 = 4 << 30;
+
+/// Time between checks of the free space near the disk reserve.
+pub const MIN_SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Time between checks of the free space far from the disk reserve.
+pub const MAX_SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Maximum disk space that the agent keeps allocated, to release it when the disk is full.
+pub const MAX_BALLAST_BYTES: u64 = 64 << 20;
+
+/// Age at which sandboxes are removed while less than twice the disk reserve is free.
+pub const LOW_DISK_SANDBOX_AGE: Duration = Duration::from_secs(3600);
+
+/// Time between removals of unused images while the disk stays nearly full.
+pub const IMAGE_PRUNE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Maximum time for which an eviction waits for the removal of sandboxes and images.
+pub const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Default time without pings after which the master is detected again. The master can set another.
 pub const TOTAL_PING_TIMEOUT: Duration = Duration::from_secs(75);
 

@@ -19,6 +19,8 @@ pub struct Counters {
     pub executors_terminated: u64,
     /// Executors killed to free their resources.
     pub executors_preempted: u64,
+    /// Executors killed because they filled the disk.
+    pub executors_evicted: u64,
     /// Accepted status updates.
     pub valid_status_updates: u64,
     /// Refused status updates.

@@ -73,6 +73,7 @@ pub(crate) fn config() -> Config {
         recovery_timeout: Duration::from_secs(900),
         gc_delay: Duration::from_secs(7 * 24 * 3600),
         gc_disk_headroom: 0.1,
+        disk_reserve_bytes: 0,
         disk_watch_interval: Duration::from_secs(60),
         max_completed_executors_per_framework: 3,
         flags: BTreeMap::new(),

@@ -33,6 +33,8 @@ pub enum Timer {
     LoadCheck,
     /// The next check of the disk usage.
     DiskWatch,
+    /// The next check whether the disk reserve is free.
+    SpaceCheck,
     /// The next removal of a scheduled folder.
     Gc,
     /// The response to the last registration attempt is overdue.
@@ -58,6 +60,7 @@ impl Timer {
             Self::Oversubscription => "oversubscription check",
             Self::LoadCheck => "load check",
             Self::DiskWatch => "disk check",
+            Self::SpaceCheck => "free space check",
             Self::Gc => "garbage collection",
             Self::LastResponse => "registration response timeout",
             Self::ErasureRetry => "volume erasure retry",

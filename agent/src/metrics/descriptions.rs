@@ -187,6 +187,16 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "Age at which sandboxes of ended tasks are removed. It falls to 0 as the disk fills up.",
     ),
     Description::gauge(
+        "slave/disk_pressure",
+        "agent_disk_pressure",
+        "1 while less than --disk_reserve is free, so that the agent refuses new tasks.",
+    ),
+    Description::counter(
+        "slave/executors_evicted",
+        "agent_executors_evicted_total",
+        "Executors that were killed because their tasks filled the disk.",
+    ),
+    Description::gauge(
         "gc/path_removals_pending",
         "agent_sandbox_removals_pending",
         "Sandboxes and other folders that wait for their removal.",

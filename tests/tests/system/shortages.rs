@@ -11,7 +11,7 @@ use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 use tempfile::TempDir;
 use tests::Part;
 use tests::agent::Agent;
-use tests::cluster::{Cluster, start_agent};
+use tests::cluster::{Cluster, metric, start_agent, wait_for_metric};
 use tests::process::{Process, program, wait_for_end};
 
 const RESOURCES: &str = "--resources=cpus:8;mem:4096;disk:4096";
@@ -115,6 +115,34 @@ fn a_full_disk() {
     assert_finishes(execute(cluster.address, "accepted", "true"));
     fs::write(end, "").unwrap();
     assert_finishes(running);
+}
+
+#[test]
+fn only_the_task_that_fills_the_disk_is_evicted() {
+    let Some(disk) = SmallDisk::create() else {
+        return;
+    };
+    let cluster = Cluster::master(&[]);
+    let flags = [RESOURCES, "--disk_reserve=2GB"];
+    let (_agent, at) = start_agent(cluster.address, disk.0.path(), &flags);
+    let end = cluster.folder.path().join("end");
+    let running = wait_for_file(cluster.address, &end);
+    let await_pressure = |wanted| wait_for_metric(at, "slave/disk_pressure", |it| it == wanted);
+
+    let hog = execute(cluster.address, "hog", "cat /dev/zero > blob; sleep 1000");
+    hog.wait_for_line("REASON_CONTAINER_LIMITATION_DISK");
+    hog.wait_for_line("Evicted, because the agent's disk has 0 MB free");
+    await_pressure(0.0);
+
+    disk.fill();
+    await_pressure(1.0);
+    execute(cluster.address, "refused", "true").wait_for_line("--disk_reserve");
+    disk.free();
+    await_pressure(0.0);
+    assert_finishes(execute(cluster.address, "accepted", "true"));
+    fs::write(end, "").unwrap();
+    assert_finishes(running);
+    assert_eq!(metric(at, "slave/executors_evicted"), 1.0);
 }
 
 /// Lets the agent open only `free` more files.

@@ -1,6 +1,6 @@
 //! `disk/du`: the size of sandboxes and persistent volumes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -8,7 +8,6 @@ use std::time::Duration;
 use messages::v1::resource::disk_info::source::Type;
 use messages::v1::{DiskStatistics, ResourceStatistics};
 use model::ids::ContainerId;
-use rustix::fs::{AtFlags, FileType, statat};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -16,13 +15,10 @@ use tokio::time::sleep;
 use super::IsolatorOptions;
 use crate::container::Container;
 use crate::containerizer::{Answer, Limitation, LimitedResource};
+use crate::footprint;
 use crate::isolator::{Isolator, IsolatorFuture, megabytes};
 use crate::process_table::Entry;
 use crate::resources::bytes;
-use crate::walk::{Step, Walk};
-
-/// Size of a block in the metadata of files.
-const BLOCK_BYTES: u64 = 512;
 
 /// Maximum number of containers that are measured at the same time.
 const MAX_WALKS_AT_ONCE: usize = 4;
@@ -170,47 +166,5 @@ fn size_with_changes(container: &Container, folder: &Path) -> u64 {
     if folder == container.directory {
         folders.extend_from_slice(&container.record.get().images.changes);
     }
-    folders.iter().map(|folder| size(folder)).sum()
-}
-
-/// Returns the disk space that the content of a folder uses, without mounts in it.
-fn size(folder: &Path) -> u64 {
-    let Ok(mut walk) = Walk::inside(folder) else {
-        return 0;
-    };
-    let mut size = 0;
-    let mut hard_links = BTreeSet::new();
-    while let Some(step) = walk.step() {
-        // Files can vanish at any time.
-        if let Step::Entry(name) = step
-            && let Ok(found) = statat(walk.folder(), &name, AtFlags::SYMLINK_NOFOLLOW)
-        {
-            let is_folder = FileType::from_raw_mode(found.st_mode).is_dir();
-            if is_folder || found.st_nlink == 1 || hard_links.insert(found.st_ino) {
-                size += u64::try_from(found.st_blocks).unwrap_or(0) * BLOCK_BYTES;
-            }
-            if is_folder {
-                let _ = walk.enter(&name);
-            }
-        }
-    }
-    size
-}
-
-#[cfg(test)]
-mod tests {
-    use std::fs;
-
-    use super::*;
-
-    #[test]
-    fn files_count_and_links_do_not() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("a")).unwrap();
-        fs::write(folder.path().join("a/b"), vec![1; 1 << 20]).unwrap();
-        std::os::unix::fs::symlink("/", folder.path().join("root")).unwrap();
-        fs::hard_link(folder.path().join("a/b"), folder.path().join("c")).unwrap();
-        let size = size(folder.path());
-        assert!((1 << 20..2 << 20).contains(&size), "{size}");
-    }
+    footprint::size(&folders).bytes
 }

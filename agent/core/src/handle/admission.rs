@@ -100,7 +100,8 @@ impl Agent {
             self.check_limits(task)?;
         }
         support::check_launch(&self.config, &request.executor, request.generated, tasks)?;
-        self.check_reservations(tasks, &request.executor)
+        self.check_reservations(tasks, &request.executor)?;
+        self.check_room()
     }
 
     /// Checks that the agent has all dynamic reservations and volumes that the tasks use. If it has

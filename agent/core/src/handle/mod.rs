@@ -4,6 +4,7 @@ mod acknowledgement;
 mod admission;
 mod container;
 mod delivery;
+pub(crate) mod disk_space;
 mod drain;
 mod erasure;
 mod executor_call;

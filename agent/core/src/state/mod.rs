@@ -80,6 +80,8 @@ pub struct State {
     pub completed_frameworks: Vector<Arc<Framework>>,
     /// Maximum age of sandboxes. Older ones are removed.
     pub sandbox_max_age: Duration,
+    /// Whether less disk space is free than the reserve, so that launches are refused.
+    pub has_disk_pressure: bool,
     /// Counters for metrics.
     pub counters: Counters,
 }

@@ -35,6 +35,14 @@ pub fn metrics(snapshot: &Snapshot, now: Time) -> BTreeMap<String, f64> {
         "slave/executor_directory_max_allowed_age_secs",
         state.sandbox_max_age.as_secs_f64(),
     );
+    set(
+        "slave/disk_pressure",
+        f64::from(u8::from(state.has_disk_pressure)),
+    );
+    set(
+        "slave/executors_evicted",
+        state.counters.executors_evicted as f64,
+    );
     set("gc/path_removals_pending", count(snapshot.pending_removals));
 
     set("slave/operations", count(state.operations.len()));
