@@ -146,6 +146,9 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
     if machine.is_server() && machine.has(defaults::IDLE_OFFERS) {
         files.push(flag("master", "idle_offer_timeout", "10secs"));
     }
+    if machine.runs_agent && machine.has(defaults::DISK_RESERVE) {
+        files.push(flag("agent", "disk_reserve", "2GB"));
+    }
     files.extend(zookeeper::configuration(machine));
     files
 }

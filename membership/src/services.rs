@@ -55,6 +55,8 @@ impl Service {
     pub(crate) fn readers_of(default: &str) -> &'static [Self] {
         if [defaults::PREEMPTION.name, defaults::IDLE_OFFERS.name].contains(&default) {
             &[Self::Master]
+        } else if default == defaults::DISK_RESERVE.name {
+            &[Self::Agent]
         } else {
             &[Self::Scheduler, Self::Agent]
         }

@@ -39,14 +39,20 @@ pub const IDLE_OFFERS: NewDefault = NewDefault {
     name: "idle-offers",
     effect: "A framework loses an offer after 10 seconds, if another one wants offers.",
 };
+/// Tasks can't fill the disk of their machine.
+pub const DISK_RESERVE: NewDefault = NewDefault {
+    name: "disk-reserve",
+    effect: "Agents keep 2 GB free: they kill a task that fills the disk, and refuse new ones.",
+};
 
 /// All defaults of this release.
-pub const ALL: [NewDefault; 5] = [
+pub const ALL: [NewDefault; 6] = [
     PROXY_USER,
     SCHEDULER_PORT,
     TASK_HOMES,
     PREEMPTION,
     IDLE_OFFERS,
+    DISK_RESERVE,
 ];
 
 /// Returns the defaults of a new cluster.
