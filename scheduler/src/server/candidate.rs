@@ -7,26 +7,31 @@ use arc_swap::ArcSwap;
 use messages::v1::MasterInfo;
 use model::release::RELEASE;
 use runtime::http::{Access, Help, Published, Request, Responder, Response};
-use runtime::{Actor, Context, Declaration, Node, Placement, local_message};
+use runtime::{Actor, Context, Declaration, Instant, Node, Placement, local_message};
 use scheduler_api::{LeaderMailbox, Route, routes};
 use scheduler_core::backend::Backend;
 use scheduler_core::records::{self, Records};
 use tokio::sync::mpsc;
+use tokio::time::timeout;
 use tracing::{error, info, warn};
 use zookeeper::election::{Candidacy, Masters, ZooKeeperDetector};
 
 use super::empty_start::EmptyStart;
 use super::forward::{forward, unavailable};
+use super::health::Wait;
 use super::leader::{self, Leader, Rivals};
 use super::migration::{MigrationStep, OlderSchedulers};
 use super::options::{authority, url};
 use super::proxies::ListProxies;
-use super::store::Store;
+use super::store::{Pending, Store};
 use super::view::View;
 use super::{Options, PROGRAM, Ports};
 
 /// Interval at which the candidates are read while a migration waits.
 const MIGRATION_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Maximum time to take over the state. The process then ends, so that another scheduler can try.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An HTTP request that has arrived while this scheduler does not lead.
 struct PassOn(Request, Responder);
@@ -118,6 +123,19 @@ impl Candidate {
         }
     }
 
+    fn publish_health(&self, context: &Context<'_, Self>) {
+        let help = Help::new(
+            "Tells whether this scheduler leads, or could take over.",
+            "200, also if another one leads. 503 with the reason if it finds no leader, or can't take over.",
+        );
+        let view = Arc::clone(&self.view);
+        let tell = move |_: &Request| match view.health.fault(Instant::now()) {
+            Some(fault) => Response::text(503, fault),
+            None => Response::empty(200),
+        };
+        context.publish("health", Published::new(help, tell).gives(Access::Open));
+    }
+
     fn publish_candidates(&self, context: &Context<'_, Self>) {
         let help = Help::new(
             "Lists the schedulers that stand for election.",
@@ -206,7 +224,17 @@ impl Candidate {
             }
             _ => {}
         }
+        self.update_health(context);
         self.watch(Some(candidates), context);
+    }
+
+    fn update_health(&self, context: &Context<'_, Self>) {
+        let wait = if self.is_elected {
+            (!self.view.is_leading()).then_some(Wait::Takeover)
+        } else {
+            self.other_leader.is_none().then_some(Wait::Election)
+        };
+        self.view.health.set_waiting(wait, context.now());
     }
 
     fn report_rivals(&self, context: &Context<'_, Self>) {
@@ -223,13 +251,14 @@ impl Candidate {
 
     fn take_over(&mut self, context: &mut Context<'_, Self>) {
         self.is_elected = true;
+        self.update_health(context);
         let records = self.store.take_over(&self.own);
         let empty_start = match self.options.is_fresh_start {
             true => None,
             false => Some(EmptyStart::new(&self.options, context.node())),
         };
         let records = async move {
-            let records = records.await.map_err(|error| error.to_string())?;
+            let records = read_in_time(records).await?;
             match empty_start {
                 Some(empty_start) if records.is_empty() => empty_start.check().await?,
                 Some(_) => {}
@@ -295,8 +324,21 @@ impl Candidate {
         let leader = Leader::new(&self.options, url, state, store, view, context);
         context.spawn(leader::NAME, leader, Placement::OwnThread)?;
         self.view.set_leading();
+        self.update_health(context);
         self.report_rivals(context);
         Ok(())
+    }
+}
+
+/// Waits for the records of a takeover. The store repeats its requests for as long as its caller waits.
+async fn read_in_time(records: Pending<Records>) -> Result<Records, String> {
+    match timeout(TAKEOVER_TIMEOUT, records).await {
+        Ok(records) => records.map_err(|error| error.to_string()),
+        Err(_) => Err(format!(
+            "it was not read within {} seconds. Check that most servers of ZooKeeper run, and that their \
+             disks have room",
+            TAKEOVER_TIMEOUT.as_secs()
+        )),
     }
 }
 
@@ -331,14 +373,8 @@ impl Actor for Candidate {
     }
 
     fn initialize(&mut self, context: &mut Context<'_, Self>) {
-        let help = Help::new(
-            "Tells whether this process responds.",
-            "200, also if it does not lead.",
-        );
-        context.publish(
-            "health",
-            Published::new(help, |_| Response::empty(200)).gives(Access::Open),
-        );
+        self.update_health(context);
+        self.publish_health(context);
         self.publish_candidates(context);
         self.publish_proxies(context);
         let leader = LeaderMailbox {
@@ -364,5 +400,16 @@ impl Actor for Candidate {
             },
         );
         self.watch(None, context);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_takeover_that_hangs_is_given_up() {
+        let result = read_in_time(Box::pin(std::future::pending())).await;
+        assert!(result.unwrap_err().contains("disks have room"));
     }
 }

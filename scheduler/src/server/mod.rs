@@ -10,6 +10,7 @@ mod candidate;
 mod effects;
 mod empty_start;
 mod forward;
+mod health;
 mod leader;
 mod metrics;
 mod migration;
@@ -160,12 +161,14 @@ pub async fn start(
     let chassis = daemon::start(profile, &options.common, surroundings).await?;
     let node = chassis.node.clone();
     warn_of_rules(&options.common);
+    let view = View::new(&options, node.address().port(), node.metrics());
     let unusable = node.metrics().gauge("scheduler/state_unusable");
     if let Some(copier) = ports.copier.take() {
-        let keys = options.keys.clone();
+        let (keys, view) = (options.keys.clone(), Arc::clone(&view));
         let copier = copier.with_review(move |state| {
             let checked = state.check(&keys);
             unusable.set(f64::from(u8::from(checked.is_err())));
+            view.health.set_state_unusable(checked.is_err());
             if let Err(error) = checked {
                 warn!("this scheduler could not take over: {error}");
             }
@@ -173,7 +176,6 @@ pub async fn start(
         node.spawn(Export::SUBJECT.copier, copier, Placement::OwnThread)?;
     }
     let (failed, ended) = mpsc::unbounded_channel();
-    let view = View::new(&options, node.address().port(), node.metrics());
     // Simulations run the store by itself, on a disk of their own.
     if matches!(node.world(), World::Real) {
         options.upload_servers = start_uploads(&options, Arc::clone(&view), &node)?;

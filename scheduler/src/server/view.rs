@@ -13,6 +13,7 @@ use scheduler_core::backend::{Backend, Info};
 use scheduler_core::state::State;
 
 use super::Options;
+use super::health::Health;
 
 /// The scheduler as routes and metrics see it. They read it without waiting for an actor.
 pub(super) struct View {
@@ -24,6 +25,7 @@ pub(super) struct View {
     pub(super) snapshot: SharedSnapshot<State>,
     /// The URL of the master, while the framework is subscribed.
     pub(super) master_url: ArcSwapOption<String>,
+    pub(super) health: Health,
     is_leading: AtomicBool,
 }
 
@@ -35,6 +37,7 @@ impl View {
             principal: options.core.principal.clone(),
             snapshot: SharedSnapshot::default(),
             master_url: ArcSwapOption::empty(),
+            health: Health::default(),
             is_leading: AtomicBool::new(false),
         });
         daemon::metrics::describe(metrics, super::metrics::DESCRIPTIONS);

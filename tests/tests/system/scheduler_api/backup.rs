@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
+use tests::cluster::{Cluster, address};
+use tests::http;
 use tests::process::Process;
 use tests::zookeeper::ZooKeeperServer;
 
@@ -195,4 +197,17 @@ fn a_restore_without_the_key_lists_the_secrets_and_a_newer_volume_is_adopted() {
         volumes[0]["id"] == volume && volumes[1].is_null(),
         "{volumes}"
     );
+}
+
+#[test]
+fn a_scheduler_that_cannot_take_over_is_unhealthy() {
+    let mut cluster = Cluster::master(&[]);
+    cluster.kill_master();
+    // With an empty state, it waits for a master.
+    let scheduler = start_scheduler(&cluster, "scheduler", &[]);
+    let health = || http::get(address(&scheduler), "/health");
+    eventually("it is unhealthy", || health().status == 503);
+    assert_has(&health().text(), "has not taken over");
+    cluster.start_master();
+    eventually("it is healthy", || health().status == 200);
 }
