@@ -3,6 +3,7 @@
 mod checks;
 mod defaults;
 mod facts;
+mod full_disks;
 mod machines;
 mod probe;
 mod schedulers;
@@ -56,11 +57,20 @@ impl Doctor {
     pub(crate) async fn run(&self, cluster: &Cluster, locator: &str) -> Result<(), Box<dyn Error>> {
         let (findings, error) = match Facts::gather(cluster, locator).await {
             Ok(facts) => (findings(&facts).await, None),
-            // Without a master, ZooKeeper is the likely cause.
-            Err(error) => match zookeeper::ask_locator(locator).await {
-                Some(ensemble) => (checks::without_master(&ensemble), Some(error)),
-                None => return Err(error.into()),
-            },
+            // Without a master, ZooKeeper or a full disk is the likely cause.
+            Err(error) => {
+                let (ensemble, disks) =
+                    tokio::join!(zookeeper::ask_locator(locator), full_disks::ask(cluster));
+                let mut findings = ensemble
+                    .as_ref()
+                    .map(checks::without_master)
+                    .unwrap_or_default();
+                findings.extend(checks::nearly_full(&disks));
+                if findings.is_empty() {
+                    return Err(error.into());
+                }
+                (findings, Some(error))
+            }
         };
         match self.json {
             true => print(format!("{}\n", serde_json::to_string(&findings)?).as_bytes())?,

@@ -26,6 +26,8 @@ const CERTIFICATE_FAIL_DAYS: f64 = 7.0;
 /// Free fraction of a disk. Agents remove all old sandboxes at 10%, by default.
 const DISK_WARN_FRACTION: f64 = 0.1;
 const DISK_FAIL_FRACTION: f64 = 0.02;
+const DISK_ADVICE: &str = "Free space in the file system of --work_dir. The daemons then recover by themselves. \
+    `mesos top --sort=disk` finds large sandboxes.";
 
 /// The findings of one check.
 struct Check {
@@ -452,23 +454,36 @@ fn certificates(facts: &Facts) -> Vec<Finding> {
     )
 }
 
-fn disks(facts: &Facts) -> Vec<Finding> {
+/// Judges disks by their names and free fractions. Returns nothing if all have room.
+pub(super) fn nearly_full(disks: &[(String, f64)]) -> Vec<Finding> {
     let mut check = Check::new("disks");
-    let free = |daemon: &Daemon| {
-        let metrics = metrics(daemon)?;
-        Some(metrics.disk_free_bytes? / metrics.disk_bytes.filter(|it| *it > 0.0)?)
-    };
-    let advice = "Free space in the file system of --work_dir. `mesos top --sort=disk` finds large sandboxes.";
     for (level, range) in [
         (Level::Fail, 0.0..DISK_FAIL_FRACTION),
         (Level::Warn, DISK_FAIL_FRACTION..DISK_WARN_FRACTION),
     ] {
-        let full = daemons_with(facts, |it| {
-            let free = free(it).filter(|it| range.contains(it))?;
-            Some(format!("{} free", percent(free)))
-        });
-        check.report(level, "Nearly full", &full, advice);
+        let full = disks.iter().filter(|(_, free)| range.contains(free));
+        let full: Vec<_> = full
+            .map(|(name, free)| format!("{name} ({} free)", percent(*free)))
+            .collect();
+        check.report(level, "Nearly full", &full, DISK_ADVICE);
     }
+    check.findings
+}
+
+fn disks(facts: &Facts) -> Vec<Finding> {
+    let mut check = Check::new("disks");
+    let free = |daemon: &Daemon| metrics(daemon)?.disk_free_fraction();
+    let disks = facts
+        .daemons
+        .iter()
+        .filter_map(|it| Some((it.name(), free(it)?)));
+    check.findings = nearly_full(&disks.collect::<Vec<_>>());
+    check.report(
+        Level::Fail,
+        "Refusing new tasks, because less than --disk_reserve is free",
+        &daemons_at(facts, 1.0, |it| it.disk_pressure),
+        "Free space or inodes there. The agent has removed what it may, and never deletes a volume.",
+    );
     let open_volumes = facts.daemons.iter().flat_map(|daemon| {
         let folders = daemon.answer.iter().flat_map(|it| &it.open_volumes);
         folders.map(|folder| format!("{}:{folder}", daemon.hostname))
@@ -488,7 +503,7 @@ fn disks(facts: &Facts) -> Vec<Finding> {
         Level::Warn,
         "Too full to keep old sandboxes",
         &keeps_none,
-        advice,
+        DISK_ADVICE,
     );
     check.or_ok(
         match facts.daemons.iter().filter_map(free).reduce(f64::min) {

@@ -66,6 +66,8 @@ pub(super) struct Metrics {
     pub(super) disk_free_bytes: Option<f64>,
     #[serde(rename = "slave/executor_directory_max_allowed_age_secs")]
     pub(super) sandbox_max_age: Option<f64>,
+    #[serde(rename = "slave/disk_pressure")]
+    pub(super) disk_pressure: Option<f64>,
     #[serde(rename = "scheduler/state_unusable")]
     pub(super) state_unusable: Option<f64>,
     #[serde(rename = "master/frameworks_connected")]
@@ -74,6 +76,12 @@ pub(super) struct Metrics {
     pub(super) zookeeper_connected: Option<f64>,
     #[serde(rename = "master/masters_quorum_mismatch")]
     pub(super) quorum_mismatch: Option<f64>,
+}
+
+impl Metrics {
+    pub(super) fn disk_free_fraction(&self) -> Option<f64> {
+        Some(self.disk_free_bytes? / self.disk_bytes.filter(|it| *it > 0.0)?)
+    }
 }
 
 /// Asks the daemon at `host:port`. The error is the reason why it gave no usable response.

@@ -54,6 +54,10 @@ fn metrics_reveal_faults() {
             json!({"slave/executor_directory_max_allowed_age_secs": 0}),
             "Warn Too full to keep old sandboxes: agent node1",
         ),
+        (
+            json!({"slave/disk_pressure": 1}),
+            "Fail Refusing new tasks, because less than --disk_reserve is free: agent node1",
+        ),
         (days(31), ""),
         (days(20), "Warn Near their end: agent node1 (20 d 0 h left)"),
         (days(-1), "Fail Near their end: agent node1 (expired)"),
