@@ -2,6 +2,7 @@
 
 mod daily_work;
 mod detached_batch;
+mod full_disks;
 mod guards;
 mod kept_cluster;
 mod one_server;
