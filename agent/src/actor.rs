@@ -56,10 +56,17 @@ local_message!(
 /// Asks the agent to shut down its executors and to leave the cluster.
 pub(crate) struct Leave;
 
+/// Asks the agent to kill its tasks and to exit, because its machine shuts down.
+pub(crate) struct MachineShutdown;
+
 /// Asks the agent to signal when all changes of its state are written.
 pub(crate) struct AwaitWrites(pub(crate) oneshot::Sender<()>);
 
-local_message!(Leave = "agent.Leave", AwaitWrites = "agent.AwaitWrites");
+local_message!(
+    Leave = "agent.Leave",
+    MachineShutdown = "agent.MachineShutdown",
+    AwaitWrites = "agent.AwaitWrites",
+);
 
 /// The actor `slave(1)`.
 pub(crate) struct Agent {
@@ -303,6 +310,10 @@ impl Actor for Agent {
             .on_local(
                 "Shuts down the executors, and leaves the cluster.",
                 |agent, _, Leave, context| agent.input(Input::Unregister, context),
+            )
+            .on_local(
+                "Kills the tasks, and exits.",
+                |agent, _, MachineShutdown, context| agent.input(Input::MachineShutdown, context),
             )
             .on_local(
                 "Signals when all changes are written.",

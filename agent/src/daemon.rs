@@ -16,7 +16,7 @@ use thiserror::Error;
 use tokio::sync::oneshot;
 use tracing::info;
 
-use crate::actor::{Agent, AwaitWrites, Leave, SharedSnapshot};
+use crate::actor::{Agent, AwaitWrites, Leave, MachineShutdown, SharedSnapshot};
 use crate::api::About;
 use crate::checkpoints::CheckpointError;
 use crate::domain_socket::{self, DomainSocketError};
@@ -96,6 +96,11 @@ impl Running {
     /// returns when it has done so.
     pub fn leave(&self) {
         self.send(Leave);
+    }
+
+    /// Asks the agent to kill its tasks and to exit. It keeps its ID.
+    pub(crate) fn shut_down_with_machine(&self) {
+        self.send(MachineShutdown);
     }
 
     fn send(&self, message: impl LocalMessage) {

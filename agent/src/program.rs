@@ -130,9 +130,13 @@ async fn clean_up(options: &Options) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Waits for the agent's end. SIGUSR1 makes it end all tasks and leave the cluster.
+/// Waits for the agent's end. SIGUSR1 makes it end all tasks and leave the cluster. SIGUSR2 makes it end all tasks
+/// and keep its ID.
 async fn end(running: &mut Running) -> ExitReason {
-    let Ok(mut leave) = signal(SignalKind::user_defined1()) else {
+    let (Ok(mut leave), Ok(mut shut_down)) = (
+        signal(SignalKind::user_defined1()),
+        signal(SignalKind::user_defined2()),
+    ) else {
         return reason(running.ended().await);
     };
     loop {
@@ -141,6 +145,10 @@ async fn end(running: &mut Running) -> ExitReason {
             _ = leave.recv() => {
                 info!("received SIGUSR1: ending all tasks and leaving the cluster");
                 running.leave();
+            }
+            _ = shut_down.recv() => {
+                info!("received SIGUSR2: ending all tasks, because the machine shuts down");
+                running.shut_down_with_machine();
             }
         }
     }

@@ -241,7 +241,7 @@ impl Machine {
         self.site.call(&["await", &number]);
     }
 
-    /// Lets systemd stop all services, and halt. Other processes, such as tasks, then have one second to end.
+    /// Lets systemd stop all services, and halt. Other processes then have one second to end.
     /// Does nothing if it is off.
     pub fn shut_down(&mut self) {
         self.turn_off("shut_down");

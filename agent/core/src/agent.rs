@@ -16,6 +16,7 @@ use crate::disk_reserve::DiskReserve;
 use crate::effect::{CallId, Effect};
 use crate::gc::Gc;
 use crate::handle::disk_space::Cleanup;
+use crate::handle::machine_shutdown::MachineShutdown;
 use crate::handle::operation_queue::OperationQueue;
 use crate::handle::recovery::Recovery;
 use crate::handle::sharing::Sharing;
@@ -73,6 +74,8 @@ pub struct Agent {
     /// updated once, after the input, because that requires a look at all remaining tasks.
     pub(crate) to_grant: BTreeSet<(FrameworkId, ExecutorId)>,
     pub(crate) sharing: Sharing,
+    /// Set once the machine has begun to shut down.
+    pub(crate) machine_shutdown: Option<MachineShutdown>,
     pub(crate) warnings: Warnings,
     /// The state that a restarted agent would find.
     pub(crate) written: Written,
@@ -136,6 +139,7 @@ impl Agent {
             exited_executors: VecDeque::new(),
             to_grant: BTreeSet::new(),
             sharing: Sharing::default(),
+            machine_shutdown: None,
             warnings: Warnings::default(),
             written: Written::default(),
             recovery: Recovery::FindingContainers,
@@ -217,6 +221,7 @@ impl Agent {
             Input::VolumesErased(result) => self.volumes_erased(turn, result),
             Input::Load(load) => self.load_measured(turn, load),
             Input::Unregister => self.unregister(turn),
+            Input::MachineShutdown => self.begin_machine_shutdown(turn),
         }
         for (framework, executor) in std::mem::take(&mut self.to_grant) {
             self.grant(turn, &framework, &executor);
@@ -300,6 +305,7 @@ impl Agent {
             Timer::SharedTaskKill(id, task) => self.shared_kill_timeout(turn, id, task),
             Timer::ExecutorIdle(id) => self.executor_idle_timeout(turn, &id),
             Timer::ExecutorHeartbeat(id) => self.heartbeat(turn, &id),
+            Timer::MachineShutdown => self.continue_machine_shutdown(turn),
             Timer::StatusRetry => self.retry_status_updates(turn),
             Timer::OperationRetry => self.retry_operation_updates(turn),
             Timer::Oversubscription => self.update_oversubscribed(turn),

@@ -152,6 +152,8 @@ pub enum Input {
     Load(Option<Load>),
     /// The operator's request to kill all tasks and leave the cluster (`SIGUSR1`).
     Unregister,
+    /// The machine shuts down, so the agent must kill all tasks and exit (`SIGUSR2`).
+    MachineShutdown,
 }
 
 /// A leading master, as the detector reports it.

@@ -115,6 +115,9 @@ pub const MAX_REAP_INTERVAL: Duration = Duration::from_secs(1);
 /// Time that a command executor gets for killing its task, in addition to the grace period.
 pub const TASK_KILL_MARGIN: Duration = Duration::from_secs(10);
 
+/// Time between two rounds of the machine's shutdown.
+pub const MACHINE_SHUTDOWN_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Maximum number of operations that are pending, or whose status is not acknowledged. More are
 /// dropped.
 pub const MAX_OPERATIONS: usize = 4096;

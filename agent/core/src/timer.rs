@@ -23,6 +23,8 @@ pub enum Timer {
     ExecutorIdle(ContainerId),
     /// The next heartbeat for the executor in this container.
     ExecutorHeartbeat(ContainerId),
+    /// The next round of the machine's shutdown.
+    MachineShutdown,
     /// The next retry of an unacknowledged status update.
     StatusRetry,
     /// The next retry of an operation's unacknowledged status update.
@@ -55,6 +57,7 @@ impl Timer {
             Self::TaskKill(_) | Self::SharedTaskKill(..) => "kill timeout",
             Self::ExecutorIdle(_) => "executor idle timeout",
             Self::ExecutorHeartbeat(_) => "executor heartbeat",
+            Self::MachineShutdown => "machine shutdown",
             Self::StatusRetry => "status update retry",
             Self::OperationRetry => "operation update retry",
             Self::Oversubscription => "oversubscription check",

@@ -354,7 +354,13 @@ impl Agent {
         framework_id: &FrameworkId,
         path: Option<&PathBuf>,
     ) {
-        for launch in self.take_ready(framework_id, path) {
+        // During a shutdown, they stay until they are refused.
+        let ready = if self.machine_shutdown.is_some() {
+            Vec::new()
+        } else {
+            self.take_ready(framework_id, path)
+        };
+        for launch in ready {
             let (executor, work) = (&launch.executor_info, &launch.work);
             // The creation of a volume may have failed meanwhile.
             match self.check_reservations(work.tasks(), executor) {

@@ -15,6 +15,7 @@ mod framework;
 mod kill_task;
 mod launch;
 mod liveness;
+pub(crate) mod machine_shutdown;
 mod nested;
 pub(crate) mod operation_queue;
 pub(crate) mod operations;

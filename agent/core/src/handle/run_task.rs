@@ -191,6 +191,7 @@ impl Agent {
             launch_executor: request.launch_executor,
             waits_for,
         });
+        let is_shutting_down = self.machine_shutdown.is_some();
         let Some(framework) = self.framework_mut(&framework_id) else {
             return;
         };
@@ -198,7 +199,7 @@ impl Agent {
             .pending
             .iter()
             .any(|other| other.executor_info.executor_id == launch.executor_info.executor_id);
-        if launch.waits_for.is_empty() && !behind_another {
+        if launch.waits_for.is_empty() && !behind_another && !is_shutting_down {
             self.launch(turn, &framework_id, &launch);
             self.remove_framework_if_idle(turn, &framework_id);
             return;

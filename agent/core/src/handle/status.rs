@@ -87,6 +87,7 @@ impl Agent {
             latest_state: None,
         };
         self.explain_drain(framework, &mut update.status);
+        self.explain_machine_shutdown(&mut update.status);
         update
     }
 
@@ -169,6 +170,7 @@ impl Agent {
             explain_failure(limitation, &mut status);
         }
         self.explain_drain(framework_id, &mut status);
+        self.explain_machine_shutdown(&mut status);
         self.state.counters.valid_status_updates += 1;
         if self.streams.knows(framework_id, &task_id, &uuid) {
             self.acknowledge_to_executor(turn, framework_id, &task_id, uuid);
