@@ -1,0 +1,52 @@
+//! A year in the life of a cluster with three servers, while PostgreSQL takes writes. No confirmed write may be lost.
+//!
+//! The operator uses only the manual's commands, and the advice that they print.
+
+mod access;
+mod database;
+mod outages;
+
+use std::time::Instant;
+
+use tests::guide::Guide;
+use tests::machines::Machines;
+
+use super::INSTALLING;
+
+const SERVERS: [u8; 3] = [1, 2, 3];
+const AGENT: u8 = 4;
+const LAPTOP: u8 = 5;
+
+type Event = fn(&mut Machines);
+
+const EVENTS: &[(&str, Event)] = &[
+    ("a reboot", outages::reboot),
+    ("new certificates", access::renew_certificates),
+    (
+        "a removal in a partition",
+        access::remove_a_login_in_a_partition,
+    ),
+    ("a long power cut", outages::long_power_cut),
+];
+
+#[test]
+fn no_confirmed_write_is_lost() {
+    let start = Instant::now();
+    let Some(mut machines) = crate::packages::machines(LAPTOP) else {
+        return;
+    };
+    Guide::read(INSTALLING).follow("Three servers", &machines);
+    (1..=LAPTOP).for_each(|number| database::install(&machines[number]));
+    database::deploy_on_a_server(&machines);
+    let _writer = database::start_writer(&machines[LAPTOP]);
+    for (name, event) in EVENTS {
+        eprintln!("{:.0?}: {name}", start.elapsed());
+        event(&mut machines);
+        database::check_writes(&machines[LAPTOP]);
+    }
+}
+
+/// Returns the two servers besides this one.
+fn other_servers(server: u8) -> [u8; 2] {
+    [server % 3 + 1, (server + 1) % 3 + 1]
+}
