@@ -5,6 +5,7 @@
 mod access;
 mod database;
 mod outages;
+mod replacements;
 
 use std::time::Instant;
 
@@ -16,17 +17,23 @@ use super::INSTALLING;
 const SERVERS: [u8; 3] = [1, 2, 3];
 const AGENT: u8 = 4;
 const LAPTOP: u8 = 5;
+const CLONE: u8 = 6;
+const NEW_SERVER: u8 = 7;
 
 type Event = fn(&mut Machines);
 
 const EVENTS: &[(&str, Event)] = &[
+    ("a stopped daemon", access::stop_a_membership_daemon),
     ("a reboot", outages::reboot),
+    ("a partition", access::remove_a_login_in_a_partition),
+    ("the doctor", access::find_the_stopped_daemon),
     ("new certificates", access::renew_certificates),
-    (
-        "a removal in a partition",
-        access::remove_a_login_in_a_partition,
-    ),
     ("a long power cut", outages::long_power_cut),
+    ("a reinstallation", replacements::reinstall_and_drain),
+    ("a full disk", outages::fill_the_disk),
+    ("a clone", replacements::clone_the_agent),
+    ("a revoked token", access::revoke_a_token),
+    ("a restore", replacements::restore_elsewhere),
 ];
 
 #[test]

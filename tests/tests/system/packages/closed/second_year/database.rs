@@ -76,6 +76,11 @@ pub(super) fn runs_on(machine: &Machine) -> bool {
     machine.try_as("root", "pgrep -x postgres").status.success()
 }
 
+/// Returns the ID of the database's first process on a machine.
+pub(super) fn process(machine: &Machine) -> String {
+    machine.wait_until("pgrep -ox postgres")
+}
+
 /// Returns the server that runs the database.
 pub(super) fn server(machines: &Machines) -> u8 {
     let found = SERVERS.into_iter().find(|it| runs_on(&machines[*it]));

@@ -1,4 +1,4 @@
-//! Machines go down, in good order or not, and return by themselves.
+//! Machines go down or run out of disk, and recover by themselves.
 
 use tests::machines::Machines;
 
@@ -43,4 +43,22 @@ pub(super) fn long_power_cut(machines: &mut Machines) {
     machines.advance_clocks(DAY * 320);
     (1..=AGENT).for_each(|number| machines[number].power_on());
     (1..=AGENT).for_each(|number| await_agent(&machines[LAPTOP], number));
+}
+
+/// Lets a task without `disk` write to the small disk of the database's server, until its agent evicts it.
+pub(super) fn fill_the_disk(machines: &mut Machines) {
+    let address = machines[database::server(machines)].ip();
+    let laptop = &machines[LAPTOP];
+    // That disk is in memory, which counts as the task's.
+    laptop.run(&format!(
+        "mesos deploy --no-wait - <<'END'
+service: cache
+command: while true; do head -c 10M /dev/zero >> blob; sleep 0.2; done
+mem: 700
+ports: []
+constraints: [hostname IS {address}]
+END"
+    ));
+    laptop.wait_until("mesos status cache | grep 'Evicted, because'");
+    laptop.run("mesos remove cache");
 }
