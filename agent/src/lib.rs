@@ -30,6 +30,7 @@ mod unimplemented;
 mod upload_cache;
 mod upload_downloads;
 mod usage;
+mod volume_transfers;
 mod work_dir;
 
 pub use checkpoints::{CheckpointError, Checkpoints, FileCheckpoints, MemoryCheckpoints, Writing};

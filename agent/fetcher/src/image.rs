@@ -7,7 +7,7 @@ mod certificates;
 mod challenge;
 mod context;
 mod endpoint;
-mod files;
+pub(crate) mod files;
 mod full_disk;
 #[doc(hidden)]
 pub mod fuzzing;

@@ -4,7 +4,8 @@
 //! untrusted input out of the agent, and allows the fetcher to become the task's user. It follows
 //! no link that leads out of the sandbox.
 //!
-//! For the same reason it also pulls and unpacks images, for the store in the crate `images`.
+//! For the same reason it also pulls and unpacks images, for the store in the crate `images`, and the archives
+//! of persistent volumes.
 
 mod budget;
 mod cache;
@@ -21,6 +22,7 @@ mod tool;
 mod upload;
 mod uri;
 mod user;
+mod volume;
 
 pub use fetch::{FetchError, run};
 #[doc(hidden)]

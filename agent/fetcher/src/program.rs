@@ -8,11 +8,12 @@ use crate::fetch::run_with_data;
 use crate::redact::without_credentials;
 
 const HELP: &str = "\
-Usage: mesos-fetcher [--wait | --image]
+Usage: mesos-fetcher [--wait | --image | --volume ORDER]
 Fetches what a task needs into its sandbox; the agent runs it, people do not.
 It reads what to do from the environment variable MESOS_FETCHER_INFO.
 With --wait, it begins when its standard input ends, which has the task's data.
 With --image, it pulls or copies an image, as the agent orders on standard input.
+With --volume, it packs or unpacks the archive of a persistent volume.
 ";
 
 /// Environment variable with the `FetcherInfo` as JSON.
@@ -27,6 +28,7 @@ pub fn main() -> ExitCode {
             return ExitCode::SUCCESS;
         }
         Some(images::protocol::ARGUMENT) => return crate::image::main(),
+        Some(transfers::FETCHER_ARGUMENT) => return crate::volume::main(),
         Some("--wait") => {
             // The agent finds the programs that this one starts by their session, or by their cgroups.
             let _ = rustix::process::setsid();

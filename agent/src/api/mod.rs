@@ -13,6 +13,7 @@ mod page;
 mod reads;
 mod sessions;
 mod tail;
+mod volumes;
 
 use std::collections::BTreeMap;
 
@@ -54,6 +55,7 @@ pub(crate) fn publish(
     executor::publish(published, about, context);
     reads::publish(published, about, context);
     containers::publish(&gauge, context);
+    volumes::publish(published, &about.authorization, context);
     // A simulated agent has no machine to measure.
     let (node, sampler) = (context.node(), Sampler::new(published, containerizer));
     if matches!(node.world(), World::Real)

@@ -24,6 +24,11 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         "agent_recovery_duration_seconds",
         "Time from the agent's start until all executors were back.",
     ),
+    Description::gauge(
+        "slave/volume_transfers",
+        "agent_volume_transfers",
+        "Persistent volumes that are being measured, exported or imported.",
+    ),
     Description::counter(
         "slave/recovery_errors",
         "agent_recovery_errors_total",

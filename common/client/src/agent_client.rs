@@ -39,7 +39,7 @@ pub enum AgentError {
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
     /// There is no response.
-    #[error("the task's agent can't be reached: {0}")]
+    #[error("the agent can't be reached: {0}")]
     Unreachable(#[from] FetchError),
     /// The agent refuses the call.
     #[error("{text}")]
@@ -157,7 +157,7 @@ fn request<B>(body: B, content_type: &HeaderValue, accept: &HeaderValue) -> Requ
     request
 }
 
-fn refused(status: StatusCode, text: &[u8]) -> AgentError {
+pub(crate) fn refused(status: StatusCode, text: &[u8]) -> AgentError {
     let text = String::from_utf8_lossy(text).trim().to_owned();
     let text = match text.is_empty() {
         true => format!("the agent refuses the call with status {status}"),

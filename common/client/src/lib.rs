@@ -13,3 +13,4 @@ pub mod login;
 pub mod probe;
 pub mod settings;
 pub mod teams;
+pub mod volume_client;

@@ -219,6 +219,11 @@ impl PersistentVolumes {
         volume: &Volume,
         moment: Moment,
     ) -> io::Result<()> {
+        if volume.source.join(transfers::UNFINISHED_MARK).exists() {
+            return Err(io::Error::other(
+                "an import into it has not finished; wait for `mesos volumes import`, or repeat that",
+            ));
+        }
         let sandbox = container.open_sandbox()?;
         let is_in_image = container.record.get().images.inside.is_some();
         // The files of an image's users keep their numbers.

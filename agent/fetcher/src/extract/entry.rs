@@ -10,6 +10,7 @@ use rustix::fs::{Dev, FileType, Timespec};
 use crate::budget::Budget;
 
 /// An entry of an archive.
+#[derive(Clone)]
 pub(crate) struct Entry {
     pub(crate) path: PathBuf,
     pub(crate) kind: Kind,
@@ -19,6 +20,7 @@ pub(crate) struct Entry {
 }
 
 /// The type of an entry. Links have their target.
+#[derive(Clone)]
 pub(crate) enum Kind {
     File,
     Folder,
@@ -29,7 +31,7 @@ pub(crate) enum Kind {
 }
 
 /// The properties that files keep in the layers of images, but not in a sandbox.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Privileges {
     pub(crate) user: u32,
     pub(crate) group: u32,
@@ -46,7 +48,7 @@ pub(crate) enum Dialect {
     Go,
 }
 
-/// The destination of an archive's entries: a sandbox, or a layer.
+/// The destination of an archive's entries: a sandbox, a layer or a volume.
 pub(crate) trait Sink {
     const DIALECT: Dialect;
 

@@ -41,7 +41,7 @@ impl Losses {
 
 /// Creates an entry at a path where there is nothing. Returns it if it is a file. A hard link's target must be a real
 /// path.
-pub(super) fn create(path: &Path, kind: &Kind) -> io::Result<Option<File>> {
+pub(crate) fn create(path: &Path, kind: &Kind) -> io::Result<Option<File>> {
     let node = |kind, device| rustix::fs::mknodat(CWD, path, kind, Mode::empty(), device);
     match kind {
         Kind::File => return File::create_new(path).map(Some),
@@ -78,11 +78,11 @@ pub(super) fn describe(path: &Path, entry: &Entry, lost: &mut Losses) -> io::Res
 
 /// Returns whether an extended attribute belongs to the image. The others would instruct this machine's overlayfs, or
 /// are labels of the machine that built the image.
-pub(super) fn is_portable(name: &OsStr) -> bool {
+pub(crate) fn is_portable(name: &OsStr) -> bool {
     !name.as_bytes().starts_with(b"trusted.") && name != "security.selinux"
 }
 
-pub(super) fn set_time(path: &Path, time: Timespec) -> io::Result<()> {
+pub(crate) fn set_time(path: &Path, time: Timespec) -> io::Result<()> {
     let times = Timestamps {
         last_access: time,
         last_modification: time,

@@ -1,0 +1,247 @@
+//! Unpacks a volume's archive into a staging folder that nobody else can enter.
+//!
+//! Each entry must be in a folder that an earlier entry has created, and none replaces another. So no path leads
+//! through a link, or out of that folder.
+
+use std::ffi::OsStr;
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, BufRead, BufReader};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, lchown};
+use std::path::{Component, Path, PathBuf};
+
+use nix::unistd::User;
+use rustix::fs::{Mode, OFlags, XattrFlags, lsetxattr, syncfs};
+use rustix::io::Errno;
+use rustix::process::geteuid;
+use transfers::{Losses, STAGED_ROOT, STAGING_FOLDER, Sender, UNFINISHED_MARK};
+
+use super::envelope::Envelope;
+use super::{ENTRY_BYTES, MAX_DEPTH, at};
+use crate::budget::Budget;
+use crate::extract::entry::{Dialect, Entry, Kind, Privileges, Sink};
+use crate::extract::tar;
+use crate::image::files::{create, is_portable, set_time};
+
+const STAGING_MODE: u32 = 0o700;
+
+/// Unpacks and verifies an archive, and writes its files through to the disk. The volume's own files stay as they are.
+pub(super) fn unpack(
+    archive: impl BufRead,
+    volume: &Path,
+    max_bytes: u64,
+    sender: &Sender,
+) -> io::Result<Losses> {
+    let mut envelope = Envelope::open(archive)?;
+    let staging = create_staging(&volume.join(STAGING_FOLDER))?;
+    let mut tree = Tree {
+        // The volume's owner can rename the staging folder, so its path is not used again.
+        root: format!("/proc/self/fd/{}/{STAGED_ROOT}", staging.as_raw_fd()).into(),
+        budget: Budget::new(max_bytes, u64::MAX).with_holes(),
+        rights: Rights::of(sender)?,
+        folders: Vec::new(),
+        lost: Losses::default(),
+    };
+    // This reader takes no byte too many, since the last block is not part of the hash.
+    tar::unpack(BufReader::with_capacity(1, &mut envelope), &mut tree)?;
+    envelope.verify()?;
+    if tree.folders.is_empty() {
+        return Err(io::Error::other("it has no entry for the volume itself"));
+    }
+    tree.leave_folders(0)?;
+    syncfs(&staging)?;
+    Ok(tree.lost)
+}
+
+fn create_staging(path: &Path) -> io::Result<File> {
+    DirBuilder::new().mode(STAGING_MODE).create(path)?;
+    let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let folder = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+    if folder.metadata()?.uid() != geteuid().as_raw() {
+        return Err(io::Error::other("another process changes the volume"));
+    }
+    // New files would inherit the volume's default ACL.
+    let _ = rustix::fs::fremovexattr(&folder, "system.posix_acl_default");
+    folder.set_permissions(Permissions::from_mode(STAGING_MODE))?;
+    Ok(folder)
+}
+
+/// The privileges that files may keep.
+#[derive(Clone, Copy)]
+enum Rights {
+    All,
+    /// Those of the user and group with these IDs, if this machine has the user.
+    OfUser(Option<(u32, u32)>),
+}
+
+impl Rights {
+    fn of(sender: &Sender) -> io::Result<Self> {
+        Ok(match sender {
+            // All files will belong to the agent's user, whom the sender may be.
+            Sender::Administrator => Self::All,
+            Sender::User(_) if !geteuid().is_root() => Self::OfUser(None),
+            Sender::User(name) => {
+                let user = User::from_name(name)?;
+                Self::OfUser(user.map(|it| (it.uid.as_raw(), it.gid.as_raw())))
+            }
+        })
+    }
+
+    /// Returns the setuid and setgid bits that a file of this owner must not have.
+    fn forbidden_bits(self, owner: &Privileges) -> Mode {
+        let mut bits = Mode::empty();
+        if let Self::OfUser(own) = self {
+            bits.set(Mode::SUID, own.is_none_or(|it| it.0 != owner.user));
+            bits.set(Mode::SGID, own.is_none_or(|it| it.1 != owner.group));
+        }
+        bits
+    }
+
+    /// Returns whether a file may have an extended attribute. Others can hold capabilities.
+    fn allow(self, attribute: &OsStr) -> bool {
+        let starts_with = |start: &str| attribute.as_bytes().starts_with(start.as_bytes());
+        match self {
+            Self::All => is_portable(attribute),
+            Self::OfUser(_) => starts_with("user.") || starts_with("system.posix_acl_"),
+        }
+    }
+}
+
+/// The files of an archive while they are created.
+struct Tree {
+    root: PathBuf,
+    budget: Budget,
+    rights: Rights,
+    /// The folders from the root to the latest entry. Each gets its properties after its content.
+    folders: Vec<Entry>,
+    lost: Losses,
+}
+
+impl Sink for Tree {
+    const DIALECT: Dialect = Dialect::Go;
+
+    fn budget(&mut self) -> &mut Budget {
+        &mut self.budget
+    }
+
+    fn add(
+        &mut self,
+        entry: &Entry,
+        fill: impl FnOnce(&mut File, &mut Budget) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.create(entry, fill).map_err(at(&entry.path))
+    }
+}
+
+impl Tree {
+    fn create(
+        &mut self,
+        entry: &Entry,
+        fill: impl FnOnce(&mut File, &mut Budget) -> io::Result<()>,
+    ) -> io::Result<()> {
+        self.budget.take_bytes(ENTRY_BYTES)?;
+        let inside = inside(&entry.path)?;
+        let is_parent = |it: &Entry| inside.parent() == Some(&it.path);
+        match (self.folders.iter().rposition(is_parent), &entry.kind) {
+            (Some(depth), _) if depth < MAX_DEPTH => self.leave_folders(depth + 1)?,
+            (None, Kind::Folder) if self.folders.is_empty() && inside.parent().is_none() => {}
+            _ => {
+                return Err(io::Error::other(
+                    "it does not follow its folder, or is too deep",
+                ));
+            }
+        }
+        let path = self.root.join(&inside);
+        match &entry.kind {
+            Kind::Device(..) => Err(io::Error::other("devices are not unpacked")),
+            Kind::HardLink(target) => fs::hard_link(self.link_target(target)?, path),
+            Kind::Folder => {
+                fs::create_dir(path)?;
+                self.folders.push(Entry {
+                    path: inside,
+                    ..entry.clone()
+                });
+                Ok(())
+            }
+            kind => {
+                if let Some(mut file) = create(&path, kind)? {
+                    fill(&mut file, &mut self.budget)?;
+                }
+                self.describe(&path, entry)
+            }
+        }
+    }
+
+    /// Returns the path of a hard link's target, unless that leads through a symbolic link.
+    fn link_target(&self, target: &Path) -> io::Result<PathBuf> {
+        let target = inside(target)?;
+        for folder in target.ancestors().skip(1) {
+            if !self.root.join(folder).symlink_metadata()?.is_dir() {
+                return Err(io::Error::other("the path of its target has a link"));
+            }
+        }
+        Ok(self.root.join(target))
+    }
+
+    /// Completes the folders beyond the first `count`.
+    fn leave_folders(&mut self, count: usize) -> io::Result<()> {
+        for folder in self.folders.split_off(count).iter().rev() {
+            self.describe(&self.root.join(&folder.path), folder)?;
+        }
+        Ok(())
+    }
+
+    /// Gives a path the owner, extended attributes, mode and time of its entry.
+    fn describe(&mut self, path: &Path, entry: &Entry) -> io::Result<()> {
+        let (owner, agent) = (&entry.privileges, geteuid());
+        // First, because it clears setuid bits and capabilities.
+        if agent.is_root() {
+            lchown(path, Some(owner.user), Some(owner.group))?;
+        } else if owner.user != agent.as_raw() {
+            self.lost.owners += 1;
+        }
+        for (name, value) in &owner.attributes {
+            let is_allowed = self.rights.allow(name);
+            match is_allowed.then(|| lsetxattr(path, name.as_os_str(), value, XattrFlags::empty()))
+            {
+                None | Some(Err(Errno::NOTSUP | Errno::PERM)) => self.lost.attributes += 1,
+                Some(result) => result?,
+            }
+        }
+        let mode = Mode::from_raw_mode(entry.mode & 0o7777);
+        let mode = match entry.kind {
+            Kind::Symlink(_) => None,
+            // Other users than root can't move a folder that is closed to them.
+            Kind::Folder if !agent.is_root() => Some(mode | Mode::RWXU),
+            Kind::Folder => Some(mode),
+            _ => {
+                let forbidden = self.rights.forbidden_bits(owner);
+                self.lost.setuid_bits += u64::from(mode.intersects(forbidden));
+                Some(mode - forbidden)
+            }
+        };
+        if let Some(mode) = mode {
+            fs::set_permissions(path, Permissions::from_mode(mode.bits()))?;
+        }
+        entry.modified.map_or(Ok(()), |time| set_time(path, time))
+    }
+}
+
+/// Returns a path of an archive in its plain form, which is empty for the volume itself.
+fn inside(path: &Path) -> io::Result<PathBuf> {
+    let plain: PathBuf = path
+        .components()
+        .filter(|it| *it != Component::CurDir)
+        .collect();
+    if !plain
+        .components()
+        .all(|it| matches!(it, Component::Normal(_)))
+    {
+        return Err(io::Error::other("it leads out of the volume"));
+    }
+    if plain.starts_with(STAGING_FOLDER) || plain.starts_with(UNFINISHED_MARK) {
+        return Err(io::Error::other("the agent needs this name"));
+    }
+    Ok(plain)
+}
