@@ -18,6 +18,7 @@ mod marathon;
 mod native;
 mod pages;
 mod submission;
+mod volume_moves;
 
 use std::cell::RefCell;
 use std::sync::Arc;

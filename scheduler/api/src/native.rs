@@ -16,6 +16,7 @@ use serde_json::json;
 use crate::call::{Call, Handled, name, ok};
 use crate::error::Error;
 use crate::submission::Reply;
+use crate::volume_moves;
 
 pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
     let (state, now) = (call.state, call.now);
@@ -98,6 +99,7 @@ pub(crate) fn serve(call: &Call<'_>, path: &[&str]) -> Handled {
             state.workloads.values().flat_map(|it| VolumeStatus::of(it)),
         )),
         ("DELETE", ["volumes", id]) => Ok(Reply::empty_after(Request::DestroyVolume((*id).into()))),
+        (_, ["volumes", id, "move", step @ ..]) => volume_moves::serve(call, (*id).into(), step),
         ("GET", ["deployments", id]) => {
             let deployment = state.deployment(&(*id).into());
             let unknown = || Error::new(404, format!("deployment '{id}' is not known"));
@@ -337,7 +339,8 @@ fn evacuate(agent: AgentId, now: Timestamp) -> Reply {
 fn deploy(call: &Call<'_>) -> Handled {
     let found = call.settings().read(&call.body()?)?;
     let unknown = found.unknown_dependencies(call.state);
-    let warnings = found.warnings.iter().chain(&unknown);
+    let misplaced = found.misplaced_volumes(call.state);
+    let warnings = found.warnings.iter().chain(&unknown).chain(&misplaced);
     let warnings = warnings
         .map(|it| (it.path.clone(), it.message.clone()))
         .collect();

@@ -9,6 +9,10 @@ model::id! {
     VolumeId
 }
 model::id! {
+    /// The ID of a move of volumes, a UUID.
+    MoveId
+}
+model::id! {
     /// A deployment's ID, a UUID.
     DeploymentId
 }

@@ -25,7 +25,7 @@ pub mod spec;
 pub mod state;
 mod time;
 
-pub use ids::{DeploymentId, InstanceId, VolumeId};
+pub use ids::{DeploymentId, InstanceId, MoveId, VolumeId};
 pub use name::{BadName, Name};
 pub use placement::{join_arguments, reserved_for, shell_word};
 pub use scheduler::{

@@ -37,7 +37,7 @@ use crate::{InstanceId, Name, Timestamp, Version};
 /// Format 4 has added canaries, jobs before a rollout, the variables of a run, authors, files,
 /// `uses`, published ports and the proxy. Format 5 has added the outcomes of versions, former ports, the time
 /// of the latest launch, and the absent agents of a restore. Format 6 has added references to addresses, and the authors of deployments.
-/// Format 7 has added uploaded files, jobs that resume or have volumes, the uptime, and the agents of finished runs.
+/// Format 7 has added uploaded files, jobs that resume or have volumes, moves of volumes, the uptime, and the agents of finished runs.
 const FORMAT: u32 = 7;
 
 /// Earlier formats had another layout in ZooKeeper, which a scheduler replaces before it can read their records.

@@ -10,7 +10,7 @@ use thiserror::Error;
 
 use crate::spec::{Problem, Spec};
 use crate::state::{Deployment, DeploymentId, SecretValue};
-use crate::{Name, Version, VolumeId};
+use crate::{MoveId, Name, Version, VolumeId};
 
 /// A request of a user. It takes effect as a whole or not at all.
 #[derive(Debug, Clone, PartialEq)]
@@ -56,6 +56,8 @@ pub enum Request {
     /// Destroys the persistent volume with this ID, and the others of its instance. The instance must
     /// not run.
     DestroyVolume(VolumeId),
+    /// Takes a step in moving the instance that has this volume to another agent.
+    MoveVolumes(VolumeId, MoveStep),
     /// Lets the versions of the canaries of a service or group replace the old ones.
     Promote(Name),
     /// Ends the backoff of a service.
@@ -77,6 +79,21 @@ pub enum Request {
     PutSecret(Name, SecretValue),
     /// Removes a secret that no workload uses.
     RemoveSecret(Name),
+}
+
+/// A step of a move of volumes. Each but the last two renews the move's lease.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MoveStep {
+    /// Cancels an earlier move, and creates empty volumes on the agent with this ID.
+    Begin(AgentId),
+    /// Only renews the lease.
+    Renew(MoveId),
+    /// Stops the instance, so that its data can be copied.
+    Stop(MoveId),
+    /// Gives the instance the new volumes. The client vouches that they have all data.
+    Finish(MoveId),
+    /// Destroys the new volumes of this move, or of any. The instance runs on its old ones.
+    Cancel(Option<MoveId>),
 }
 
 /// The unknown tasks or volumes that a service gets.

@@ -9,6 +9,7 @@ use scheduler_core::{Name, Timestamp};
 use serde_json::Value;
 
 use crate::field::{Field, MAX_DEFINITIONS, MAX_FINDINGS, Reader};
+use crate::status::volume_moves::contradiction;
 use crate::{Finding, Origins, written};
 
 const NOT_PLAIN: &str = "must have no space and no '#': only the names of jobs may";
@@ -153,6 +154,15 @@ impl Definitions {
             true => self.groups.push((name, dependencies)),
             false => id.refuse(NOT_PLAIN),
         }
+    }
+
+    /// Returns a warning for each definition whose constraints rule out the place of a volume in `state`.
+    pub fn misplaced_volumes(&self, state: &State) -> Vec<Finding> {
+        let warning = |it: &Definition| {
+            let message = contradiction(state.workloads.get(&it.name)?, &it.spec.task)?;
+            Some(it.origins.locate(&problem("constraints", &message)))
+        };
+        self.workloads.iter().filter_map(warning).collect()
     }
 
     /// Returns a warning for each dependency that is neither here nor in `state`.

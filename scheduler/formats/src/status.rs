@@ -6,6 +6,7 @@ mod history;
 mod port_faults;
 mod reasons;
 mod summaries;
+pub(crate) mod volume_moves;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ pub use addresses::{InstanceAddresses, PortAddress};
 pub use evacuation::Evacuation;
 pub use history::VersionStatus;
 pub use reasons::Demand;
+pub use volume_moves::MoveStatus;
 pub use volumes::VolumeStatus;
 
 use crate::chronos::schedule_of;
@@ -237,6 +239,11 @@ impl Status {
         let fault = workload.port_fault.as_ref();
         summary.extend(fault.map(port_faults::summary));
         let advice = obstacle.and_then(|it| advice(workload, it));
+        let misplaced =
+            volume_moves::contradiction(workload, &spec.task).filter(|_| !workload.is_removed);
+        if misplaced.is_some() {
+            summary.push("its volume is against its constraints".to_owned());
+        }
         let never_fits = waiting.and_then(|it| summaries::never_fits(it, now).cloned());
         let (is_starved, imbalance) = (
             summaries::is_starved(workload, now),
@@ -277,6 +284,8 @@ impl Status {
             never_fits,
             advice: advice
                 .or_else(|| fault.map(port_faults::advice))
+                .or_else(|| volume_moves::interrupted(workload))
+                .or(misplaced.map(|it| format!("Its constraints {it}.")))
                 .or(rebalance),
             deployment: workload.deployment.clone(),
             has_volumes: spec.task.has_persistent_volumes()
@@ -304,7 +313,7 @@ impl Status {
             instances: workload
                 .instances
                 .values()
-                .filter(|it| !brief.is_job || it.phase != Phase::Idle)
+                .filter(|it| !it.is_old_copy && (!brief.is_job || it.phase != Phase::Idle))
                 .flat_map(|it| tasks(workload, it, now))
                 .collect(),
             reasons: reasons::all(workload, &later, now),

@@ -51,7 +51,7 @@ impl Rights {
                 let mut found = ids.iter().filter_map(|id| store.find_instance(id));
                 found.try_for_each(|(workload, _)| self.change(&workload.name))
             }
-            Request::DestroyVolume(id) => {
+            Request::DestroyVolume(id) | Request::MoveVolumes(id, _) => {
                 let mut owners = store.workloads.values().filter(|workload| {
                     (workload.volume_holders()).any(|it| it.volumes.values().any(|own| own == id))
                 });

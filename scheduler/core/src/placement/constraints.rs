@@ -93,6 +93,11 @@ impl<'a> Constraints<'a> {
         self.refusal(agent).is_none()
     }
 
+    /// Returns whether a rule other than `GROUP_BY` forbids one more instance on the agent.
+    pub(crate) fn rule_out(&self, agent: &Agent) -> bool {
+        (self.rules.iter()).any(|rule| !rule.is_group() && !rule.allows(agent))
+    }
+
     /// Returns why the agent may not get one more instance.
     pub(crate) fn refusal(&self, agent: &Agent) -> Option<Shortage> {
         match self.rules.iter().all(|rule| rule.allows(agent)) {

@@ -25,6 +25,7 @@ pub(crate) use stop_reason::StopReason;
 pub(crate) use unknown::Unknown;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -145,6 +146,7 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let mut own = plan_instances(workload, situation, &mut routes);
     stop_slow_launches(workload, situation, &mut own);
     own.is_delayed = (workload.delay).is_some_and(|it| !own.has_come(it.until, situation.now));
+    let moving = withhold_moving(workload, &mut own.launch);
     let (launch, unknown) = situation.unknown.admit(workload, own.launch);
     let awaits_reports = unknown.is_some() || situation.unknown.concerns(workload);
     let reports_due = situation.unknown.reports_due.filter(|_| awaits_reports);
@@ -154,7 +156,11 @@ pub(crate) fn plan(workload: &Workload, situation: &Situation<'_>) -> Plan {
     let is_unserved =
         own.progress == Progress::Done && workload.stage != Stage::Done && !routes.are_served();
     let at_proxies = is_unserved.then(|| Obstacle::Dependency(proxy::name()));
-    let in_cluster = unknown.or(at_volumes).or(at_proxies).or(own.obstacle);
+    let in_cluster = unknown
+        .or(moving)
+        .or(at_volumes)
+        .or(at_proxies)
+        .or(own.obstacle);
     let (dependency, progress) = match &situation.wait {
         Some(Wait::Failed(reason)) => (None, Progress::Failed(reason.clone())),
         Some(Wait::For(other)) if workload.spec().service().is_some() => {
@@ -215,6 +221,20 @@ fn stop_slow_launches(workload: &Workload, situation: &Situation<'_>, plan: &mut
             plan.end(workload, instance, StopReason::LaunchTimeout(timeout));
         }
     }
+}
+
+/// Removes the launches of the instances whose volumes are being copied. Returns the reason if there were any.
+fn withhold_moving(workload: &Workload, launches: &mut Vec<Launch>) -> Option<Obstacle> {
+    let destination = |launch: &Launch| {
+        let mut instance = on_volumes(workload, slice::from_ref(launch));
+        let copy = instance
+            .find(|it| it.is_being_copied())?
+            .unfinished_copy()?;
+        Some(copy.agent.host.clone())
+    };
+    let host = launches.iter().find_map(destination)?;
+    launches.retain(|it| destination(it).is_none());
+    Some(Obstacle::VolumesMoving(host))
 }
 
 /// Iterates over the instances that wait to be launched on their volumes.

@@ -19,6 +19,10 @@ pub(crate) enum StopReason {
     Interrupted,
     #[error("another agent spreads its service better")]
     Rebalance,
+    #[error("its volumes move to another agent")]
+    VolumesMove,
+    #[error("its volumes move to another agent, where its run will resume")]
+    RunMoves,
     #[error("the health check has failed: {0}")]
     Unhealthy(String),
     #[error("the task did not start within {} seconds", .0.as_secs())]
@@ -40,7 +44,8 @@ impl StopReason {
         match self {
             Self::Unhealthy(_) | Self::LaunchTimeout(_) => Goal::Fail(self.to_string()),
             Self::Wiped | Self::Removed { wipes: true } => Goal::Wipe,
-            Self::Interrupted => Goal::Resume,
+            Self::Interrupted | Self::RunMoves => Goal::Resume,
+            Self::VolumesMove => Goal::Stop,
             Self::Surplus | Self::Outdated | Self::Drain | Self::Rebalance => Goal::Stop,
             Self::Killed | Self::RunKilled | Self::Removed { wipes: false } => Goal::Stop,
         }

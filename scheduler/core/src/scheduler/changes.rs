@@ -47,8 +47,8 @@ pub(crate) enum Changed {
     AgentRestarted,
     DrainBegan(AgentId),
     DrainEnded(AgentId),
-    /// A discarded volume has to be found in an offer.
-    VolumeDiscarded,
+    /// A discarded volume has to be found in an offer, or a move needs room.
+    VolumesNeedOffers,
     /// The proxies or their lists.
     Proxies,
     /// The state of this published port at some proxy.
@@ -97,7 +97,7 @@ impl Changed {
             Self::Address(_)
             | Self::AgentListDiffers
             | Self::AgentRestarted
-            | Self::VolumeDiscarded => {}
+            | Self::VolumesNeedOffers => {}
         }
     }
 
@@ -105,7 +105,7 @@ impl Changed {
     pub(super) fn revives_offers(&self, queue: &LaunchQueue, store: &Store, ports: &Ports) -> bool {
         let has_waiting_user = |service| store.users_of(service).any(|it| queue.contains(it));
         match self {
-            Self::Subscribed | Self::Groups | Self::VolumeDiscarded => true,
+            Self::Subscribed | Self::Groups | Self::VolumesNeedOffers => true,
             Self::AgentRestarted | Self::DrainEnded(_) => true,
             // The workload's constraints may now allow the task's agent.
             Self::TaskEnded(name) => queue.contains(name),

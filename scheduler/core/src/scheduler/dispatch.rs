@@ -1,9 +1,9 @@
 //! Passes each input to its handlers, with the parts of the state that they need. Nothing is decided here.
 
 use super::handle::{
-    Deployer, Launcher, VolumeHandler, adoption, claims, drains, migrations, offers, probes,
-    rebalancing, reconciliation, reports, restore, rollouts, runs, secrets, stops, subscription,
-    updates,
+    Deployer, Launcher, VolumeHandler, VolumeMover, adoption, claims, drains, migrations, offers,
+    probes, rebalancing, reconciliation, reports, restore, rollouts, runs, secrets, stops,
+    subscription, updates,
 };
 use super::parts::DrainCause;
 use super::update::Update;
@@ -32,6 +32,7 @@ impl Scheduler {
                 // Each step needs plans that include the changes of the one before.
                 self.plan_changed(turn);
                 self.volume_handler().offered(&mut rooms, turn);
+                self.volume_mover().offered(&mut rooms, turn);
                 self.plan_changed(turn);
                 let mut launcher = Launcher::new(&mut self.store, &self.settings, &self.ports);
                 let queue = &mut self.launch_queue;
@@ -110,6 +111,7 @@ impl Scheduler {
             }
             Request::Rebalance(name) => rebalancing::begin(store, agents, &name, turn.now)?,
             Request::DestroyVolume(id) => stops::destroy_volume(store, &id, turn)?,
+            Request::MoveVolumes(id, step) => self.volume_mover().step(&id, step, turn)?,
             Request::Trigger {
                 name,
                 arguments,
@@ -122,12 +124,13 @@ impl Scheduler {
             }
             Request::RemoveSecret(name) => secrets::remove(store, name)?,
         }
-        Ok(Accepted::new(store.version, None))
+        Ok(Accepted::new(self.store.version, None))
     }
 
     fn dispatch_agent_list(&mut self, turn: &mut Turn<'_, '_>) {
         migrations::add_agent_ports(&mut self.store, &mut self.agents);
         self.volume_handler().agents_listed(turn);
+        self.volume_mover().agents_listed();
         let (store, agents) = (&mut self.store, &self.agents);
         migrations::add_disks(store, agents, &self.volumes);
         reconciliation::ask_about_missing_agents(store, agents, &self.launch_queue, turn);
@@ -141,6 +144,7 @@ impl Scheduler {
             Timer::Plan(name) => self.plan_queue.add([&name]),
             Timer::Probe(check) => probes::send(&self.store, &self.session, check, turn),
             Timer::EndDrain(agent, cause) => self.agents.end_drain(&agent, cause),
+            Timer::EndMove(name, id) => self.volume_mover().expire(&name, &id),
             Timer::Revive(_) => self.launch_queue.revive(),
             Timer::ReconcileAll => {
                 self.failures.expire(turn.now);
@@ -176,6 +180,15 @@ impl Scheduler {
             store: &mut self.store,
             settings: &self.settings,
             ports: &self.ports,
+        }
+    }
+
+    fn volume_mover(&mut self) -> VolumeMover<'_> {
+        VolumeMover {
+            store: &mut self.store,
+            volumes: &mut self.volumes,
+            agents: &mut self.agents,
+            settings: &self.settings,
         }
     }
 

@@ -66,6 +66,12 @@ impl Scheduler {
             for instance in workload.tasks().filter(|it| it.started.is_some()) {
                 handle::probes::start(&mut timers, instance, now);
             }
+            for moving in workload
+                .volume_holders()
+                .filter(|it| it.volume_move.is_some())
+            {
+                handle::volume_moves::renew_lease(&mut timers, &workload.name, &moving.id, now);
+            }
         }
         let (mut store, mut ports) = (Store::new(state, now), Ports::new());
         let agents = Agents::new(handle::migrations::lacks_agent_ports(&store));

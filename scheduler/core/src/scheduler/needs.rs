@@ -15,7 +15,9 @@ pub(super) struct Needs<'a> {
 impl Needs<'_> {
     /// Returns whether to poll the master for its agents and quotas.
     pub(super) fn agent_list(&self, plans: &PlanQueue) -> bool {
-        let is_useful = self.agents.has_drains() || !self.volumes.without_disks().is_empty();
+        let is_useful = self.agents.has_drains()
+            || !self.volumes.without_disks().is_empty()
+            || !self.volumes.preparing().is_empty();
         plans.watches_cluster()
             || self.store.restored.is_some()
             || self.watches_agents()

@@ -7,6 +7,7 @@ use messages::v1::TaskState;
 use model::{AgentId, TaskId};
 use serde::{Deserialize, Serialize};
 
+use super::VolumeMove;
 use crate::spec::Resources;
 use crate::{InstanceId, Timestamp, Version, VolumeId};
 
@@ -42,6 +43,12 @@ pub struct Instance {
     /// Whether its agent was given up. Another instance takes its place, and its volumes stay listed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_abandoned: bool,
+    /// Whether it only keeps the volumes from which another instance has moved. It is then abandoned for good.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_old_copy: bool,
+    /// The move of its volumes to another agent, until that is finished or cancelled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub volume_move: Option<Box<VolumeMove>>,
     /// Whether one of its tasks is known to have started, and so may have written to the volumes.
     pub has_data: bool,
     /// Whether a job's attempt on existing volumes has shown no sign of its start. `has_data` can't tell that.

@@ -10,6 +10,7 @@ mod restored;
 mod runs;
 mod uptime;
 mod versions;
+mod volume_move;
 mod workload;
 
 use std::fmt;
@@ -30,6 +31,7 @@ pub use restored::{Restored, UnknownVolume};
 pub(crate) use restored::{instance_of, instance_prefix};
 pub use runs::{FinishedRun, Run, RunResult, Runs};
 pub use uptime::Uptime;
+pub use volume_move::{MoveStage, VolumeCopy, VolumeMove};
 pub use workload::{
     Counts, Delay, Failure, Obstacle, Revision, Shortage, Stage, Waiting, Workload,
 };
@@ -134,6 +136,15 @@ impl State {
         self.workloads.iter().find_map(|(name, workload)| {
             let mut disks = workload.volume_holders().flat_map(|it| it.disks.values());
             Some((disks.find(|disk| disk.role != role)?.role.as_str(), name))
+        })
+    }
+
+    /// Returns the instance that keeps a volume, with its workload.
+    pub fn holder_of(&self, id: &VolumeId) -> Option<(&Arc<Workload>, &Instance)> {
+        self.workloads.values().find_map(|workload| {
+            let mut holders = workload.volume_holders();
+            let instance = holders.find(|it| it.volumes.values().any(|own| own == id))?;
+            Some((workload, instance))
         })
     }
 

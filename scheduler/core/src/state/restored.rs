@@ -92,8 +92,10 @@ impl State {
 
     /// Returns the IDs of the volumes that instances have, or that are to be destroyed.
     pub fn known_volumes(&self) -> BTreeSet<&VolumeId> {
-        let instances = self.workloads.values().flat_map(|it| it.instances.values());
-        let used = instances.flat_map(|it| it.volumes.values());
+        let instances = || self.workloads.values().flat_map(|it| it.instances.values());
+        let used = instances().flat_map(|it| it.volumes.values());
+        let copies = instances().filter_map(|it| it.unfinished_copy());
+        let used = used.chain(copies.flat_map(|it| it.volumes.values()));
         used.chain(self.discarded_volumes.keys()).collect()
     }
 }

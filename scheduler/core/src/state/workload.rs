@@ -122,6 +122,8 @@ pub enum Obstacle {
     AgentDraining(String),
     /// The agent on this host does not have an instance's volumes.
     VolumeMissing(String),
+    /// An instance's volumes are being copied to this host.
+    VolumesMoving(String),
     /// A singleton's task on this host has to end before the next one starts.
     Ending(String),
     /// Most instances fail their health checks, so they are replaced one at a time.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use scheduler_core::access::{Client, Rights};
-use scheduler_core::request::{AfterKill, Answer, Change, Refusal, Request};
+use scheduler_core::request::{AfterKill, Answer, Change, MoveStep, Refusal, Request};
 use scheduler_core::spec::{
     Container, Engine, EnvValue, Fetch, File, FileContent, Job, Linux, Mount, Pod, PodContainer,
     Port, Spec, Task, Volume, VolumeSource,
@@ -246,6 +246,7 @@ fn another_group_is_neither_changed_nor_used_nor_seen() {
             service("web", 1, |it| it.jobs = vec![name("blog/job")]),
         )),
         Request::DestroyVolume(instance.volumes["data"].clone()),
+        Request::MoveVolumes(instance.volumes["data"].clone(), MoveStep::Cancel(None)),
         Request::Kill {
             ids: vec![instance.task_id.to_string()],
             then: AfterKill::Wipe,

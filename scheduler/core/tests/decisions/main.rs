@@ -21,4 +21,5 @@ mod seeds;
 mod sharing;
 mod spreading;
 mod triggers;
+mod volume_moves;
 mod volumes;

@@ -20,7 +20,7 @@ pub struct Evacuation {
     pub moving: Vec<(String, String)>,
     /// The names of the jobs that have a run there.
     pub runs: Vec<String>,
-    /// The names of the services that run there on persistent volumes, and so can't move.
+    /// The names of the services that run there on persistent volumes, and so move only by `mesos volumes move`.
     pub bound: Vec<String>,
 }
 

@@ -160,6 +160,7 @@ pub(super) fn obstacle_summary(obstacle: &Obstacle) -> String {
             format!("its volumes are on {host}, which is being emptied")
         }
         Obstacle::VolumeMissing(host) => format!("its volume on {host} is missing"),
+        Obstacle::VolumesMoving(host) => format!("its volumes are moving to {host}"),
         Obstacle::Ending(host) => format!("waiting for its task on {host} to end"),
         Obstacle::MostFailing => "most instances fail, so one is replaced at a time".to_owned(),
         Obstacle::UnknownTask(_) => "has tasks that the restored state doesn't know".to_owned(),
@@ -209,7 +210,9 @@ pub(super) fn advice(workload: &Workload, obstacle: &Obstacle) -> Option<String>
             format!("If the agent on {host} will not return and runs nothing")
         }
         Obstacle::AgentDeactivated(host) => {
-            return Some(format!("`mesos reactivate {host}` lets it start again."));
+            return Some(format!(
+                "`mesos reactivate {host}` lets it start again, and `mesos volumes move {name} HOST` takes it elsewhere."
+            ));
         }
         Obstacle::VolumeMissing(_) => "If the volume can't be restored".to_owned(),
         _ => return None,

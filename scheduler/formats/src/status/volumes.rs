@@ -25,8 +25,18 @@ pub struct VolumeStatus {
     /// Its folder on the agent. A relative one is in the agent's `--work_dir`. `None` for a
     /// volume of an earlier release until the master has listed it.
     pub folder: Option<String>,
-    /// `in use`; `idle` between a job's runs; `spare` after scaling down; `left` by a removal; or `abandoned` with its agent.
+    /// `in use`; `idle` between a job's runs; `spare` after scaling down; `left` by a removal; `abandoned` with its agent;
+    /// or the `old copy` that a move has left.
     pub state: String,
+    /// Whether its instance runs, or is meant to.
+    #[serde(default)]
+    pub is_in_use: bool,
+    /// Whether a move has left it.
+    #[serde(default)]
+    pub is_old_copy: bool,
+    /// The new volume of its unfinished move.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<VolumeId>,
 }
 
 impl VolumeStatus {
@@ -48,6 +58,11 @@ impl VolumeStatus {
                 agent_id: instance.agent.id.clone(),
                 folder: instance.disks.get(id).map(|disk| disk.folder.clone()),
                 state: state(workload, instance).to_owned(),
+                is_in_use: workload.uses_volumes_of(instance),
+                is_old_copy: instance.is_old_copy,
+                copy: instance
+                    .unfinished_copy()
+                    .and_then(|it| it.volumes.get(path).cloned()),
             })
         })
     }
@@ -56,6 +71,8 @@ impl VolumeStatus {
 fn state(workload: &Workload, instance: &Instance) -> &'static str {
     if workload.uses_volumes_of(instance) {
         "in use"
+    } else if instance.is_old_copy {
+        "old copy"
     } else if instance.is_abandoned {
         "abandoned"
     } else if workload.is_removed || !workload.spec().task.has_persistent_volumes() {

@@ -140,6 +140,7 @@ impl<'a> Launcher<'a> {
             volumes: allotment.volumes,
             disks,
             reserved: allotment.reserved,
+            volume_move: before.volume_move.clone(),
             // Its volumes exist, so an earlier task may have run even if nobody has heard of it.
             has_data: before.launches > 0,
             awaits_start: before.launches > 0 && run.is_some(),

@@ -27,8 +27,10 @@ pub(super) mod stops;
 pub(super) mod subscription;
 pub(super) mod updates;
 pub(super) mod used_ports;
+pub(super) mod volume_moves;
 pub(super) mod volumes;
 
 pub(super) use deployments::Deployer;
 pub(super) use launches::Launcher;
+pub(super) use volume_moves::VolumeMover;
 pub(super) use volumes::VolumeHandler;

@@ -47,6 +47,9 @@ pub(crate) fn check_before_singletons(
 
 /// Asks the master for all tasks, and about the unknown ones that were found before.
 pub(super) fn look_for_unknown_tasks(store: &mut Store, turn: &mut Turn<'_, '_>) {
+    if store.restored.as_ref().is_some_and(|it| it.until.is_none()) {
+        super::volume_moves::forget_all(store);
+    }
     if let Some(restored) = store.restored_mut() {
         restored.until.get_or_insert(turn.now + SEARCH_TIME);
         turn.reconcile_all();

@@ -160,12 +160,7 @@ pub(crate) fn destroy_volume(
     id: &VolumeId,
     turn: &mut Turn<'_, '_>,
 ) -> Result<(), Refusal> {
-    let owner = store.workloads.values().find_map(|workload| {
-        let mut holders = workload.volume_holders();
-        let instance = holders.find(|it| it.volumes.values().any(|own| own == id))?;
-        Some((Arc::clone(workload), instance.clone()))
-    });
-    let (workload, instance) = owner.ok_or_else(|| Refusal::UnknownVolume(id.clone()))?;
+    let (workload, instance) = store.find_volume(id)?;
     if workload.uses_volumes_of(&instance) {
         let name = &workload.name;
         let message = match workload.spec().job() {

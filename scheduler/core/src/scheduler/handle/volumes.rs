@@ -103,6 +103,7 @@ impl VolumeHandler<'_> {
             }
         }
         self.release_excess(rooms);
+        self.release_old_copies(rooms);
     }
 
     /// Moves instances to the agents that had their volumes at `time`.
@@ -111,7 +112,7 @@ impl VolumeHandler<'_> {
             let Some(agent) = seen.agent_of(&instance).filter(|_| time > instance.staged) else {
                 continue;
             };
-            let has_returned = instance.is_abandoned && instance.has_data;
+            let has_returned = instance.is_abandoned && instance.has_data && !instance.is_old_copy;
             if agent.id == instance.agent.id && !has_returned {
                 continue;
             }
@@ -123,11 +124,13 @@ impl VolumeHandler<'_> {
             }
             // Another instance may have newer data by now, so this one becomes the spare that starts last.
             if instance.is_abandoned
+                && !instance.is_old_copy
                 && let Some(service) = self.store.edit(&workload.name)
             {
                 service.spares.insert(0, instance.id.clone());
             }
-            let follow = |it: &mut Instance| (it.agent, it.is_abandoned) = (agent.clone(), false);
+            let follow =
+                |it: &mut Instance| (it.agent, it.is_abandoned) = (agent.clone(), it.is_old_copy);
             self.store
                 .edit_instance(&workload.name, &instance.id, follow);
         }
@@ -154,6 +157,20 @@ impl VolumeHandler<'_> {
             if unseen >= ABSENT_AGENT_TIMEOUT || (is_present && unseen >= DESTROY_CONFIRMATION_TIME)
             {
                 self.store.discarded_mut().remove(&id);
+            }
+        }
+    }
+
+    /// Releases the CPUs and memory that are reserved with old copies. No offers are requested for that, since their
+    /// agents may stay drained.
+    fn release_old_copies(&mut self, rooms: &mut [Room]) {
+        for (workload, old) in self.volumes.unused(self.store) {
+            let is_own = |room: &&mut Room| old.volumes.values().any(|id| room.has_volume(id));
+            if let Some(reserved) = old.reserved.filter(|_| old.is_old_copy)
+                && let Some(room) = rooms.iter_mut().find(is_own)
+            {
+                room.release(&old.volumes, reserved);
+                (self.store).edit_instance(&workload.name, &old.id, |it| it.reserved = None);
             }
         }
     }
@@ -206,17 +223,31 @@ pub(crate) fn discard_wiped(store: &mut Store, volumes: &mut Volumes, name: &Nam
     let is_wiped = |it: &&Arc<Instance>| it.phase == Phase::Idle && it.goal == Goal::Wipe;
     let instances = instances.filter(is_wiped).cloned();
     for instance in instances.collect::<Vec<_>>() {
-        for id in instance.volumes.values() {
-            let volume = DiscardedVolume {
-                host: instance.agent.host.clone(),
-                agent: instance.agent.id.clone(),
-                since: now,
-                is_requested: false,
-            };
-            store.discarded_mut().insert(id.clone(), volume);
-            volumes.seek(id.clone());
+        discard(store, volumes, &instance.agent, &instance.volumes, now);
+        if let Some(copy) = instance.unfinished_copy() {
+            discard(store, volumes, &copy.agent, &copy.volumes, now);
         }
         store.remove_instance(name, &instance);
+    }
+}
+
+/// Lists an agent's volumes for destruction.
+pub(super) fn discard(
+    store: &mut Store,
+    volumes: &mut Volumes,
+    agent: &Agent,
+    ids: &BTreeMap<String, VolumeId>,
+    now: Timestamp,
+) {
+    for id in ids.values() {
+        let volume = DiscardedVolume {
+            host: agent.host.clone(),
+            agent: agent.id.clone(),
+            since: now,
+            is_requested: false,
+        };
+        store.discarded_mut().insert(id.clone(), volume);
+        volumes.seek(id.clone());
     }
 }
 

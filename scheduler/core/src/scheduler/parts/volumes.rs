@@ -22,6 +22,8 @@ pub(crate) struct Volumes {
     without_disks: BTreeSet<Name>,
     /// The services for which more is reserved than their tasks use.
     oversized: BTreeSet<Name>,
+    /// The workloads with a move that waits for an offer of its destination.
+    preparing: BTreeSet<Name>,
     /// The discarded volumes that must be offered before they can be destroyed.
     sought: BTreeSet<VolumeId>,
     /// The agents with unused volumes that an operator has marked as gone since the latest list.
@@ -40,6 +42,9 @@ impl Volumes {
         update(&mut self.unreachable, &|it| it.phase == Phase::Unreachable);
         update(&mut self.without_disks, &lacks_disks);
         update(&mut self.oversized, &|it| excess(workload, it).is_some());
+        update(&mut self.preparing, &|it| {
+            it.awaited_destination().is_some()
+        });
     }
 
     /// Returns the instances with volumes that have no reachable task.
@@ -63,13 +68,22 @@ impl Volumes {
         &self.oversized
     }
 
+    pub(crate) fn preparing(&self) -> &BTreeSet<Name> {
+        &self.preparing
+    }
+
     pub(crate) fn need_offers(&self) -> bool {
-        !self.oversized.is_empty() || !self.sought.is_empty()
+        !self.oversized.is_empty() || !self.sought.is_empty() || !self.preparing.is_empty()
+    }
+
+    /// Asks again for the offers that were declined.
+    pub(crate) fn ask_for_offers(&mut self) {
+        self.changes.insert(Changed::VolumesNeedOffers);
     }
 
     pub(crate) fn seek(&mut self, id: VolumeId) {
         if self.sought.insert(id) {
-            self.changes.insert(Changed::VolumeDiscarded);
+            self.ask_for_offers();
         }
     }
 

@@ -153,7 +153,7 @@ impl<'a> Fit<'a> {
     }
 
     /// Returns the limit of a quota that `count` of these tasks alone would exceed.
-    fn why_beyond_quota(&self, task: &Task, count: u32) -> Option<String> {
+    pub(crate) fn why_beyond_quota(&self, task: &Task, count: u32) -> Option<String> {
         let needs = task.total_resources();
         let volumes: u64 = task.persistent_volumes().map(|(_, size)| size).sum();
         let amounts = [
@@ -284,10 +284,11 @@ fn first_shortage(missing: Resources) -> Option<Shortage> {
 }
 
 /// Names what an agent lacks for a task.
-fn lacking(task: &Task, shortage: Shortage) -> String {
+pub(crate) fn lacking(task: &Task, shortage: Shortage) -> String {
     let needs = task.total_resources();
     match shortage {
         Shortage::Ability(ability) => ability.description().to_owned(),
+        Shortage::Constraint => "the properties that the constraints ask for".to_owned(),
         Shortage::Cpus => format!("{} CPUs", needs.cpus),
         Shortage::Mem => format!("{} MB of memory", needs.mem),
         Shortage::Gpus => format!("{} GPUs", needs.gpus),

@@ -1,0 +1,306 @@
+//! Moves an instance with its volumes to another agent. A user's command takes the steps, and copies the data.
+//!
+//! | step | effect |
+//! | --- | --- |
+//! | begin | creates empty volumes on the destination, and reserves the instance's resources there |
+//! | stop | stops the instance, and keeps it stopped while the command renews its lease |
+//! | finish | gives the instance the new volumes. The former ones stay listed, as an old copy |
+//! | cancel | destroys the new volumes |
+//!
+//! An instance has one set of volumes at any time, and exchanges them in one write while it has no task. So it never
+//! runs twice, nor on a part of its data. A lease that expires deletes nothing.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::AgentId;
+
+use super::{stops, volumes};
+use crate::placement::{Constraints, Room, shortage, volume_of};
+use crate::plan::StopReason;
+use crate::request::{MoveStep, Refusal};
+use crate::scheduler::parts::{Agents, ListState, Presence, Settings, Store, Volumes};
+use crate::scheduler::situation::fit::{Fit, lacking};
+use crate::scheduler::turn::Timers;
+use crate::scheduler::{Timer, Turn};
+use crate::state::{
+    Goal, Instance, MoveStage, Phase, VolumeCopy, VolumeMove, Workload, instance_prefix,
+};
+use crate::{InstanceId, MoveId, Name, Timestamp, VolumeId};
+
+/// Time after a command's latest request at which its move counts as interrupted. A new leader starts it again.
+const MOVE_LEASE: Duration = Duration::from_secs(60);
+
+pub(crate) struct VolumeMover<'a> {
+    pub(crate) store: &'a mut Store,
+    pub(crate) volumes: &'a mut Volumes,
+    pub(crate) agents: &'a mut Agents,
+    pub(crate) settings: &'a Settings,
+}
+
+impl VolumeMover<'_> {
+    /// Takes a step for the instance that has this volume.
+    pub(crate) fn step(
+        &mut self,
+        volume: &VolumeId,
+        step: MoveStep,
+        turn: &mut Turn<'_, '_>,
+    ) -> Result<(), Refusal> {
+        let (workload, instance) = self.store.find_volume(volume)?;
+        match step {
+            MoveStep::Begin(to) => self.begin(&workload, &instance, to, turn)?,
+            MoveStep::Renew(id) => _ = live_move(&instance, &id)?,
+            MoveStep::Stop(id) => self.stop(&workload, &instance, &id, turn)?,
+            MoveStep::Finish(id) => return self.finish(&workload, &instance, &id, turn),
+            MoveStep::Cancel(id) => {
+                let own = instance.volume_move.as_ref();
+                if own.is_some_and(|own| id.is_none_or(|id| id == own.id)) {
+                    self.cancel(&workload.name, &instance, turn.now);
+                }
+                return Ok(());
+            }
+        }
+        renew_lease(&mut turn.timers, &workload.name, &instance.id, turn.now);
+        Ok(())
+    }
+
+    /// Begins a move, in place of an earlier one. So data is only ever copied into volumes that no task has had.
+    fn begin(
+        &mut self,
+        workload: &Workload,
+        instance: &Instance,
+        to: AgentId,
+        turn: &mut Turn<'_, '_>,
+    ) -> Result<(), Refusal> {
+        let (name, task) = (&workload.name, &workload.spec().task);
+        let has_use = !workload.is_removed
+            && !instance.is_abandoned
+            && instance.volumes.keys().eq(task.volume_paths());
+        if !has_use {
+            return Err(conflict(format!(
+                "'{name}' no longer uses this volume. `mesos volumes export` copies its data"
+            )));
+        }
+        if to == instance.agent.id {
+            let host = &instance.agent.host;
+            return Err(conflict(format!("the volume is on {host} already")));
+        }
+        self.cancel(name, instance, turn.now);
+        let begun = VolumeMove {
+            id: turn.env.uuid().to_string().into(),
+            to,
+            stage: MoveStage::Preparing,
+            copy: None,
+        };
+        let begin = |it: &mut Instance| it.volume_move = Some(Box::new(begun));
+        self.store.edit_instance(name, &instance.id, begin);
+        self.agents.expire_list(turn.now);
+        self.volumes.ask_for_offers();
+        Ok(())
+    }
+
+    fn stop(
+        &mut self,
+        workload: &Workload,
+        instance: &Instance,
+        id: &MoveId,
+        turn: &mut Turn<'_, '_>,
+    ) -> Result<(), Refusal> {
+        if live_move(instance, id)?.copy.is_none() {
+            return Err(conflict("the new volumes don't exist yet"));
+        }
+        let reason = match workload.spec().job() {
+            None => Some(StopReason::VolumesMove),
+            // Any other run would fail, so the move waits for its end.
+            Some(job) => job.resume.then_some(StopReason::RunMoves),
+        };
+        let is_running = instance.phase != Phase::Idle && instance.goal == Goal::Run;
+        if let Some(reason) = reason.filter(|_| is_running) {
+            stops::stop(self.store, workload, instance, &reason, turn);
+        }
+        self.edit(&workload.name, &instance.id, |it| {
+            it.stage = MoveStage::Copying;
+        });
+        Ok(())
+    }
+
+    fn finish(
+        &mut self,
+        workload: &Workload,
+        instance: &Instance,
+        id: &MoveId,
+        turn: &mut Turn<'_, '_>,
+    ) -> Result<(), Refusal> {
+        let is_stopped = instance.is_being_copied() && instance.phase == Phase::Idle;
+        let copy = live_move(instance, id)?.copy.clone().filter(|_| is_stopped);
+        let copy = copy.ok_or_else(|| conflict("the instance has not stopped yet"))?;
+        let (name, uuid) = (&workload.name, turn.env.uuid());
+        let old_id = format!("{}{uuid}", instance_prefix(name));
+        let old = Instance {
+            task_id: format!("{old_id}._app.0").into(),
+            id: old_id.into(),
+            is_abandoned: true,
+            is_old_copy: true,
+            has_data: true,
+            volume_move: None,
+            run: None,
+            containers: Vec::new(),
+            ..instance.clone()
+        };
+        let moved = Instance {
+            agent: copy.agent,
+            volumes: copy.volumes,
+            disks: copy.disks,
+            reserved: copy.reserved,
+            has_data: true,
+            // Earlier lists of agents may lack the new volumes.
+            staged: turn.now,
+            volume_move: None,
+            ..instance.clone()
+        };
+        self.store.put_instance(name, old);
+        self.store.put_instance(name, moved);
+        Ok(())
+    }
+
+    fn cancel(&mut self, name: &Name, instance: &Instance, now: Timestamp) {
+        if let Some(copy) = instance.unfinished_copy() {
+            volumes::discard(self.store, self.volumes, &copy.agent, &copy.volumes, now);
+        }
+        (self.store).edit_instance(name, &instance.id, |it| it.volume_move = None);
+    }
+
+    /// Lets an instance run again whose lease has expired.
+    pub(crate) fn expire(&mut self, name: &Name, id: &InstanceId) {
+        let workload = self.store.workloads.get(name);
+        let instance = workload.and_then(|it| it.instances.get(id));
+        match instance.and_then(|it| Some(it.volume_move.as_ref()?.copy.is_some())) {
+            Some(true) => self.edit(name, id, |it| it.stage = MoveStage::Interrupted),
+            Some(false) => (self.store).edit_instance(name, id, |it| it.volume_move = None),
+            None => {}
+        }
+    }
+
+    /// Refuses the moves for which a new list of agents shows no room.
+    pub(crate) fn agents_listed(&mut self) {
+        if self.agents.list_state() != ListState::Available {
+            return;
+        }
+        for (workload, instance) in self.store.instances_of(self.volumes.preparing()) {
+            let to = instance.awaited_destination();
+            if let Some(reason) = to.and_then(|to| self.why_no_room(&workload, &instance, to)) {
+                self.edit(&workload.name, &instance.id, |it| {
+                    it.stage = MoveStage::Refused(reason);
+                });
+            }
+        }
+    }
+
+    fn why_no_room(&self, workload: &Workload, moving: &Instance, to: &AgentId) -> Option<String> {
+        let Some(known) = self.agents.get(to) else {
+            return Some("the master does not list that agent".to_owned());
+        };
+        let (host, task) = (&known.agent.host, &workload.spec().task);
+        if known.presence == Presence::Deactivated || self.agents.is_draining(to) {
+            return Some(format!("{host} is deactivated or being emptied"));
+        }
+        if let Some(shortage) = constraints(workload, moving).refusal(&known.agent) {
+            return Some(format!("{host} lacks {}", lacking(task, shortage)));
+        }
+        let role = self.settings.role_of(self.store, &workload.name);
+        let count = workload.spec().service().map_or(0, |_| workload.count());
+        let fit = Fit::new(workload, role.clone(), self.agents);
+        if let Some(reason) = fit.why_beyond_quota(task, count + 1) {
+            return Some(format!("while both copies exist, {reason}"));
+        }
+        // The volumes of a cancelled move are about to leave room.
+        let is_discarded = |id: &str| self.store.discarded_volumes.contains_key(id);
+        if known.total().filter_map(volume_of).any(is_discarded) {
+            return None;
+        }
+        let missing = shortage(task, &known.resources.as_ref()?.free.allocatable_to(&role))?;
+        Some(format!(
+            "{host} is too full to give it {}",
+            lacking(task, missing)
+        ))
+    }
+
+    /// Creates the new volumes of the moves whose destinations offer room.
+    pub(crate) fn offered(&mut self, rooms: &mut [Room], turn: &mut Turn<'_, '_>) {
+        for (workload, instance) in self.store.instances_of(self.volumes.preparing()) {
+            let to = instance.awaited_destination();
+            let Some(to) = to.filter(|it| !self.agents.is_draining(it)) else {
+                continue;
+            };
+            let role = self.settings.role_of(self.store, &workload.name);
+            let is_suitable = |room: &&mut Room| {
+                (&room.agent.id, &room.role) == (to, &role)
+                    && constraints(&workload, &instance).allow(&room.agent)
+            };
+            if let Some(room) = rooms.iter_mut().find(is_suitable)
+                && let Ok(taken) = room.take(workload.spec(), &BTreeMap::new(), turn.env)
+            {
+                let copy = VolumeCopy {
+                    agent: Arc::clone(&room.agent),
+                    volumes: taken.volumes,
+                    disks: taken.disks,
+                    reserved: taken.reserved,
+                };
+                self.edit(&workload.name, &instance.id, |it| it.copy = Some(copy));
+            }
+        }
+    }
+
+    fn edit(&mut self, name: &Name, id: &InstanceId, change: impl FnOnce(&mut VolumeMove)) {
+        self.store.edit_instance(name, id, |instance| {
+            if let Some(own) = &mut instance.volume_move {
+                change(own);
+            }
+        });
+    }
+}
+
+/// Starts the lease of an instance's move, or starts it again.
+pub(crate) fn renew_lease(timers: &mut Timers, name: &Name, id: &InstanceId, now: Timestamp) {
+    timers.set(Timer::EndMove(name.clone(), id.clone()), now + MOVE_LEASE);
+}
+
+/// Forgets the moves of a restored state. The lost state may have finished them, so their new volumes count as unknown
+/// ones, which nothing destroys.
+pub(super) fn forget_all(store: &mut Store) {
+    for (workload, instance) in store.instances_of(store.workloads.keys()) {
+        if instance.volume_move.is_some() {
+            store.edit_instance(&workload.name, &instance.id, |it| it.volume_move = None);
+        }
+    }
+}
+
+/// Returns the instance's move with this ID, unless that has ended.
+fn live_move<'a>(instance: &'a Instance, id: &MoveId) -> Result<&'a VolumeMove, Refusal> {
+    let own = instance.volume_move.as_deref().filter(|it| it.id == *id);
+    let own = own.ok_or_else(|| conflict("the move was cancelled, or begun again"))?;
+    match &own.stage {
+        MoveStage::Preparing | MoveStage::Copying => Ok(own),
+        MoveStage::Refused(reason) => Err(conflict(reason)),
+        MoveStage::Interrupted => Err(conflict(format!(
+            "the scheduler did not hear of the move for {} seconds, and has ended it",
+            MOVE_LEASE.as_secs()
+        ))),
+    }
+}
+
+/// Returns the constraints on the place of an instance, given where the others are or are going.
+fn constraints<'a>(workload: &'a Workload, moving: &Instance) -> Constraints<'a> {
+    let mut constraints = Constraints::of(&workload.spec().task);
+    for other in workload.volume_holders() {
+        if other.id != moving.id && !other.is_abandoned {
+            constraints.add(other.unfinished_copy().map_or(&other.agent, |it| &it.agent));
+        }
+    }
+    constraints
+}
+
+fn conflict(reason: impl Into<String>) -> Refusal {
+    Refusal::Conflict(reason.into())
+}
