@@ -117,7 +117,7 @@ enum Command {
     Reserve(reserve::Reserve),
     /// Releases reserved resources.
     Unreserve(reserve::Unreserve),
-    /// Lists, creates, resizes or destroys persistent volumes.
+    /// Lists, creates, resizes, copies, moves or destroys persistent volumes.
     Volumes(volumes::Volumes),
     /// Empties an agent: moves its services, and kills its other tasks.
     Drain(drain::Drain),

@@ -68,7 +68,10 @@ impl Evacuate {
         let (evacuated, tasks) = self.survey(cluster, agents).await?;
         if !tasks.bound.is_empty() && !self.yes {
             let names = some_of(&tasks.bound);
-            let mut warning = format!("This stops {names}, whose persistent volumes can't move.");
+            let mut warning = format!(
+                "This stops {names}, whose persistent volumes stay on the agent. \
+                 `mesos volumes move NAME HOST` takes a service and its data elsewhere first."
+            );
             if is_final {
                 warning += " Once the agent is gone, new instances start on empty volumes.";
             }

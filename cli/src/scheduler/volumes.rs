@@ -49,6 +49,12 @@ impl<'a> ServiceVolumes<'a> {
         self.volumes.get(id).map(|(volume, _)| volume)
     }
 
+    /// Returns the volume whose unfinished move has created the one with this ID.
+    pub(crate) fn copied_to(&self, id: &str) -> Option<&VolumeStatus> {
+        self.iter()
+            .find(|it| it.copy.as_ref().is_some_and(|it| it.as_str() == id))
+    }
+
     /// Returns the volume with this ID, or one of the only instance with this name.
     pub(crate) fn named(&self, text: &str) -> Option<&VolumeStatus> {
         let mut own = self.iter().filter(|it| it.instance_name() == text);

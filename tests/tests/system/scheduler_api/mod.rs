@@ -22,6 +22,7 @@ mod routes;
 mod sharing;
 mod teams;
 mod uploads;
+mod volume_moves;
 mod volumes;
 
 use std::io::Write as _;

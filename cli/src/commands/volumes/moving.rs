@@ -1,0 +1,329 @@
+//! `mesos volumes move`. The scheduler decides about each step, and this command copies the data.
+
+use std::error::Error;
+use std::time::Duration;
+
+use bytes::Bytes;
+use clap::Args;
+use client::agent_client::AgentError;
+use client::cluster::Cluster;
+use http::{Method, StatusCode};
+use runtime_core::percent;
+use scheduler_client::SchedulerError;
+use scheduler_core::state::MoveStage;
+use scheduler_core::{MoveId, VolumeId};
+use scheduler_formats::status::{MoveStatus, VolumeStatus};
+use tokio::time::{Instant, sleep};
+use transfers::Contents;
+
+use super::copying::{self, Progress, report_special_files, size};
+use super::name::{FoundVolume, VolumeName, select};
+use crate::agent_name::{find_agent, id_of};
+use crate::commands::operator::POLL_INTERVAL;
+use crate::output::hints::quote;
+use crate::output::{note, print_hint};
+use crate::scheduler::Scheduler;
+
+/// Time for the destination to make an offer with room, and then again to create the volumes.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time for the source's agent to release a volume whose task has ended.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
+/// Time for which a request to the scheduler is repeated.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time after which the user is told that the instance has not stopped.
+const STOP_NOTE_DELAY: Duration = Duration::from_secs(15);
+/// Time between two renewals of a move's lease, which holds for a minute.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(15);
+
+#[derive(Debug, Args)]
+pub(super) struct Move {
+    /// The name of an instance, or of a service or job that has only one, or the ID of one of its volumes.
+    name: String,
+    /// Host name, IP address or ID of the destination.
+    #[arg(required_unless_present = "cancel")]
+    host: Option<String>,
+    /// Calls an unfinished move off. The instance runs on its old volumes, and the new ones are destroyed.
+    #[arg(long, conflicts_with = "host")]
+    cancel: bool,
+}
+
+/// A move that the scheduler has begun.
+struct Mover<'a> {
+    scheduler: &'a Scheduler<'a>,
+    /// The path of the move in the scheduler's API.
+    path: &'a str,
+    id: &'a MoveId,
+    /// The name of the instance.
+    instance: &'a str,
+    host: &'a str,
+}
+
+/// A volume, and the empty one that is to get its data.
+struct Pair {
+    from: FoundVolume,
+    to: FoundVolume,
+    contents: Contents,
+}
+
+impl Move {
+    pub(super) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
+        let scheduler = &Scheduler::new(cluster);
+        let all: Vec<VolumeStatus> = scheduler.get("volumes").await?;
+        let volume = *select(all.iter(), &self.name)?.first().ok_or_else(|| {
+            format!(
+                "No service or job has a volume '{}'. `mesos volumes` lists them",
+                self.name
+            )
+        })?;
+        let (instance, path) = (
+            &volume.instance_name(),
+            &format!("volumes/{}/move", volume.id),
+        );
+        let Some(host) = &self.host else {
+            return cancel(scheduler, path, volume).await;
+        };
+        let agent = find_agent(cluster, host).await?;
+        let host = &agent.agent_info.hostname;
+        if id_of(&agent) == volume.agent_id.as_str() {
+            return print_hint(&format!("{instance} is on {host} already.\n"));
+        }
+        // If the source is away, nothing need be reserved.
+        VolumeName::unique(volume.id.as_str())
+            .find(cluster)
+            .await
+            .map_err(|_| {
+                format!(
+                    "The master shows you no such volume on {}. Its agent may be away. Nothing has changed.",
+                    volume.host
+                )
+            })?;
+        let target = format!("{path}?to={}", percent::encode(id_of(&agent)));
+        let begun: MoveStatus = scheduler.call(Method::POST, &target, Bytes::new()).await?;
+        let mover = Mover {
+            scheduler,
+            path,
+            id: &begun.id,
+            instance,
+            host,
+        };
+        let result = tokio::select! {
+            result = mover.run() => result,
+            error = mover.keep_lease() => Err(error.into()),
+            () = daemon::interrupted() => Err("interrupted".into()),
+        };
+        if let Err(error) = result {
+            mover.give_up(volume, &*error).await?;
+        }
+        print_hint(&format!(
+            "Moved {instance} to {host}. The old copy stays on {} until `mesos volumes destroy {}`.\n",
+            volume.host, volume.id
+        ))
+    }
+}
+
+async fn cancel(
+    scheduler: &Scheduler<'_>,
+    path: &str,
+    volume: &VolumeStatus,
+) -> Result<(), Box<dyn Error>> {
+    let (instance, host) = (volume.instance_name(), &volume.host);
+    if scheduler.get::<Option<MoveStatus>>(path).await?.is_none() {
+        return print_hint(&format!(
+            "{instance} has no unfinished move. It is on {host}.\n"
+        ));
+    }
+    scheduler
+        .call::<Option<MoveStatus>>(Method::DELETE, path, Bytes::new())
+        .await?;
+    print_hint(&format!(
+        "Called the move off. {instance} stays on {host}.\n"
+    ))
+}
+
+impl Mover<'_> {
+    async fn run(&self) -> Result<(), Box<dyn Error>> {
+        let (instance, host) = (self.instance, self.host);
+        note(&format!("Reserving room for {instance} on {host}"));
+        let mut pairs = Vec::new();
+        for (from, to) in &self.wait_for_room().await?.copies {
+            pairs.push(self.check(from, to).await?);
+        }
+        note(&format!("Stopping {instance}"));
+        self.step(Method::POST, "/stop").await?;
+        self.wait_for_stop().await?;
+        for pair in &pairs {
+            note(&format!("Copying {} to {host}", pair.from.title));
+            pair.copy().await?;
+        }
+        self.step(Method::POST, "/finish").await?;
+        Ok(())
+    }
+
+    async fn wait_for_room(&self) -> Result<MoveStatus, Box<dyn Error>> {
+        let deadline = Instant::now() + ROOM_TIMEOUT;
+        while Instant::now() < deadline {
+            match self.status().await? {
+                status if status.copies.is_empty() => sleep(POLL_INTERVAL).await,
+                status => return Ok(status),
+            }
+        }
+        Err(format!(
+            "{} has offered no room for {} seconds. Until the move is over, a quota must hold the instance twice",
+            self.host,
+            ROOM_TIMEOUT.as_secs()
+        )
+        .into())
+    }
+
+    /// Checks that both agents take part, and that the data fits.
+    async fn check(&self, from: &VolumeId, to: &VolumeId) -> Result<Pair, Box<dyn Error>> {
+        let cluster = self.scheduler.cluster;
+        let from = VolumeName::unique(from.as_str()).find(cluster).await?;
+        let contents = from.measure().await?.contents;
+        let find_new = async || {
+            let new = VolumeName::unique(to.as_str()).find(cluster).await?;
+            Ok::<_, Box<dyn Error>>((new.measure().await?, new))
+        };
+        // The scheduler stores the new volume before the master and the agent hear of it.
+        let (usage, to) = retry(ROOM_TIMEOUT, find_new, |_| true).await?;
+        let needed = size(contents.bytes);
+        if contents.bytes > usage.size_bytes {
+            return Err(format!(
+                "{} holds {needed}, which is more than its `size`. Raise that first",
+                from.title
+            )
+            .into());
+        }
+        if contents.bytes > usage.room_bytes {
+            let (host, room) = (self.host, size(usage.room_bytes));
+            return Err(format!(
+                "the data needs {needed}, and the disk of {host} has room for {room}"
+            )
+            .into());
+        }
+        Ok(Pair { from, to, contents })
+    }
+
+    async fn wait_for_stop(&self) -> Result<(), Box<dyn Error>> {
+        let mut note_due = Some(Instant::now() + STOP_NOTE_DELAY);
+        while !self.status().await?.is_stopped {
+            if note_due.take_if(|it| *it < Instant::now()).is_some() {
+                note(
+                    "Still waiting. A task gets its grace period, and a run without `resume` may finish. Ctrl-C calls the move off.",
+                );
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    /// Returns the move's status, unless it has ended.
+    async fn status(&self) -> Result<MoveStatus, Box<dyn Error>> {
+        let status = self.call(Method::GET, self.path).await?;
+        let status = status.filter(|it| it.id == *self.id);
+        let status = status.ok_or("the move was cancelled, or begun again")?;
+        match status.stage {
+            MoveStage::Preparing | MoveStage::Copying => Ok(status),
+            MoveStage::Refused(reason) => Err(reason.into()),
+            MoveStage::Interrupted => {
+                Err("the scheduler has not heard of the move for too long".into())
+            }
+        }
+    }
+
+    /// Renews the move's lease. Returns only if the scheduler has ended the move.
+    async fn keep_lease(&self) -> SchedulerError {
+        loop {
+            sleep(RENEWAL_INTERVAL).await;
+            if let Err(
+                ended @ SchedulerError::Refused {
+                    status: 404 | 409, ..
+                },
+            ) = self.step(Method::POST, "/renew").await
+            {
+                return ended;
+            }
+        }
+    }
+
+    /// Calls the move off after an error. Succeeds if the move was finished, and only the response was lost.
+    async fn give_up(&self, volume: &VolumeStatus, error: &dyn Error) -> Result<(), String> {
+        let (instance, cause) = (self.instance, error.to_string());
+        let outcome = async {
+            self.step(Method::DELETE, "").await?;
+            self.scheduler.get::<Vec<VolumeStatus>>("volumes").await
+        };
+        let is_moved = |it: &VolumeStatus| {
+            it.instance == volume.instance && it.host == self.host && it.agent_id != volume.agent_id
+        };
+        let consequence = match outcome.await {
+            Ok(all) if all.iter().any(is_moved) => return Ok(()),
+            Ok(_) => format!("It stays on {} with its data.", volume.host),
+            Err(_) => format!(
+                "The scheduler does not answer. It ends an unfinished move by itself, and `mesos status {}` tells the rest.",
+                quote(&volume.service)
+            ),
+        };
+        Err(format!(
+            "Can't move {instance} to {}: {}. {consequence}",
+            self.host,
+            cause.trim_end_matches('.')
+        ))
+    }
+
+    async fn step(&self, method: Method, step: &str) -> Result<Option<MoveStatus>, SchedulerError> {
+        let target = format!("{}{step}?id={}", self.path, self.id);
+        self.call(method, &target).await
+    }
+
+    /// Makes a request, and repeats it while the scheduler or the master fails over. No step has a second effect.
+    async fn call(
+        &self,
+        method: Method,
+        target: &str,
+    ) -> Result<Option<MoveStatus>, SchedulerError> {
+        let attempt = async || {
+            self.scheduler
+                .call(method.clone(), target, Bytes::new())
+                .await
+        };
+        let may_pass = |it: &_| !matches!(it, SchedulerError::Refused { status: ..500, .. });
+        retry(FAILOVER_TIMEOUT, attempt, may_pass).await
+    }
+}
+
+impl Pair {
+    async fn copy(&self) -> Result<(), Box<dyn Error>> {
+        let is_taken = |error: &AgentError| matches!(error, AgentError::Refused { status, .. } if *status == StatusCode::CONFLICT);
+        let mut export = retry(
+            RELEASE_TIMEOUT,
+            async || self.from.client.export().await,
+            is_taken,
+        )
+        .await?;
+        report_special_files(self.contents);
+        let progress = Progress::new(Some(self.contents.archive_bytes));
+        // It never replaces data: if this command is slow, another may have finished the move.
+        copying::import(&self.to.client, false, &progress, async || {
+            Ok(export.next().await?)
+        })
+        .await
+    }
+}
+
+/// Repeats an attempt while its error may pass.
+async fn retry<T, E>(
+    limit: Duration,
+    attempt: impl AsyncFn() -> Result<T, E>,
+    may_pass: impl Fn(&E) -> bool,
+) -> Result<T, E> {
+    let deadline = Instant::now() + limit;
+    loop {
+        match attempt().await {
+            Err(error) if may_pass(&error) && Instant::now() < deadline => {
+                sleep(POLL_INTERVAL).await
+            }
+            result => return result,
+        }
+    }
+}

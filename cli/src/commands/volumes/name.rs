@@ -1,0 +1,127 @@
+//! Finds the volume that a user names.
+
+use std::error::Error;
+
+use clap::Args;
+use client::cluster::Cluster;
+use client::volume_client::VolumeClient;
+use model::{Resource, Role};
+use scheduler_formats::status::VolumeStatus;
+
+use super::role_of;
+use crate::agent_name::names;
+use crate::ask_agents::address_of;
+use crate::commands::inventory::Inventory;
+use crate::output::some_of;
+
+/// The arguments that identify a volume.
+#[derive(Debug, Args)]
+pub(super) struct VolumeName {
+    /// The volume's whole ID, or the whole name of the instance that has it.
+    pub(super) id: String,
+    /// Its agent, if several volumes have this ID.
+    #[arg(long)]
+    host: Option<String>,
+    /// Its role, if several volumes have this ID.
+    #[arg(long)]
+    role: Option<Role>,
+}
+
+/// A volume with its agent.
+pub(super) struct FoundVolume {
+    pub(super) agent: Inventory,
+    pub(super) resource: Resource,
+    /// The volume's ID and host, for messages.
+    pub(super) title: String,
+    pub(super) client: VolumeClient,
+}
+
+impl VolumeName {
+    /// Names a volume whose ID is unique in the cluster, as those of a scheduler are.
+    pub(super) fn unique(id: &str) -> Self {
+        Self {
+            id: id.to_owned(),
+            host: None,
+            role: None,
+        }
+    }
+
+    /// Finds the volume. Returns an error if a task uses it.
+    pub(super) async fn find_idle(&self, cluster: &Cluster) -> Result<FoundVolume, Box<dyn Error>> {
+        let found = self.find(cluster).await?;
+        if found.agent.used.contains_one(&found.resource) {
+            let title = found.title;
+            return Err(
+                format!("A task uses {title}. End it first: `mesos volumes` names it").into(),
+            );
+        }
+        Ok(found)
+    }
+
+    /// Finds the volume among those that the master lists.
+    pub(super) async fn find(&self, cluster: &Cluster) -> Result<FoundVolume, Box<dyn Error>> {
+        let id = self.id.as_str();
+        let mut found = Vec::new();
+        for agent in cluster.agents().await?.agents {
+            if self
+                .host
+                .as_ref()
+                .is_some_and(|host| !names(&agent).contains(host))
+            {
+                continue;
+            }
+            for resource in Inventory::of(&agent)?.total {
+                let has_role =
+                    self.role.is_none() || resource.reservation_role() == self.role.as_ref();
+                if resource.persistence_id() == Some(id) && has_role {
+                    found.push(FoundVolume {
+                        agent: Inventory::of(&agent)?,
+                        title: format!("the volume '{id}' on {}", agent.agent_info.hostname),
+                        client: VolumeClient::new(
+                            cluster.client(),
+                            address_of(&agent),
+                            role_of(&resource),
+                            id,
+                        ),
+                        resource,
+                    });
+                }
+            }
+        }
+        if found.len() > 1 {
+            let flags = |it: &FoundVolume| {
+                format!("--host={} --role={}", it.agent.host, role_of(&it.resource))
+            };
+            let flags = some_of(&Vec::from_iter(found.iter().map(flags)));
+            return Err(format!("Several volumes have the ID '{id}'. Add one of: {flags}").into());
+        }
+        let missing = || format!("Found no volume '{id}'. `mesos volumes` lists them").into();
+        found.pop().ok_or_else(missing)
+    }
+}
+
+/// Returns the volume with this ID, or those of the instance with this name, or those of the only instance of the
+/// service or job with this name. Returns none if nothing has the name.
+pub(super) fn select<'a>(
+    all: impl Iterator<Item = &'a VolumeStatus>,
+    text: &str,
+) -> Result<Vec<&'a VolumeStatus>, String> {
+    let is_named = |it: &&VolumeStatus| {
+        it.id.as_str() == text
+            || it.instance_name() == text
+            || (it.service == text && !it.is_old_copy)
+    };
+    let found: Vec<_> = all.filter(is_named).collect();
+    let mut instances: Vec<_> = (found.iter())
+        .map(|it| format!("{} (on {})", it.instance_name(), it.host))
+        .collect();
+    instances.sort();
+    instances.dedup();
+    if instances.len() > 1 {
+        return Err(format!(
+            "{text} has several instances. Name one of: {}",
+            some_of(&instances)
+        ));
+    }
+    Ok(found)
+}
