@@ -36,6 +36,14 @@ pub enum Fact {
     Draining(usize),
     /// The scheduler has answered that no instance is left to move off an agent.
     Evacuated(usize),
+    /// The operator asks for the stop of the instance with this volume, in order to move it, or has had the answer.
+    StopAsked(String),
+    /// The operator begins to copy the first volume to the second.
+    Copying(String, String),
+    /// This copy is whole, and the operator is about to finish its move.
+    Copied(String),
+    /// The scheduler has confirmed the move to this copy.
+    Moved(String),
     /// The scheduler has stored a version with another program.
     Defined(Program),
     /// The scheduler writes that it launches a task on an agent. The launch may never reach the master.

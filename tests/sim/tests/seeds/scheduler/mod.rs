@@ -8,6 +8,7 @@ mod cluster;
 mod executor;
 mod facts;
 mod host;
+mod moving;
 mod operator;
 mod plan;
 mod proxy;

@@ -1,6 +1,7 @@
 //! The operator of the schedulers. It uses their HTTP API, and waits for each answer before it sends
 //! the next request.
 
+mod moves;
 mod restores;
 
 use std::time::Duration;
@@ -256,6 +257,7 @@ impl Operator {
                 }
             }
             Action::DestroyLeft(_) => {}
+            Action::Move(workload, time, end) => self.move_volume(workload, time, end).await?,
             Action::Drain(agent, lasts) => self.drain(agent, lasts).await?,
             Action::AwaitRest(workload, longer) => self.await_rest(workload, longer).await,
             Action::Export => self.export(),

@@ -1,6 +1,7 @@
 //! Draws a simulation from its seed: the cluster, the workloads, the operator's work and the faults.
 
 mod late_work;
+mod moving;
 mod resuming;
 mod sharing;
 
@@ -11,6 +12,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use zookeeper::model::Settings;
 
+pub use self::moving::MoveEnd;
 use super::rivals::Rival;
 use super::workloads::{Checks, Flaw, Form, Job, Layout, Publish, Service, Trigger, Workload};
 use crate::faults::{self, Cut, Fault, Kind, LEADER, LEADING_SCHEDULER};
@@ -74,6 +76,8 @@ pub enum Action {
     Retire(usize),
     /// Deletes the volumes that a retired service has left.
     DestroyLeft(usize),
+    /// Moves one of a service's volumes to another agent. The copy takes this long.
+    Move(usize, Duration, MoveEnd),
     /// Deploys the filler with this count.
     Fill(usize, u32),
     /// Moves the instances off an agent, drains it, and reactivates it after a while.

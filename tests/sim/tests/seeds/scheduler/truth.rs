@@ -49,6 +49,10 @@ pub struct Truth {
     pub unreachable: BTreeSet<AgentId>,
     /// The volumes on which a task was launched, by their IDs.
     pub volumes: BTreeMap<String, Volume>,
+    /// The IDs of the volumes that agents have created.
+    pub created: BTreeSet<String>,
+    /// The volumes into which the operator has copied data, by their IDs.
+    pub copies: BTreeMap<String, VolumeCopy>,
     pub agents: Vec<Agent>,
     /// The agent with each ID that was ever registered.
     pub agent_ids: BTreeMap<AgentId, usize>,
@@ -123,6 +127,24 @@ pub struct Volume {
     pub is_deleted: bool,
     /// Whether the operator has marked its agent as gone.
     pub is_given_up: bool,
+    /// The last time at which the operator wanted its instance stopped for a move.
+    pub stop_asked: Option<Duration>,
+}
+
+#[derive(Debug)]
+pub struct VolumeCopy {
+    /// The ID of the original.
+    pub from: String,
+    pub began: Duration,
+    pub stage: CopyStage,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CopyStage {
+    Partial,
+    /// The scheduler may have finished its move.
+    Whole,
+    Confirmed,
 }
 
 #[derive(Debug, Default, Clone)]
@@ -197,6 +219,8 @@ impl Truth {
             unreachable: BTreeSet::new(),
             restored: None,
             volumes: BTreeMap::new(),
+            created: BTreeSet::new(),
+            copies: BTreeMap::new(),
             agents: vec![Agent::default(); plan.cluster.agents.len()],
             agent_ids: BTreeMap::new(),
             gone: BTreeSet::new(),
@@ -349,6 +373,19 @@ impl Truth {
         self.agents[agent]
             .drained
             .is_some_and(|it| self.horizon() < it + RECOVERY)
+    }
+
+    /// Returns whether the operator has asked for a task's stop, in order to move its volume.
+    pub fn is_stopped_for_move(&self, task: &Task) -> bool {
+        let volume = task.launch.volume.as_ref().map(|it| &self.volumes[it]);
+        let asked = volume.and_then(|it| it.stop_asked);
+        asked.is_some_and(|it| it >= task.sent.min(self.horizon()))
+    }
+
+    /// Returns whether a task has been launched on a copy of this volume.
+    pub fn is_old_copy(&self, id: &str) -> bool {
+        let mut copies = self.copies.iter();
+        copies.any(|(copy, it)| it.from == id && self.volumes.contains_key(copy))
     }
 
     /// Returns whether a job has been triggered, so that not all its runs are its schedule's.
@@ -506,6 +543,7 @@ impl Truth {
                     },
                 );
             }
+            Event::VolumeMade(_, id) => _ = self.created.insert(id.clone()),
             Event::VolumeDeleted(_, id) => {
                 self.volumes
                     .get_mut(id)
@@ -557,6 +595,20 @@ impl Truth {
                 let before = self.defined[program.workload].replace(*program);
                 self.replaced.extend(before.map(|it| (it, now)));
             }
+            Fact::StopAsked(id) => {
+                let volume = self.volumes.get_mut(id).into_iter();
+                volume.for_each(|it| it.stop_asked = Some(now));
+            }
+            Fact::Copying(from, to) => {
+                let copy = VolumeCopy {
+                    from: from.clone(),
+                    began: now,
+                    stage: CopyStage::Partial,
+                };
+                self.copies.insert(to.clone(), copy);
+            }
+            Fact::Copied(id) => self.advance_copy(id, CopyStage::Whole),
+            Fact::Moved(id) => self.advance_copy(id, CopyStage::Confirmed),
             Fact::Sent(launch) => self.add(launch),
             Fact::KillSent(task) => {
                 self.change(|id, _| id == task, |it| it.killed = Some(now));
@@ -640,6 +692,11 @@ impl Truth {
         }
     }
 
+    fn advance_copy(&mut self, id: &str, stage: CopyStage) {
+        let copy = self.copies.get_mut(id).into_iter();
+        copy.for_each(|it| it.stage = stage);
+    }
+
     fn lose_proxies(&mut self, agent: &AgentId) {
         let number = self.agent_ids.get(agent).copied();
         for proxy in (self.proxies.values_mut()).filter(|it| Some(it.agent) == number) {
@@ -686,6 +743,7 @@ impl Truth {
                 has_data: false,
                 is_deleted: false,
                 is_given_up: false,
+                stop_asked: None,
             });
             volume.last_sent = now;
         }

@@ -19,6 +19,10 @@ fn counts(task: &Task, truth: &Truth) -> bool {
 }
 
 fn check_stop(victim: &Task, truth: &Truth) -> Option<String> {
+    // The user has asked for this stop.
+    if truth.is_stopped_for_move(victim) {
+        return None;
+    }
     let workload = victim.workload();
     let (service, count) = (truth.service(workload)?, truth.count(workload)?);
     let others = Vec::from_iter(truth.tasks_of(workload).filter(|it| counts(it, truth)));

@@ -70,7 +70,9 @@ impl Rule for Data {
                 if truth.judges("data", &excuses) && is_due {
                     return Some(format!("{id} is not deleted, as was asked"));
                 }
-                let is_left = truth.count(volume.workload).is_none() || volume.is_given_up;
+                let is_left = truth.count(volume.workload).is_none()
+                    || volume.is_given_up
+                    || truth.is_old_copy(id);
                 let mut tasks = truth.tasks_of(volume.workload);
                 let is_used = tasks.any(|it| it.runs() && it.launch.volume.as_ref() == Some(id));
                 let is_listed = report.volumes.to_string().contains(id);

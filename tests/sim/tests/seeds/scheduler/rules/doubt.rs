@@ -61,6 +61,7 @@ pub(super) fn is_groundless(
         .filter(|it| is_of_kind(it) && it.killed.or(it.ending).is_none());
     let has_reason = victim.ending.is_some()
         || victim.is_sick
+        || truth.is_stopped_for_move(victim)
         || victim.launch.program.flaw != Flaw::None
         || truth.was_removed_since(workload, victim.sent)
         || truth.agents[victim.launch.agent]

@@ -8,6 +8,7 @@ mod clocks;
 mod data;
 mod doubt;
 mod gates;
+mod moves;
 mod once;
 mod places;
 mod preemption;
@@ -69,6 +70,9 @@ pub const CEILINGS_WITH_RIVALS: [Ceiling; 2] = [("preemption", 5.0), ("room", 62
 /// The same for the rule of jobs that resume.
 pub const CEILINGS_WITH_RESUMING: [Ceiling; 1] = [("resume", 2.0)];
 
+/// The same for the rule of moves.
+pub const CEILINGS_WITH_MOVES: [Ceiling; 1] = [("moves", 2.0)];
+
 /// A promise of the scheduler. Each method returns a description of how it is broken.
 trait Rule: Send {
     fn name(&self) -> &'static str;
@@ -122,8 +126,11 @@ pub struct Rules {
     pub are_late_faults_due: bool,
     /// The operator's latest look at the status.
     pub report: Option<Report>,
-    all:
-        [Box<dyn Rule>; CEILINGS.len() + CEILINGS_WITH_RIVALS.len() + CEILINGS_WITH_RESUMING.len()],
+    all: [Box<dyn Rule>;
+        CEILINGS.len()
+            + CEILINGS_WITH_RIVALS.len()
+            + CEILINGS_WITH_RESUMING.len()
+            + CEILINGS_WITH_MOVES.len()],
     next_look: Duration,
 }
 
@@ -144,6 +151,7 @@ impl Rules {
                 Box::new(data::Data),
                 Box::new(once::Once),
                 Box::new(resume::Resume),
+                Box::new(moves::Moves),
                 Box::new(places::Places::default()),
                 Box::new(spread::Spread::default()),
                 Box::new(changes::Changes),

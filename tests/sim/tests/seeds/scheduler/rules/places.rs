@@ -24,8 +24,10 @@ fn kept_volumes(workload: usize, truth: &Truth) -> usize {
         .volumes
         .iter()
         .filter(|(_, it)| it.workload == workload && it.has_data);
-    own.filter(|(id, it)| !it.is_given_up && !may_be_deleted(id, it, truth))
-        .count()
+    own.filter(|(id, it)| {
+        !it.is_given_up && !truth.is_old_copy(id) && !may_be_deleted(id, it, truth)
+    })
+    .count()
 }
 
 impl Rule for Places {
@@ -63,7 +65,9 @@ impl Rule for Places {
             wishes
         };
         let count = wishes.iter().filter_map(|it| it.count).max()? as usize;
-        let is_new = volume.first_sent == truth.now && !volume.has_data;
+        // `moves.rs` judges the launches on copies.
+        let is_new =
+            volume.first_sent == truth.now && !volume.has_data && !truth.copies.contains_key(id);
         let kept = kept_volumes(workload, truth);
         let is_needless = |count: usize| is_new && count > 0 && kept >= count;
         let is_late = !is_needless(count) && truth.count(workload).is_some_and(is_needless);

@@ -1,0 +1,65 @@
+//! A move loses no write. A task gets a copy only if that is whole, and no task has had the original since the copy
+//! began. Once the move is confirmed, no task gets the original, and the copy is not deleted.
+
+use super::Rule;
+use crate::events::Event;
+use crate::scheduler::facts::Fact;
+use crate::scheduler::truth::{CopyStage, Task, Truth};
+
+pub struct Moves;
+
+impl Rule for Moves {
+    fn name(&self) -> &'static str {
+        "moves"
+    }
+
+    fn event(&mut self, event: &Event, truth: &Truth) -> Option<String> {
+        match event {
+            Event::Launched { task, .. } => check_start(truth.tasks.get(task)?, truth),
+            Event::Fact(Fact::Copying(from, _)) => {
+                let mut tasks = truth.tasks.values();
+                let user = tasks.find(|it| it.runs() && it.launch.volume.as_ref() == Some(from));
+                let excuses = [(
+                    user.is_some_and(|it| truth.is_former(&it.launch.agent_id)),
+                    "the agent, which would refuse the export, has lost its ID",
+                )];
+                let user = truth.judges("moves", &excuses).then_some(user)??;
+                Some(format!("{} runs, and is called stopped", user.launch.task))
+            }
+            Event::VolumeDeleted(_, id) => {
+                let copy = truth.copies.get(id)?;
+                truth.judges("moves", &[]);
+                (copy.stage == CopyStage::Confirmed)
+                    .then(|| format!("the finished copy {id} was deleted"))
+            }
+            _ => None,
+        }
+    }
+}
+
+fn check_start(task: &Task, truth: &Truth) -> Option<String> {
+    let (id, volume) = (&task.launch.task, task.launch.volume.as_ref()?);
+    let mut later = truth.copies.iter().filter(|(_, it)| it.from == *volume);
+    let is_in_force = |copy: &str| truth.volumes.get(copy).is_some_and(|it| it.has_data);
+    if let Some((copy, _)) =
+        later.find(|(id, it)| it.stage == CopyStage::Confirmed || is_in_force(id))
+    {
+        return Some(format!(
+            "{id} has started on {volume}, whose data has moved to {copy}"
+        ));
+    }
+    let copy = truth.copies.get(volume)?;
+    truth.judges("moves", &[]);
+    if copy.stage == CopyStage::Partial {
+        return Some(format!("{id} has started on the unfinished copy {volume}"));
+    }
+    let mut originals = truth
+        .tasks
+        .values()
+        .filter(|it| it.launch.volume.as_ref() == Some(&copy.from));
+    let writer = originals.find(|it| it.started > Some(copy.began))?;
+    Some(format!(
+        "{id} lacks what {} has written",
+        writer.launch.task
+    ))
+}
