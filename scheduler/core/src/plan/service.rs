@@ -414,9 +414,14 @@ impl<'a> Planner<'a, '_> {
         }
         let good = self.members.iter().filter(|it| is_good(it));
         let proven = good.filter_map(|it| self.workload.proven_at(it.instance));
-        // A wait for a proxy is no failure of this version.
+        // A wait for a proxy or for a move is no failure of this version.
+        let is_held = self.awaits_proxy
+            || self
+                .workload
+                .volume_holders()
+                .any(Instance::is_being_copied);
         let advanced = (proven.chain(self.routes.recovered())).fold(started, Timestamp::max);
-        match rollout.progress_timeout.filter(|_| !self.awaits_proxy) {
+        match rollout.progress_timeout.filter(|_| !is_held) {
             Some(timeout) if self.plan.has_timed_out(advanced, timeout, self.situation) => {
                 let seconds = timeout.as_secs();
                 let waiting = self

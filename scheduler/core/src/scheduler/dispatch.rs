@@ -144,7 +144,7 @@ impl Scheduler {
             Timer::Plan(name) => self.plan_queue.add([&name]),
             Timer::Probe(check) => probes::send(&self.store, &self.session, check, turn),
             Timer::EndDrain(agent, cause) => self.agents.end_drain(&agent, cause),
-            Timer::EndMove(name, id) => self.volume_mover().expire(&name, &id),
+            Timer::EndMove(name, id) => self.volume_mover().expire(&name, &id, turn.now),
             Timer::Revive(_) => self.launch_queue.revive(),
             Timer::ReconcileAll => {
                 self.failures.expire(turn.now);

@@ -1,9 +1,11 @@
 //! Moves of an instance's volumes to another agent.
 
+use std::time::Duration;
+
 use messages::v1::TaskState;
 use scheduler_core::request::{Answer, Change, MoveStep, Request};
 use scheduler_core::spec::{Constraint, Job, Kind, Operator, Spec};
-use scheduler_core::state::{Instance, MoveStage, Obstacle, RunResult, VolumeMove};
+use scheduler_core::state::{Instance, MoveStage, Obstacle, Outcome, RunResult, VolumeMove};
 use scheduler_core::{MoveId, VolumeId};
 
 use crate::cluster::{Cluster, name, put, service};
@@ -180,6 +182,21 @@ fn a_silent_command_loses_its_move_and_a_new_one_gets_empty_volumes() {
         second.step(cluster, cancel).unwrap();
         assert_eq!(used_volumes(cluster), [first.volume.as_str()]);
         assert_eq!(cluster.volumes(), [first.volume.as_str()]);
+    });
+}
+
+#[test]
+fn a_rollout_does_not_time_out_while_a_move_holds_it_up() {
+    with_and_without_failovers(2, |cluster| {
+        cluster.deploy(put("db", database("db", 1)));
+        let mover = Mover::begin(cluster, "db");
+        mover.step(cluster, MoveStep::Stop).unwrap();
+        let mut next = database("next", 1);
+        if let Kind::Service(service) = &mut next.kind {
+            service.rollout.progress_timeout = Some(Duration::from_secs(30));
+        }
+        let rollout = cluster.start(put("db", next));
+        assert_eq!(cluster.finish(&rollout, |_| {}), Outcome::Succeeded);
     });
 }
 

@@ -159,12 +159,14 @@ impl VolumeMover<'_> {
             volume_move: None,
             ..instance.clone()
         };
+        self.resume_rollout(name, instance, turn.now);
         self.store.put_instance(name, old);
         self.store.put_instance(name, moved);
         Ok(())
     }
 
     fn cancel(&mut self, name: &Name, instance: &Instance, now: Timestamp) {
+        self.resume_rollout(name, instance, now);
         if let Some(copy) = instance.unfinished_copy() {
             volumes::discard(self.store, self.volumes, &copy.agent, &copy.volumes, now);
         }
@@ -172,13 +174,25 @@ impl VolumeMover<'_> {
     }
 
     /// Lets an instance run again whose lease has expired.
-    pub(crate) fn expire(&mut self, name: &Name, id: &InstanceId) {
+    pub(crate) fn expire(&mut self, name: &Name, id: &InstanceId, now: Timestamp) {
         let workload = self.store.workloads.get(name);
-        let instance = workload.and_then(|it| it.instances.get(id));
-        match instance.and_then(|it| Some(it.volume_move.as_ref()?.copy.is_some())) {
-            Some(true) => self.edit(name, id, |it| it.stage = MoveStage::Interrupted),
-            Some(false) => (self.store).edit_instance(name, id, |it| it.volume_move = None),
-            None => {}
+        let Some(instance) = workload.and_then(|it| it.instances.get(id)).cloned() else {
+            return;
+        };
+        if instance.unfinished_copy().is_some() {
+            self.resume_rollout(name, &instance, now);
+            self.edit(name, id, |it| it.stage = MoveStage::Interrupted);
+        } else if instance.volume_move.is_some() {
+            self.cancel(name, &instance, now);
+        }
+    }
+
+    /// Gives a rollout its full time again, if the move that is about to end has held it up.
+    fn resume_rollout(&mut self, name: &Name, instance: &Instance, now: Timestamp) {
+        if instance.is_being_copied()
+            && let Some(workload) = self.store.edit(name)
+        {
+            workload.restart_rollout_clock(now);
         }
     }
 
