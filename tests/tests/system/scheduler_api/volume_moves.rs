@@ -72,7 +72,7 @@ fn an_import_brings_an_export_back_and_changes_nothing_if_it_is_refused() {
         site.mesos(0, "status db", "")
             .contains("an import into it has not finished")
     });
-    site.mesos(0, "scale db 0 --force", "");
+    site.mesos(0, "scale db 0", "");
     site.mesos(0, &format!("{import} --replace"), "");
     assert_eq!(folder.read_dir().unwrap().count(), 2);
     site.mesos(0, "scale db 1", "");
