@@ -27,7 +27,7 @@ pub struct Export {
 
 impl Export {
     /// Creates an export. Without a cluster in `stamp`, the ID of the latest leader takes its place.
-    fn new(stamp: Stamp, registry: proto::Registry) -> Self {
+    pub fn new(stamp: Stamp, registry: proto::Registry) -> Self {
         let cluster = match &registry.master {
             Some(master) if stamp.cluster.is_empty() => master.info.id.clone(),
             _ => stamp.cluster,

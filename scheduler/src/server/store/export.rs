@@ -13,7 +13,7 @@ use scheduler_core::state::State;
 use serde::{Deserialize, Serialize};
 
 use super::keys::is_encrypted;
-use super::{Keys, StoreError, entry, former};
+use super::{Keys, StoreError, entry, former, rehearsal};
 
 /// An exported state. Each scheduler that uses ZooKeeper keeps a copy of the state in this form.
 #[derive(Serialize, Deserialize)]
@@ -102,6 +102,23 @@ impl Export {
         }
         self.checksum = checksum(&self.records);
         Ok(lost)
+    }
+
+    /// Returns the export for a rehearsal: its definitions and secrets, with nothing that runs or will start by itself.
+    ///
+    /// # Errors
+    ///
+    /// If the export is damaged or newer.
+    pub fn for_rehearsal(mut self) -> Result<Self, StoreError> {
+        // The secrets of that state have their stored form, which is text like all other records.
+        let records = records::dump(&rehearsal::idle(self.state()?));
+        self.records.clear();
+        for (key, value) in records {
+            let text = String::from_utf8(value).map_err(|_| damaged(&key))?;
+            self.records.insert(key, text);
+        }
+        self.checksum = checksum(&self.records);
+        Ok(self)
     }
 
     /// Returns the export as a restore stores it, and its state. The scheduler then expects tasks and volumes that it

@@ -5,6 +5,7 @@ mod export;
 mod former;
 mod keys;
 mod log_store;
+mod rehearsal;
 
 use std::pin::Pin;
 use std::time::Duration;

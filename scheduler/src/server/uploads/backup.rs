@@ -1,7 +1,7 @@
 //! Copies uploads between a work directory and a backup.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use model::uploads::Upload;
 use scheduler_core::state::State;
@@ -26,4 +26,15 @@ pub fn copy(state: &State, from: &Path, to: &Path) -> Vec<(Upload, io::Error)> {
         }
     }
     failures
+}
+
+/// Checks the uploads that a state names against their hashes. Returns the path of each below `parent`, or its fault.
+pub fn verify(state: &State, parent: &Path) -> Vec<(Upload, io::Result<PathBuf>)> {
+    let (folder, relative) = (Folder::within(parent), Folder::within(Path::new("")));
+    let check = |upload| {
+        let verified = read_verified(&folder, &upload, |_, _| Ok(()));
+        let path = verified.map(|()| relative.path(&upload));
+        (upload, path)
+    };
+    named_by(state).into_iter().map(check).collect()
 }

@@ -58,7 +58,7 @@ impl Folder {
         self.root().join(upload.group().unwrap_or(NO_GROUP))
     }
 
-    fn path(&self, upload: &Upload) -> PathBuf {
+    pub(super) fn path(&self, upload: &Upload) -> PathBuf {
         self.group_folder(upload).join(upload.archive().to_string())
     }
 }
