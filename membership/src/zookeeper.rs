@@ -213,16 +213,18 @@ pub fn prepare(machine: &Machine) -> Result<()> {
     Ok(())
 }
 
-/// Returns the command that runs a machine's ZooKeeper without the other servers, on its usual data.
-pub fn alone(machine: &Machine) -> Result<Command> {
+/// Returns the command that runs a machine's ZooKeeper without the other servers, with this data and client port.
+pub fn alone(machine: &Machine, data_dir: &Path, port: u16) -> Result<Command> {
+    // The last value of a setting counts.
+    let own = format!("dataDir={}\nsecureClientPort={port}", data_dir.display());
     let file = File::public(
-        format!("{DATA_DIR}/alone.cfg"),
-        zoo_cfg(machine.address, &[]),
+        data_dir.join("alone.cfg"),
+        zoo_cfg(machine.address, &[]) + &own,
     );
     file.write()?;
     let (user, log) = (
         files::user(USER)?,
-        fs::File::create(format!("{DATA_DIR}/alone.log"))?,
+        fs::File::create(data_dir.join("alone.log"))?,
     );
     let class_path = machine.zookeeper.as_deref().unwrap_or_default();
     let mut java = Command::new("java");

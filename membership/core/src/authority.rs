@@ -129,21 +129,47 @@ fn issuer(name: &str, key: &Secret) -> Result<Issuer<'static, KeyPair>, rcgen::E
     Ok(Issuer::new(authority_params(name, &key), key))
 }
 
+/// Creates an authority for servers below the root with this key. Returns its certificate and its key.
+fn servers_authority(root_key: &Secret) -> Result<(String, Secret), rcgen::Error> {
+    let key = generate_key()?;
+    let mut params = authority_params(SERVERS_NAME, &key);
+    params.use_authority_key_identifier_extension = true;
+    let certificate = params.signed_by(&key, &issuer(ROOT_NAME, root_key)?)?;
+    Ok((certificate.pem(), key.serialize_pem().into()))
+}
+
 impl Authority {
     /// Creates the keys of a new cluster.
     pub fn new(names: Vec<String>) -> Result<Self, rcgen::Error> {
-        let (root, servers) = (generate_key()?, generate_key()?);
+        let root = generate_key()?;
         let key = Secret::from(root.serialize_pem());
-        let mut below = authority_params(SERVERS_NAME, &servers);
-        below.use_authority_key_identifier_extension = true;
+        let (servers_certificate, servers_key) = servers_authority(&key)?;
         Ok(Self {
             certificate: authority_params(ROOT_NAME, &root).self_signed(&root)?.pem(),
-            servers_certificate: below.signed_by(&servers, &issuer(ROOT_NAME, &key)?)?.pem(),
+            servers_certificate,
             key,
-            servers_key: servers.serialize_pem().into(),
+            servers_key,
             seed: Secret::random(),
             names,
         })
+    }
+
+    /// Creates a new authority for servers. The root still accepts the certificates of the former one.
+    pub(crate) fn replace_servers_authority(&mut self) -> Result<(), rcgen::Error> {
+        (self.servers_certificate, self.servers_key) = servers_authority(&self.key)?;
+        Ok(())
+    }
+
+    /// Checks that the root's key belongs to its certificate, as it must in a backup.
+    pub fn check(&self) -> Result<(), &'static str> {
+        let fits = || {
+            let key = KeyPair::from_pem(self.key.expose()).ok()?;
+            let der = CertificateDer::from_pem_slice(self.certificate.as_bytes()).ok()?;
+            let certificate = x509_cert::Certificate::from_der(&der).ok()?;
+            let certified = certificate.tbs_certificate().subject_public_key_info();
+            (certified.subject_public_key.raw_bytes() == key.public_key_raw()).then_some(())
+        };
+        fits().ok_or("the authority's key or its certificate is damaged")
     }
 
     /// Returns a member's certificate for an address, followed by that of its authority unless this is the root.

@@ -120,7 +120,7 @@ impl Cluster {
     pub fn grant_to(&self, server: &Machine, certified_at: Option<Duration>) -> Result<Grant> {
         let member = self.roster.machine(server.address);
         let member = member.filter(|it| it.id == server.secret.id()).ok_or(
-            "This server has left its cluster, or another one has taken its place. `mesos leave --force` ends its tasks and deletes its keys, and `mesos join` then brings it back.",
+            "This machine is no longer a server of its cluster. After a restore, `mesos join` with a new token brings it back with its tasks. `mesos leave --force` ends its tasks and deletes its keys.",
         )?;
         Ok(self.grant(member, server.address, certified_at)?)
     }

@@ -5,6 +5,7 @@
 //! | [`authority`], [`roster`], [`token`] | the data: the cluster's keys, its machines and logins, and invitations |
 //! | [`cluster`], [`machine`] | the state of a server, and of every machine |
 //! | [`teams`], [`people`], [`defaults`] | the rules and settings that follow from the roster |
+//! | `restore` | the new servers of a restored cluster, and the new keys of a rehearsal |
 //! | [`protocol`] | the calls that servers take |
 //! | [`server`], [`agent`] | the decision cores of `mesos-membership` on a server, and on any other machine |
 //! | [`update`] | the files that both cores keep up to date |
@@ -18,6 +19,7 @@ pub mod defaults;
 pub mod machine;
 pub mod people;
 pub mod protocol;
+mod restore;
 pub mod roster;
 pub mod secret;
 pub mod server;
