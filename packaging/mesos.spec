@@ -23,7 +23,7 @@ cp -a %{root}/. %{buildroot}
 
 %preun
 # Tasks go on, and the agent of a new installation finds them.
-[ "$1" != 0 ] || [ ! -d /run/systemd/system ] || systemctl disable --now mesos-master mesos-agent mesos-scheduler mesos-zookeeper mesos-membership
+[ "$1" != 0 ] || [ ! -d /run/systemd/system ] || systemctl disable --now mesos-master mesos-agent mesos-scheduler mesos-zookeeper mesos-membership mesos-backup.timer
 
 %files
 %config(noreplace) /etc/mesos/zk

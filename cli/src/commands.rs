@@ -130,6 +130,8 @@ enum Command {
     /// Shows, exports or restores the masters' registry of agents.
     #[command(subcommand)]
     Registry(registry::Registry),
+    /// Writes a backup of the cluster, without its volumes. Runs on a server.
+    Backup(setup::commands::Backup),
     /// Creates a closed cluster, with this machine as its first server.
     Init(setup::commands::Init),
     /// Adds this machine to a cluster, as a server or as an agent.
@@ -191,6 +193,7 @@ pub fn main() -> ExitCode {
 fn execute(master: Option<String>, command: Command) -> Result<ExitCode, Box<dyn Error>> {
     match command {
         Command::Membership => return Ok(membership::main()),
+        Command::Backup(command) => runtime::run(command.run()),
         Command::Init(command) => runtime::run(command.run()),
         Command::Join(command) => runtime::run(command.run()),
         Command::Leave(command) => runtime::run(command.run()),
@@ -298,6 +301,7 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         | Command::Schema
         | Command::Program(_)
         | Command::Exec(_)
+        | Command::Backup(_)
         | Command::Init(_)
         | Command::Join(_)
         | Command::Leave(_)

@@ -1,7 +1,8 @@
 //! The commands that set a machine or a person up.
 
+mod backup;
+mod follow;
 mod framework;
-mod grow;
 mod init;
 mod install;
 mod join;
@@ -13,6 +14,7 @@ mod state;
 
 use std::io::{self, Read as _, Write as _};
 
+pub use backup::Backup;
 pub use framework::AddFramework;
 pub use init::Init;
 pub use join::Join;

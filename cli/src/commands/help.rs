@@ -57,7 +57,7 @@ const GROUPS: [(&str, &str); 10] = [
         "Set a cluster up",
         "init join leave login token tokens machines logins defaults",
     ),
-    ("Back up and restore", "state registry authority"),
+    ("Back up and restore", "backup state registry authority"),
     ("Set up your tools", "completions schema relay"),
     ("The old way (use `mesos deploy` instead)", "services jobs"),
 ];

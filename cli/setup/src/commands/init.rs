@@ -7,8 +7,9 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::install::{self, Options};
-use super::{grow, restore, say};
-use crate::authority::{Authority, DAY};
+use super::restore::{self, LEAVE_SERVER, Restore, is_same_set};
+use super::say;
+use crate::authority::{Authority, DAY, Member};
 use crate::cluster::Cluster;
 use crate::machine::Machine;
 use crate::protocol::PORT;
@@ -31,9 +32,15 @@ pub struct Init {
     /// Further host names or public addresses under which browsers reach the servers, comma-separated.
     #[arg(long, value_delimiter = ',', value_parser = parse_name)]
     names: Vec<String>,
-    /// Brings a cluster back from the folder of its backup, after all servers were lost.
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["servers", "names"])]
+    /// Brings a cluster back from a file of `mesos backup`, or a folder of exports. It may get other --servers.
+    #[arg(long, value_name = "BACKUP", conflicts_with = "names")]
     restore: Option<PathBuf>,
+    /// Restores a copy that has its own keys, can't reach the original, and starts nothing by itself.
+    #[arg(long, requires = "restore")]
+    rehearsal: bool,
+    /// Lets a server go back to the time of a backup, although the servers stay the same.
+    #[arg(long, requires = "restore")]
+    force: bool,
     #[command(flatten)]
     options: Options,
 }
@@ -59,9 +66,19 @@ impl Init {
         if distinct != self.servers.len() || ![0, 1, 3, 5].contains(&distinct) {
             return Err("--servers takes one, three or five different addresses: more than half of them must run.".into());
         }
-        let (machine, cluster) = match store::load_machine()? {
-            Some(machine) => self.continued(machine).await?,
-            None => self.created().await?,
+        let present = store::load_machine()?;
+        if let Some(agent) = present.as_ref().filter(|it| !it.is_server()) {
+            return Err(format!(
+                "This machine belongs to the cluster of {} already, as an agent. Move its tasks with `mesos drain`, and \
+                 run `mesos leave` first.",
+                list(&agent.servers)
+            )
+            .into());
+        }
+        let (machine, cluster) = match (self.requested_restore()?, present) {
+            (Some(restore), present) => restore.run(present, &self.options).await?,
+            (None, Some(server)) => self.continued(server).await?,
+            (None, None) => self.created()?,
         };
         if self.options.dry_run {
             install::show(&machine);
@@ -69,100 +86,76 @@ impl Init {
         }
         let grant = cluster.grant_to(&machine, is_due().then(now))?;
         let restarts = install::write(&machine, &grant, Some(&cluster))?;
-        restore::finish(&machine, self.restore.as_deref()).await?;
         install::start(&machine, &grant, Some(&cluster), restarts).await?;
         self.say_next(&machine, &cluster);
         Ok(())
     }
 
-    /// Checks a machine that belongs to no cluster, and makes it the first server of one.
-    async fn created(&self) -> Result<(Machine, Cluster)> {
-        let mut cluster = match &self.restore {
-            Some(backup) => restore::read(backup)?,
-            None => Cluster::new(
-                Authority::new(self.names.clone())?,
-                Roster {
-                    defaults: defaults::all(),
-                    ..Roster::new(self.servers()?, now())
-                },
-            ),
-        };
-        let servers = cluster.roster.servers().to_vec();
-        let address = checks::own_server(&servers)
-            .map_err(|it| format!("{it} Run `mesos init` on one of the servers."))?;
-        let (mut machine, member) = Machine::new(
-            address,
-            servers,
-            cluster.authority.certificate.clone(),
-            cluster.roster.defaults.clone(),
-        )?;
-        self.options.equip(&mut machine)?;
-        checks::nothing_foreign(&machine)?;
-        checks::ports(&machine, &Service::of(&machine))?;
-        cluster
-            .roster
-            .merge(cluster.roster.with_machine(address, Some(member), now()));
-        if self.restore.is_some() {
-            restore::forget_servers(&mut cluster, &machine).await?;
+    /// Returns the restore that the flags ask for, or else one that was interrupted.
+    fn requested_restore(&self) -> Result<Option<Restore>> {
+        let asked = self.restore.clone().map(|backup| Restore {
+            backup,
+            servers: Vec::new(),
+            is_rehearsal: self.rehearsal,
+            force: self.force,
+        });
+        let mut restore = asked.or(restore::interrupted()?);
+        if let Some(restore) = restore.as_mut().filter(|_| !self.servers.is_empty()) {
+            restore.servers.clone_from(&self.servers);
         }
+        Ok(restore)
+    }
+
+    /// Checks a machine that belongs to no cluster, and makes it the first server of one.
+    fn created(&self) -> Result<(Machine, Cluster)> {
+        let servers = if self.servers.is_empty() {
+            only_own_address()?
+        } else {
+            self.servers.clone()
+        };
+        let mut cluster = Cluster::new(
+            Authority::new(self.names.clone())?,
+            Roster {
+                defaults: defaults::all(),
+                ..Roster::new(servers.clone(), now())
+            },
+        );
+        let (machine, member) = first_server(&cluster, servers, &self.options)?;
+        let change = (cluster.roster).with_machine(machine.address, Some(member), now());
+        cluster.merge(change);
         if !self.options.dry_run {
-            self.restore
-                .as_ref()
-                .map(|_| restore::begin())
-                .transpose()?;
             store::save_cluster(&cluster)?;
             store::save_machine(&machine)?;
         }
         Ok((machine, cluster))
     }
 
-    fn servers(&self) -> Result<Vec<Ipv4Addr>> {
-        if !self.servers.is_empty() {
-            return Ok(self.servers.clone());
-        }
-        let own = checks::own_addresses()?;
-        match own.len() {
-            1 => Ok(own),
-            0 => Err("This machine has no IPv4 address. For a cluster that nobody else reaches, add --servers 127.0.0.1.".into()),
-            _ => Err(format!(
-                "This machine has several addresses: {}. Name the one in the cluster's network with --servers ADDRESS.",
-                list(own)
-            )
-            .into()),
-        }
-    }
-
-    /// Continues on a machine that belongs to a cluster already.
+    /// Continues on a machine that is a server already.
     async fn continued(&self, mut machine: Machine) -> Result<(Machine, Cluster)> {
         let belongs = format!(
             "This machine belongs to the cluster of {} already",
             list(&machine.servers)
         );
-        if !machine.is_server() {
-            return Err(format!("{belongs}, as an agent. Run `mesos leave` first.").into());
-        }
         let cluster = store::load_cluster()?;
-        machine.servers = cluster.roster.servers().to_vec();
-        let restored = self.restore.as_deref().map(restore::read).transpose()?;
-        let has_other_authority =
-            restored.is_some_and(|it| it.authority.certificate != machine.authority);
-        if has_other_authority || !self.names.is_empty() && self.names != cluster.authority.names {
-            return Err(format!("{belongs}, with another authority or other --names. `mesos authority add-name` adds a name. For a new cluster, run `mesos leave --force` first.").into());
+        if !self.names.is_empty() && self.names != cluster.authority.names {
+            return Err(format!(
+                "{belongs}, with other --names. `mesos authority add-name` adds a name."
+            )
+            .into());
         }
-        if self.servers.is_empty()
-            || BTreeSet::from_iter(&self.servers) == BTreeSet::from_iter(&machine.servers)
-        {
+        machine.servers = cluster.roster.servers().to_vec();
+        if self.servers.is_empty() || is_same_set(&self.servers, &machine.servers) {
             self.options.check_unchanged(&machine)?;
             return Ok((machine, cluster));
         }
         if machine.servers.len() > 1 || !self.servers.contains(&machine.address) {
             return Err(format!(
-                "{belongs}. Only a single server can get others; otherwise the list is fixed. For a new cluster, run \
-                 `mesos leave --force` first."
+                "{belongs}. To give that cluster other servers, run `mesos backup`, and then `mesos init \
+                 --restore=FILE --servers …` on one of the new ones.\nFor a new cluster, {LEAVE_SERVER}"
             )
             .into());
         }
-        grow::grow(machine, cluster, &self.servers, &self.options).await
+        restore::grow(machine, &self.servers, &self.options).await
     }
 
     fn say_next(&self, machine: &Machine, cluster: &Cluster) {
@@ -191,4 +184,42 @@ impl Init {
             machine.address
         ));
     }
+}
+
+/// Returns this machine as a list of servers.
+pub(super) fn only_own_address() -> Result<Vec<Ipv4Addr>> {
+    let own = checks::own_addresses()?;
+    match own.len() {
+        1 => Ok(own),
+        0 => Err("This machine has no IPv4 address. For a cluster that nobody else reaches, add --servers 127.0.0.1.".into()),
+        _ => Err(format!(
+            "This machine has several addresses: {}. Name the one in the cluster's network with --servers ADDRESS.",
+            list(own)
+        )
+        .into()),
+    }
+}
+
+/// Returns the one of these servers that this machine is.
+pub(super) fn own_server(servers: &[Ipv4Addr]) -> Result<Ipv4Addr, String> {
+    checks::own_server(servers)
+        .map_err(|it| format!("{it} Run `mesos init` on one of the servers."))
+}
+
+/// Checks that a machine which belongs to no cluster can be one of these servers. Returns it with its entry for the roster.
+pub(super) fn first_server(
+    cluster: &Cluster,
+    servers: Vec<Ipv4Addr>,
+    options: &Options,
+) -> Result<(Machine, Member)> {
+    let (mut machine, member) = Machine::new(
+        own_server(&servers)?,
+        servers,
+        cluster.authority.certificate.clone(),
+        cluster.roster.defaults.clone(),
+    )?;
+    options.equip(&mut machine)?;
+    checks::nothing_foreign(&machine)?;
+    checks::ports(&machine, &Service::of(&machine))?;
+    Ok((machine, member))
 }

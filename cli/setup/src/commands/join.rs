@@ -6,7 +6,7 @@ use std::process::Command;
 use clap::Args;
 
 use super::install::{self, Options};
-use super::{read_token, say};
+use super::{follow, read_token, say};
 use crate::api::{CallError, Servers};
 use crate::cluster::Cluster;
 use crate::machine::Machine;
@@ -47,6 +47,7 @@ impl Join {
         }
         let former = store::load_machine()?;
         let known = match &former {
+            Some(former) if follow::is_former_server(former, &token, &self.options).await? => None,
             Some(former) => self.continued(former, &token).await?,
             None => None,
         };
@@ -66,6 +67,8 @@ impl Join {
         else {
             return Ok(());
         };
+        // An agent may have followed its cluster to other servers.
+        store::save_machine(&machine)?;
         let restarts = install::write(&machine, &grant, cluster.as_ref())?;
         install::start(&machine, &grant, cluster.as_ref(), restarts).await?;
         say(match machine.is_server() {
@@ -161,8 +164,10 @@ impl Join {
             install::show(&machine);
             return Ok(None);
         }
-        if let Some(former) = former {
-            retire(former, address, &servers).await?;
+        match former {
+            Some(former) if former.is_server() => follow::step_down(former, &machine)?,
+            Some(former) => retire(former, address, &servers).await?,
+            None => {}
         }
         let (secret, key) = (machine.secret.clone(), member.key);
         let Welcome { grant, cluster } = servers
@@ -174,6 +179,7 @@ impl Join {
             })
             .await?;
         machine.servers.clone_from(&grant.servers);
+        cluster.iter().try_for_each(follow::set_former_data_aside)?;
         cluster.as_ref().map(store::save_cluster).transpose()?;
         // A former certificate is for another key.
         crate::files::remove(&config::kept("certificate.pem"))?;

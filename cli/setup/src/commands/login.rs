@@ -30,6 +30,9 @@ pub struct Login {
     /// changes the current cluster. '' connects to each daemon directly.
     #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_gateway, conflicts_with = "remove")]
     via: Option<String>,
+    /// The new addresses of the current cluster's servers, comma-separated, after it has moved or grown.
+    #[arg(long, value_delimiter = ',', value_name = "ADDRESSES", conflicts_with_all = ["token", "remove"])]
+    servers: Vec<Ipv4Addr>,
     /// Makes the cluster of this name the current one.
     #[arg(long = "use", value_name = "NAME", conflicts_with_all = ["token", "remove"])]
     current: Option<String>,
@@ -84,7 +87,9 @@ impl Login {
             }
             settings.save()?;
         }
-        if let Some(via) = &self.via {
+        if !self.servers.is_empty() {
+            change_servers(&mut settings, &self.servers, self.via.as_deref()).await?;
+        } else if let Some(via) = &self.via {
             change_gateway(&mut settings, via).await?;
         }
         for (name, cluster) in &settings.clusters {
@@ -179,6 +184,31 @@ impl Login {
         }
         Ok(())
     }
+}
+
+/// Changes the servers of the current cluster, and its gateway if there is a `via`. The first server must show its authority.
+async fn change_servers(
+    settings: &mut Settings,
+    servers: &[Ipv4Addr],
+    via: Option<&str>,
+) -> Result<()> {
+    let name = settings.current.clone().unwrap_or_default();
+    let via = via.map_or_else(
+        || settings.gateways.get(&name).cloned(),
+        |it| Some(it.to_owned()),
+    );
+    let via = via.unwrap_or_default();
+    let cluster = settings.clusters.get_mut(&name);
+    let cluster = cluster.ok_or("You have no current cluster. Add --use.")?;
+    if !via.is_empty() {
+        gateway::select(gateway::parse(&via)?);
+    }
+    let greeted = Servers::new(&cluster.authority, servers)?.greet().await;
+    greeted.map_err(|error| {
+        format!("No server of {name} is there, so nothing was changed. If its gateway has moved, add --via. {error}")
+    })?;
+    cluster.servers = servers.to_vec();
+    store_gateway(settings, name, &via)
 }
 
 /// Changes the way to the current cluster, if a server of it answers there.
