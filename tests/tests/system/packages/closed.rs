@@ -6,6 +6,7 @@ mod full_disks;
 mod guards;
 mod kept_cluster;
 mod one_server;
+mod restores;
 mod second_year;
 mod teams;
 mod three_servers;

@@ -69,13 +69,18 @@ pub(super) fn save(machines: &Machines, folder: &Path) {
 
 /// Boots the saved cluster with this release's package, an hour after it was saved.
 pub(super) fn restore(machines: &mut Machines, folder: &Path) {
+    restore_some(machines, folder, &[1, 2, 3, AGENT, LAPTOP]);
+}
+
+/// Does the same for the machines with these numbers. Returns the step of their clocks in seconds.
+pub(super) fn restore_some(machines: &mut Machines, folder: &Path, numbers: &[u8]) -> i64 {
     let saved: i64 = fs::read_to_string(folder.join("time"))
         .unwrap()
         .trim()
         .parse()
         .unwrap();
     let now = i64::try_from(UNIX_EPOCH.elapsed().unwrap().as_secs()).unwrap();
-    for number in 1..=LAPTOP {
+    for &number in numbers {
         let machine = &mut machines[number];
         let zookeeper = if number < AGENT { "zookeeper" } else { "" };
         fs::copy(
@@ -89,5 +94,6 @@ pub(super) fn restore(machines: &mut Machines, folder: &Path) {
         machine.shut_down();
         machine.step_clock(saved + 3600 - now);
     }
-    (1..=LAPTOP).for_each(|number| machines[number].power_on());
+    numbers.iter().for_each(|it| machines[*it].power_on());
+    saved + 3600 - now
 }

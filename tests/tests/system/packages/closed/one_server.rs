@@ -243,17 +243,19 @@ fn one_server_grows_to_three_which_are_restored_from_their_backup() {
     is_whole(&machines);
 
     let mut backup = Guide::read("docs/operate/backup.md");
-    backup.follow("Back up a cluster from `mesos init`", &machines);
+    backup.follow("Make a backup", &machines);
+    backup.follow("Move, grow or shrink", &machines);
     let saved = tempfile::tempdir().unwrap();
     let copied = Command::new("cp")
         .arg("-r")
-        .args([&machines[1].path("/root/backup"), saved.path()])
+        .args([&machines[1].path("/root/last.tar.gz"), saved.path()])
         .status();
     assert!(copied.unwrap().success());
     (1..=3).for_each(|number| machines[number].cut_power());
     (1..=3).for_each(|number| machines.install(number));
-    copy(&saved.path().join("backup"), &machines[1], "/root");
-    backup.follow("Restore a cluster from `mesos init`", &machines);
+    let last = saved.path().join("last.tar.gz");
+    copy(&last, &machines[1], "/root/cluster.tar.gz");
+    backup.follow("Restore a backup", &machines);
     is_whole(&machines);
     // Its new instances need the secret.
     machines[2].run("mesos restart web; mesos trigger shop/count");
