@@ -135,6 +135,12 @@ const FLAGS: &[Flag] = &[
          exists, otherwise that of this program.",
     ),
     Flag::text(
+        "machine_name",
+        "Name of this machine in lists and commands, which need not resolve. auto is its\n\
+         host name. Frameworks see it as the attribute @name.",
+    )
+    .checked(crate::machine_name::check),
+    Flag::text(
         "master",
         "Address of the master: host:port, a comma-separated list of these,\n\
          zk://host1:2181,host2:2181/mesos, or file:///path of a file with any of them.",

@@ -19,6 +19,7 @@ mod launch_trace;
 mod leader;
 mod login;
 mod machine;
+mod machine_name;
 mod metrics;
 mod nested;
 mod options;

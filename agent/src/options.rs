@@ -287,6 +287,9 @@ fn core(
     let given: Option<String> = flags.get("resources")?;
     let attributes = flags.get::<Option<String>>("attributes")?;
     warn_of_attributes(attributes.as_deref().unwrap_or_default());
+    let mut attributes = attributes::parse(attributes.as_deref().unwrap_or_default())?;
+    let name: Option<String> = flags.get("machine_name")?;
+    attributes.extend(name.and_then(crate::machine_name::attribute));
     Ok(Config {
         pid: runtime::Pid::new("slave(1)", address.advertise.unwrap_or(address.listen)),
         hostname: address.hostname.clone(),
@@ -302,7 +305,7 @@ fn core(
         resources: resources(given.as_deref(), &role, machine)?,
         oversubscription: oversubscription::read(flags)?,
         resizes_volumes: resizes_volumes(flags)?,
-        attributes: attributes.map_or(Ok(Vec::new()), |text| attributes::parse(&text))?,
+        attributes,
         domain: message(flags, "domain")?,
         default_container_info: message(flags, "default_container_info")?,
         executor_environment: executor_environment(flags)?,

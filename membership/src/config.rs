@@ -132,6 +132,7 @@ pub fn recommended(machine: &Machine) -> Vec<File> {
                 ("image_providers", "docker"),
                 ("isolation", &format!("{ISOLATION}{home}")),
                 ("jwt_secret_key", &kept("executor_key")),
+                ("machine_name", machine.name.as_deref().unwrap_or("auto")),
                 ("master", &master),
                 ("work_dir", WORK_DIR),
             ],

@@ -150,7 +150,11 @@ fn compare(former: &v1::AgentInfo, config: &Config, policy: ReconfigurationPolic
     let (former, new) = (texts(&former.attributes), texts(&config.attributes));
     let names = former.keys().chain(new.keys());
     let names: std::collections::BTreeSet<_> = names.collect();
-    for name in names {
+    // Tasks must not keep a machine from being renamed.
+    for name in names
+        .into_iter()
+        .filter(|it| **it != task_names::machine::ATTRIBUTE)
+    {
         let (former, new) = (former.get(name), new.get(name));
         let is_new = may_grow && former.is_none();
         if former != new && !is_new {

@@ -10,6 +10,8 @@
 //! from the task alone, so no scheduler is asked. The attempts of a run have one name, and so have
 //! the tasks of an instance that keeps its volumes.
 
+pub mod machine;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
