@@ -2,7 +2,7 @@
 
 use master_core::Snapshot;
 use model::AgentId;
-use model::agent_name::{self, AgentNames};
+use model::agent_name::{self, AgentNames, address_in_id};
 use runtime::http::Response;
 
 /// Returns the ID of the agent with this name. A registered agent goes before a missing one, such as
@@ -27,13 +27,25 @@ pub(super) fn resolve(snapshot: &Snapshot, name: &str) -> Result<AgentId, Box<Re
                 .map(|it| it.hostname.as_str())
                 .or_else(recovered)
                 .unwrap_or_default(),
-            ip: seen.and_then(|it| Some(it.address?.ip())),
+            ip: (seen.and_then(|it| Some(it.address?.ip()))).or_else(|| address_in_id(id.as_str())),
         }
     });
-    let found = match agent_name::find(name, registered) {
-        Ok(None) => agent_name::find(name, missing),
+    let found = match agent_name::find(name, with_machine_names(snapshot, registered)) {
+        Ok(None) => agent_name::find(name, with_machine_names(snapshot, missing)),
         found => found,
     };
     let found = found.map_err(|error| Response::text(400, format!("{error}\n")))?;
     Ok(found.unwrap_or(id))
+}
+
+/// Gives each agent a second time, under the name of its machine.
+fn with_machine_names<'a>(
+    snapshot: &'a Snapshot,
+    agents: impl Iterator<Item = AgentNames<'a>>,
+) -> impl Iterator<Item = AgentNames<'a>> {
+    agents.flat_map(|names| {
+        let hostname = snapshot.agents.machine_name(&names.id.into());
+        let hostname = hostname.unwrap_or_default();
+        [names, AgentNames { hostname, ..names }]
+    })
 }

@@ -131,7 +131,7 @@ impl Views {
                 "missing-agents",
                 Help::new(
                     "Agents that the master has no connection to.",
-                    "{agents: [{id, state, since, hostname, address, reason, tasks}]}. `state` is \
+                    "{agents: [{id, state, since, hostname, name, maintenance, address, reason, tasks}]}. `state` is \
                      `disconnected`, `recovering`, `unreachable` or `gone`. Unknown facts are null.",
                 ),
                 |_| View::MissingAgents,

@@ -159,11 +159,11 @@ impl Seen {
         silent.count()
     }
 
-    /// Returns the host name of an agent, or its ID if that is all that the master knows.
+    /// Returns the name of an agent's machine, or else its host name, or its ID if that is all that the master knows.
     fn hostname<'a>(&'a self, id: &'a AgentId) -> &'a str {
         let agents = &self.snapshot.agents;
-        let registered = agents.get(id).map(|agent| agent.hostname());
-        registered
+        (agents.machine_name(id))
+            .or_else(|| Some(agents.get(id)?.hostname()))
             .or_else(|| Some(agents.last_seen(id)?.hostname.as_str()))
             .or_else(|| Some(agents.recovered().get(id)?.hostname.as_str()))
             .unwrap_or(id.as_str())
@@ -259,9 +259,7 @@ pub(super) fn agent_state(agent: &Agent) -> &'static str {
 
 impl ListedAgent for SeenAgent<'_> {
     fn agent(&self) -> [&str; 2] {
-        let hostname = self.registered.map(Agent::hostname);
-        let hostname = hostname.unwrap_or_else(|| self.seen.hostname(self.id));
-        [self.id.as_str(), hostname]
+        [self.id.as_str(), self.seen.hostname(self.id)]
     }
 
     fn address(&self) -> Option<String> {

@@ -17,6 +17,7 @@ use messages::v1;
 use model::Resources;
 use model::ids::{AgentId, FrameworkId, TaskId};
 use runtime_core::{Pid, Time};
+use task_names::machine;
 
 pub(crate) use agent::Arrival;
 pub use agent::{Agent, AgentConnection};
@@ -35,6 +36,8 @@ use crate::limits::MAX_REMOVED_AGENTS;
 pub struct LastSeen {
     /// Its host name.
     pub hostname: String,
+    /// The name of its machine, if it had one.
+    pub name: Option<String>,
     /// Its address. `None` if it never registered with this master.
     pub address: Option<SocketAddr>,
     /// The reason why it was marked unreachable.
@@ -76,6 +79,15 @@ impl AgentsView {
     /// there are none if an earlier master marked it.
     pub fn last_seen(&self, id: &AgentId) -> Option<&LastSeen> {
         self.last_seen.get(id).map(AsRef::as_ref)
+    }
+
+    /// Returns the name of an agent's machine, if it has one and the master knows it.
+    pub fn machine_name(&self, id: &AgentId) -> Option<&str> {
+        match (self.get(id), self.recovered.get(id)) {
+            (Some(agent), _) => machine::name(agent.info().attributes()),
+            (None, Some(info)) => machine::name(&info.attributes),
+            (None, None) => self.last_seen(id)?.name.as_deref(),
+        }
     }
 
     /// Returns the agents that an operator marked as gone, with the time.
@@ -280,6 +292,7 @@ impl Agents {
         };
         let last_seen = LastSeen {
             hostname,
+            name: self.view.machine_name(id).map(str::to_owned),
             address,
             reason: reason.to_owned(),
         };

@@ -1,7 +1,9 @@
 //! The addresses from which agents came and the memory that they take, to limit the share of each client.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
+use model::agent_name::address_in_id;
 use model::ids::AgentId;
 
 use crate::bounded::Bounded;
@@ -27,6 +29,8 @@ pub(crate) enum Held {
 pub(crate) struct Origins {
     agents: BTreeMap<AgentId, Client>,
     counts: BTreeMap<Client, usize>,
+    /// The agents whose IDs contain a certified address.
+    by_address: BTreeMap<IpAddr, BTreeSet<AgentId>>,
     /// The memory of each part beyond [`FREE_REPORT_BYTES`]. Most agents have no entry.
     held: BTreeMap<AgentId, BTreeMap<Held, usize>>,
     held_bytes: usize,
@@ -39,6 +43,7 @@ impl Default for Origins {
         Self {
             agents: BTreeMap::new(),
             counts: BTreeMap::new(),
+            by_address: BTreeMap::new(),
             held: BTreeMap::new(),
             held_bytes: 0,
             reported: Bounded::new(MAX_REPORTING_CLIENTS),
@@ -57,6 +62,11 @@ impl Origins {
 
     pub(crate) fn contains(&self, id: &AgentId) -> bool {
         self.agents.contains_key(id)
+    }
+
+    /// Returns the agents whose IDs contain this address.
+    pub(crate) fn with_address(&self, address: IpAddr) -> impl Iterator<Item = &AgentId> {
+        self.by_address.get(&address).into_iter().flatten()
     }
 
     /// Returns whether an agent is from an earlier master, and has not returned.
@@ -107,12 +117,23 @@ impl Origins {
         self.remove(id);
         self.agents.insert(id.clone(), client);
         *self.counts.entry(client).or_default() += 1;
+        if let Some(address) = address_in_id(id.as_str()) {
+            self.by_address
+                .entry(address)
+                .or_default()
+                .insert(id.clone());
+        }
     }
 
     pub(crate) fn remove(&mut self, id: &AgentId) {
         let Some(client) = self.agents.remove(id) else {
             return;
         };
+        if let Some(address) = address_in_id(id.as_str())
+            && (self.by_address.get_mut(&address)).is_some_and(|it| it.remove(id) && it.is_empty())
+        {
+            self.by_address.remove(&address);
+        }
         let held = self.held.remove(id).unwrap_or_default();
         self.held_bytes -= held.values().sum::<usize>();
         match self.counts.get_mut(&client) {

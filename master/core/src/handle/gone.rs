@@ -83,22 +83,29 @@ impl Master {
             self.lose_agent(turn, agent, Loss::Gone, GONE);
         } else {
             self.agents.forget_recovered(agent);
-            self.end_unreachable_tasks(turn, agent);
+            let verdict = Verdict {
+                state: TaskState::TaskGoneByOperator,
+                reason: Reason::AgentRemovedByOperator,
+                message: GONE,
+            };
+            self.end_unreachable_tasks(turn, agent, verdict);
         }
     }
 
-    /// Ends the unreachable tasks of an agent that is gone. Tasks that ended earlier keep their
-    /// state, which their framework already knows.
-    fn end_unreachable_tasks(&mut self, turn: &mut Turn<'_, '_>, agent: &AgentId) {
+    /// Ends the unreachable tasks of an agent that is gone or replaced. Tasks that ended earlier keep their
+    /// state, which their framework already knows. `verdict` is for partition-aware frameworks.
+    pub(crate) fn end_unreachable_tasks(
+        &mut self,
+        turn: &mut Turn<'_, '_>,
+        agent: &AgentId,
+        verdict: Verdict<'_>,
+    ) {
         for (framework_id, task_id) in self.agents.remove_unreachable(agent) {
             let Some(framework) = self.frameworks.get_mut(&framework_id) else {
                 continue;
             };
             let (state, reason) = if framework.capabilities().partition_aware() {
-                (
-                    TaskState::TaskGoneByOperator,
-                    Reason::AgentRemovedByOperator,
-                )
+                (verdict.state, verdict.reason)
             } else {
                 (TaskState::TaskLost, Reason::AgentRemoved)
             };
@@ -113,7 +120,7 @@ impl Master {
             let verdict = Verdict {
                 state,
                 reason,
-                message: GONE,
+                ..verdict
             };
             let status = verdict.of_task(&task, turn.env.time);
             std::sync::Arc::make_mut(&mut task).push_status(&status, state);

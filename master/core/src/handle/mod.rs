@@ -40,6 +40,7 @@ mod scheduler_call;
 mod status_update;
 mod subscribe;
 mod subscription;
+mod succession;
 mod teardown;
 mod update_framework;
 mod weights;

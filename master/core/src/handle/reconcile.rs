@@ -132,6 +132,14 @@ impl Master {
             return None;
         }
         let since = agents.unreachable().get(&agent);
+        let is_known = agents.may_return(&agent) || agents.gone().contains_key(&agent);
+        if !is_known && self.has_successor(&agent) {
+            let verdict = Verdict {
+                message: "Reconciliation: a new agent registered at the same address",
+                ..self.unknown(framework, TaskState::TaskGone)
+            };
+            return Some(verdict.of(&task_id, Some(&agent), now));
+        }
         let state = if agents.get(&agent).is_some() {
             // The request may have crossed with the refusal.
             match framework.was_invalid(&task_id) {

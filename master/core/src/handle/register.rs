@@ -61,13 +61,16 @@ impl Master {
         if self.refuse_if_down(turn, &arrival.info.hostname, from) {
             return;
         }
-        if let Some(agent) = self.agents.by_pid(from) {
-            let (id, connected) = (agent.id().clone(), agent.is_connected());
-            if connected {
-                self.welcome(turn, from, &id);
-                return;
-            }
-            self.remove_agent(turn, &id, Removal::Replaced);
+        let former = self.agents.by_pid(from);
+        let former = former.map(|it| (it.id().clone(), it.is_connected()));
+        if let Some((id, true)) = &former {
+            return self.welcome(turn, from, id);
+        }
+        if !self.remove_predecessors(turn, from.address) {
+            return;
+        }
+        if let Some((id, _)) = &former {
+            self.remove_agent(turn, id, Removal::Replaced);
         } else if let Err(error) = self.check_room_for_agent(turn, from) {
             return shut_down(turn, from, &error.to_string());
         }

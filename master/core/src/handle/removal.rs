@@ -157,6 +157,9 @@ impl Master {
         self.agents.origins.remove(agent);
         self.agents.set_deactivation(agent, None);
         let Some(hostname) = self.agents.get(agent).map(|it| it.hostname().to_owned()) else {
+            if removal == Removal::Replaced {
+                self.missing_agent_replaced(turn, agent);
+            }
             return;
         };
         let why = format!("Agent {hostname} removed: {}", removal.text());
@@ -233,7 +236,7 @@ impl Master {
     }
 
     /// Informs all connected frameworks that an agent is lost.
-    fn tell_agent_lost(&self, turn: &mut Turn<'_, '_>, agent: &AgentId) {
+    pub(crate) fn tell_agent_lost(&self, turn: &mut Turn<'_, '_>, agent: &AgentId) {
         for framework in self.frameworks.view().registered().values() {
             if let Some(to) = framework.connection()
                 && framework.is_connected()

@@ -78,6 +78,10 @@ impl Master {
             return;
         }
         if !self.agents.origins.contains(&id) {
+            // It may have replaced an agent after the backup from which the registry was restored.
+            if !self.remove_predecessors(turn, from.address) {
+                return;
+            }
             // It is not shut down, so that it keeps its tasks until there is room.
             if self.check_room_for_agent(turn, from).is_err() {
                 return;

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use messages::v1::DrainState;
+use model::agent_name::address_in_id;
 use model::ids::AgentId;
 use serde::{Deserialize, Serialize};
 
 use super::output::{Json, Output};
-use crate::agents::Agent;
+use crate::agents::{Agent, Deactivation};
 use crate::snapshot::Snapshot;
 
 /// An agent that the master has no connection to. Facts that the master lacks are `None`.
@@ -21,6 +23,12 @@ pub struct MissingAgent {
     pub since: Option<f64>,
     /// Its host name.
     pub hostname: Option<String>,
+    /// The name of its machine.
+    #[serde(default)]
+    pub name: Option<String>,
+    /// The operator's order that keeps tasks away when it returns.
+    #[serde(default)]
+    pub maintenance: Option<OutOfService>,
     /// Its last address.
     pub address: Option<SocketAddr>,
     /// The cause, for people.
@@ -43,6 +51,37 @@ pub enum Absence {
     Gone,
 }
 
+/// A way in which an operator has taken an agent out of service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum OutOfService {
+    /// It keeps its tasks, and gets no new ones.
+    Deactivated,
+    /// Its tasks are being killed.
+    Draining,
+    /// Its tasks have ended.
+    Drained,
+}
+
+impl OutOfService {
+    fn of(deactivation: &Deactivation) -> Self {
+        match deactivation.drain {
+            None => Self::Deactivated,
+            Some(_) if deactivation.is_draining() => Self::Draining,
+            Some(_) => Self::Drained,
+        }
+    }
+
+    /// Returns the name, as in JSON.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Deactivated => "deactivated",
+            Self::Draining => "draining",
+            Self::Drained => "drained",
+        }
+    }
+}
+
 impl Absence {
     /// Returns the name, as in JSON.
     pub const fn name(self) -> &'static str {
@@ -56,12 +95,23 @@ impl Absence {
 }
 
 impl MissingAgent {
+    /// Returns the state of its drain, if it has one.
+    pub fn drain(&self) -> Option<DrainState> {
+        match self.maintenance? {
+            OutOfService::Deactivated => None,
+            OutOfService::Draining => Some(DrainState::Draining),
+            OutOfService::Drained => Some(DrainState::Drained),
+        }
+    }
+
     fn new(id: &AgentId, state: Absence, reason: &str) -> Self {
         Self {
             id: id.clone(),
             state,
             since: None,
             hostname: None,
+            name: None,
+            maintenance: None,
             address: None,
             reason: reason.to_owned(),
             tasks: 0,
@@ -101,7 +151,14 @@ pub fn missing(snapshot: &Snapshot) -> Vec<MissingAgent> {
         ..MissingAgent::new(id, Absence::Gone, "marked by an operator")
     });
     let all = disconnected.chain(recovering).chain(unreachable);
-    all.chain(gone).collect()
+    let complete = |agent: MissingAgent| MissingAgent {
+        // An ID is all that the registry keeps of an unreachable agent.
+        hostname: (agent.hostname).or_else(|| Some(address_in_id(agent.id.as_str())?.to_string())),
+        name: agents.machine_name(&agent.id).map(str::to_owned),
+        maintenance: agents.deactivated().get(&agent.id).map(OutOfService::of),
+        ..agent
+    };
+    all.chain(gone).map(complete).collect()
 }
 
 /// Writes the response of `/missing-agents`.

@@ -24,7 +24,7 @@ use serde::{Serialize, Serializer};
 pub use agent::agents;
 pub use framework::frameworks;
 pub use maintenance::{maintenance_schedule, maintenance_status};
-pub use missing::{Absence, MissingAgent, missing, missing_agents};
+pub use missing::{Absence, MissingAgent, OutOfService, missing, missing_agents};
 pub use output::{Output, whole};
 pub use roles::{quota, roles, weights};
 pub use state::state;

@@ -33,7 +33,9 @@ fn agent_row(snapshot: &Snapshot, agent: &Agent) -> AgentRow {
     let offered = snapshot.offered_on(agent);
     AgentRow {
         id: agent.id().to_string(),
-        hostname: agent.hostname().to_owned(),
+        hostname: (snapshot.agents.machine_name(agent.id()))
+            .unwrap_or(agent.hostname())
+            .to_owned(),
         address: agent.pid().address.to_string(),
         state: agent_state(agent),
         resources: facts::resources(agent.total(), &agent.total_used(), &offered),

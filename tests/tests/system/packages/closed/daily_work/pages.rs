@@ -33,7 +33,7 @@ fn a_member_sees_true_totals_and_only_her_own_buttons() {
         ("Mesos", "1.7"),
         ("Maintenance", "10.0.0.1"),
         ("Agents", "1.7"),
-        ("10.0.0.1", "Resources"),
+        ("machine1", "Resources"),
         ("shop/web@", "index.html"),
         ("mesos-scheduler", "Allocated"),
         ("Services", "Deployments"),
