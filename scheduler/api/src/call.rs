@@ -80,10 +80,16 @@ impl Call<'_> {
     pub(crate) fn agent(&self, name: &str) -> Result<AgentId, Error> {
         self.require_operator()?;
         let tasks = self.state.workloads.values().flat_map(|it| it.tasks());
-        let agents = tasks.map(|it| AgentNames {
-            id: it.agent.id.as_str(),
-            hostname: &it.agent.host,
-            ip: None,
+        let agents = tasks.flat_map(|it| {
+            let name = it.agent.attributes.get(task_names::machine::ATTRIBUTE);
+            [&it.agent.host]
+                .into_iter()
+                .chain(name)
+                .map(|hostname| AgentNames {
+                    id: it.agent.id.as_str(),
+                    hostname,
+                    ip: None,
+                })
         });
         let found =
             agent_name::find(name, agents).map_err(|error| Error::new(400, error.to_string()))?;

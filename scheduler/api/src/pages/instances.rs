@@ -190,6 +190,12 @@ fn columns<'a>() -> Vec<Column<Row<'a>>> {
             cell: |it, frame| {
                 let page = frame.link("agent", &[it.instance.agent.id.as_str()]);
                 let (host, addresses) = (&it.instance.agent.host, it.status.addresses.join(", "));
+                let name = it
+                    .instance
+                    .agent
+                    .attributes
+                    .get(task_names::machine::ATTRIBUTE);
+                let host = name.unwrap_or(host);
                 Cell::link(host, page).with_note(if addresses == *host { "" } else { &addresses })
             },
         },

@@ -245,6 +245,45 @@ fn an_instance_follows_its_volume_to_a_new_agent_id() {
 }
 
 #[test]
+fn an_instance_stays_with_its_volume_when_a_copy_of_the_disk_joins() {
+    with_and_without_failovers(1, |cluster| {
+        cluster.deploy(put("db", database("one", 1)));
+        cluster.deploy(Change::Scale(name("db"), 0));
+        let copy = cluster.free["a0"].clone();
+        cluster.free.insert("copy".to_owned(), copy);
+        cluster.deploy(Change::Scale(name("db"), 1));
+        assert_eq!(cluster.agents(), ["a0"]);
+    });
+}
+
+#[test]
+fn a_volume_that_a_reinstalled_machine_lacks_is_reported_and_waited_for() {
+    let (former, new) = ("m-10.0.0.4-S0", "m-10.0.0.4-S1");
+    with_and_without_failovers(1, |cluster| {
+        let empty = cluster.take_out("a0");
+        cluster.free.insert(former.to_owned(), empty.clone());
+        cluster.deploy(put("db", database("one", 1)));
+        let volumes = cluster.volumes();
+        cluster.cut_off(former);
+        let task = cluster.tasks_on(former).remove(0);
+        cluster.end(&task, TaskState::TaskGone);
+        cluster.free.insert(new.to_owned(), empty);
+        cluster.pass(700);
+        let obstacle = Obstacle::VolumeMissing(former.to_owned());
+        assert_eq!(cluster.workload("db").obstacle, Some(obstacle));
+        assert_eq!(cluster.count("one"), 0);
+
+        let disk = cluster.take_out(former);
+        cluster.free.insert(new.to_owned(), disk);
+        cluster.pass(10);
+        assert_eq!(
+            (cluster.agents(), used_volumes(cluster)),
+            (vec![new], volumes)
+        );
+    });
+}
+
+#[test]
 fn an_instance_starts_anew_once_its_agent_is_gone_and_the_old_volume_is_kept() {
     for is_running in [true, false] {
         with_and_without_failovers(2, |cluster| {

@@ -163,6 +163,7 @@ pub(crate) fn note_absent_agents(
     // An agent that is no longer listed is unreachable, which proves nothing about its tasks.
     let is_away = |it: &KnownAgent| it.presence == Presence::Away;
     absent.retain(|id, _| restored.is_looking(turn.now) && agents.get(id).is_none_or(is_away));
+    absent.retain(|id, _| !agents.has_successor(id));
     if absent.len() < before {
         turn.reconcile_all();
         session.await_reports(turn.now);

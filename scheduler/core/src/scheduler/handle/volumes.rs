@@ -112,6 +112,10 @@ impl VolumeHandler<'_> {
             let Some(agent) = seen.agent_of(&instance).filter(|_| time > instance.staged) else {
                 continue;
             };
+            // A copy of a machine's disk has volumes with the same IDs. The original has the newer data.
+            if agent.host != instance.agent.host && self.agents.may_have_volumes_of(&instance) {
+                continue;
+            }
             let has_returned = instance.is_abandoned && instance.has_data && !instance.is_old_copy;
             if agent.id == instance.agent.id && !has_returned {
                 continue;

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use messages::v1::master::response::get_agents;
 use messages::v1::quota::QuotaConfig;
+use model::agent_name::address_in_id;
 use model::resources::Resource;
 use model::{AgentId, Role, abilities};
 
@@ -120,6 +121,22 @@ impl Agents {
             && self.all_active().any(is_there)
     }
 
+    /// Returns whether an agent has left the list, and a listed one has the certified address in its ID. That proves
+    /// the end of its tasks.
+    pub(crate) fn has_successor(&self, id: &AgentId) -> bool {
+        let address = address_in_id(id.as_str());
+        let is_there = |it: &KnownAgent| {
+            it.resources.is_some() && address_in_id(it.agent.id.as_str()) == address
+        };
+        address.is_some() && !self.known.contains_key(id) && self.all_active().any(is_there)
+    }
+
+    /// Returns whether an instance's agent may still be in the cluster with all its volumes.
+    pub(crate) fn may_have_volumes_of(&self, instance: &Instance) -> bool {
+        self.list_state == ListState::Pending
+            || (self.known.contains_key(&instance.agent.id) && !self.lacks_volumes_of(instance))
+    }
+
     /// Returns whether an instance's agent is known not to have all its volumes.
     pub(crate) fn lacks_volumes_of(&self, instance: &Instance) -> bool {
         let agent = self.active(&instance.agent.id);
@@ -139,6 +156,7 @@ impl Agents {
             None if known.is_some_and(|it| it.presence == Presence::Deactivated) => {
                 Some(Obstacle::AgentDeactivated(host))
             }
+            None if self.has_successor(&instance.agent.id) => Some(Obstacle::VolumeMissing(host)),
             None => {
                 (self.list_state() == ListState::Available).then_some(Obstacle::AgentAway(host))
             }
