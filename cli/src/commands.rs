@@ -18,6 +18,7 @@ mod maintenance;
 mod members;
 mod operator;
 mod quota;
+mod reactivate;
 mod registry;
 mod reserve;
 mod roles;
@@ -283,7 +284,7 @@ async fn run(master: &str, command: Command) -> Result<(), Box<dyn Error>> {
         Command::Volumes(command) => command.run(&cluster).await,
         Command::Drain(command) => command.run(&cluster).await,
         Command::Deactivate(agent) => drain::deactivate(&cluster, &agent).await,
-        Command::Reactivate(agent) => drain::reactivate(&cluster, &agent).await,
+        Command::Reactivate(agent) => reactivate::run(&cluster, &agent.host).await,
         Command::Maintenance(command) => command.run(&cluster).await,
         Command::Registry(command) => command.run().await,
         Command::Cat(file) => file.print(false, &cluster).await,

@@ -10,7 +10,7 @@ use messages::v1::master::response::get_agents::Agent;
 use model::Resources;
 use webui::format::{ago, amount, megabytes};
 
-use crate::agent_name::{describe, id_of, missing};
+use crate::agent_name::{describe, id_of, machine_name, missing};
 use crate::commands::{drain, now};
 use crate::output::hints::program;
 use crate::output::{print, print_json, print_text, some_of};
@@ -55,6 +55,7 @@ impl Agents {
                 "-".to_owned(),
                 "-".to_owned(),
                 "-".to_owned(),
+                agent.name.as_deref().unwrap_or("-").to_owned(),
                 agent.id.to_string(),
             ]
         });
@@ -66,10 +67,23 @@ impl Agents {
             "CPUS USED",
             "MEMORY USED",
             "VERSION",
+            "NAME",
             "ID",
         ];
-        print_text(&(table(titles, &rows) + &explain(cluster, &missing).await?))
+        let has_names = agents.iter().any(|it| machine_name(it).is_some())
+            || missing.iter().any(|it| it.name.is_some());
+        let table = if has_names {
+            table(titles, &rows)
+        } else {
+            let rows: Vec<_> = rows.into_iter().map(without_name).collect();
+            table(without_name(titles), &rows)
+        };
+        print_text(&(table + &explain(cluster, &missing).await?))
     }
+}
+
+fn without_name<T>([host, state, age, cpus, memory, version, _, id]: [T; 8]) -> [T; 7] {
+    [host, state, age, cpus, memory, version, id]
 }
 
 fn host_of(agent: &MissingAgent) -> &str {
@@ -82,7 +96,7 @@ fn duration(agent: &MissingAgent) -> String {
         .map_or("-".to_owned(), |since| ago(now() - since))
 }
 
-fn row(agent: &Agent) -> [String; 7] {
+fn row(agent: &Agent) -> [String; 8] {
     let total = Resources::from_proto_lossy(&agent.total_resources);
     let used = Resources::from_proto_lossy(&agent.allocated_resources);
     let share = |name, format: fn(f64) -> String| {
@@ -97,6 +111,7 @@ fn row(agent: &Agent) -> [String; 7] {
         share("cpus", amount),
         share("mem", megabytes),
         agent.version.clone(),
+        machine_name(agent).unwrap_or("-").to_owned(),
         id_of(agent).to_owned(),
     ]
 }
@@ -104,7 +119,7 @@ fn row(agent: &Agent) -> [String; 7] {
 fn reasons(missing: &[MissingAgent]) -> String {
     let rows = missing.iter().map(|agent| {
         [
-            host_of(agent).to_owned(),
+            task_names::machine::label(agent.name.as_deref(), host_of(agent)),
             agent.state.name().to_owned(),
             duration(agent),
             agent.tasks.to_string(),

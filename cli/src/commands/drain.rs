@@ -1,4 +1,4 @@
-//! `mesos drain`, `mesos deactivate` and `mesos reactivate`.
+//! `mesos drain` and `mesos deactivate`.
 
 use std::error::Error;
 use std::time::Duration;
@@ -7,9 +7,7 @@ use clap::Args;
 use client::cluster::{Cluster, ClusterError};
 use master_core::views::MissingAgent;
 use messages::v1::master::Call;
-use messages::v1::master::call::{
-    DeactivateAgent, DrainAgent, MarkAgentGone, ReactivateAgent, Type,
-};
+use messages::v1::master::call::{DeactivateAgent, DrainAgent, MarkAgentGone, Type};
 use messages::v1::master::response::get_agents::Agent;
 use messages::v1::{AgentId, DrainState};
 use runtime_core::percent;
@@ -19,11 +17,11 @@ use tokio::time::{Instant, sleep};
 
 use super::maintenance::is_scheduled;
 use super::operator::{POLL_INTERVAL, call, send};
-use crate::agent_name::{describe, find_agent, find_missing, id_of, name_of};
+use crate::agent_name::{Found, describe, find_agent, find_any, id_of, name_of};
 use crate::find;
 use crate::output::hints::quote;
 use crate::output::{note, print_hint, print_text, some_of};
-use crate::scheduler::evacuate::{Evacuate, Evacuated};
+use crate::scheduler::evacuate::Evacuate;
 
 /// Time without progress after which the user is told what a drain can wait for.
 const STALL_NOTE_DELAY: Duration = Duration::from_secs(15);
@@ -34,8 +32,8 @@ const STALL_NOTE: &str = "Still waiting. Tasks get their grace period, the agent
 /// The argument that identifies an agent.
 #[derive(Debug, Args)]
 pub(crate) struct Host {
-    /// Host name, IP address or ID of the agent.
-    host: String,
+    /// Name, host name, IP address or ID of the agent.
+    pub(super) host: String,
 }
 
 /// Drains an agent.
@@ -90,7 +88,7 @@ impl Progress {
 impl Drain {
     pub(crate) async fn run(&self, cluster: &Cluster) -> Result<(), Box<dyn Error>> {
         if self.gone
-            && let Some(missing) = find_missing(cluster, &self.agent.host).await?
+            && let Found::Missing(missing) = find_any(cluster, &self.agent.host).await?
         {
             return self.mark_gone(cluster, &missing).await;
         }
@@ -267,38 +265,6 @@ pub(crate) async fn deactivate(cluster: &Cluster, agent: &Host) -> Result<(), Bo
     print_hint(&format!(
         "{name} keeps its tasks, and gets no new ones until `mesos reactivate {}`.\n",
         quote(name)
-    ))
-}
-
-/// Offers a drained or deactivated agent again.
-pub(crate) async fn reactivate(cluster: &Cluster, agent: &Host) -> Result<(), Box<dyn Error>> {
-    let name = &agent.host;
-    let agent = find_agent(cluster, name).await?;
-    // A drain may have been interrupted while services moved.
-    Evacuated::possibly(cluster, id_of(&agent))
-        .await
-        .end()
-        .await;
-    match agent.drain_info.as_ref().map(|info| info.state()) {
-        Some(DrainState::Draining) => {
-            let advice = format!("`mesos drain {name}` waits for its end");
-            return Err(
-                format!("{name} is still draining, which can't be cancelled. {advice}.").into(),
-            );
-        }
-        None if !agent.deactivated() => {
-            return print_text(&format!("{name} is neither drained nor deactivated.\n"));
-        }
-        _ => {}
-    }
-    let agent_id = agent_id(&agent);
-    let call = Call {
-        reactivate_agent: Some(ReactivateAgent { agent_id }),
-        ..call(Type::ReactivateAgent)
-    };
-    send(cluster, call).await?;
-    print_text(&format!(
-        "{name} takes tasks again.\n`mesos rebalance` moves instances back to it.\n"
     ))
 }
 

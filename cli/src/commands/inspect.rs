@@ -73,7 +73,7 @@ async fn show_task(
     let query = task_query(&task.framework_id.value, &task.task_id.value);
     let agent = agents.iter().find(|it| id_of(it) == task.agent_id.value);
     let host = match agent {
-        Some(agent) => agent.agent_info.hostname.clone(),
+        Some(agent) => agent_name::label(agent),
         None => (agent_name::absence(cluster, &task.agent_id.value).await)
             .unwrap_or_else(|| "(its agent is not registered)".to_owned()),
     };
@@ -129,7 +129,7 @@ async fn show_agent(cluster: &Cluster, agent: &Agent) -> Result<String, Box<dyn 
     let requested = Resources::from_proto_lossy(&agent.allocated_resources);
     let id = id_of(agent);
     let text = fields(&[
-        ("Host", &agent.agent_info.hostname),
+        ("Host", &agent_name::label(agent)),
         ("ID", id),
         ("State", drain::state_word(agent)),
         ("Address", address_of(agent)),

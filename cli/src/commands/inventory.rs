@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use webui::format::amounts;
 
 use super::operator::{POLL_INTERVAL, call, send};
-use crate::agent_name::find_agent;
+use crate::agent_name::{find_agent, label};
 
 /// Maximum time to wait for an agent to apply an operation.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -23,6 +23,8 @@ const OPERATION_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct Inventory {
     pub(super) id: AgentId,
     pub(super) host: String,
+    /// The host with the name of its machine, for lists.
+    pub(super) label: String,
     pub(super) total: Resources,
     /// Resources of tasks and executors. Offers don't count: the master rescinds them for an operator.
     pub(super) used: Resources,
@@ -35,6 +37,7 @@ impl Inventory {
         Ok(Self {
             id: agent.agent_info.id.clone().unwrap_or_default(),
             host: agent.agent_info.hostname.clone(),
+            label: label(agent),
             total: Resources::from_proto(&agent.total_resources)?.non_revocable(),
             used,
         })

@@ -78,12 +78,11 @@ impl Tasks {
         let hosts: HashMap<_, _> = agents
             .agents
             .iter()
-            .map(|agent| &agent.agent_info)
-            .filter_map(|info| Some((info.id.as_ref()?.value.as_str(), info.hostname.as_str())))
+            .map(|agent| (agent_name::id_of(agent), agent_name::label(agent)))
             .chain(
                 missing
                     .iter()
-                    .map(|it| (it.id.as_str(), agent_name::name_of(it))),
+                    .map(|it| (it.id.as_str(), agent_name::label_of_missing(it))),
             )
             .collect();
         let names: HashMap<_, _> = frameworks
@@ -95,7 +94,7 @@ impl Tasks {
             .collect();
         let host = |task: &Task| {
             let id = task.agent_id.value.as_str();
-            (*hosts.get(id).unwrap_or(&id)).to_owned()
+            hosts.get(id).map_or(id, String::as_str).to_owned()
         };
         let framework = |task: &Task| {
             let id = task.framework_id.value.as_str();
@@ -111,14 +110,19 @@ impl Tasks {
         if let Some(framework) = &self.framework {
             find::named_framework(&frameworks, framework)?;
         }
-        let known = agents.agents.iter().map(agent_name::names);
-        let known = known.chain(missing.iter().map(agent_name::names_of_missing));
-        let named = known.filter(|it| self.host.as_ref().is_some_and(|host| it.contains(host)));
+        let known = agents.agents.iter().flat_map(agent_name::names);
+        let known = known.chain(missing.iter().flat_map(agent_name::names_of_missing));
+        let named = known
+            .clone()
+            .filter(|it| self.host.as_ref().is_some_and(|host| it.contains(host)));
         let named: HashSet<_> = named.map(|it| it.id).collect();
         if let Some(host) = &self.host
             && named.is_empty()
         {
-            let suggestion = did_you_mean(host, hosts.values().copied());
+            let suggestion = did_you_mean(
+                host,
+                known.map(|it| it.hostname).filter(|it| !it.is_empty()),
+            );
             note(&format!(
                 "No agent has the host name or ID '{host}'.{suggestion}"
             ));

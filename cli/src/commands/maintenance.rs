@@ -162,9 +162,11 @@ impl Plan {
     async fn run(&self, cluster: &Cluster, schedule: Schedule) -> Result<(), Box<dyn Error>> {
         let agents = cluster.agents().await?.agents;
         let hosts = &self.hosts.hosts;
-        let chosen = agents
-            .iter()
-            .filter(|it| hosts.iter().any(|host| names(it).contains(host)));
+        let chosen = agents.iter().filter(|it| {
+            hosts
+                .iter()
+                .any(|host| names(it).iter().any(|it| it.contains(host)))
+        });
         let known = chosen.map(machine_of);
         let machine_ids = self
             .hosts

@@ -164,7 +164,7 @@ async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
                 let reserved = reserved.filter(is_of_kind);
                 if !reserved.is_empty() {
                     rows.push([
-                        agent.host.clone(),
+                        agent.label.clone(),
                         role.to_string(),
                         kind.to_owned(),
                         describe(&reserved),

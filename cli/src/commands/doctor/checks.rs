@@ -15,7 +15,7 @@ use super::facts::{Daemon, Facts, HOARDING_SECS, Kind};
 use super::probe::Metrics;
 use super::zookeeper::Ensemble;
 use super::{Finding, Level};
-use crate::agent_name::name_of;
+use crate::agent_name::{label_of_missing, name_of};
 use crate::output::hints::quote;
 use crate::output::some_of;
 
@@ -239,7 +239,7 @@ fn agents(facts: &Facts) -> Vec<Finding> {
     let missing = |states: &[Absence]| -> Vec<_> {
         let agents = facts.missing.iter().filter(|it| states.contains(&it.state));
         agents
-            .map(|it| format!("{} ({})", name_of(it), it.reason))
+            .map(|it| format!("{} ({})", label_of_missing(it), it.reason))
             .collect()
     };
     let unreachable = facts
@@ -259,6 +259,12 @@ fn agents(facts: &Facts) -> Vec<Finding> {
         &missing(&[Absence::Disconnected, Absence::Recovering]),
         "That is normal during a restart. If it lasts, read the log of mesos-agent there, and check that the master \
          can connect back to its address and port.",
+    );
+    check.report(
+        Level::Warn,
+        "Drained or deactivated",
+        &facts.out_of_service,
+        "They get no tasks until `mesos reactivate HOST`.",
     );
     if facts.agents == 0 && facts.missing.is_empty() {
         let advice = "Start mesos-agent with --master. Its log says why it can't register.";

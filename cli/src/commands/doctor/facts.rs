@@ -40,6 +40,8 @@ pub(super) struct Facts {
     /// Number of connected agents.
     pub(super) agents: usize,
     pub(super) missing: Vec<MissingAgent>,
+    /// The connected agents that are drained or deactivated.
+    pub(super) out_of_service: Vec<String>,
     /// `None` if the cluster has no ZooKeeper, or if the user can't see its URL.
     pub(super) ensemble: Option<Ensemble>,
     /// Number of connected frameworks.
@@ -132,6 +134,10 @@ impl Facts {
             Vec::from_iter(wanted.map(|it| it.name.clone()))
         };
         Ok(Self {
+            out_of_service: (connected.iter())
+                .filter(|it| it.deactivated() || it.drain_info.is_some())
+                .map(|it| agent_name::label(it))
+                .collect(),
             unasked: count - daemons.len(),
             daemons,
             agents: connected.len(),

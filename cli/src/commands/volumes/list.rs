@@ -61,7 +61,7 @@ pub(super) async fn list(cluster: &Cluster) -> Result<(), Box<dyn Error>> {
             };
             rows.push([
                 id.to_owned(),
-                agent.host.clone(),
+                agent.label.clone(),
                 role_of(volume).to_owned(),
                 megabytes(volume.amount().unwrap_or_default().to_f64()),
                 disk_root(volume).unwrap_or("root").to_owned(),

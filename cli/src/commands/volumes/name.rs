@@ -66,7 +66,7 @@ impl VolumeName {
             if self
                 .host
                 .as_ref()
-                .is_some_and(|host| !names(&agent).contains(host))
+                .is_some_and(|host| !names(&agent).iter().any(|it| it.contains(host)))
             {
                 continue;
             }
