@@ -163,12 +163,7 @@ pub(crate) fn nothing_foreign(machine: &Machine) -> Result<()> {
         )
         .into());
     }
-    let entries = fs::read_dir(WORK_DIR).into_iter().flatten().flatten();
-    // Hidden files are locks and leftovers, which `mv /var/lib/mesos/* …` leaves behind.
-    let is_state =
-        |name: OsString| name != "lost+found" && !name.as_encoded_bytes().starts_with(b".");
-    let has_state = entries.map(|it| it.file_name()).any(is_state);
-    if has_state && !config::state_marker(machine).is_written() {
+    if has_state(Path::new(WORK_DIR)) && !config::state_marker(machine).is_written() {
         return Err(format!(
             "{WORK_DIR} has the state of another cluster, perhaps with volumes. Stop its daemons and tasks, and move \
              the content of that folder away."
@@ -176,4 +171,13 @@ pub(crate) fn nothing_foreign(machine: &Machine) -> Result<()> {
         .into());
     }
     Ok(())
+}
+
+/// Returns whether a work directory has any content that counts.
+pub(crate) fn has_state(folder: &Path) -> bool {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    // Hidden files are locks and leftovers, which `mv /var/lib/mesos/* …` leaves behind.
+    let is_state =
+        |name: OsString| name != "lost+found" && !name.as_encoded_bytes().starts_with(b".");
+    entries.map(|it| it.file_name()).any(is_state)
 }

@@ -1,6 +1,8 @@
 //! The commands that set a machine or a person up.
 
+mod attributes;
 mod backup;
+mod data_dir;
 mod follow;
 mod framework;
 mod init;
@@ -8,6 +10,8 @@ mod install;
 mod join;
 mod leave;
 mod login;
+mod origin;
+mod ports;
 mod relay;
 mod restore;
 mod state;

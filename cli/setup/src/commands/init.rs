@@ -75,17 +75,19 @@ impl Init {
             )
             .into());
         }
-        let (machine, cluster) = match (self.requested_restore()?, present) {
+        let (mut machine, cluster) = match (self.requested_restore()?, present) {
             (Some(restore), present) => restore.run(present, &self.options).await?,
             (None, Some(server)) => self.continued(server).await?,
             (None, None) => self.created()?,
         };
         if self.options.dry_run {
+            self.options.show();
             install::show(&machine);
             return Ok(());
         }
         let grant = cluster.grant_to(&machine, is_due().then(now))?;
-        let restarts = install::write(&machine, &grant, Some(&cluster))?;
+        let has_new_settings = self.options.apply(&mut machine)?;
+        let restarts = install::write(&machine, &grant, Some(&cluster))? || has_new_settings;
         install::start(&machine, &grant, Some(&cluster), restarts).await?;
         self.say_next(&machine, &cluster);
         Ok(())

@@ -11,17 +11,17 @@ use http::Method;
 use runtime::Node;
 use tokio::time::{Instant, sleep};
 
-use super::{login, say};
+use super::{attributes, data_dir, login, origin, say};
 use crate::api::Servers;
 use crate::cluster::Cluster;
-use crate::config::{self, LOCAL_LOGIN};
+use crate::config::{self, LOCAL_LOGIN, WORK_DIR};
 use crate::files::File;
 use crate::machine::Machine;
 use crate::protocol::Grant;
 use crate::roster::{ADMIN, SCHEDULER};
 use crate::services::{AGENT_PORT, Service, has_systemd, systemctl};
 use crate::store::FOLDER;
-use crate::{Result, Secret, checks, list, upgrade, zookeeper};
+use crate::{Result, Secret, checks, list, store, upgrade, zookeeper};
 
 /// Maximum time for a machine's daemons to work.
 const START_TIMEOUT: Duration = Duration::from_secs(180);
@@ -30,6 +30,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The flags of `init` and `join`.
 #[derive(Debug, Args)]
 pub(super) struct Options {
+    /// The name of this machine in lists and commands. It need not resolve. By default, its host name.
+    #[arg(long, value_parser = task_names::machine::parse)]
+    name: Option<String>,
+    /// Attributes for the constraints of services, such as `rack:r1`. Repeat the flag, or separate them by `;`.
+    #[arg(long, value_name = "NAME:VALUE", value_parser = attributes::parse)]
+    attributes: Vec<String>,
+    /// The folder for the state, the sandboxes and the volumes. It is mounted at /var/lib/mesos.
+    #[arg(long, value_name = "FOLDER", value_parser = data_dir::parse)]
+    data_dir: Option<PathBuf>,
     /// Runs no tasks on this server.
     #[arg(long)]
     pub(super) no_agent: bool,
@@ -55,7 +64,48 @@ impl Options {
         if machine.runs_agent {
             checks::isolation()?;
         }
+        machine.name = self.name.clone().or(machine.name.take());
+        self.check_settings(machine)?;
         self.find_zookeeper(machine)
+    }
+
+    /// Checks the flags that [`Self::apply`] carries out.
+    fn check_settings(&self, machine: &Machine) -> Result<()> {
+        if let Some(file) = attributes::file(&self.attributes) {
+            if !machine.runs_agent {
+                return Err("--attributes has no use on a server without an agent.".into());
+            }
+            attributes::check(&file)?;
+        }
+        (self.data_dir.iter()).try_for_each(|it| data_dir::check(it, machine))
+    }
+
+    /// Gives a stored machine its data folder, name and attributes, before [`write`]. Returns whether running daemons
+    /// must restart for them.
+    pub(super) fn apply(&self, machine: &mut Machine) -> Result<bool> {
+        (self.data_dir.iter()).try_for_each(|it| data_dir::mount(it))?;
+        origin::record_hardware(machine)?;
+        let is_renamed = self.name.is_some() && self.name != machine.name;
+        if is_renamed {
+            machine.name.clone_from(&self.name);
+            store::save_machine(machine)?;
+        }
+        let written = attributes::file(&self.attributes).map(|it| it.write());
+        Ok(written.transpose()? == Some(true) || is_renamed)
+    }
+
+    /// Prints what [`Self::apply`] would write, before [`show`].
+    pub(super) fn show(&self) {
+        if let Some(folder) = &self.data_dir {
+            say(&format!("{WORK_DIR}: a mount of {}", folder.display()));
+        }
+        if let Some(file) = attributes::file(&self.attributes) {
+            say(&format!(
+                "{}: {}",
+                file.path.display(),
+                self.attributes.join(";")
+            ));
+        }
     }
 
     pub(super) fn find_zookeeper(&self, machine: &mut Machine) -> Result<()> {
@@ -72,6 +122,15 @@ impl Options {
 
     /// Refuses flags that would change a machine that is set up already.
     pub(super) fn check_unchanged(&self, machine: &Machine) -> Result<()> {
+        if machine.is_server() && !origin::has_address(machine.address) {
+            return Err(format!(
+                "This machine has the files of the server {}, but not its address. Give it that address again, unless \
+                 it is a copy of that server's disk. On a copy, `mesos leave` says how to remove the keys.",
+                machine.address
+            )
+            .into());
+        }
+        self.check_settings(machine)?;
         if self.no_agent && machine.runs_agent {
             return Err("This server has an agent already. `mesos drain` empties it.".into());
         }

@@ -1,28 +1,53 @@
 //! `mesos join`.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::error::Error;
+use std::net::Ipv4Addr;
 use std::process::Command;
+use std::time::Duration;
 
 use clap::Args;
+use scheduler_core::spec::units::parse_duration;
+use tokio::time::{Instant, sleep};
 
 use super::install::{self, Options};
-use super::{follow, read_token, say};
+use super::origin::{self, Origin};
+use super::{follow, ports, read_token, say};
 use crate::api::{CallError, Servers};
 use crate::cluster::Cluster;
+use crate::config::WORK_DIR;
 use crate::machine::Machine;
-use crate::protocol::{self, Call, Grant, Welcome};
-use crate::services::{AGENT_PORT, Service, has_systemd, program, run, systemctl};
+use crate::protocol::{Call, Grant, PublicKey, Welcome};
+use crate::services::{Service, has_systemd, program, run, systemctl};
 use crate::token::{Token, TokenKind, fingerprint};
-use crate::{Result, checks, config, list, now, store};
+use crate::{Result, checks, config, files, list, now, store};
 use membership::is_due;
+
+/// Time between two attempts with `--wait`. A server takes 20 calls with a token in a minute from each address.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// What `mesos leave` does, for refusals that advise it.
+const COST_OF_LEAVING: &str =
+    "That ends its tasks, and takes its volumes away from their services.";
 
 /// Adds this machine to a cluster, as a server or as an agent.
 #[derive(Debug, Args)]
-#[command(after_help = "Example: mesos join mesos1-agent-…\n\n\
-    Running it again is harmless. It also brings an agent back after its removal, or with a new address.")]
+#[command(
+    after_help = "Example: mesos join mesos1-agent-… --attributes=rack:r1 --wait\n\n\
+    Running it again is harmless. It also brings an agent back after its removal, or with a new address."
+)]
 pub struct Join {
     /// A token from `mesos init` or `mesos token`, or `-` to read it from the standard input.
     token: String,
+    /// Keeps trying while the network, the clock or the servers are not ready: for 30 minutes, or as in `--wait=1h`.
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, require_equals = true, default_missing_value = "30mins",
+        value_parser = parse_duration)]
+    wait: Option<Duration>,
+    /// Confirms that this disk has moved here from a machine that will not run again, and is no copy.
+    #[arg(long)]
+    moved: bool,
+    /// Only warns about the ports of servers that this machine can't reach.
+    #[arg(long)]
+    ignore_closed_ports: bool,
     #[command(flatten)]
     options: Options,
 }
@@ -32,6 +57,33 @@ struct Joined {
     machine: Machine,
     grant: Grant,
     cluster: Option<Cluster>,
+}
+
+/// A machine that has passed all checks. Nothing has been changed yet.
+enum Checked {
+    /// It keeps its identity.
+    Member(Box<Joined>),
+    /// It joins with this new key.
+    New(Box<Machine>, PublicKey, Servers),
+}
+
+/// A failed check that may pass once the machine has finished booting, or the servers have.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct NotReady(String);
+
+fn not_ready(error: impl ToString) -> NotReady {
+    NotReady(error.to_string())
+}
+
+/// Returns whether waiting may help. It doesn't for a wrong or expired token.
+fn is_temporary(error: &(dyn Error + 'static)) -> bool {
+    match error.downcast_ref() {
+        Some(CallError::Unreachable(_)) => true,
+        // With 409, the server can't connect back.
+        Some(CallError::Refused { status, .. }) => matches!(status, 409 | 429 | 500..),
+        None => error.is::<NotReady>(),
+    }
 }
 
 impl Join {
@@ -46,48 +98,90 @@ impl Join {
             checks::is_root("join")?;
         }
         let former = store::load_machine()?;
-        let known = match &former {
-            Some(former) if follow::is_former_server(former, &token, &self.options).await? => None,
-            Some(former) => self.continued(former, &token).await?,
-            None => None,
-        };
-        let joined = match known {
-            Some(joined) if self.options.dry_run => {
-                install::show(&joined.machine);
-                None
-            }
-            Some(joined) => Some(joined),
-            None => self.join(&token, former.as_ref()).await?,
-        };
-        let Some(Joined {
-            machine,
+        let checked = self.check_until_ready(&token, former.as_ref()).await?;
+        if self.options.dry_run {
+            self.options.show();
+            install::show(match &checked {
+                Checked::Member(joined) => &joined.machine,
+                Checked::New(machine, ..) => machine,
+            });
+            return Ok(());
+        }
+        let Joined {
+            mut machine,
             grant,
             cluster,
-        }) = joined
-        else {
-            return Ok(());
+        } = match checked {
+            Checked::Member(joined) => *joined,
+            Checked::New(mut machine, key, servers) => {
+                match &former {
+                    Some(former) if former.is_server() => follow::step_down(former, &machine)?,
+                    Some(former) => retire(former, machine.address, &servers).await?,
+                    None => {}
+                }
+                // The data folder must be in place before anything looks into it.
+                self.options.apply(&mut machine)?;
+                enrol(*machine, key, &token, &servers).await?
+            }
         };
         // An agent may have followed its cluster to other servers.
         store::save_machine(&machine)?;
-        let restarts = install::write(&machine, &grant, cluster.as_ref())?;
+        let has_new_settings = self.options.apply(&mut machine)?;
+        files::remove(&origin::copy_marker())?;
+        let restarts = install::write(&machine, &grant, cluster.as_ref())? || has_new_settings;
         install::start(&machine, &grant, cluster.as_ref(), restarts).await?;
-        say(match machine.is_server() {
-            true => {
-                "`mesos machines` lists the cluster's machines, and `mesos doctor` checks them."
-            }
-            false => "`mesos agents` lists it, on a server or after `mesos login`.",
+        say(if machine.is_server() {
+            "`mesos machines` lists the cluster's machines, and `mesos doctor` checks them."
+        } else {
+            "`mesos agents` lists it, on a server or after `mesos login`."
         });
         Ok(())
+    }
+
+    /// Makes all checks, and repeats them for the time of `--wait`.
+    async fn check_until_ready(&self, token: &Token, former: Option<&Machine>) -> Result<Checked> {
+        let (start, mut shown) = (Instant::now(), String::new());
+        loop {
+            let error = match self.check(token, former).await {
+                Err(error) if is_temporary(&*error) => error.to_string(),
+                result => return result,
+            };
+            match self.wait {
+                None => {
+                    return Err(format!("{error}\nWith --wait, this command keeps trying.").into());
+                }
+                Some(limit) if start.elapsed() >= limit => {
+                    return Err(format!(
+                        "{error}\nThe time of --wait is over. Nothing was changed."
+                    )
+                    .into());
+                }
+                Some(_) if error == shown => {}
+                Some(_) => say(&format!("Waiting. {error}")),
+            }
+            shown = error;
+            sleep(RETRY_DELAY).await;
+        }
+    }
+
+    async fn check(&self, token: &Token, former: Option<&Machine>) -> Result<Checked> {
+        if let Some(former) = former
+            && !follow::is_former_server(former, token, &self.options).await?
+            && let Some(joined) = self.continued(former, token).await?
+        {
+            return Ok(Checked::Member(joined.into()));
+        }
+        self.check_new(token, former).await
     }
 
     /// Continues on a machine that has joined before. Returns `None` if it must join anew.
     async fn continued(&self, machine: &Machine, token: &Token) -> Result<Option<Joined>> {
         let (role, servers) = (machine.role.name(), list(&machine.servers));
         if fingerprint(&machine.authority) != token.authority {
-            return Err(format!("This machine belongs to another cluster, that of {servers}. Run `mesos leave` first.").into());
+            return Err(format!("This machine belongs to another cluster, that of {servers}. Run `mesos leave` first. {COST_OF_LEAVING}").into());
         }
         if token.ticket.kind.name() != role {
-            return Err(format!("This machine has joined with the role '{role}'. For another role, run `mesos leave` first.").into());
+            return Err(format!("This machine has joined with the role '{role}'. For another role, run `mesos leave` first. {COST_OF_LEAVING}").into());
         }
         self.options.check_unchanged(machine)?;
         let mut machine = machine.clone();
@@ -123,11 +217,11 @@ impl Join {
         }
     }
 
-    /// Checks the machine, and gives it a new identity in the cluster. Returns `None` after a dry run.
-    async fn join(&self, token: &Token, former: Option<&Machine>) -> Result<Option<Joined>> {
+    /// Checks a machine that needs a new identity in the cluster.
+    async fn check_new(&self, token: &Token, former: Option<&Machine>) -> Result<Checked> {
         let address = own_address(token)?;
         let (servers, greeting) = Servers::of_token(token).await?;
-        checks::clock(Some(greeting.time))?;
+        checks::clock(Some(greeting.time)).map_err(not_ready)?;
         let (mut machine, member) = Machine::new(
             address,
             token.servers.clone(),
@@ -139,66 +233,99 @@ impl Join {
                 format!("{address} is a server. Use a token from `mesos token server`.").into(),
             );
         }
+        self.check_origin(former).await?;
+        machine.name = former.and_then(|it| it.name.clone());
         self.options.equip(&mut machine)?;
         if former.is_none() {
             checks::nothing_foreign(&machine)?;
             checks::ports(&machine, &Service::of(&machine))?;
         }
-        // The server connects back to this port. If it is taken, the former agent answers.
-        let port = if machine.is_server() {
-            protocol::PORT
-        } else {
-            AGENT_PORT
-        };
-        let listener = TcpListener::bind((address, port));
-        let ticket = token.ticket.clone();
-        servers
-            .call::<()>(&Call::Check {
-                ticket: ticket.clone(),
-                address,
-                ports: vec![port],
-            })
-            .await?;
-        drop(listener);
-        if self.options.dry_run {
-            install::show(&machine);
-            return Ok(None);
+        let findings = ports::outbound(&machine).await;
+        ports::inbound(&machine, &token.ticket, &servers, &findings.answering).await?;
+        if let Some(error) = findings.error().filter(|_| !self.ignore_closed_ports) {
+            return Err(NotReady(error).into());
         }
-        match former {
-            Some(former) if former.is_server() => follow::step_down(former, &machine)?,
-            Some(former) => retire(former, address, &servers).await?,
-            None => {}
+        let closed = [findings.blocked, findings.doubtful].concat();
+        if !closed.is_empty() {
+            say(&format!(
+                "Warning: this machine can't connect to {}. Unless that is down, open the firewalls for it.",
+                list(closed)
+            ));
         }
-        let (secret, key) = (machine.secret.clone(), member.key);
-        let Welcome { grant, cluster } = servers
-            .call(&Call::Join {
-                ticket,
-                address,
-                secret,
-                key,
-            })
-            .await?;
-        machine.servers.clone_from(&grant.servers);
-        cluster.iter().try_for_each(follow::set_former_data_aside)?;
-        cluster.as_ref().map(store::save_cluster).transpose()?;
-        // A former certificate is for another key.
-        crate::files::remove(&config::kept("certificate.pem"))?;
-        store::save_machine(&machine)?;
-        Ok(Some(Joined {
-            machine,
-            grant,
-            cluster,
-        }))
+        Ok(Checked::New(machine.into(), member.key, servers))
     }
+
+    /// Refuses a copy of another machine's disk.
+    async fn check_origin(&self, former: Option<&Machine>) -> Result<()> {
+        let if_moved = "If the disk has moved here for good, add --moved.";
+        let Some(former) = former else {
+            if origin::copy_marker().exists() && !self.moved {
+                return Err(format!(
+                    "{WORK_DIR} was copied from another machine, whose services could start from these older \
+                     volumes. Empty that folder. {if_moved}"
+                )
+                .into());
+            }
+            return Ok(());
+        };
+        let address = former.address;
+        let if_copy = format!(
+            "To add a copy as a new machine, run `mesos leave` here, which doesn't affect {address}. Then empty \
+             {WORK_DIR}, which deletes the copied volumes, and join again."
+        );
+        let error = match origin::find(former).await? {
+            Origin::Copy => {
+                format!("This machine is a copy of {address}, which still runs. {if_copy}")
+            }
+            Origin::Doubtful if !self.moved => format!(
+                "This machine has the key and the volumes of {address}, and may be a copy of it. {if_copy}\n\
+                 {if_moved} That locks {address} out, and its services start from the volumes here."
+            ),
+            Origin::Doubtful | Origin::Original => return Ok(()),
+        };
+        Err(error.into())
+    }
+}
+
+/// Adds a checked machine to the roster, and stores its identity.
+async fn enrol(
+    mut machine: Machine,
+    key: PublicKey,
+    token: &Token,
+    servers: &Servers,
+) -> Result<Joined> {
+    let call = Call::Join {
+        ticket: token.ticket.clone(),
+        address: machine.address,
+        secret: machine.secret.clone(),
+        key,
+    };
+    let Welcome { grant, cluster } = servers.call(&call).await?;
+    machine.servers.clone_from(&grant.servers);
+    cluster.iter().try_for_each(follow::set_former_data_aside)?;
+    cluster.as_ref().map(store::save_cluster).transpose()?;
+    // A former certificate is for another key.
+    files::remove(&config::kept("certificate.pem"))?;
+    store::save_machine(&machine)?;
+    Ok(Joined {
+        machine,
+        grant,
+        cluster,
+    })
 }
 
 /// Returns the address that this machine has in the token's cluster.
 fn own_address(token: &Token) -> Result<Ipv4Addr> {
     if token.ticket.kind == TokenKind::Server {
-        let advice = |it| format!("{it} For an agent, use a token from `mesos token agent`.");
+        let advice = |it| {
+            NotReady(format!(
+                "{it} For an agent, use a token from `mesos token agent`."
+            ))
+        };
         return Ok(checks::own_server(&token.servers).map_err(advice)?);
     }
-    checks::route_to(*token.servers.first().ok_or("The token names no server.")?)
+    let first = token.servers.first().ok_or("The token names no server.")?;
+    Ok(checks::route_to(*first).map_err(not_ready)?)
 }
 
 /// Ends the former identity of an agent that joins anew at `address`. Its volumes stay.

@@ -9,6 +9,7 @@ use tokio::time::{sleep, timeout};
 
 use super::install::agent_metric;
 use super::join::end_tasks;
+use super::origin::{self, Origin};
 use super::say;
 use crate::api::{CallError, Servers};
 use crate::config::{self, PACKAGED_ZK, WORK_DIR, ZK_FILE};
@@ -50,7 +51,11 @@ impl Leave {
         if !self.force {
             check_harmless(&machine, &servers).await?;
         }
+        let origin = origin::find(&machine).await?;
         stop(&machine).await?;
+        if origin != Origin::Original {
+            return leave_as_copy(&machine);
+        }
         match servers
             .call::<()>(&Call::Leave {
                 machine: machine.proof(),
@@ -72,16 +77,46 @@ impl Leave {
     }
 }
 
+/// Removes the files of a copy. The servers must not hear of it, because they would remove the original.
+fn leave_as_copy(machine: &Machine) -> Result<()> {
+    let address = machine.address;
+    File::public(origin::copy_marker(), address.to_string()).write()?;
+    remove_files(machine)?;
+    say(&format!(
+        "This machine no longer has the keys of {address}, which stays in its cluster. The copied volumes and state \
+         are still in {WORK_DIR}."
+    ));
+    Ok(())
+}
+
+/// Refuses to leave if that has a cost, and names it.
 async fn check_harmless(machine: &Machine, servers: &Servers) -> Result<()> {
     if machine.is_server() {
-        return Err("This machine is a server. Without it, the cluster has one server less until a new machine joins with \
-                    this address, and without the last one its keys are gone. Save them with `mesos authority export`, \
-                    and add --force."
-            .into());
+        let cost = if machine.servers.len() == 1 {
+            "the only server. Leaving ends the cluster: it kills the tasks here, and deletes the keys, without which no \
+             agent can return and no secret can be read"
+        } else {
+            "a server. Leaving kills its tasks, and deletes its copy of the keys. The cluster has one server less until \
+             a machine joins with this address, and stops without most of them"
+        };
+        let address = machine.address;
+        let if_copy = if origin::has_address(address) {
+            String::new()
+        } else {
+            format!(" If this machine is a copy of {address}, leaving affects only the copy.")
+        };
+        return Err(format!(
+            "This machine is {cost}.{if_copy} Run `mesos backup`, and add --force."
+        )
+        .into());
+    }
+    // The agent at that address is another machine's.
+    if !origin::has_address(machine.address) {
+        return Ok(());
     }
     match agent_metric(machine, servers.node(), "slave/tasks_running").await {
         Some(count) if count > 0.0 => Err(format!(
-            "Tasks run here: {count}. Move them with `mesos drain {}`, or add --force to kill them.",
+            "Tasks run here: {count}. Move them with `mesos drain {}`, or add --force to kill them. Services with volumes here then wait until this machine joins again.",
             machine.address
         )
         .into()),
@@ -106,7 +141,7 @@ async fn stop(machine: &Machine) -> Result<()> {
             let _ = timeout(SHUTDOWN_TIMEOUT, ended).await;
         }
         systemctl("disable --now", &services)?;
-    } else {
+    } else if origin::has_address(machine.address) {
         for service in services {
             if let Some(port) = service.ports(machine).first()
                 && checks::accepts(machine.address, *port).await

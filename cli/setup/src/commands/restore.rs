@@ -155,7 +155,7 @@ impl Restore {
         if self.is_rehearsal {
             cluster = cluster.into_rehearsal(now())?;
         }
-        let (machine, member) = place(present.as_ref(), &cluster, &self.servers, options)?;
+        let (mut machine, member) = place(present.as_ref(), &cluster, &self.servers, options)?;
         if !self.is_rehearsal {
             check_others_are_stopped(&machine, &cluster).await?;
         }
@@ -177,6 +177,8 @@ impl Restore {
         // Disabled daemons can't start on half of the data after a reboot.
         present.iter().try_for_each(follow::stop_server)?;
         record.save()?;
+        // The data folder must be in place before the data is written.
+        options.apply(&mut machine)?;
         let written = self.write(present.as_ref(), &machine, &cluster, contents, &keys);
         written.await.map_err(|error| {
             format!(

@@ -4,6 +4,7 @@ mod daily_work;
 mod detached_batch;
 mod full_disks;
 mod guards;
+mod identity;
 mod kept_cluster;
 mod one_server;
 mod restores;
