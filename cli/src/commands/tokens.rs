@@ -19,9 +19,7 @@ use crate::table::table;
 
 /// Makes a token.
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Examples:\n  mesos token agent --valid=1h\n  mesos token agent --scaling-group=workers"
-)]
+#[command(after_help = "Example: mesos token agent --valid=1h")]
 pub(crate) struct Token {
     /// The right that it gives.
     kind: TokenKind,
@@ -55,6 +53,7 @@ impl Token {
 
 /// Lists or revokes tokens.
 #[derive(Debug, Args)]
+#[command(after_help = "Example: mesos tokens revoke 3f9a1c07b2e4")]
 pub(crate) struct Tokens {
     #[command(subcommand)]
     command: Option<TokensCommand>,

@@ -9,11 +9,12 @@ use clap::Args;
 use super::install::{self, Options};
 use super::restore::{self, LEAVE_SERVER, Restore, is_same_set};
 use super::say;
+use crate::api::Servers;
 use crate::authority::{Authority, DAY, Member};
 use crate::cluster::Cluster;
 use crate::machine::Machine;
-use crate::protocol::PORT;
-use crate::roster::Roster;
+use crate::protocol::{Call, PORT, Request};
+use crate::roster::{ADMIN, Roster};
 use crate::services::Service;
 use crate::token::TokenKind;
 use crate::{Result, checks, defaults, list, now, parse_name, store};
@@ -89,7 +90,7 @@ impl Init {
         let has_new_settings = self.options.apply(&mut machine)?;
         let restarts = install::write(&machine, &grant, Some(&cluster))? || has_new_settings;
         install::start(&machine, &grant, Some(&cluster), restarts).await?;
-        self.say_next(&machine, &cluster);
+        self.say_next(&machine, &cluster).await;
         Ok(())
     }
 
@@ -160,10 +161,13 @@ impl Init {
         restore::grow(machine, &self.servers, &self.options).await
     }
 
-    fn say_next(&self, machine: &Machine, cluster: &Cluster) {
-        let command = |kind: TokenKind| {
-            let token = cluster.authority.invite(kind, &machine.servers, now(), DAY);
-            format!("  {} {token}", kind.command())
+    async fn say_next(&self, machine: &Machine, cluster: &Cluster) {
+        let command = async |kind: TokenKind| {
+            format!(
+                "  {} {}",
+                kind.command(),
+                token(kind, machine, cluster).await
+            )
         };
         let mut awaited = machine.other_servers();
         awaited.retain(|it| cluster.roster.machine(*it).is_none());
@@ -171,13 +175,16 @@ impl Init {
             say(&format!(
                 "\nOn each other server ({}):\n{}",
                 list(awaited),
-                command(TokenKind::Server)
+                command(TokenKind::Server).await
             ));
         }
-        say(&format!("\nOn each agent:\n{}", command(TokenKind::Agent)));
+        say(&format!(
+            "\nOn each agent:\n{}",
+            command(TokenKind::Agent).await
+        ));
         say(&format!(
             "\nOn your own computer:\n{}",
-            command(TokenKind::Admin)
+            command(TokenKind::Admin).await
         ));
         say(&format!(
             "\nKeep these tokens secret. They are valid for a day, and `mesos token` makes new ones.\n\
@@ -186,6 +193,32 @@ impl Init {
             machine.address
         ));
     }
+}
+
+/// Has this server's daemon make a token, which the roster then lists. If that doesn't run yet, only signs one.
+async fn token(kind: TokenKind, machine: &Machine, cluster: &Cluster) -> String {
+    let listed = async {
+        let call = Call::Operate {
+            principal: ADMIN.to_owned(),
+            secret: cluster.roster.login(ADMIN)?.secret.clone(),
+            request: Request::Token {
+                kind,
+                seconds: DAY.as_secs(),
+            },
+        };
+        Servers::new(&machine.authority, &[machine.address])
+            .ok()?
+            .call(&call)
+            .await
+            .ok()
+    };
+    let signed = || {
+        cluster
+            .authority
+            .invite(kind, &machine.servers, now(), DAY)
+            .to_string()
+    };
+    listed.await.unwrap_or_else(signed)
 }
 
 /// Returns this machine as a list of servers.
